@@ -30,7 +30,7 @@ LAYERS = {
     4: {"network", "controller_link", "share"},
     5: {"handlers", "controller/apis", "dispatch", "request", "served", "services", "channel", "pending"}
     | {"observability", "sasl_session", "metered_request", "first_request", "why"},
-    6: {"node", "web", "cli", "console", "testing", "__main__", "__init__"},
+    6: {"node", "web", "cli", "console", "testing", "demo", "__main__", "__init__"},
 }
 # `controller/apis` stands above the folder that it lies in.
 LAYER_OF = {package: layer for layer, packages in LAYERS.items() for package in packages}

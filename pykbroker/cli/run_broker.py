@@ -19,11 +19,9 @@ from pykbroker.node.shared_server import BrokerFailure, StartError
 from pykbroker.node.stop_signals import stop_signals
 from pykbroker.observability.line_writer import unblock
 from pykbroker.web.telling.private_port import open_private_port
-from pykbroker.web.telling.sources import ask_broker
 
 if TYPE_CHECKING:
     from pykbroker.config.broker_config import BrokerConfig
-    from pykbroker.node.broker import Broker
     from pykbroker.node.controller_node import ControllerNode
     from pykbroker.web.own_broker import OwnBroker
 
@@ -106,7 +104,7 @@ async def _run_until_signal(
     with stop_signals() as signals:
         async with trio.open_nursery() as nursery:
             node = made or _node(config)
-            offer = _private_port(node, config, made, nursery)
+            offer = _private_port(cast("OwnBroker", node), nursery) if "broker" in config.process_roles else None
             stops = Stops(node, nursery.cancel_scope, is_watched=stop_with_stdin)
             nursery.start_soon(stops.watch_signals, signals, name="signals")
             if stop_with_stdin:
@@ -119,34 +117,27 @@ async def _run_until_signal(
     return failure
 
 
-def _node(config: "BrokerConfig") -> "Broker | ControllerNode":
+def _node(config: "BrokerConfig") -> "OwnBroker | ControllerNode":
     """As process.roles says."""
     if "broker" in config.process_roles:
-        from pykbroker.node.broker import Broker
+        from pykbroker.web.own_broker import OwnBroker
 
-        return Broker(config)
+        return OwnBroker(config, None, None)
     from pykbroker.node.controller_node import ControllerNode
 
     return ControllerNode(config)
 
 
-def _private_port(
-    node: object, config: "BrokerConfig", made: "OwnBroker | None", nursery: trio.Nursery
-) -> Callable[[list[str]], None] | None:
-    """The function that opens the port for `pykbroker why`; None for a controller, which has no rules."""
-    if made is not None:
-        return partial(open_private_port, nursery, made.reports)
-    if "broker" not in config.process_roles:
-        return None
-    broker = cast("Broker", node)
-    offer = partial(open_private_port, nursery, partial(ask_broker, broker))
+def _private_port(broker: "OwnBroker", nursery: trio.Nursery) -> Callable[[list[str]], None]:
+    """The function that opens the port for `pykbroker why`, or for the console."""
+    offer = partial(open_private_port, nursery, broker.reports)
     if HAS_CONSOLE not in os.environ:
         return offer
     from pykbroker.console.findings import ToConsole
 
     console = ToConsole()
-    broker.why.listeners.append(console.tell)
-    return partial(offer, publish=console.publish)
+    broker.listeners.append(console.tell)
+    return partial(offer, publish=console.publish, probed=broker)
 
 
 def _ready(
@@ -162,7 +153,7 @@ class Stops:
     """What makes this process end: signals, STOP_LINE, and the end of standard input."""
 
     def __init__(
-        self, node: "Broker | ControllerNode | OwnBroker", everything: trio.CancelScope, *, is_watched: bool = False
+        self, node: "OwnBroker | ControllerNode", everything: trio.CancelScope, *, is_watched: bool = False
     ) -> None:
         """`is_watched`: who has started this process ends it by force where need be. A second signal is then no haste:
         some tell every process of a service to stop, and its parent tells it once more."""

@@ -156,11 +156,11 @@ def _companions(options: Namespace, config: "BrokerConfig") -> Iterator[list[Com
         yield tasks
         return
     from pykbroker.cli.http_port import open_port
-    from pykbroker.web.own_cluster import call
+    from pykbroker.web.own_cluster import OwnCluster
 
     async def serve(console: Console) -> None:
         await console.ready.wait()
-        await port.serve(partial(call, console), console.reports)
+        await port.serve(OwnCluster(console))
 
     with closing(open_port(options, config)) as port:
         yield [*tasks, serve]

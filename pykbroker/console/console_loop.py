@@ -82,8 +82,8 @@ class Console:
         self._last_request = 0
         self._changed = trio.Event()
         self.ready = trio.Event()
-        self._findings = Findings()
-        self.reports = partial(ask_cluster, self._findings)
+        self.findings = Findings()
+        self.reports = partial(ask_cluster, self.findings)
         self._may_signal_follow = False
         self._code = 0
         self._children: trio.Nursery
@@ -215,7 +215,7 @@ class Console:
             LOG.error("broker %d cannot be started: %s", number, error.strerror)
             code = BROKEN
         self._running.pop(number, None)
-        self._findings.exited(number)
+        self.findings.exited(number)
         self._do(self._supervisor.exited(number, code, trio.current_time()))
         if child.state is State.DIED:
             self._node.server.controller.broker_died(number)
@@ -244,7 +244,7 @@ class Console:
             process.kill()  # the end came before the process
 
     def _take(self, number: int, line: str) -> None:
-        if self._findings.take(number, line):
+        if self.findings.take(number, line):
             return
         address = ready_address(line)
         if address is None:

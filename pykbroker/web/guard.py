@@ -6,6 +6,9 @@ from hmac import compare_digest
 from pykbroker.web.messages import JSON, Refusal, Request
 from pykbroker.web.port import is_loopback
 
+# These tell nothing of the data, and neither an address bar nor a health check sends a token.
+_PUBLIC = re.compile(r"/|/page/[\w/.-]+|/health|/ready")
+
 
 def check(token: str | None, request: Request) -> None:
     """Needs no body. Raises Refusal."""
@@ -13,6 +16,8 @@ def check(token: str | None, request: Request) -> None:
     host = headers.get("host", "").lower()
     if "origin" in headers and headers["origin"].lower() not in (f"http://{host}", f"https://{host}"):
         raise Refusal(403, "a web page of another origin may not call pykbroker")
+    if request.method in ("GET", "HEAD") and _PUBLIC.fullmatch(request.path):
+        return
     if token is not None:
         scheme, _, given = headers.get("authorization", "").partition(" ")
         if scheme.lower() != "bearer" or not compare_digest(given.strip().encode(), token.encode()):

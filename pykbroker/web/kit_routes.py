@@ -1,31 +1,17 @@
 """The test kit's operations as POST /api/NAME, and below /api/kits/ID for fresh kits."""
 
-from collections.abc import Awaitable, Callable
 from difflib import get_close_matches
 from functools import partial
 
-from pykbroker.config.errors import ConfigError
-from pykbroker.errors import KafkaError
-from pykbroker.node.shared_server import StartError
 from pykbroker.testing.remote.catalog import catalog
-from pykbroker.testing.remote.failures import describe
 from pykbroker.testing.remote.values import shape_of, to_json
 from pykbroker.web.fresh_kits import FreshKits, KitOptions
 from pykbroker.web.messages import Refusal, Request, Response, Route, json_response
 from pykbroker.web.openapi import document
 from pykbroker.web.port import Target
+from pykbroker.web.statuses import with_status
 
 _CATALOG = catalog()  # at import, which a worker thread does
-# A wait that runs out is no 408, which some clients answer by sending the request again.
-_STATUS: dict[type[Exception], int] = {
-    ValueError: 400,
-    ConfigError: 400,
-    LookupError: 409,
-    StartError: 409,
-    KafkaError: 422,
-    NotImplementedError: 501,
-    TimeoutError: 504,
-}
 
 
 class KitRoutes:
@@ -41,7 +27,7 @@ class KitRoutes:
             Route("DELETE", r"/api/kits/(\w+)", self._end),
             Route("POST", r"/api(?:/kits/(\w+))?/([\w-]+)", self._call),
         ]
-        return [route._replace(answer=partial(_with_status, route.answer)) for route in routes]
+        return [route._replace(answer=partial(with_status, route.answer)) for route in routes]
 
     async def _describe(self, _: Request) -> Response:
         return json_response(document(_CATALOG))
@@ -65,12 +51,3 @@ class KitRoutes:
         entry = _CATALOG[name]
         target = self._own if kit is None else partial(self._kits.call, kit)
         return json_response(to_json(await target(entry.function, entry.parameters.read(request.json(), name))))
-
-
-async def _with_status(answer: Callable[..., Awaitable[Response]], *arguments: object) -> Response:
-    try:
-        return await answer(*arguments)
-    except (KeyError, IndexError):  # bugs, unlike the kit's own LookupError
-        raise
-    except tuple(_STATUS) as error:
-        return json_response(describe(error), next(code for kind, code in _STATUS.items() if isinstance(error, kind)))

@@ -6,6 +6,7 @@ from inspect import getdoc
 from pykbroker import __version__
 from pykbroker.testing.remote.catalog import Entry
 from pykbroker.testing.remote.values import Schema, shape_of
+from pykbroker.web.api.endpoint import Endpoint, endpoints
 from pykbroker.web.fresh_kits import FreshKit, KitOptions
 from pykbroker.web.telling.routes import STREAM
 from pykbroker.why.event import Event
@@ -38,6 +39,8 @@ def document(catalog: Mapping[str, Entry]) -> Schema:
     for prefix, name, common in (("/api", "", {}), ("/api/kits/{kit}", "kit_", _OF_A_KIT)):
         for path, operation in _telling(name).items():
             paths.setdefault(f"{prefix}/{path}", dict(common))["get"] = operation
+    for one in endpoints():
+        paths.setdefault(one.path, {})[one.method.lower()] = _endpoint(one)
     return {
         "openapi": "3.1.0",
         "info": {"title": "pykbroker", "version": __version__},
@@ -48,6 +51,25 @@ def document(catalog: Mapping[str, Entry]) -> Schema:
             "responses": {"Error": {"description": "What went wrong.", **_content(_ERROR)}},
         },
     }
+
+
+def _endpoint(one: Endpoint) -> Schema:
+    name, arguments = one.method.lower() + one.path.removeprefix("/api").replace("/", "_"), one.parameters.schema
+    body = arguments if one.method == "POST" else None
+    result = _operation(name, getdoc(one.function) or "", body, one.result.schema if one.result else {})
+    if one.result is None:
+        result["responses"]["200"]["content"] = {"*/*": {}}
+    if body is None:
+        result["parameters"] = [
+            {"name": field, "in": "query", "required": field in arguments["required"], **_in_query(schema)}
+            for field, schema in arguments["properties"].items()
+        ]
+    return result
+
+
+def _in_query(schema: Schema) -> Schema:
+    is_nested = any(one.get("type") in ("array", "object") for one in schema.get("anyOf", [schema]))
+    return _content(schema) if is_nested else {"schema": schema}
 
 
 def _telling(prefix: str) -> dict[str, Schema]:

@@ -16,18 +16,23 @@ if TYPE_CHECKING:
     from pykbroker.testing.inside.kit import Kit
     from pykbroker.testing.inside.node import Node
     from pykbroker.web.port import HttpPort
+    from pykbroker.web.probing.probe import Inside
+    from pykbroker.why.event import Event
 
 
 class OwnBroker:
     """Is run and stopped as a Broker is."""
 
-    def __init__(self, config: "BrokerConfig", port: "HttpPort", secured: "Secured | None") -> None:
+    def __init__(self, config: "BrokerConfig", port: "HttpPort | None", secured: "Secured | None") -> None:
+        """A console's broker has no port."""
         self._config = config
         self._port = port
         self._secured = secured
         self._first_life = trio.CancelScope()
         self._shall_end = trio.Event()
         self._node: Node | None = None
+        self._inside: Inside | None = None
+        self.listeners: list[Callable[[Event], None]] = []
         self._first: Broker
         self._kit: Kit
         self._address: tuple[str, int]
@@ -36,6 +41,15 @@ class OwnBroker:
     @property
     def is_serving(self) -> bool:
         return self._node is not None or self._first.is_serving
+
+    @property
+    def ids(self) -> list[int]:
+        return [self._config.node_id]
+
+    @property
+    def bootstrap_servers(self) -> str:
+        host, port = self._address
+        return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
 
     def stop(self) -> None:
         self._shall_end.set()
@@ -50,9 +64,11 @@ class OwnBroker:
         def ready(host: str, port: int) -> None:
             self._address = host, port
             on_ready(host, port)
-            self._nursery.start_soon(self._port.serve, self._call, self.reports, name="http")
+            if self._port is not None:
+                self._nursery.start_soon(self._port.serve, self, name="http")
 
         self._first = Broker(self._config)
+        self._first.why.listeners += self.listeners
         failure: Exception | None = None
         async with trio.open_nursery() as self._nursery:
             try:
@@ -67,7 +83,8 @@ class OwnBroker:
                     await self._kit.nodes.stop()
                     failure = self._kit.nodes.failure
             self._nursery.cancel_scope.cancel()
-        self._port.close()
+        if self._port is not None:
+            self._port.close()
         if failure is not None:
             raise failure
 
@@ -77,7 +94,22 @@ class OwnBroker:
             return await ask_broker(self._first, question)
         return await ask_broker(self._node.broker, question, serves=self._node.is_serving)
 
-    async def _call(self, operation: Callable[..., Awaitable[Any]], arguments: dict[str, Any]) -> Any:
+    async def probe(self, number: int, function: Callable[..., Awaitable[Any]], arguments: dict[str, Any]) -> Any:
+        """Attaches no kit."""
+        from pykbroker.web.probing.probe import Absent, Inside
+
+        broker = self._first if self._node is None else self._node.broker
+        serves = not broker.is_stopping and (self._node is None or self._node.is_serving)
+        if self._inside is not None and not (serves and self._inside.broker is broker):
+            self._inside.client.close()
+            self._inside = None
+        if not serves:
+            raise Absent(f"broker {number} does not serve")
+        if self._inside is None:
+            self._inside = Inside(broker, self._address, self.call, self._nursery)
+        return await function(self._inside, **arguments)
+
+    async def call(self, operation: Callable[..., Awaitable[Any]], arguments: dict[str, Any]) -> Any:
         if self._shall_end.is_set():
             raise LookupError("pykbroker is stopping")
         if self._node is None:

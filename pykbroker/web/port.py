@@ -6,7 +6,7 @@ import socket
 import sys
 from collections.abc import Awaitable, Callable
 from importlib import import_module
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Protocol
 
 import trio
 
@@ -15,7 +15,7 @@ from pykbroker.config.listeners import listeners, security_protocols
 from pykbroker.network.listener import BindError, bind
 from pykbroker.node.shared_server import StartError
 from pykbroker.observability.line_writer import say
-from pykbroker.web.telling.question import Source
+from pykbroker.web.telling.question import Question, Report
 
 if TYPE_CHECKING:
     from pykbroker.config.broker_config import BrokerConfig
@@ -24,6 +24,18 @@ LOG = logging.getLogger("pykbroker.http")
 MAX_CONNECTIONS = 128  # further clients wait in the backlog
 # Runs an operation, with its arguments, on the brokers that the command line has started.
 Target = Callable[[Callable[..., Awaitable[Any]], dict[str, Any]], Awaitable[Any]]
+
+
+class Owner(Protocol):
+    """The brokers that the command line has started: OwnBroker or OwnCluster."""
+
+    @property
+    def ids(self) -> list[int]: ...
+    @property
+    def bootstrap_servers(self) -> str: ...
+    async def reports(self, question: Question) -> list[Report]: ...
+    async def probe(self, number: int, function: Callable[..., Awaitable[Any]], arguments: dict[str, Any]) -> Any: ...
+    async def call(self, operation: Callable[..., Awaitable[Any]], arguments: dict[str, Any]) -> Any: ...
 
 
 def is_loopback(host: str) -> bool:
@@ -60,10 +72,10 @@ class HttpPort:
         for one in self._sockets:
             one.close()
 
-    async def serve(self, target: Target, source: Source) -> None:
+    async def serve(self, owner: Owner) -> None:
         """Tells the address, and serves until cancelled."""
         say(f"pykbroker http: http://{self._host}:{self._sockets[0].getsockname()[1]}", sys.stdout)
-        await serve_site(self._sockets, "pykbroker.web.site", self._token, target, source)
+        await serve_site(self._sockets, "pykbroker.web.site", self._token, owner)
 
 
 async def serve_site(bound: list[socket.socket], module: str, *arguments: object) -> None:

@@ -5,6 +5,7 @@ import subprocess
 import sys
 from contextlib import closing, contextmanager
 from http.client import HTTPConnection
+from urllib.parse import urlencode
 
 COMMAND = [sys.executable, "-m", "pykbroker", "--ephemeral", "--port", "0", "--http-port", "0"]
 JSON = {"Content-Type": "application/json"}
@@ -26,6 +27,12 @@ class Served:
             connection.request(method, path, data, JSON | (headers or {}))
             with connection.getresponse() as response:
                 return response.status, json.load(response)
+
+    def get(self, path, /, **parameters):
+        query = {name: one if isinstance(one, str) else json.dumps(one) for name, one in parameters.items()}
+        status, result = self.ask(f"/api/{path}?{urlencode(query)}", method="GET")
+        assert status == 200, result
+        return result
 
     def call(self, operation, /, **arguments):
         status, result = self.ask(f"/api/{operation}", arguments)

@@ -24,6 +24,8 @@ class Shape(NamedTuple):
 
 
 def to_json(value: Any) -> Any:
+    if type(value) in _PLAIN:
+        return value
     if isinstance(value, (bytes, bytearray, memoryview)):
         try:
             return str(value, "utf-8")
@@ -56,7 +58,10 @@ def shape_of(kind: Any) -> Shape:
         return _dict(*inner)
     if hasattr(kind, "_fields"):
         fields = parameters_of(kind)
-        return Shape({"title": kind.__name__, **fields.schema}, lambda value, name: kind(**fields.read(value, name)))
+        schema = {"title": kind.__name__, **fields.schema}
+        if (text := inspect.getdoc(kind)) and not text.startswith(f"{kind.__name__}("):
+            schema["description"] = text
+        return Shape(schema, lambda value, name: kind(**fields.read(value, name)))
     if isinstance(kind, type) and issubclass(kind, Enum):
         return Shape({"enum": [one.value for one in kind]}, lambda value, _: kind(value))
     raise TypeError(f"{kind} has no form in JSON")

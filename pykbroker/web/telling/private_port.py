@@ -1,4 +1,4 @@
-"""A read-only site on a free loopback port, for callers that know its random token."""
+"""A site on a free loopback port, for callers that know its random token."""
 
 import os
 import socket
@@ -7,7 +7,7 @@ from contextlib import AbstractContextManager, ExitStack
 
 import trio
 
-from pykbroker.web.port import LOG, serve_site
+from pykbroker.web.port import LOG, Owner, serve_site
 from pykbroker.web.telling.cards import Card, published
 from pykbroker.web.telling.question import Source
 
@@ -17,8 +17,12 @@ def open_private_port(
     source: Source,
     addresses: Iterable[str],
     publish: Callable[[Card], AbstractContextManager[None]] = published,
+    probed: Owner | None = None,
 ) -> None:
-    """The port can be found when this returns, and serves until the nursery is cancelled."""
+    """The port can be found when this returns, and serves until the nursery is cancelled.
+
+    `probed`: a console's broker, whose token only the console gets.
+    """
     held, token = ExitStack(), os.urandom(16).hex()
     try:
         listener = held.enter_context(socket.create_server(("127.0.0.1", 0)))
@@ -31,7 +35,7 @@ def open_private_port(
     async def serve() -> None:
         with held:
             try:
-                await serve_site([listener], "pykbroker.web.telling.private_site", token, source)
+                await serve_site([listener], "pykbroker.web.telling.private_site", token, source, probed)
             except Exception:  # as when the site cannot be imported for lack of descriptors: the broker goes on
                 LOG.exception("The port for `pykbroker why` has failed")
 

@@ -1,14 +1,19 @@
-"""The routes of the private port. None of them changes the broker or shows a record."""
+"""The routes of the private port. Only the probes of a console change the broker or show a record."""
 
 from contextlib import nullcontext
+from functools import partial
+from importlib import import_module
+
+import trio
 
 from pykbroker.web.messages import Refusal, Request, Response, Route, json_response
+from pykbroker.web.port import Owner
 from pykbroker.web.routing import Serve, server
 from pykbroker.web.telling.question import Question, Source
 from pykbroker.web.telling.routes import TellingRoutes
 
 
-def open_site(token: str, source: Source) -> nullcontext[Serve]:
+def open_site(token: str, source: Source, probed: Owner | None) -> nullcontext[Serve]:
     async def reports(request: Request) -> Response:
         """For the console."""
         try:
@@ -17,4 +22,13 @@ def open_site(token: str, source: Source) -> nullcontext[Serve]:
             raise Refusal(400, str(error)) from None
         return json_response(await source(question))
 
-    return nullcontext(server(token, [*TellingRoutes(source).routes(), Route("POST", "/api/reports", reports)]))
+    routes = [*TellingRoutes(source).routes(), Route("POST", "/api/reports", reports)]
+    if probed is not None:
+        routes.append(Route("POST", "/api/probe", partial(_probe, probed)))
+    return nullcontext(server(token, routes))
+
+
+async def _probe(owner: Owner, request: Request) -> Response:
+    remote = await trio.to_thread.run_sync(import_module, "pykbroker.web.probing.remote")
+    response: Response = await remote.answer(owner, request)
+    return response

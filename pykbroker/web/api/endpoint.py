@@ -1,0 +1,87 @@
+"""Makes a route of `async def name(site, ...)`. GET takes its arguments from the query, POST from a JSON object."""
+
+import json
+import re
+from collections.abc import Awaitable, Callable
+from contextlib import suppress
+from functools import partial
+from importlib import import_module
+from pkgutil import walk_packages
+from typing import Any, NamedTuple, TypeVar, cast, get_type_hints
+from urllib.parse import parse_qsl
+
+import trio
+
+from pykbroker.testing.remote.values import Schema, Shape, parameters_of, result_of, to_json
+from pykbroker.web.messages import Request, Response, Route, json_response
+from pykbroker.web.port import Owner
+from pykbroker.web.probing.brokers import Brokers
+from pykbroker.web.statuses import with_status
+
+T = TypeVar("T")
+F = TypeVar("F", bound=Callable[..., Awaitable[Any]])
+
+
+class Site:
+    """What an endpoint gets, in the process of the HTTP port. `nursery` lives as long as the port."""
+
+    def __init__(self, owner: Owner, nursery: trio.Nursery) -> None:
+        self.owner = owner
+        self.brokers = Brokers(owner)
+        self.nursery = nursery
+        self._parts: dict[object, object] = {}
+
+    def part(self, kind: Callable[["Site"], T]) -> T:
+        """State that endpoints keep, made at its first use."""
+        if kind not in self._parts:
+            self._parts[kind] = kind(self)
+        return cast("T", self._parts[kind])
+
+
+class Endpoint(NamedTuple):
+    """`result`: None where the function returns a Response of its own."""
+
+    method: str
+    path: str
+    function: Callable[..., Awaitable[Any]]
+    parameters: Shape
+    result: Shape | None
+
+    def route(self, site: Site) -> Route:
+        return Route(self.method, re.escape(self.path), partial(with_status, self._answer, site))
+
+    async def _answer(self, site: Site, request: Request) -> Response:
+        given = request.json() if self.method == "POST" else _from_query(request.query, self.parameters.schema)
+        result = await self.function(site, **self.parameters.read(given, self.path.rpartition("/")[2]))
+        return result if isinstance(result, Response) else json_response(to_json(result))
+
+
+_ENDPOINTS: list[Endpoint] = []
+
+
+def endpoint(method: str, path: str) -> Callable[[F], F]:
+    def register(function: F) -> F:
+        result = None if get_type_hints(function)["return"] is Response else result_of(function)
+        _ENDPOINTS.append(Endpoint(method, path, function, parameters_of(function, skip=1), result))
+        return function
+
+    return register
+
+
+def endpoints() -> list[Endpoint]:
+    """Imports every module of this package, and so is for a worker thread."""
+    package = import_module("pykbroker.web.api")
+    for module in walk_packages(package.__path__, f"{package.__name__}."):
+        import_module(module.name)
+    return sorted(_ENDPOINTS, key=lambda one: one.path)
+
+
+def _from_query(query: str, schema: Schema) -> dict[str, Any]:
+    """A parameter that is no string is written as JSON."""
+    given: dict[str, Any] = dict(parse_qsl(query, keep_blank_values=True))
+    for name, text in given.items():
+        wanted = schema["properties"].get(name, {})
+        if not any(one.get("type") == "string" or "enum" in one for one in wanted.get("anyOf", [wanted])):
+            with suppress(ValueError, RecursionError):  # reading the parameters then names the expected type
+                given[name] = json.loads(text, parse_constant=str)
+    return given

@@ -1,0 +1,109 @@
+// What stands above every view: the address, the tabs, the search, and trouble with the brokers themselves.
+
+import { keepToken } from "./lib/api.js";
+import { h, show } from "./lib/dom.js";
+import { button, href, toast } from "./lib/parts.js";
+import { isProblem } from "./lib/sentences.js";
+
+const TABS = {
+  now: "Now",
+  topics: "Topics",
+  groups: "Groups",
+  events: "What happened",
+  wire: "Wire",
+  cluster: "Cluster",
+  transactions: "Transactions",
+  users: "Users",
+  settings: "Settings",
+  faults: "Faults",
+};
+export const TITLES = { ...TABS, topic: "Topic", group: "Group", find: "Find" };
+
+const header = document.querySelector("header");
+const trouble = document.getElementById("trouble");
+const { style } = document.documentElement;
+let servers = "";
+let problems = 0;
+
+style.colorScheme = localStorage.getItem("theme") ?? "";
+
+export function showHead(view) {
+  draw(view);
+  view.every(3, async () => {
+    try {
+      const [about, events] = await Promise.all([view.get("about"), view.get("events")]);
+      servers = about.bootstrap_servers;
+      problems = events.filter(isProblem).length;
+      show(trouble, missing(about));
+      draw(view);
+    } catch (error) {
+      if (error.status === 401) show(trouble, tokenForm(view));
+      else if (error.status === 0) show(trouble, h("p", error.message));
+      else throw error;
+    }
+  });
+}
+
+function draw(view) {
+  const tab = ([name, title]) =>
+    h("a", { href: href(name), "aria-current": [view.name, `${view.name}s`].includes(name) ? "page" : null },
+      title,
+      name === "events" && problems > 0 && h("b.red", ` ${problems}`, h("span.unseen", " open")));
+  const [first, ...others] = servers.split(",");
+  const label = "Find a topic, group or client";
+  show(header,
+    button("Skip to the view", () => document.querySelector("main").focus(), { class: "skip" }),
+    h("strong", "pykbroker"),
+    first && button([first, others.length > 0 && ` +${others.length}`], copy, { class: "plain mono", title: `Copy ${servers}` }),
+    h("nav", { "aria-label": "Views" }, Object.entries(TABS).map(tab)),
+    h("form", { role: "search", onsubmit: find },
+      h("input", { name: "match", placeholder: "Find  /", "aria-label": label, autocomplete: "off" })),
+    button("◐", switchTheme, { class: "theme plain", "aria-label": "Switch between light and dark" }));
+}
+
+function missing({ absent_brokers: absent, other_brokers: others }) {
+  const named = (ids) => `${ids.length > 1 ? "Brokers" : "Broker"} ${ids.join(", ")}`;
+  return [
+    absent.length > 0 && h("p", `${named(absent)}: not serving. `, h("a", { href: href("cluster") }, "See the cluster")),
+    others.length > 0 && h("p", `${named(others)}: started elsewhere. Records, groups and clients there are not shown here.`),
+  ];
+}
+
+function tokenForm(view) {
+  function onsubmit(event) {
+    event.preventDefault();
+    keepToken(event.currentTarget.elements.token.value.trim());
+    view.refresh();
+  }
+  return h("form.tools", { onsubmit },
+    h("span",
+      sessionStorage.getItem("token") ? "This broker has another token. " : "This broker asks for a token. ",
+      "Give the value of --http-token, or run ", h("code", "pykbroker open"), " on its machine."),
+    h("input", { type: "password", name: "token", "aria-label": "Token", required: true, pattern: "\\s*[!-~]+\\s*" }),
+    h("button.main", "Open"));
+}
+
+async function copy() {
+  // A page that comes by plain HTTP from another machine has no clipboard.
+  await navigator.clipboard?.writeText(servers);
+  toast(navigator.clipboard ? `Copied ${servers}` : servers);
+}
+
+function find(event) {
+  event.preventDefault();
+  location.hash = href("find", { match: event.currentTarget.elements.match.value.trim() });
+  event.currentTarget.reset();
+}
+
+function switchTheme() {
+  const usual = matchMedia("(prefers-color-scheme: dark)").matches ? "dark" : "light";
+  const next = (style.colorScheme || usual) === "dark" ? "light" : "dark";
+  style.colorScheme = next === usual ? "" : next;
+  localStorage.setItem("theme", style.colorScheme);
+}
+
+addEventListener("keydown", (event) => {
+  if (event.key !== "/" || event.target.closest("input, textarea, select, dialog")) return;
+  event.preventDefault();
+  header.querySelector("input").focus();
+});

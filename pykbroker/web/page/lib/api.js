@@ -1,0 +1,31 @@
+// Calls of the HTTP API. A failure is an Error with the broker's message and the `status`.
+
+export const keepToken = (token) => sessionStorage.setItem("token", token);
+
+// Leaves out what is null or empty.
+export function queryOf(parameters = {}) {
+  const text = (value) => (typeof value === "object" ? JSON.stringify(value) : value);
+  const given = Object.entries(parameters).filter(([, value]) => value != null && value !== "");
+  return given.length ? `?${new URLSearchParams(given.map(([name, value]) => [name, text(value)]))}` : "";
+}
+
+export async function request(path, options = {}) {
+  const token = sessionStorage.getItem("token");
+  const headers = { "Content-Type": "application/json", ...(token && { Authorization: `Bearer ${token}` }) };
+  const response = await fetch(`api/${path}`, { ...options, headers }).catch((error) => {
+    throw error.name === "AbortError" ? error : failure("pykbroker does not answer. Does it still run?", 0);
+  });
+  if (response.ok) return response;
+  const isOurs = response.headers.get("Content-Type") === "application/json";
+  throw failure(isOurs ? (await response.json()).message : `HTTP status ${response.status}`, response.status);
+}
+
+export async function get(path, parameters, signal) {
+  return (await request(path + queryOf(parameters), { signal })).json();
+}
+
+export async function post(path, body = {}, signal) {
+  return (await request(path, { method: "POST", body: JSON.stringify(body), signal })).json();
+}
+
+const failure = (message, status) => Object.assign(new Error(message), { status });

@@ -1,0 +1,93 @@
+// What several views are made of.
+
+import { queryOf } from "./api.js";
+import { h, show } from "./dom.js";
+import { number } from "./format.js";
+
+export const href = (view, query) => `#${view}${queryOf(query)}`;
+export const topicLink = (name) => h("a", { href: href("topic", { name }) }, name);
+export const groupLink = (name) => h("a", { href: href("group", { name }) }, name);
+export const clientLink = (client) => h("a", { href: href("wire", { client }) }, client || "(no client id)");
+export const commas = (items) => items.map((item, at) => [at > 0 && ", ", item]);
+export const facts = (...items) => h("div.facts", items.filter(Boolean).map((item) => h("span", item)));
+export const empty = (...advice) => h("p.empty.sheet", advice);
+export const button = (label, onclick, more) => h("button", { type: "button", onclick, ...more }, label);
+export const field = (label, control, hint) => h("label.field", h("span", label), control, hint && h("small", hint));
+
+// columns: [title, row => cell, classes]; "n" is for numbers, "wide" wraps, "hide" is left out on a phone.
+// `detail(row)` may give what an opened row shows below itself.
+export function table(label, columns, rows, { key, detail } = {}) {
+  const line = (row, at) => {
+    const [id, more] = [key ? key(row) : at, detail?.(row)];
+    return [
+      h("tr", { key: id }, columns.map(([, cell, classes]) => h("td", { class: classes }, cell(row)))),
+      more && h("tr.detail", { key: `detail ${id}` }, h("td.wide", { colspan: columns.length }, more)),
+    ];
+  };
+  const head = h("tr", columns.map(([title, , classes]) => h("th", { scope: "col", class: classes }, title)));
+  return h("div.table.sheet", { key: label, role: "group", "aria-label": label, tabindex: 0 },
+    h("table", { "aria-label": label }, h("thead", head), h("tbody", rows.map(line))));
+}
+
+// An input whose text is part of the view's address.
+export function filter(view, name, label) {
+  const oninput = (event) => view.set({ [name]: event.currentTarget.value, skip: null });
+  return h("input", { type: "search", name, placeholder: label, "aria-label": label, value: view.query[name], oninput });
+}
+
+// choices: [value, label]
+export function choice(view, name, label, choices) {
+  const onchange = (event) => view.set({ [name]: event.currentTarget.value, skip: null });
+  const option = ([value, text]) =>
+    h("option", { key: value, value, selected: String(value) === (view.query[name] ?? "") }, text);
+  return h("select", { name, "aria-label": label, onchange }, choices.map(option));
+}
+
+// For an endpoint that takes `skip` and `limit`.
+export function pager(view, total, limit = 100) {
+  const skip = Number(view.query.skip ?? 0);
+  return (total > limit || skip > 0) && h("div.pager.tools",
+    button("Previous", () => view.set({ skip: Math.max(0, skip - limit) }), { disabled: skip === 0 }),
+    button("Next", () => view.set({ skip: skip + limit }), { disabled: skip + limit >= total }),
+    h("span.dim", `${number(Math.min(total, skip + 1))} to ${number(Math.min(total, skip + limit))} of ${number(total)}`));
+}
+
+// A modal form. `submit(values, form)` may throw: the dialog then stays and shows the message.
+export function dialog(title, content, action, submit) {
+  const problem = h("p.red", { role: "alert" });
+  const main = h("button.main", action);
+  async function onsubmit(event) {
+    event.preventDefault();
+    if (main.ariaDisabled) return;
+    main.ariaDisabled = "true";
+    show(problem);
+    try {
+      await submit(Object.fromEntries(new FormData(form)), form);
+      box.close();
+    } catch (error) {
+      show(problem, error.message);
+    }
+    main.ariaDisabled = null;
+  }
+  const buttons = h("div.tools", button("Cancel", () => box.close()), main);
+  const form = h("form", { onsubmit }, h("h2", title), content, problem, buttons);
+  const box = h("dialog.sheet", { "aria-label": title, onclose: () => box.remove() }, form);
+  document.body.append(box);
+  box.showModal();
+  return box;
+}
+
+let toastTimer;
+
+export function toast(message) {
+  const place = document.getElementById("toast");
+  show(place, message);
+  clearTimeout(toastTimer);
+  toastTimer = setTimeout(() => show(place), 6000);
+}
+
+export function download(name, blob) {
+  const address = URL.createObjectURL(blob);
+  h("a", { href: address, download: name }).click();
+  setTimeout(() => URL.revokeObjectURL(address), 60_000);
+}

@@ -1,0 +1,29 @@
+// The events of GET /api/events, each with links to what it is about.
+
+import { h } from "./dom.js";
+import { ago, clock } from "./format.js";
+import { clientLink, facts, groupLink, topicLink } from "./parts.js";
+
+const LEVELS = ["error", "warning", "info"];
+const rank = (event) => (event.ended ? LEVELS.length : LEVELS.indexOf(event.level));
+
+export const isProblem = (event) => !event.ended && event.level !== "info";
+
+// What is still open comes first, the worst at the top.
+export function sentences(events, most = Infinity) {
+  const sorted = events.toSorted((a, b) => rank(a) - rank(b) || b.time - a.time);
+  return h("ul.sentences", sorted.slice(0, most).map(sentence));
+}
+
+function sentence(event) {
+  const [, first, rest] = event.text.match(/^(.*?\.) (.*)$/s) ?? [null, event.text];
+  const [state, time] = [event.ended ? "over" : event.level, event.time * 1000];
+  return h("li", { key: `${event.broker} ${event.id}`, class: state },
+    h("p", first),
+    rest && h("p.dim", rest),
+    facts(
+      h("span", { title: clock(time) }, `${state}, began ${ago(time)}`),
+      event.group && ["group ", groupLink(event.group)],
+      event.topic && ["topic ", topicLink(event.topic)],
+      event.client && ["client ", clientLink(event.client)]));
+}

@@ -1,0 +1,23 @@
+// What happened: every sentence that the brokers have told of late.
+
+import { h } from "../lib/dom.js";
+import { choice, empty, filter } from "../lib/parts.js";
+import { sentences } from "../lib/sentences.js";
+
+export default function (view) {
+  view.every(2, async () => {
+    const all = await view.get("events");
+    const { match = "", state } = view.query;
+    const words = (event) => [event.text, event.group, event.topic, event.client].join(" ").toLowerCase();
+    const events = all.filter((event) => words(event).includes(match.trim().toLowerCase()) && !(state && event.ended));
+    const nothing = all.length
+      ? "No sentence fits the filter."
+      : "Nothing has gone wrong. When a client gets nothing, falls behind or is refused, the broker says why here.";
+    view.show(
+      h("h1", "What happened"),
+      h("div.tools",
+        filter(view, "match", "Name or word"),
+        choice(view, "state", "State", [["", "Open and over"], ["open", "Only open"]])),
+      events.length ? sentences(events) : empty(nothing));
+  });
+}

@@ -1,0 +1,36 @@
+"""The HTTP status of an exception that operations and endpoints raise on purpose."""
+
+from collections.abc import Awaitable, Callable
+
+from pykbroker.config.errors import ConfigError
+from pykbroker.errors import KafkaError
+from pykbroker.node.shared_server import StartError
+from pykbroker.testing.remote.failures import describe
+from pykbroker.web.messages import Response, json_response
+
+# A wait that runs out is no 408, which some clients answer by sending the request again.
+_STATUS: dict[type[Exception], int] = {
+    ValueError: 400,
+    ConfigError: 400,
+    LookupError: 409,
+    StartError: 409,
+    KafkaError: 422,
+    NotImplementedError: 501,
+    TimeoutError: 504,
+}
+
+
+def status_of(error: Exception) -> int | None:
+    """None for a bug, as KeyError and IndexError are."""
+    if isinstance(error, (KeyError, IndexError)):
+        return None
+    return next((code for kind, code in _STATUS.items() if isinstance(error, kind)), None)
+
+
+async def with_status(answer: Callable[..., Awaitable[Response]], *arguments: object) -> Response:
+    try:
+        return await answer(*arguments)
+    except Exception as error:
+        if (status := status_of(error)) is None:
+            raise
+        return json_response(describe(error), status)

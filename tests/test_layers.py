@@ -23,7 +23,7 @@ MAX_FILES = 25
 ONE_AN_API = {"handlers/broker", "handlers/controller"}
 
 LAYERS = {
-    0: {"errors", "ids", "clock", "threads", "verify", "system", "happenings"},
+    0: {"errors", "ids", "clock", "threads", "verify", "system", "happenings", "moments"},
     1: {"protocol", "record"},
     2: {"metadata", "log", "config", "security"},
     3: {"raft", "controller", "replica", "coordinator", "quota", "telemetry"},

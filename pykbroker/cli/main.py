@@ -5,12 +5,15 @@ Exit codes: 0 well, 1 broken, 2 misused, 130 ended by Ctrl-C before it ran.
 
 import sys
 from collections.abc import Callable, Sequence
+from importlib import import_module
 
 from pykbroker import __version__
 from pykbroker.system import terminal
 
 USAGE = """\
 usage: pykbroker [serve] [options]     run a broker (the default)
+       pykbroker demo                  run an online shop to play with
+       pykbroker open                  open the page in a browser
        pykbroker why [NAME]            tell what is wrong, or how a group, topic or client is
        pykbroker watch [-v]            tell what goes wrong as it happens; -v: each request
        pykbroker cluster COMMAND       show, stop, kill and start brokers of serve --brokers N
@@ -23,7 +26,22 @@ usage: pykbroker [serve] [options]     run a broker (the default)
        pykbroker help [PAGE]           read the manual
        pykbroker --version
 Each command explains itself: pykbroker serve --help, pykbroker wire --help."""
-NAMES = ("serve", "why", "watch", "cluster", "format", "info", "random-uuid", "wire", "dump-log", "check-dir", "help")
+COMMANDS = {
+    "serve": "cli.serve:main",
+    "demo": "demo.main:main",
+    "open": "cli.http_port:open_main",
+    "why": "cli.why:why_main",
+    "watch": "cli.why:watch_main",
+    "cluster": "cli.cluster:main",
+    "format": "cli.storage:format_main",
+    "info": "cli.storage:info_main",
+    "random-uuid": "cli.storage:random_uuid_main",
+    "wire": "cli.wire:main",
+    "dump-log": "cli.dump_log:main",
+    "check-dir": "cli.check_dir:main",
+    "help": "cli.help:main",
+}
+NAMES = tuple(COMMANDS)
 
 MISUSED, INTERRUPTED = 2, 130
 
@@ -45,50 +63,11 @@ def _run(given: list[str]) -> int:
         given = ["help"]
     if not given or given[0].startswith("-"):
         given.insert(0, "serve")
-    command = _command(given[0])
-    if command is None:
+    if given[0] not in COMMANDS:
         from pykbroker.cli.words import about_command
 
         print(f"pykbroker: {about_command(given[0], NAMES)}", file=sys.stderr)
         return MISUSED
+    module, _, function = COMMANDS[given[0]].partition(":")
+    command: Callable[[list[str]], int] = getattr(import_module(f"pykbroker.{module}"), function)
     return command(given[1:])
-
-
-def _command(name: str) -> Callable[[list[str]], int] | None:
-    if name == "serve":
-        from pykbroker.cli.serve import main as serve
-
-        return serve
-    if name in ("why", "watch"):
-        from pykbroker.cli.why import watch_main, why_main
-
-        return why_main if name == "why" else watch_main
-    if name == "wire":
-        from pykbroker.cli.wire import main as wire
-
-        return wire
-    if name == "dump-log":
-        from pykbroker.cli.dump_log import main as dump_log
-
-        return dump_log
-    if name == "check-dir":
-        from pykbroker.cli.check_dir import main as check_dir
-
-        return check_dir
-    if name == "cluster":
-        from pykbroker.cli.cluster import main as cluster
-
-        return cluster
-    if name == "help":
-        from pykbroker.cli.help import main as show_help
-
-        return show_help
-    if name in ("format", "info", "random-uuid"):
-        from pykbroker.cli import storage
-
-        return {
-            "format": storage.format_main,
-            "info": storage.info_main,
-            "random-uuid": storage.random_uuid_main,
-        }[name]
-    return None

@@ -9,6 +9,7 @@ from pykbroker.ids import TopicPartition, Uuid
 from pykbroker.log.unified_log import CLIENT, LogAppendInfo, UnifiedLog
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.record.batch import WritableBuffer
+from pykbroker.replica.topic_stats import TopicStats
 from pykbroker.replica.transaction.guard import Verifications
 
 if TYPE_CHECKING:
@@ -72,6 +73,7 @@ class Partition:
         "log",
         "low_watermark_waiters",
         "node_id",
+        "stats",
         "topic_id",
         "topic_partition",
         "verifications",
@@ -79,13 +81,20 @@ class Partition:
     )
 
     def __init__(
-        self, topic_partition: TopicPartition, topic_id: Uuid, node_id: int, log: UnifiedLog, image: "PartitionImage"
+        self,
+        topic_partition: TopicPartition,
+        topic_id: Uuid,
+        node_id: int,
+        log: UnifiedLog,
+        image: "PartitionImage",
+        stats: TopicStats,
     ) -> None:
         """Neither leader nor follower yet: apply() makes it one."""
         self.topic_partition = topic_partition
         self.topic_id = topic_id
         self.node_id = node_id
         self.log = log
+        self.stats = stats
         self.is_leader = False
         self.leader_epoch = NO_EPOCH
         # Where the log ended when this broker became leader.
@@ -197,8 +206,13 @@ class Partition:
         if acks == ACKS_ALL and not self._is_alone:
             self._check_min_isr()
         info = self.log.append_as_leader(records, self.leader_epoch, now_ms, origin, checked)
-        if not info.duplicate and not info.flush_due:
-            self._appended(info.num_bytes)
+        stats = self.stats
+        stats.produces += 1
+        if not info.duplicate:
+            stats.records_in += info.last_offset - info.first_offset + 1
+            stats.bytes_in += info.num_bytes
+            if not info.flush_due:
+                self._appended(info.num_bytes)
         return info
 
     def append_own(self, records: WritableBuffer, now_ms: int) -> int:
@@ -207,8 +221,12 @@ class Partition:
             self.check_leader()
         if not self._is_alone:
             self._check_min_isr()
+        stats, start, size = self.stats, self.log.log_end_offset, len(records)
         end = self.log.append_own(records, self.leader_epoch, now_ms)
-        self._appended(len(records))
+        stats.produces += 1
+        stats.records_in += end - start
+        stats.bytes_in += size
+        self._appended(size)
         return end
 
     def _check_min_isr(self) -> None:
@@ -315,6 +333,10 @@ class Partition:
         """The controller's answer to a proposal. The high watermark may move: the ISR can be down to one."""
         if self.in_sync is None or not self.in_sync.agreed(change, leader_epoch, partition_epoch, isr):
             return
+        if len(isr) > len(change.last_committed.isr):
+            self.stats.isr_expands += 1
+        else:
+            self.stats.isr_shrinks += 1
         logger.info("ISR of %s updated to %s, partition epoch %d", self.topic_partition, isr, partition_epoch)
         if self._advance_high_watermark():
             self._tell_high_watermark()
@@ -324,6 +346,7 @@ class Partition:
         metadata on its way here that knows more."""
         if self.in_sync is None or self.in_sync.state is not change:
             return False
+        self.stats.failed_isr_updates += 1
         if error_code in NOT_APPLIED:
             self.in_sync.rejected(change)
         will_retry = error_code not in NOT_APPLIED and error_code not in AWAIT_METADATA

@@ -19,6 +19,7 @@ from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.record.batch import ATTRIBUTES_OFFSET, TRANSACTIONAL_BIT, iterate_frames, parse_header
 from pykbroker.replica.directory_move import ReplicaDirectories
 from pykbroker.replica.partition import HighWatermarkListener, Partition
+from pykbroker.replica.topic_stats import BrokerTopicStats
 from pykbroker.replica.transaction.markers import append_marker, committed
 from pykbroker.replica.transaction.verifications import check_verified, forget_verification
 from pykbroker.system import read_at
@@ -45,6 +46,7 @@ class ReplicaManager:
         self._config_for = config_for
         # Partitions that fetches wait for at the moment, counted once per fetch.
         self.waiting_rows = 0
+        self.stats = BrokerTopicStats()
         self._partitions: dict[TopicPartition, Partition] = {}
         # The hot path finds a partition without building a TopicPartition.
         self._by_name: dict[str, dict[int, Partition]] = {}
@@ -180,7 +182,8 @@ class ReplicaManager:
         sibling = next(iter(self._by_name.get(tp.topic, {}).values()), None)
         config = self._config_for(tp.topic) if sibling is None else sibling.log.config
         log = self.logs.create(tp, key.topic_id, config, image.directory(self.node_id))
-        partition = self._partitions[tp] = Partition(tp, key.topic_id, self.node_id, log, image)
+        stats = self.stats.of(tp.topic)
+        partition = self._partitions[tp] = Partition(tp, key.topic_id, self.node_id, log, image, stats)
         self._offline.discard(tp)
         self._by_name.setdefault(tp.topic, {})[tp.partition] = partition
         return partition
@@ -201,6 +204,7 @@ class ReplicaManager:
             del siblings[tp.partition]
             if not siblings:
                 del self._by_name[tp.topic]
+                self.stats.forget(tp.topic)
             if self.replication is not None:
                 self.replication.fetchers.remove([partition])
         return partition
@@ -286,6 +290,10 @@ class ReplicaManager:
         """(node id, leader epoch) as far as this broker knows; -1 for none (KIP-951)."""
         image = self._topics.partition(topic, index)
         return (-1, -1) if image is None else (image.leader, image.leader_epoch)
+
+    @property
+    def offline_count(self) -> int:
+        return len(self._offline)
 
     def __iter__(self) -> Iterator[Partition]:
         return iter(list(self._partitions.values()))

@@ -33,7 +33,7 @@ from pykbroker.replica.fetch_read import (
 )
 from pykbroker.replica.fetch_session import FINAL_EPOCH, INITIAL_EPOCH, NO_SESSION, FetchSession
 from pykbroker.replica.fetched_partition import FetchedPartition, FetchRow, RowKey
-from pykbroker.request import RawResponse, RequestContext
+from pykbroker.request import NODE, RawResponse, RequestContext
 from pykbroker.services import Services
 
 if TYPE_CHECKING:
@@ -338,6 +338,7 @@ class Fetch:
 
     async def _told_in_turns(self, fetched: list[FetchedPartition]) -> Told:
         session, session_id = self.session, NO_SESSION
+        self._count(fetched)
         if session is not None:
             session_id = session.id
             news = []
@@ -359,6 +360,7 @@ class Fetch:
             refusal = self._refusal(fetched)
             if refusal is not None:
                 return refusal
+        self._count(fetched)
         if session is not None:
             session_id = session.id
             fetched = self._news(session, fetched)
@@ -368,6 +370,22 @@ class Fetch:
         if self.query.replica_id >= 0:
             self._count_throttled(fetched)
         return fetched, session_id, 0
+
+    def _count(self, fetched: list[FetchedPartition]) -> None:
+        """What the page and the test kit read themselves is left out."""
+        if self.query.replica_id >= 0:
+            for one in fetched:
+                if (partition := one.partition) is not None:
+                    partition.stats.fetches += 1
+                    partition.stats.replication_bytes_out += one.size
+        elif self.ctx.principal != NODE:
+            readers = self.broker.replicas.stats.readers
+            for one in fetched:
+                if (partition := one.partition) is not None:
+                    partition.stats.fetches += 1
+                    partition.stats.bytes_out += one.size
+                    if readers is not None:
+                        readers.count(self.ctx, partition.topic_partition.topic, 0, one.size)
 
     def _refusal(self, fetched: list[FetchedPartition]) -> Told | None:
         """The answer that names nothing, and so tells the session nothing."""

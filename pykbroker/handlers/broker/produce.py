@@ -144,6 +144,15 @@ async def _produce_in_turns(produce: "Produce", topics: Topics) -> RawResponse |
     return await produce.finish()
 
 
+def _count_refusal(partition: Partition, code: int, size: int) -> None:
+    """Kafka counts as failed only the errors that tell the log start offset."""
+    partition.stats.produces += 1
+    if code == ErrorCode.MESSAGE_TOO_LARGE:
+        partition.stats.bytes_rejected += size
+    elif code not in WITHOUT_LOG_START:
+        partition.stats.failed_produces += 1
+
+
 class Produce:
     """One request on its way. `details`: rows that say more than numbers; `required`: high watermarks to wait for;
     `unflushed`: appends that wait for the disk; `later`: batches that take long to check; `refusal`: what is said of a
@@ -214,7 +223,8 @@ class Produce:
         """`where`: of a row that is there already, by default it is the next of the topic that was begun last."""
         if name is None:
             return index, self.refusal, -1, -1, -1
-        partition = self.broker.replicas.find(name, index)
+        replicas = self.broker.replicas
+        partition = replicas.find(name, index)
         if partition is None or not self.is_sound or name in INTERNAL_TOPICS:
             code = self._refuse(name, index, records, partition, where or self._where())
             if code:
@@ -230,6 +240,8 @@ class Produce:
         except TakesLong as late:
             self.later = [*(self.later or ()), (name, partition, records, where or self._where(), late.checked)]
             return index, 0, -1, -1, -1
+        if replicas.stats.writers is not None and not info.duplicate:
+            replicas.stats.writers.count(self.ctx, name, info.last_offset - info.first_offset + 1, info.num_bytes)
         if self.transaction is not None and not info.duplicate:
             self.transaction.on_append(partition, records)
         if info.flush_due:
@@ -271,6 +283,7 @@ class Produce:
 
     def _note(self, error: KafkaError, partition: Partition, records: memoryview) -> None:
         """The rules get only samples of a busy connection's requests, and would miss a single refusal."""
+        _count_refusal(partition, error.code, len(records))
         if len(records) < HEADER_SIZE:
             return
         header = unpack_header(records)

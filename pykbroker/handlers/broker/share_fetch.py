@@ -228,6 +228,8 @@ class ShareFetch:
         leaders: set[int] = set()
         for count, (key, data) in enumerate(chain.from_iterable(answer.items() for answer in answers), 1):
             await pause_after(count)
+            if not data.error_code:
+                self._count(key, len(data.records))
             if session is not None and not _is_news(session, key, data):
                 continue
             if data.error_code in WITH_LEADER:  # clients should ask it instead
@@ -241,6 +243,13 @@ class ShareFetch:
         response.responses = list(topics.values())
         response.node_endpoints = [NodeEndpoint(*row) for row in endpoints(self.broker, self.ctx, leaders)]
         return response
+
+    def _count(self, key: RowKey, size: int) -> None:
+        stats, name = self.broker.replicas.stats, self.broker.replicas.name_of(key[0])
+        if name is not None and name in stats.topics:
+            stats.topics[name].bytes_out += size
+            if stats.readers is not None:
+                stats.readers.count(self.ctx, name, 0, size)
 
 
 def _is_news(session: ShareSession, key: RowKey, data: PartitionData) -> bool:

@@ -1,0 +1,96 @@
+"""What has gone into and out of the topics on this broker since its start. (BrokerTopicStats)"""
+
+from collections import OrderedDict
+
+from pykbroker.happenings.connections import LONGEST_NAME
+from pykbroker.request import NODE, RequestContext
+
+MAX_FLOWS = 5000  # pairs of client and topic, in each direction
+
+
+class TopicStats:
+    """The partitions of a topic share one. As in Kafka, a request counts once for each of its partitions."""
+
+    __slots__ = (
+        "bytes_in",
+        "bytes_out",
+        "bytes_rejected",
+        "failed_isr_updates",
+        "failed_produces",
+        "fetches",
+        "isr_expands",
+        "isr_shrinks",
+        "produces",
+        "records_in",
+        "replication_bytes_in",
+        "replication_bytes_out",
+    )
+
+    def __init__(self) -> None:
+        self.records_in = self.bytes_in = self.bytes_out = self.bytes_rejected = 0
+        self.produces = self.failed_produces = self.fetches = 0
+        self.replication_bytes_in = self.replication_bytes_out = 0
+        self.isr_expands = self.isr_shrinks = self.failed_isr_updates = 0
+
+    def add(self, other: "TopicStats") -> None:
+        for name in self.__slots__:
+            setattr(self, name, getattr(self, name) + getattr(other, name))
+
+
+class Flow:
+    """Between one client and one topic. A reader's `records` stay 0, because fetched bytes are never parsed."""
+
+    __slots__ = ("bytes", "records", "requests")
+
+    def __init__(self) -> None:
+        self.records = self.bytes = self.requests = 0
+
+
+class Flows(OrderedDict[tuple[str, str], Flow]):
+    """By (client id, topic). Beyond MAX_FLOWS the oldest is dropped, and starts at 0 if it comes back."""
+
+    def count(self, ctx: RequestContext, topic: str, records: int, size: int) -> None:
+        if ctx.principal == NODE:
+            return
+        flow = self.get((ctx.client_id or "", topic)) or self._open(ctx.client_id or "", topic)
+        flow.records += records
+        flow.bytes += size
+        flow.requests += 1
+
+    def _open(self, client_id: str, topic: str) -> Flow:
+        flow = self.setdefault((client_id[:LONGEST_NAME], topic), Flow())
+        if len(self) > MAX_FLOWS:
+            self.popitem(last=False)
+        return flow
+
+    def forget(self, topic: str) -> None:
+        for key in [key for key in self if key[1] == topic]:
+            del self[key]
+
+
+class BrokerTopicStats:
+    """`gone` sums up the topics that have left, so that the broker's totals never fall."""
+
+    def __init__(self) -> None:
+        self.topics: dict[str, TopicStats] = {}
+        self.gone = TopicStats()
+        self.writers: Flows | None = None
+        self.readers: Flows | None = None
+
+    def of(self, topic: str) -> TopicStats:
+        return self.topics.setdefault(topic, TopicStats())
+
+    def forget(self, topic: str) -> None:
+        self.gone.add(self.topics.pop(topic))
+        for flows in (self.writers, self.readers):
+            if flows is not None:
+                flows.forget(topic)
+
+    def watch_clients(self) -> tuple[Flows, Flows]:
+        """Writers and readers, counted from the first call until ignore_clients()."""
+        if self.writers is None or self.readers is None:
+            self.writers, self.readers = Flows(), Flows()
+        return self.writers, self.readers
+
+    def ignore_clients(self) -> None:
+        self.writers = self.readers = None

@@ -30,6 +30,11 @@ class StandingFault:
     def state(self) -> FaultState:
         return FaultState(self.id, self.description, self.fired, self.is_lifted)
 
+    @property
+    def is_active(self) -> bool:
+        """Whether a client may still feel the fault."""
+        return not self.is_lifted
+
     def fire(self) -> None:
         self.fired += 1
         self.kit.nodes.changes.happened()

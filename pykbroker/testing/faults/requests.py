@@ -22,6 +22,7 @@ MOST_BYTES = 32 * 1024 * 1024
 class Interceptor(Protocol):
     """What the tap asks of rules.Rules."""
 
+    def may_strike(self) -> bool: ...
     def intercept(self, exchange: Exchange) -> Later | None: ...
     async def review(self, exchange: Exchange, answer: Answer) -> Answer: ...
 
@@ -41,7 +42,20 @@ class Requests(Part):
         self._size = 0
 
     def on_broker(self, node: Node) -> None:
-        node.broker.dispatcher.attach(partial(self._begin, node))
+        is_needed = self.kit.nodes.has_test or (self.rules is not None and self.rules.may_strike())
+        node.broker.dispatcher.attach(partial(self._begin, node) if is_needed else None)
+
+    def on_test(self) -> None:
+        self._set_taps()
+
+    def on_rules_change(self) -> None:
+        """A tap slows every request, so without a test it stays only while a rule needs it."""
+        if not self.kit.nodes.has_test:
+            self._set_taps()
+
+    def _set_taps(self) -> None:
+        for node in self.kit.nodes.all.values():
+            self.on_broker(node)
 
     async def clear(self) -> None:
         self.kept.clear()
@@ -62,8 +76,9 @@ class Requests(Part):
             session.is_past_tap = False
             return refusal
         exchange = self.unanswered[session] = Exchange(node, session, header, bytes(frame))
-        self.kept.append(exchange)
-        self._sizes[exchange] = 0
+        if self.kit.nodes.has_test:
+            self.kept.append(exchange)
+            self._sizes[exchange] = 0
         try:
             self._note(exchange)
             if self.rules is not None and (intercepted := self.rules.intercept(exchange)):

@@ -62,13 +62,23 @@ class Rule(StandingFault):
         match.check(kit)
         super().__init__(kit, description)
         self.match = match
-        self._matched = self._struck = 0
+        self._matched = self._struck = self._paused = 0
         self._random = Random(match.seed)
         self._lifted = trio.Event()
         kit.part(Rules).standing.append(self)
+        kit.part(Requests).on_rules_change()
+
+    @property
+    def is_used_up(self) -> bool:
+        return self._struck == self.match.times
+
+    @property
+    def is_active(self) -> bool:
+        return super().is_active and (not self.is_used_up or self._paused > 0)
 
     async def undo(self) -> None:
         self.kit.part(Rules).standing.remove(self)
+        self.kit.part(Requests).on_rules_change()
         self._lifted.set()
 
     def progress(self, times: int) -> str:
@@ -79,7 +89,7 @@ class Rule(StandingFault):
         match = self.match
         return (
             exchange.key in match.keys
-            and self._struck != match.times
+            and not self.is_used_up
             and match.client_id in (None, exchange.client_id)
             and match.broker in (None, exchange.node.number)
             and exchange.is_about(match.place)
@@ -98,6 +108,8 @@ class Rule(StandingFault):
         if self._matched <= self.match.skip or self._random.random() >= self.match.probability:
             return False
         self._struck += 1
+        if self.is_used_up:
+            self.kit.part(Requests).on_rules_change()
         exchange.faults.append(self.description)
         if not self.is_after:
             self.fire()
@@ -121,10 +133,14 @@ class Rule(StandingFault):
             await event.wait()
             scope.cancel()
 
-        with trio.move_on_after(seconds) as scope:
-            async with trio.open_nursery() as nursery:
-                nursery.start_soon(end_at, stopping)
-                await end_at(self._lifted)
+        self._paused += 1
+        try:
+            with trio.move_on_after(seconds) as scope:
+                async with trio.open_nursery() as nursery:
+                    nursery.start_soon(end_at, stopping)
+                    await end_at(self._lifted)
+        finally:
+            self._paused -= 1
         if stopping.is_set():
             raise ConnectionAbortedError(f"the broker stopped during {self.description}")
 
@@ -136,6 +152,9 @@ class Rules(Part):
         super().__init__(kit)
         self.standing: list[Rule] = []
         kit.part(Requests).rules = self
+
+    def may_strike(self) -> bool:
+        return not all(rule.is_used_up for rule in self.standing)
 
     def intercept(self, exchange: Exchange) -> Later | None:
         """None if the request goes straight to the broker."""

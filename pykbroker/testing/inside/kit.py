@@ -33,6 +33,9 @@ class Part:
     def on_broker(self, node: Node) -> None:
         """The node has a new Broker, at each start; the broker may or may not serve already."""
 
+    def on_test(self) -> None:
+        """A test has begun to use the kit: see Nodes.has_test."""
+
     async def clear(self) -> None:
         """Does this part's share of KafkaBroker.clear()."""
 
@@ -55,6 +58,16 @@ class Kit:
             for node in self.nodes.serving():
                 made.on_broker(node)
         return cast("P", self.parts[kind])
+
+    async def run(self, function: Callable[..., Awaitable[T]], arguments: dict[str, Any]) -> T:
+        """Runs a function of the page, or an operation. The first operation makes the kit record."""
+        if not self.nodes.has_test and function in OPERATIONS.values():
+            self.nodes.has_test = True
+            for node in self.nodes.serving():
+                node.watch_appends()
+            for part in self.parts.values():
+                part.on_test()
+        return await function(self, **arguments)
 
     def _on_broker(self, node: Node) -> None:
         for part in list(self.parts.values()):

@@ -26,6 +26,7 @@ class Cluster(Protocol):
     clock: "WoundClock"
     arrivals: Arrivals
     changes: Changes
+    has_test: bool
     on_broker: Callable[["Node"], None]
     on_metadata: list[Callable[["Node"], None]]
 
@@ -90,8 +91,13 @@ class Node:
         self.port = port
         self.client = InsideClient(broker.dispatcher, (self.host, port), nodes.spread)
         self.is_serving = True
-        broker.follow_metadata(Watcher(broker.replicas, nodes.arrivals, nodes.changes, nodes.clock))
+        if nodes.has_test:
+            self.watch_appends()
         broker.follow_metadata(self)
+
+    def watch_appends(self) -> None:
+        nodes = self._nodes
+        self.broker.follow_metadata(Watcher(self.broker.replicas, nodes.arrivals, nodes.changes, nodes.clock))
 
     def on_metadata_update(self, delta: "MetadataDelta", image: "MetadataImage") -> None:
         self.metadata_offset = image.offset

@@ -40,9 +40,13 @@ class _CheckedChanges(Changes):
 
 
 class Nodes:
-    """Call start() or adopt() once. `controller`: None for a single broker, which is its own."""
+    """Call start() or adopt() once. `controller`: None for a single broker, which is its own.
 
-    def __init__(self, options: Options, secured: Secured | None = None) -> None:
+    `has_test`: False while only the page uses the kit, which then records neither appends nor requests.
+    """
+
+    def __init__(self, options: Options, secured: Secured | None = None, *, has_test: bool = True) -> None:
+        self.has_test = has_test
         self.secured = secured or Secured(has_tls=options.tls, users=options.users)
         self.changes: Changes = _CheckedChanges(self.check)
         self.arrivals = Arrivals()

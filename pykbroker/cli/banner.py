@@ -6,9 +6,16 @@ from collections.abc import Sequence
 from pykbroker import __version__
 from pykbroker.cli.directories import shown, wiping
 from pykbroker.observability.line_writer import say
+from pykbroker.web.port import Page
 
 
-def greet(title: str, addresses: str, directories: Sequence[str] | None, for_clients: Sequence[str] = ()) -> None:
+def greet(
+    title: str,
+    addresses: str,
+    directories: Sequence[str] | None,
+    for_clients: Sequence[str] = (),
+    page: Page | None = None,
+) -> None:
     """`directories`: None when the data go with the broker. `for_clients`: how they come in where it is not plain."""
     stop = f"Ctrl-C stops {'them' if ',' in addresses else 'it'}"
     if directories is None:
@@ -16,7 +23,10 @@ def greet(title: str, addresses: str, directories: Sequence[str] | None, for_cli
     else:
         data = f"data in {', '.join(map(shown, directories))}"
         stop += _and_then(directories)
-    for line in (f"{title}, pykbroker {__version__}", f"bootstrap.servers={addresses}", data, stop, *for_clients):
+    where = [f"bootstrap.servers={addresses}"]
+    if page is not None:
+        where.append(f"the page: {page.url}{', with the token that `pykbroker open` tells' if page.token else ''}")
+    for line in (f"{title}, pykbroker {__version__}", *where, data, stop, *for_clients):
         say(f"  {line}", sys.stderr)
 
 

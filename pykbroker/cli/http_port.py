@@ -14,13 +14,35 @@ if TYPE_CHECKING:
     from pykbroker.web.port import HttpPort
 
 _VARIABLE = "PYKBROKER_HTTP_TOKEN"
+_USUAL_PORT = 9080
 
 
-def open_port(options: Namespace, config: "BrokerConfig") -> "HttpPort":
-    """Raises ConfigError, StartError."""
-    from pykbroker.web.port import HttpPort
+def open_port(options: Namespace, config: "BrokerConfig") -> "HttpPort | None":
+    """None for --http-port off. Raises ConfigError, StartError."""
+    from pykbroker.node.shared_server import StartError
+    from pykbroker.web.port import LOG, HttpPort
 
-    return HttpPort(options.http_host, options.http_port, read_token(options.http_token), config)
+    if options.http_port == "off":
+        return None
+    is_chosen = options.http_port is not None
+    port = options.http_port if is_chosen else _usual_port(options, config)
+    try:
+        return HttpPort(options.http_host, port, read_token(options.http_token), config, is_chosen=is_chosen)
+    except StartError as error:
+        if is_chosen:
+            raise
+        LOG.warning("The broker runs without its page: %s", error)
+        return None
+
+
+def _usual_port(options: Namespace, config: "BrokerConfig") -> int:
+    """A free one for a test's broker (--port 0), and where Kafka's listeners want the usual one."""
+    from pykbroker.config.listeners import listeners
+
+    wanted = {one.port for one in listeners(config)}
+    if options.port:
+        wanted.update(range(options.port, options.port + (options.brokers or 1)))
+    return 0 if options.port == 0 or _USUAL_PORT in wanted else _USUAL_PORT
 
 
 def read_token(option: str | None, flag: str = "--http-token") -> str | None:

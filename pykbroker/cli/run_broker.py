@@ -7,7 +7,7 @@ import sys
 from collections.abc import AsyncIterator, Callable, Iterator
 from contextlib import contextmanager
 from functools import partial
-from typing import TYPE_CHECKING, cast
+from typing import TYPE_CHECKING
 
 import trio
 
@@ -42,14 +42,14 @@ def run(
     cluster_id: str | None = None,
     stop_with_stdin: bool = False,
     prepare: "Callable[[BrokerConfig], BrokerConfig] | None" = None,
-    make_node: "Callable[[BrokerConfig], OwnBroker] | None" = None,
-    on_ready: Callable[[str, int], None],
+    make_node: "Callable[[BrokerConfig], OwnBroker | None]",
+    on_ready: Callable[..., None],
 ) -> int:
-    """Runs a broker until SIGTERM or Ctrl-C; the exit code. `on_ready(host, port)`: it serves.
+    """Runs a broker until SIGTERM or Ctrl-C; the exit code. `on_ready(host, port, page=)`: it serves.
 
     `cluster_id`: what fresh directories get and others must have. `stop_with_stdin`: the end of standard input, which
     belongs to whoever started this process, ends it too. `prepare`: the settings that hang on the data directory.
-    `make_node`: in place of the plain node. Raises StartError, ConfigError.
+    `make_node`: the broker, or None for a controller. Raises StartError, ConfigError.
     """
     gc.set_threshold(*GC_THRESHOLDS)  # a start makes an object or more for each partition, and hardly any cycles
     with _storage(config, ephemeral) as stored:
@@ -57,7 +57,8 @@ def run(
             format_fresh_for(stored, cluster_id)
         if prepare is not None:
             stored = prepare(stored)
-        node = None if make_node is None else make_node(stored)
+        node = make_node(stored)
+        on_ready = partial(on_ready, page=None if node is None else node.page)
         raise_limit()
         unblock()
         try:
@@ -103,8 +104,8 @@ async def _run_until_signal(
     failure: Exception | None = None
     with stop_signals() as signals:
         async with trio.open_nursery() as nursery:
-            node = made or _node(config)
-            offer = _private_port(cast("OwnBroker", node), nursery) if "broker" in config.process_roles else None
+            node = made or _controller(config)
+            offer = None if made is None else _private_port(made, nursery)
             stops = Stops(node, nursery.cancel_scope, is_watched=stop_with_stdin)
             nursery.start_soon(stops.watch_signals, signals, name="signals")
             if stop_with_stdin:
@@ -117,12 +118,7 @@ async def _run_until_signal(
     return failure
 
 
-def _node(config: "BrokerConfig") -> "OwnBroker | ControllerNode":
-    """As process.roles says."""
-    if "broker" in config.process_roles:
-        from pykbroker.web.own_broker import OwnBroker
-
-        return OwnBroker(config, None, None)
+def _controller(config: "BrokerConfig") -> "ControllerNode":
     from pykbroker.node.controller_node import ControllerNode
 
     return ControllerNode(config)
@@ -130,7 +126,7 @@ def _node(config: "BrokerConfig") -> "OwnBroker | ControllerNode":
 
 def _private_port(broker: "OwnBroker", nursery: trio.Nursery) -> Callable[[list[str]], None]:
     """The function that opens the port for `pykbroker why`, or for the console."""
-    offer = partial(open_private_port, nursery, broker.reports)
+    offer = partial(open_private_port, nursery, broker.reports, page=broker.page)
     if HAS_CONSOLE not in os.environ:
         return offer
     from pykbroker.console.findings import ToConsole

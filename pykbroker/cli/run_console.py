@@ -5,7 +5,7 @@ import os
 import sys
 from argparse import Namespace
 from collections.abc import Awaitable, Callable, Iterator, Sequence
-from contextlib import closing, contextmanager
+from contextlib import ExitStack, contextmanager
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
@@ -13,6 +13,7 @@ import trio
 
 from pykbroker.cli.cluster import default_cluster_directory
 from pykbroker.cli.directories import at_home, need_home, shown, temporary_directory
+from pykbroker.cli.http_port import open_port
 from pykbroker.cli.loop_clock import LoopClock
 from pykbroker.cli.main import main
 from pykbroker.cli.run_broker import BROKEN, STOP_LINE, format_fresh_for, read_input, spare_the_garbage_collector
@@ -28,10 +29,11 @@ from pykbroker.network.listener import BindError, bind
 from pykbroker.node.shared_server import StartError
 from pykbroker.observability.line_writer import say, unblock
 from pykbroker.system.processes import has_linux_ways
+from pykbroker.web.own_cluster import OwnCluster
+from pykbroker.web.port import HttpPort, Page
 
 if TYPE_CHECKING:
     from pykbroker.cli.secured import Secured
-    from pykbroker.config.broker_config import BrokerConfig
 
 LOG = logging.getLogger("pykbroker.console")
 Companion = Callable[[Console], Awaitable[None]]
@@ -120,11 +122,17 @@ def _run(plan: Plan, options: Namespace, secured: "Secured | None") -> int:
     on_ready = partial(_announce, plan=plan, command=command, is_ephemeral=options.ephemeral, secured=secured)
     chosen = set(given(plan.config, os.environ, plan.settings))
     try:
-        # In this order, so that no forked broker inherits the HTTP socket.
-        with _launcher() as processes, _companions(options, config) as companions:
+        with _launcher() as processes, ExitStack() as held:
+            companions: list[Companion] = [_watch_stdin] if options.stop_with_stdin else []
+            page = None
+            if port := open_port(options, config):  # after the launcher, so that no forked broker inherits the socket
+                held.callback(port.close)
+                companions.append(partial(_serve_http, port))
+                page = port.page
+            on_ready = partial(on_ready, page=page)
             unblock()
             return trio.run(
-                _run_console, companions, plan, config, chosen, processes, on_ready, command, clock=LoopClock()
+                _run_console, companions, plan, config, chosen, processes, on_ready, command, page, clock=LoopClock()
             )
     except (ConfigError, StartError):
         raise
@@ -148,22 +156,9 @@ def _launcher() -> Iterator[Launcher]:
         yield SpawnedProcesses("pykbroker.cli.run_spawned", STOP_LINE)
 
 
-@contextmanager
-def _companions(options: Namespace, config: "BrokerConfig") -> Iterator[list[Companion]]:
-    """The tasks for --stop-with-stdin and --http-port. Raises ConfigError, StartError."""
-    tasks: list[Companion] = [_watch_stdin] if options.stop_with_stdin else []
-    if options.http_port is None:
-        yield tasks
-        return
-    from pykbroker.cli.http_port import open_port
-    from pykbroker.web.own_cluster import OwnCluster
-
-    async def serve(console: Console) -> None:
-        await console.ready.wait()
-        await port.serve(OwnCluster(console))
-
-    with closing(open_port(options, config)) as port:
-        yield [*tasks, serve]
+async def _serve_http(port: HttpPort, console: Console) -> None:
+    await console.ready.wait()
+    await port.serve(OwnCluster(console))
 
 
 async def _watch_stdin(console: Console) -> None:
@@ -178,7 +173,13 @@ async def _run_console(companions: Sequence[Companion], *arguments: Any) -> int:
 
 
 def _announce(
-    addresses: Sequence[str], plan: Plan, command: str, *, is_ephemeral: bool, secured: "Secured | None" = None
+    addresses: Sequence[str],
+    plan: Plan,
+    command: str,
+    *,
+    is_ephemeral: bool,
+    secured: "Secured | None" = None,
+    page: Page | None = None,
 ) -> None:
     spare_the_garbage_collector()
     joined = ",".join(addresses)
@@ -191,4 +192,4 @@ def _announce(
         from pykbroker.cli.banner import greet
 
         title = f"{plan.brokers} Kafka 4.4 compatible brokers"
-        greet(title, joined, None if is_ephemeral else [plan.directory], for_clients)
+        greet(title, joined, None if is_ephemeral else [plan.directory], for_clients, page)

@@ -5,6 +5,7 @@ import stat
 import sys
 from argparse import ArgumentTypeError, Namespace
 from collections.abc import Mapping, Sequence
+from functools import partial
 from typing import TYPE_CHECKING
 
 from pykbroker import __version__
@@ -16,6 +17,7 @@ if TYPE_CHECKING:
     from pykbroker.cli.users import User
     from pykbroker.config.broker_config import BrokerConfig
     from pykbroker.web.own_broker import OwnBroker
+    from pykbroker.web.port import Page
 
 MISUSED = 2
 DEFAULT_PORT = 9092
@@ -77,7 +79,7 @@ def parser() -> Parser:
     )
     result.add_argument("--brokers", metavar="N", type=int, help="a cluster of N brokers, ports counted up from --port")
     result.add_argument(
-        "--http-port", metavar="PORT", type=_port_or_off, help="the test kit over HTTP, 0: a free port (off)"
+        "--http-port", metavar="PORT", type=_port_or_off, help="for the page and metrics, 0: a free one, off (9080)"
     )
     result.add_argument(
         "--http-host",
@@ -140,20 +142,23 @@ def _run(options: Namespace) -> int:
         cluster_id=cluster_id(os.environ, () if options.ephemeral else config.log_dirs or config.log_dir),
         stop_with_stdin=options.stop_with_stdin,
         prepare=None if secured is None else secured.prepare,
-        make_node=None if options.http_port is None else lambda stored: _with_http(options, stored, secured),
-        on_ready=lambda host, port: _announce(config, host, port, is_ephemeral=options.ephemeral, secured=secured),
+        make_node=lambda stored: _with_http(options, stored, secured),
+        on_ready=partial(_announce, config, is_ephemeral=options.ephemeral, secured=secured),
     )
 
 
-def _with_http(options: Namespace, config: "BrokerConfig", secured: "Secured | None") -> "OwnBroker":
-    """Raises ConfigError, StartError."""
+def _with_http(options: Namespace, config: "BrokerConfig", secured: "Secured | None") -> "OwnBroker | None":
+    """None for a node that is only a controller. Raises ConfigError, StartError."""
     from pykbroker.cli.http_port import open_port
     from pykbroker.config.errors import ConfigError
-    from pykbroker.web.own_broker import OwnBroker
 
-    if "broker" not in config.process_roles:
+    if "broker" in config.process_roles:
+        from pykbroker.web.own_broker import OwnBroker
+
+        return OwnBroker(config, open_port(options, config), secured)
+    if isinstance(options.http_port, int):
         raise ConfigError("--http-port needs a broker, and process.roles makes this node a controller only")
-    return OwnBroker(config, open_port(options, config), secured)
+    return None
 
 
 def secured_by(options: Namespace) -> "Secured | None":
@@ -302,7 +307,13 @@ def default_data_directory() -> str:
 
 
 def _announce(
-    config: "BrokerConfig", host: str, port: int, *, is_ephemeral: bool = False, secured: "Secured | None" = None
+    config: "BrokerConfig",
+    host: str,
+    port: int,
+    *,
+    is_ephemeral: bool = False,
+    secured: "Secured | None" = None,
+    page: "Page | None" = None,
 ) -> None:
     from pykbroker.observability.line_writer import say
 
@@ -316,7 +327,7 @@ def _announce(
 
         paths = [*(config.log_dirs or config.log_dir), *filter(None, [config.metadata_log_dir])]
         directories = None if is_ephemeral else list(dict.fromkeys(paths))
-        greet("Kafka 4.4 compatible broker", address, directories, for_clients)
+        greet("Kafka 4.4 compatible broker", address, directories, for_clients, page)
 
 
 def _host(text: str, prefix: str = "--") -> str:
@@ -333,8 +344,8 @@ def _user(text: str) -> "User":
     return user(text)
 
 
-def _port_or_off(text: str) -> int | None:
-    return None if text.strip().lower() == "off" else _port(text)
+def _port_or_off(text: str) -> int | str:
+    return "off" if text.strip().lower() == "off" else _port(text)
 
 
 def _port(text: str) -> int:

@@ -1,4 +1,4 @@
-"""pykbroker why and pykbroker watch: what a running broker has found wrong."""
+"""pykbroker why, watch and open: what a broker that runs here sees."""
 
 import sys
 import time
@@ -12,6 +12,7 @@ from pykbroker.cli.output import as_json, run_quietly
 from pykbroker.cli.parser import MISUSED, Parser
 from pykbroker.config.errors import ConfigError
 from pykbroker.observability.log_setup import one_line
+from pykbroker.system.browser import open_browser
 from pykbroker.system.runtime import VARIABLE
 from pykbroker.web.telling.cards import Card, running
 from pykbroker.web.telling.client import Client, NoAnswer
@@ -20,6 +21,7 @@ from pykbroker.why import words
 WELL, WRONG = 0, 1
 _USUAL_PORT = 9092
 _HERE = ("", "localhost", "127.0.0.1", "::1", "0.0.0.0")
+_ELSEWHERE = "a broker of another user, container or machine needs --url with its --http-port"
 _FINDING = """\
 Without options the command asks the pykbroker that you run on this machine; of several, the
 one on port 9092. A broker elsewhere, as in a container, needs --http-port there and --url here."""
@@ -36,6 +38,25 @@ def watch_main(arguments: list[str]) -> int:
     parser = Parser("pykbroker watch", "Tells what goes wrong as it happens, until Ctrl-C.", _FINDING)
     parser.add_argument("-v", "--verbose", action="store_true", help="also a line for each request")
     return _run(parser, arguments, _watch)
+
+
+def open_main(arguments: list[str]) -> int:
+    epilog = (
+        "Of several brokers on this machine, the one on port 9092. Prints the address, and the token if there is one."
+    )
+    parser = Parser("pykbroker open", "Opens the page of a running pykbroker in a browser.", epilog)
+    parser.add_argument("--bootstrap", "-b", "--port", metavar="[HOST:]PORT", type=_address, help="which broker")
+    try:
+        card = _find(parser.parse_args(arguments).bootstrap, "a broker elsewhere logs its page's address at the start")
+        if card.page is None:
+            raise NoAnswer(f"{card.addresses[0]} runs without a page: start it with --http-port 9080")
+    except NoAnswer as error:
+        print(f"{parser.prog}: {one_line(str(error))}", file=sys.stderr)
+        return MISUSED
+    # The browser does not get the token, since other users can read a process's arguments.
+    print(card.page if card.page_token is None else f"{card.page}\ntoken: {card.page_token}", flush=True)
+    open_browser(card.page)
+    return WELL
 
 
 def _run(parser: Parser, arguments: list[str], command: Callable[[Client, str, Namespace], int]) -> int:
@@ -66,7 +87,7 @@ def _address(text: str) -> tuple[str, int]:
     return host.strip("[]").lower(), int(port)
 
 
-def _find(wanted: tuple[str, int] | None) -> Card:
+def _find(wanted: tuple[str, int] | None, elsewhere: str = _ELSEWHERE) -> Card:
     """Raises NoAnswer."""
     try:
         cards = running()
@@ -80,7 +101,6 @@ def _find(wanted: tuple[str, int] | None) -> Card:
         return on_port[host]
     if host in _HERE and len(on_port) == 1:
         return next(iter(on_port.values()))
-    elsewhere = "a broker of another user, container or machine needs --http-port there and --url here"
     if not cards:
         raise NoAnswer(f"no pykbroker of yours runs on this machine: `pykbroker` starts one; {elsewhere}")
     others = ", ".join(sorted(card.addresses[0] for card in cards))

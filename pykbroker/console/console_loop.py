@@ -48,6 +48,7 @@ if TYPE_CHECKING:
 
     from pykbroker.config.broker_config import BrokerConfig
     from pykbroker.console.settings import Plan
+    from pykbroker.web.port import Page
 
 LOG = logging.getLogger("pykbroker.console")
 # A request is one short line.
@@ -68,7 +69,9 @@ class Console:
         processes: Launcher,
         on_ready: Callable[[tuple[str, ...]], None],
         command: str,
+        page: "Page | None" = None,
     ) -> None:
+        self._page = page
         self._plan = plan
         self._chosen = chosen
         self._on_ready = on_ready
@@ -175,7 +178,7 @@ class Console:
         elif isinstance(effect, Say):
             LOG.info("%s", effect.text)
         elif isinstance(effect, Announce):
-            open_private_port(self._children, self.reports, effect.addresses)
+            open_private_port(self._children, self.reports, effect.addresses, page=self._page)
             self._on_ready(effect.addresses)
             self.ready.set()
         elif isinstance(effect, Answer):

@@ -86,6 +86,7 @@ class Plan(NamedTuple):
         arguments = ["serve", "--stop-with-stdin", "--log-level", self.log_level, "--log-format", self.log_format]
         if self.config is not None:
             arguments += ["--config", self.config]
+        arguments += ["--http-port", "off"]
         for text in (*self.settings, *_as_texts(defaults), *_as_texts(own)):
             arguments += ["--set", text]
         return arguments

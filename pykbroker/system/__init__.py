@@ -3,6 +3,7 @@
 unix            Linux, macOS: mostly Python's own functions by another name
 windows         Windows: the calls behind them
 windows_files   what it does otherwise with open files and holes
+browser         opening a page for a person
 paths           long paths and reserved names on Windows
 processes       starting another Python; a file for its owner alone
 ports           which ports a program gets

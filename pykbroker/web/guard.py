@@ -21,7 +21,7 @@ def check(token: str | None, request: Request) -> None:
     if token is not None:
         scheme, _, given = headers.get("authorization", "").partition(" ")
         if scheme.lower() != "bearer" or not compare_digest(given.strip().encode(), token.encode()):
-            advice = "send the value of --http-token as the header Authorization: Bearer TOKEN"
+            advice = "send the header Authorization: Bearer TOKEN, with --http-token or what `pykbroker open` tells"
             raise Refusal(401, advice, (("WWW-Authenticate", "Bearer"),))
     # A foreign page can point its own name at this machine, and then has the same origin.
     elif not is_loopback(re.sub(r":[0-9]+$", "", host).strip("[]")):

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from pykbroker.config.broker_config import BrokerConfig
     from pykbroker.testing.inside.kit import Kit
     from pykbroker.testing.inside.node import Node
-    from pykbroker.web.port import HttpPort
+    from pykbroker.web.port import HttpPort, Page
     from pykbroker.web.probing.probe import Inside
     from pykbroker.why.event import Event
 
@@ -24,7 +24,7 @@ class OwnBroker:
     """Is run and stopped as a Broker is."""
 
     def __init__(self, config: "BrokerConfig", port: "HttpPort | None", secured: "Secured | None") -> None:
-        """A console's broker has no port."""
+        """`port`: None with --http-port off, as for a console's broker."""
         self._config = config
         self._port = port
         self._secured = secured
@@ -41,6 +41,14 @@ class OwnBroker:
     @property
     def is_serving(self) -> bool:
         return self._node is not None or self._first.is_serving
+
+    @property
+    def has_kit(self) -> bool:
+        return self._node is not None
+
+    @property
+    def page(self) -> "Page | None":
+        return None if self._port is None else self._port.page
 
     @property
     def ids(self) -> list[int]:
@@ -106,7 +114,7 @@ class OwnBroker:
         if not serves:
             raise Absent(f"broker {number} does not serve")
         if self._inside is None:
-            self._inside = Inside(broker, self._address, self.call, self._nursery)
+            self._inside = Inside(broker, self._address, self, self._nursery)
         return await function(self._inside, **arguments)
 
     async def call(self, operation: Callable[..., Awaitable[Any]], arguments: dict[str, Any]) -> Any:

@@ -2,11 +2,12 @@
 
 import ipaddress
 import logging
+import os
 import socket
 import sys
 from collections.abc import Awaitable, Callable
 from importlib import import_module
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
 
 import trio
 
@@ -22,6 +23,7 @@ if TYPE_CHECKING:
 
 LOG = logging.getLogger("pykbroker.http")
 MAX_CONNECTIONS = 128  # further clients wait in the backlog
+_PAUSE = 5.0  # seconds after a failure
 # Runs an operation, with its arguments, on the brokers that the command line has started.
 Target = Callable[[Callable[..., Awaitable[Any]], dict[str, Any]], Awaitable[Any]]
 
@@ -52,21 +54,27 @@ def _restricts_clients(config: "BrokerConfig") -> bool:
     return has_logins or bool(config.authorizer_class_name or certificates - {"none"})
 
 
+class Page(NamedTuple):
+    url: str
+    token: str | None
+
+
 class HttpPort:
-    def __init__(self, host: str, port: int, token: str | None, config: "BrokerConfig") -> None:
-        """Listens until close(). Raises ConfigError, StartError."""
-        advice = "give --http-token, or set PYKBROKER_HTTP_TOKEN"
+    def __init__(self, host: str, port: int, token: str | None, config: "BrokerConfig", *, is_chosen: bool) -> None:
+        """Listens until close(). `is_chosen`: the user has named the port. Raises ConfigError, StartError."""
         if token is None and not is_loopback(host):
+            advice = "give --http-token, or set PYKBROKER_HTTP_TOKEN"
             raise ConfigError(f"--http-host {host} lets other machines read and break everything: {advice}")
-        if token is None and _restricts_clients(config):
-            raise ConfigError(f"--http-port passes by this broker's logins and authorizer: {advice}")
+        if token is None and _restricts_clients(config):  # the port passes by logins and the authorizer
+            token = os.urandom(16).hex()
         try:
-            self._sockets = bind(host, port)
+            self._sockets = bind(host, port) if is_chosen else _bind_or_free(host, port)
         except BindError as error:
             cause = str(error).partition("; ")[0]  # the advice after it is for Kafka's listeners
             raise StartError(f"{cause}; choose another --http-port or --http-host") from error
-        self._host = "localhost" if host in ("", "0.0.0.0", "::") else f"[{host}]" if ":" in host else host
-        self._token = token
+        host = "localhost" if host in ("", "0.0.0.0", "::") else f"[{host}]" if ":" in host else host
+        self.page = Page(f"http://{host}:{self._sockets[0].getsockname()[1]}", token)
+        self._is_chosen = is_chosen
 
     def close(self) -> None:
         for one in self._sockets:
@@ -74,8 +82,23 @@ class HttpPort:
 
     async def serve(self, owner: Owner) -> None:
         """Tells the address, and serves until cancelled."""
-        say(f"pykbroker http: http://{self._host}:{self._sockets[0].getsockname()[1]}", sys.stdout)
-        await serve_site(self._sockets, "pykbroker.web.site", self._token, owner)
+        if self._is_chosen:  # other scripts may take all of standard output for the ready line
+            say(f"pykbroker http: {self.page.url}", sys.stdout)
+        if not sys.stderr.isatty():  # a terminal has the banner
+            LOG.info("The page is at %s", self.page.url)
+        while True:
+            try:
+                await serve_site(self._sockets, "pykbroker.web.site", self.page.token, owner)
+            except Exception:  # as when descriptors are lacking for an import: the broker goes on
+                LOG.exception("The HTTP port has failed, and begins again")
+            await trio.sleep(_PAUSE)
+
+
+def _bind_or_free(host: str, port: int) -> list[socket.socket]:
+    try:
+        return bind(host, port)
+    except BindError:
+        return bind(host, 0)
 
 
 async def serve_site(bound: list[socket.socket], module: str, *arguments: object) -> None:

@@ -254,11 +254,10 @@ def test_a_file_in_the_place_of_the_data_is_one_line(options: tuple[str, ...], t
     assert f"{tmp_path}/file is a file; choose another with --data-dir" in line
 
 
-def test_a_broken_broker_ends_with_exit_code_1(
-    monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture, tmp_path: Path
-) -> None:
+def test_a_broken_broker_ends_with_exit_code_1(caplog: pytest.LogCaptureFixture, tmp_path: Path) -> None:
     class Broken:
         is_serving = is_stopping = False
+        page = reports = None
 
         def __init__(self, config: BrokerConfig) -> None:
             return
@@ -266,9 +265,8 @@ def test_a_broken_broker_ends_with_exit_code_1(
         async def run(self, on_ready: object) -> None:
             raise ZeroDivisionError("a bug")
 
-    monkeypatch.setattr("pykbroker.node.broker.Broker", Broken)
     with caplog.at_level(logging.CRITICAL):
-        assert run(BrokerConfig({"log.dirs": str(tmp_path)}), on_ready=lambda host, port: None) == BROKEN
+        assert run(BrokerConfig({"log.dirs": str(tmp_path)}), make_node=Broken, on_ready=print) == BROKEN
     assert "ZeroDivisionError: a bug" in caplog.text
 
 

@@ -2,13 +2,12 @@
 
 import json
 import os
-import subprocess
 
 import pytest
 
 from pykbroker.testing.remote.catalog import catalog
 from pykbroker.web.fresh_kits import MAX_KITS
-from tests.web.served import COMMAND, JSON, served
+from tests.web.served import JSON, served
 
 
 @pytest.fixture(scope="module")
@@ -124,20 +123,6 @@ def test_a_token_from_a_file(tmp_path):
         assert api.ask("/api/topics", headers={"Authorization": "Bearer sécret"})[0] == 401
         _, config = api.ask("/api/client_config", headers={"Authorization": "Bearer s3cret", "Host": "kafka"})
         assert config["sasl.username"] == "alice"
-
-
-@pytest.mark.parametrize(
-    "arguments",
-    [
-        "--http-host 0.0.0.0",
-        "--user alice:a",
-        "--user alice:a --brokers 2",
-        "--set authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-    ],
-)
-def test_a_token_is_required(arguments):
-    done = subprocess.run([*COMMAND, *arguments.split()], capture_output=True, text=True, timeout=40, check=False)
-    assert (done.returncode, "give --http-token" in done.stderr) == (2, True), done.stderr
 
 
 def test_a_console_serves_what_it_can_and_ends_with_its_input():

@@ -78,7 +78,7 @@ function tokenForm(view) {
   return h("form.tools", { onsubmit },
     h("span",
       sessionStorage.getItem("token") ? "This broker has another token. " : "This broker asks for a token. ",
-      "Give the value of --http-token, or run ", h("code", "pykbroker open"), " on its machine."),
+      "It is the value of --http-token, and ", h("code", "pykbroker open"), " tells it on the broker's machine."),
     h("input", { type: "password", name: "token", "aria-label": "Token", required: true, pattern: "\\s*[!-~]+\\s*" }),
     h("button.main", "Open"));
 }

@@ -9,7 +9,7 @@ from pykbroker.testing.inside.inside_client import InsideClient
 
 if TYPE_CHECKING:
     from pykbroker.node.broker import Broker
-    from pykbroker.web.port import Target
+    from pykbroker.web.own_broker import OwnBroker
 
 T = TypeVar("T")
 F = TypeVar("F", bound=Callable[..., Awaitable[Any]])
@@ -37,13 +37,18 @@ class Inside:
     `nursery` outlives the broker, so a task in it must end by itself.
     """
 
-    def __init__(self, broker: "Broker", address: tuple[str, int], call_kit: "Target", nursery: trio.Nursery) -> None:
+    def __init__(self, broker: "Broker", address: tuple[str, int], owner: "OwnBroker", nursery: trio.Nursery) -> None:
         self.broker = broker
         self.address = address
         self.client = InsideClient(broker.dispatcher, address, trio.lowlevel.checkpoint)
-        self.call_kit = call_kit
+        self.call_kit = owner.call
+        self._owner = owner
         self.nursery = nursery
         self._parts: dict[object, object] = {}
+
+    @property
+    def has_kit(self) -> bool:
+        return self._owner.has_kit
 
     def part(self, kind: Callable[["Inside"], T]) -> T:
         """State that probes keep in this broker, made at its first use."""

@@ -16,11 +16,13 @@ from pykbroker.system.runtime import runtime_folder
 
 
 class Card(NamedTuple):
-    """`addresses`: HOST:PORT of each broker, as the ready line tells them."""
+    """`addresses`: HOST:PORT of each broker, as the ready line tells them. `page`: the URL of --http-port."""
 
     url: str
     token: str
     addresses: list[str]
+    page: str | None = None
+    page_token: str | None = None
 
 
 @contextmanager

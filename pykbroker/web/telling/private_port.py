@@ -7,7 +7,7 @@ from contextlib import AbstractContextManager, ExitStack
 
 import trio
 
-from pykbroker.web.port import LOG, Owner, serve_site
+from pykbroker.web.port import LOG, Owner, Page, serve_site
 from pykbroker.web.telling.cards import Card, published
 from pykbroker.web.telling.question import Source
 
@@ -18,6 +18,7 @@ def open_private_port(
     addresses: Iterable[str],
     publish: Callable[[Card], AbstractContextManager[None]] = published,
     probed: Owner | None = None,
+    page: Page | None = None,
 ) -> None:
     """The port can be found when this returns, and serves until the nursery is cancelled.
 
@@ -26,7 +27,8 @@ def open_private_port(
     held, token = ExitStack(), os.urandom(16).hex()
     try:
         listener = held.enter_context(socket.create_server(("127.0.0.1", 0)))
-        held.enter_context(publish(Card(f"http://127.0.0.1:{listener.getsockname()[1]}", token, list(addresses))))
+        url = f"http://127.0.0.1:{listener.getsockname()[1]}"
+        held.enter_context(publish(Card(url, token, list(addresses), *(page or (None, None)))))
     except OSError as error:
         held.close()
         LOG.info("`pykbroker why` will not find this broker: %s", error)

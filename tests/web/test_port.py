@@ -1,0 +1,82 @@
+"""Which port the page gets, and who may use it."""
+
+import os
+import socket
+import subprocess
+import sys
+from contextlib import closing
+
+import pytest
+
+from pykbroker.cli import http_port, serve
+from tests.web.served import COMMAND, served
+
+
+def port_for(*arguments):
+    options = serve.parser().parse_args(["--ephemeral", *map(str, arguments)])
+    with closing(http_port.open_port(options, serve.load_config(options, {}))) as port:
+        return int(port.page.url.removeprefix("http://localhost:"))
+
+
+def run_open():
+    return subprocess.run([sys.executable, "-m", "pykbroker", "open"], capture_output=True, text=True, timeout=40)
+
+
+@pytest.fixture(autouse=True)
+def own_cards(tmp_path, monkeypatch):
+    monkeypatch.setenv("PYKBROKER_RUNTIME_DIR", str(tmp_path / "running"))
+
+
+def test_the_usual_port_unless_something_else_wants_it(monkeypatch):
+    with socket.create_server(("127.0.0.1", 0)) as other:
+        usual = other.getsockname()[1]
+        monkeypatch.setattr(http_port, "_USUAL_PORT", usual)
+        assert port_for() != usual
+    assert port_for() == usual
+    assert port_for("--port", 0) != usual
+    assert port_for("--set", f"listeners=PLAINTEXT://localhost:{usual}") != usual
+    assert port_for("--port", usual - 1, "--brokers", 2) != usual
+
+
+@pytest.mark.parametrize("arguments", ["", "--brokers 2", "--http-port OFF"])
+def test_the_log_tells_the_page_and_standard_output_has_only_the_ready_line(arguments):
+    command = [sys.executable, "-m", "pykbroker", "--ephemeral", "--port", "0", "--stop-with-stdin", *arguments.split()]
+    pipe = subprocess.PIPE
+    with subprocess.Popen(command, stdin=pipe, stdout=pipe, stderr=pipe, text=True) as process:
+        assert process.stdout.readline().startswith("pykbroker ready: ")
+        opened = run_open()
+        process.stdin.close()
+        assert process.stdout.read() == ""
+        told = [line.split()[-1] for line in process.stderr if "The page is at" in line]
+    assert told == opened.stdout.split()
+    if "OFF" in arguments:
+        assert "runs without a page" in opened.stderr
+    else:
+        assert len(told) == 1
+
+
+@pytest.mark.parametrize(
+    "arguments",
+    [
+        "--user alice:a",
+        "--user alice:a --brokers 2",
+        "--set authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+    ],
+)
+def test_a_broker_that_restricts_clients_makes_a_token(arguments, capfd):
+    with served(*arguments.split()) as api:
+        url, _, token = run_open().stdout.split()
+        assert url == api.url
+        status, described = api.ask("/api/openapi.json", headers={"Authorization": f"Bearer {token}"}, method="GET")
+        assert status == 200
+        for path in described["paths"].keys() - {"/health", "/ready"}:
+            assert (api.ask(path, method="GET")[0], api.ask(path)[0]) == (401, 401), path
+        assert api.ask("/page/../api/about", method="GET")[0] == 404
+    assert token not in capfd.readouterr().err
+
+
+def test_other_machines_need_a_chosen_token():
+    environment = os.environ | {"PYKBROKER_HTTP_TOKEN": ""}
+    command = [*COMMAND, "--http-host", "0.0.0.0"]
+    done = subprocess.run(command, capture_output=True, text=True, timeout=40, env=environment)
+    assert (done.returncode, "give --http-token" in done.stderr) == (2, True), done.stderr

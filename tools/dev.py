@@ -17,7 +17,7 @@ from typing import NamedTuple
 if __package__ in (None, ""):  # run as a script: the folder above tools/ is where its modules are found
     sys.path[0] = str(Path(__file__).resolve().parent.parent)
 
-from tools import environment
+from tools import debian, environment
 from tools.environment import install, python
 from tools.windows import wine
 
@@ -32,6 +32,8 @@ NEED_JAVA = (
 )
 IN_CI = os.environ.get("CI", "").lower() not in ("", "0", "false")
 OTHER_SYSTEMS = ("win32", "darwin")
+# For the page and for completion; each is also the name of Debian's package.
+PROGRAMS = ("chromium", "zsh", "fish")
 FETCH_JARS = ("tools/oracle/kafka.py", "jars")
 
 # So many failing tests may be run again.
@@ -144,7 +146,7 @@ def test(arguments: argparse.Namespace) -> int:
         # Each of these leaves a core idle. The tests wait for all of them, so that no test runs on a crowded machine.
         with ThreadPoolExecutor() as pool:
             build = pool.submit(folders.enter_context, environment.compiled()) if shutil.which("cc") else None
-            bed = pool.submit(windows_bed)
+            bed = pool.submit(beds)
             pool.submit(python, *FETCH_JARS)  # stock_clients() asks again, and counts a failure
             unchecked = check(arguments)
         outcome = bed.result() & pytest("tests", *TWO) & lowest()
@@ -181,6 +183,14 @@ def windows(_: argparse.Namespace) -> int:
     return conclude(bed if bed.failed else pytest("compat_tests/windows", *ALONE))
 
 
+def beds() -> Outcome:
+    """One after the other, since both use apt-get. A test that lacks its program is skipped, which fails in CI."""
+    missing = [name for name in PROGRAMS if not shutil.which(name)]
+    if missing and not (IN_CI and debian.install(*missing)):
+        print(f"NOTE: some tests need programs; on Debian: {' '.join((*debian.INSTALL, *missing))}", flush=True)
+    return windows_bed()
+
+
 def windows_bed(*, is_asked_for: bool = False) -> Outcome:
     """Makes or renews the bed where it is wanted. Without a bed, pytest says which tests it leaves out."""
     is_wanted = is_asked_for or IN_CI or wine.is_there()
@@ -213,7 +223,7 @@ def pin(_: argparse.Namespace) -> int:
 def compat(arguments: argparse.Namespace) -> int:
     """compat_tests/ against pykbroker, or against --bootstrap HOST:PORT, or with --oracle against the real Kafka."""
     install()
-    return conclude(windows_bed() & stock_clients(arguments))
+    return conclude(beds() & stock_clients(arguments))
 
 
 def conclude(outcome: Outcome) -> int:

@@ -2,7 +2,6 @@
 
 import argparse
 import hashlib
-import os
 import re
 import shutil
 import subprocess
@@ -11,7 +10,7 @@ import tempfile
 import zipfile
 from pathlib import Path
 
-from tools import environment
+from tools import debian, environment
 from tools.windows import wine
 from tools.windows.wine import PYTHON, BedError
 
@@ -51,12 +50,9 @@ def run(*command: str | Path, folder: Path | None = None) -> None:
 def require_wine(*, may_install: bool) -> None:
     if all(map(shutil.which, ("wine", "wineserver", LINKER))):
         return
-    install = ("apt-get", "install", "--no-install-recommends", *DEBIAN)
-    if not (may_install and shutil.which("apt-get") and os.geteuid() == 0):
-        raise BedError(f"Wine or MinGW's linker is missing; on Debian, as root: {' '.join(install)}")
-    patient = ("-qq", "-o", "Acquire::Retries=3", "-o", "DPkg::Lock::Timeout=120")
-    run("apt-get", "update", *patient)
-    run("env", "DEBIAN_FRONTEND=noninteractive", *install, "--yes", *patient)
+    if not (may_install and debian.install(*DEBIAN)):
+        command = " ".join((*debian.INSTALL, *DEBIAN))
+        raise BedError(f"Wine or MinGW's linker is missing; on Debian, as root: {command}")
 
 
 def install_python(scratch: Path) -> None:

@@ -86,7 +86,7 @@ class OwnBroker:
                 failure = error
             if self._node is not None:
                 self._node.ended(failure)
-                if self._node.is_end_expected:
+                if self._node.is_end_expected and self._port is not None:  # a console starts its brokers itself
                     await self._shall_end.wait()
                     await self._kit.nodes.stop()
                     failure = self._kit.nodes.failure
@@ -122,7 +122,7 @@ class OwnBroker:
             raise LookupError("pykbroker is stopping")
         if self._node is None:
             self._attach()
-        return await operation(self._kit, **arguments)
+        return await self._kit.run(operation, arguments)
 
     def _attach(self) -> None:
         from pykbroker.testing.assembly import assemble
@@ -135,7 +135,7 @@ class OwnBroker:
         if self._secured is not None:
             options = options._replace(users=self._secured.users, tls=self._secured.has_tls)
         clock = ProcessClock(cast("LoopClock", trio.lowlevel.current_clock()))
-        nodes = Nodes(options, self._secured)
+        nodes = Nodes(options, self._secured, has_test=False)
         nodes.on_failure = lambda _: self._shall_end.set()
         self._kit = assemble(options, nodes, clock, self._nursery)
         self._node = nodes.adopt(self._nursery, clock, self._first, self._config, host, port, self._first_life)

@@ -9,6 +9,8 @@ from pykbroker.web.telling.question import Question, Report
 
 
 class OwnCluster:
+    has_kit = False
+
     def __init__(self, console: Console) -> None:
         self._console = console
 

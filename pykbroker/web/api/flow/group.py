@@ -1,0 +1,178 @@
+"""How far a group is behind, and whether that is a problem.
+
+A healthy consumer's lag rises between its commits, so a group is judged by where it stood when it last committed.
+"""
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from enum import StrEnum
+from math import inf
+
+from pykbroker.web.api.flow.group_state import GroupState
+from pykbroker.web.api.flow.series import Series
+from pykbroker.web.api.flow.steps import Steps
+from pykbroker.web.api.flow.topic import Partition, Topic
+
+HISTORY = 900.0  # seconds, as are the next
+_LATE = 10.0  # a commit that leaves older records unread is late
+_LONGEST_COMMIT_PAUSE = 45.0  # Kafka Streams commits every 30 s
+_TREND = 10.0
+_MARKER = 1  # the end of a transaction takes an offset, which some clients never commit
+
+
+class Health(StrEnum):
+    KEEPS_UP = "keeps_up"
+    BEHIND = "behind"
+    CATCHES_UP = "catches_up"
+    FALLS_BEHIND = "falls_behind"
+    STUCK = "stuck"
+    PAST_END = "past_end"
+    NO_TOPIC = "no_topic"
+    NO_OFFSETS = "no_offsets"
+    STOPPED = "stopped"
+    PILES_UP = "piles_up"
+    UNKNOWN = "unknown"
+
+
+_BAD = frozenset((Health.FALLS_BEHIND, Health.STUCK, Health.PAST_END, Health.NO_TOPIC, Health.PILES_UP))
+
+
+@dataclass(slots=True)
+class Position:
+    """A group in one partition. The offset has not changed since the sample after `moved_after`."""
+
+    partition: Partition
+    moved_after: float
+    offset: int | None = None
+    lag: int | None = None
+    is_past_end: bool = False
+    lags: Series = field(default_factory=lambda: Series(HISTORY))
+
+    def move(self, offset: int | None, lag: int | None, last_sample: float) -> int:
+        """Returns the number of records that were read."""
+        before, self.offset, partition = self.offset, offset, self.partition
+        if offset != before:
+            self.moved_after = last_sample
+        if offset is None or partition.leader is None:
+            self.lag, self.is_past_end = None, False
+            return 0
+        # A new commit may be past an end that another broker reported a moment earlier.
+        self.is_past_end = offset == before and offset > partition.end
+        left = max(partition.end - max(offset, partition.start), 0)
+        self.lag = left if lag is None else min(lag, left)
+        return 0 if before is None else max(min(offset, partition.end) - before, 0)
+
+    def is_late(self, now: float) -> bool:
+        due = self.partition.ends.at(max(self.moved_after - _LATE, now - _LONGEST_COMMIT_PAUSE))
+        return due is not None and (self.lag or 0) - _MARKER > self.partition.end - due
+
+
+class Group:
+    """`rates`: records per second by topic. `growth`: of the lag, per second. `rules`: of its open warnings."""
+
+    def __init__(self, name: str, state: GroupState, now: float) -> None:
+        self.name = name
+        self.state = state
+        self.coordinator: int | None = None
+        self.positions: dict[tuple[str, int], Position] = {}
+        self.rates: dict[str, float] = {}
+        self.missing: list[str] = []
+        self.rules: list[str] = []
+        self.lag: int | None = None
+        self.growth = 0.0
+        self.health = Health.UNKNOWN
+        self.first_seen = self.seen = self._had_members = now
+        self._was_stopped = -inf
+        self._lone_commits: list[float] = []
+        self._lags = Series()
+        self._read: dict[str, Series] = {}
+
+    @property
+    def is_troubled(self) -> bool:
+        return self.health in _BAD or bool(self.rules)
+
+    def update(self, topics: Mapping[str, Topic], since: float, now: float) -> Steps:
+        """Rates count from `since`."""
+        state, positions, has_read = self.state, {}, False
+        self.missing = [name for name in state.subscribed if name not in topics]
+        names = sorted(name for name in {*state.subscribed, *state.offsets} if name in topics)
+        self._read = {name: self._read.get(name) or Series() for name in names}
+        for name, read in self._read.items():
+            offsets, lags, records = state.offsets.get(name, {}), state.lags.get(name, {}), 0
+            for number, partition in enumerate(topics[name].partitions):
+                one = self.positions.get((name, number))
+                if one is None or one.partition is not partition:
+                    one = Position(partition, self.seen)
+                records += one.move(offsets.get(number), lags.get(number), self.seen)
+                positions[name, number] = one
+            read.add(now, read.latest + records)
+            has_read |= records > 0
+            yield
+        if state.members:
+            self._had_members, self._lone_commits = now, []
+        elif has_read and self._had_members < self.seen:
+            self._lone_commits = [*self._lone_commits[-1:], now]
+        self.positions, self.seen = positions, now
+        if not self._is_active():
+            self._was_stopped = now
+        self._sum_up()
+        yield
+        self.health = self._judge()
+        self.rates = {name: read.rate(since, now) if self._is_active() else 0.0 for name, read in self._read.items()}
+        if self.health is Health.KEEPS_UP:  # the topic's rate is the same, without the jumps of commits
+            self.rates |= {name: topics[name].rate for name in state.subscribed if name in topics}
+
+    def record(self) -> int:
+        """Adds the lags to the history, -1 for none. Returns how many have changed."""
+        return sum(one.lags.add(self.seen, -1 if one.lag is None else one.lag) for one in self.positions.values())
+
+    def offsets_were_set(self) -> None:
+        self._lone_commits = []
+
+    def _sum_up(self) -> None:
+        now, lags = self.seen, [one.lag for one in self.positions.values() if one.lag is not None]
+        self.lag, self.growth = sum(lags) if lags else None, 0.0
+        if self.lag is not None:
+            self._lags.add(now, self.lag)
+            if earlier := self._lags.between(now - 2 * _TREND, now - _TREND):
+                later = self._lags.between(now - _TREND, now)
+                # A lag that has turned to fall is still above its old lows, but a period apart it shows at once.
+                is_turning = self.lag < later[0] and self.lag == min(later)
+                self.growth = (min(later) - (later[0] if is_turning else min(earlier))) / _TREND
+
+    def _is_active(self) -> bool:
+        """Consumers that assign partitions themselves are no members, but commit again and again."""
+        if len(self._lone_commits) < 2:
+            return bool(self.state.members)
+        before, last = self._lone_commits
+        return self.seen - last < min(_LATE + 2 * (last - before), 3 * _LONGEST_COMMIT_PAUSE)
+
+    def _judge(self) -> Health:
+        now, subscribed = self.seen, set(self.state.subscribed)
+        if self.missing and len(self.missing) == len(subscribed):
+            return Health.NO_TOPIC
+        # Offsets stay for a topic that the members no longer want.
+        wanted = [one for (topic, _), one in self.positions.items() if topic in subscribed or not subscribed]
+        if any(one.is_past_end for one in wanted):
+            return Health.PAST_END
+        behind = [one for one in wanted if one.lag]
+        arriving = sum(one.partition.ends.rate(now - _LONGEST_COMMIT_PAUSE, now) for one in behind)
+        if not self._is_active():
+            return Health.PILES_UP if arriving else Health.STOPPED
+        if late := [one for one in behind if one.is_late(now)]:
+            return self._judge_late(late)
+        if any(one.partition.leader is None for one in wanted):
+            return Health.UNKNOWN
+        if all(one.lag is None for one in wanted):
+            return Health.NO_OFFSETS
+        is_recent = sum((one.lag or 0) - _MARKER for one in behind) <= arriving * _LONGEST_COMMIT_PAUSE
+        return Health.KEEPS_UP if is_recent else Health.BEHIND
+
+    def _judge_late(self, late: list[Position]) -> Health:
+        if self.growth < 0:
+            return Health.CATCHES_UP
+        if self.seen - self._was_stopped < 2 * _TREND:  # it has only just begun with its backlog
+            return Health.BEHIND
+        if all(one.moved_after <= self.seen - _LONGEST_COMMIT_PAUSE for one in late):
+            return Health.STUCK
+        return Health.FALLS_BEHIND if self.growth else Health.BEHIND

@@ -1,0 +1,147 @@
+"""GET /api/flow: the part of the picture that is worth showing."""
+
+from collections.abc import Mapping
+from heapq import nsmallest
+from typing import NamedTuple
+
+from pykbroker.metadata.topic_names import is_internal
+from pykbroker.web.api.endpoint import Site, endpoint
+from pykbroker.web.api.flow.picture import Picture, Rates
+from pykbroker.web.api.flow.sampling import Flow
+from pykbroker.web.api.flow.steps import Steps, run
+from pykbroker.web.api.groups.listing import GroupSummary, summary_of
+
+Rank = tuple[bool, int, bool]  # the smallest is shown first
+_MOST_CARDS = 14
+_MOST_BARS = 24
+
+
+class FlowClient(NamedTuple):
+    """`name`: the client id. `topics`: records per second, for the topics that are shown.
+
+    `rules`: of the open warnings and errors that name it. A reader's rates are estimated from bytes."""
+
+    name: str
+    rate: float
+    topics: dict[str, float]
+    rules: list[str]
+
+
+class FlowTopic(NamedTuple):
+    """`partitions`: the records in each of the first 24. `offline`: partitions without a leader behind this port."""
+
+    name: str
+    exists: bool
+    records: int = 0
+    rate: float = 0.0
+    partitions: tuple[int, ...] = ()
+    offline: int = 0
+
+
+class FlowNow(NamedTuple):
+    """`readers` have no group. `askers` want a topic that does not exist, and may be writers or readers.
+
+    `more`: how many of each list are left out."""
+
+    writers: list[FlowClient]
+    topics: list[FlowTopic]
+    groups: list[GroupSummary]
+    readers: list[FlowClient]
+    askers: list[FlowClient]
+    more: dict[str, int]
+
+
+def _rank(is_troubled: bool, rate: float, is_used: bool) -> Rank:
+    """Rates count by their size in bits, so that cards of similar rates do not take turns."""
+    return not is_troubled, -int(rate * 10).bit_length(), not is_used
+
+
+class _Choice:
+    def __init__(self, picture: Picture) -> None:
+        self.result = FlowNow([], [], [], [], [], {})
+        self._picture = picture
+
+    def make(self) -> Steps:
+        picture, result = self._picture, self.result
+        groups, ranks = dict(picture.groups), {}
+        for name, one in groups.items():
+            ranks[name] = _rank(one.is_troubled, sum(one.rates.values()), bool(one.state.members))
+            yield
+        shown = [groups[name] for name in self._best("groups", ranks)]
+        asked = self._asked()
+        troubled = {one.topic for one in picture.troubles if one.topic in picture.topics} | set(asked)
+        troubled |= {name for one in shown if one.is_troubled for name in [*one.missing, *one.rates][:2]}
+        yield from self._choose_topics(troubled, {name for one in shown for name in one.missing} | set(asked))
+        names = {one.name for one in result.topics}
+        result.groups.extend(summary_of(one, names) for one in shown)
+        for kind, rates in (("writers", picture.writers), ("readers", picture.lone_readers), ("askers", asked)):
+            yield from self._choose_clients(kind, rates, names)
+
+    def _best(self, kind: str, ranks: Mapping[str, Rank]) -> list[str]:
+        self.result.more[kind] = max(len(ranks) - _MOST_CARDS, 0)
+        return sorted(name for _, name in nsmallest(_MOST_CARDS, zip(ranks.values(), ranks, strict=True)))
+
+    def _asked(self) -> Rates:
+        picture, asked = self._picture, Rates()
+        for rule, _, topic, client in picture.troubles:
+            if rule == "unknown_topic" and topic and topic not in picture.topics:
+                groups = filter(None, map(picture.groups.get, picture.readers.get(topic, ())))
+                if not any(one.client == client for group in groups for one in group.state.members):
+                    asked.setdefault(topic, {})[client or ""] = 0.0
+        return asked
+
+    def _choose_topics(self, troubled: set[str | None], missing: set[str]) -> Steps:
+        picture = self._picture
+        topics, used = dict(picture.topics), {*picture.readers, *picture.writers, *picture.lone_readers}
+        ranks = dict.fromkeys(missing, _rank(True, 0, True))
+        quiet = _rank(False, 0, False)
+        for name, one in topics.items():
+            if not is_internal(name):
+                is_notable = one.rate or name in used or name in troubled
+                ranks[name] = _rank(name in troubled, one.rate, name in used) if is_notable else quiet
+            yield
+        for name in self._best("topics", ranks):
+            if topic := topics.get(name):
+                bars = tuple(one.end - one.start for one in topic.partitions[:_MOST_BARS])
+                offline = sum(one.leader is None for one in topic.partitions)
+                self.result.topics.append(FlowTopic(name, True, topic.records, topic.rate, bars, offline))
+            else:
+                self.result.topics.append(FlowTopic(name, False))
+
+    def _choose_clients(self, kind: str, rates: Rates, topics: set[str]) -> Steps:
+        totals: dict[str, float] = {}
+        for clients in rates.values():
+            for client, rate in clients.items():
+                totals[client] = totals.get(client, 0.0) + rate
+                yield
+        rules: dict[str | None, set[str]] = {}
+        for one in self._picture.troubles:
+            if one.group is None and (one.topic is None or one.client in rates.get(one.topic, ())):
+                rules.setdefault(one.client, set()).add(one.rule)
+        for name in self._best(kind, {name: _rank(name in rules, rate, True) for name, rate in totals.items()}):
+            own = {topic: rates[topic][name] for topic in sorted(topics) if name in rates.get(topic, ())}
+            getattr(self.result, kind).append(FlowClient(name, totals[name], own, sorted(rules.get(name, ()))))
+
+
+class _Latest:
+    """Chooses once for each sample, however many ask."""
+
+    def __init__(self, site: Site) -> None:
+        self._flow = site.part(Flow)
+        self._made: tuple[float, FlowNow] | None = None
+
+    async def get(self) -> FlowNow:
+        picture = await self._flow.picture()
+        if self._made is None or self._made[0] != picture.now:
+            time, choice = picture.now, _Choice(picture)
+            await run(choice.make())
+            self._made = time, choice.result
+        return self._made[1]
+
+
+@endpoint("GET", "/api/flow")
+async def flow(site: Site) -> FlowNow:
+    """Who writes into which topics and who reads them: of each the 14 most troubled and busiest, by name.
+
+    Rates are records per second over the last 10 s. Counting begins with the first request."""
+    return await site.part(_Latest).get()

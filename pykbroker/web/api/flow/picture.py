@@ -1,0 +1,182 @@
+"""The samples of all brokers put together. Without I/O."""
+
+from collections import defaultdict, deque
+from collections.abc import Iterable
+from math import inf
+from typing import Generic, TypeVar
+
+from pykbroker.web.api.flow.group import HISTORY, Group, Health
+from pykbroker.web.api.flow.group_state import GroupState
+from pykbroker.web.api.flow.scan import Changes, Moved, TopicState, Trouble
+from pykbroker.web.api.flow.series import Series
+from pykbroker.web.api.flow.steps import Steps
+from pykbroker.web.api.flow.topic import Topic
+
+T = TypeVar("T")
+Rates = dict[str, dict[str, float]]  # records per second by topic, and then by client id or group
+
+_RATE_OVER = 10.0  # seconds, as are the next
+_WRITER_STAYS = 300.0
+_READER_STAYS = 10.0
+_ORPHAN_STAYS = 60.0  # a group whose coordinator is down
+_MOST_POINTS = 250_000  # in the histories of all groups, 16 bytes each
+_MOST_LINKS = 20_000
+
+
+class _Reports(Generic[T]):
+    """What each broker has last said of each name."""
+
+    def __init__(self) -> None:
+        self.changed: set[str] = set()
+        self._by_broker: dict[int, dict[str, T]] = {}
+
+    def drop(self, broker: int) -> None:
+        self.changed.update(self._by_broker.pop(broker, ()))
+
+    def take(self, broker: int, changes: dict[str, T | None]) -> None:
+        known = self._by_broker.setdefault(broker, {})
+        self.changed.update(changes)
+        for name, value in changes.items():
+            if value is None:
+                known.pop(name, None)
+            else:
+                known[name] = value
+
+    def of(self, name: str) -> dict[int, T]:
+        return {broker: known[name] for broker, known in self._by_broker.items() if name in known}
+
+
+class _Links:
+    """What moves between clients and topics."""
+
+    def __init__(self, stays: float) -> None:
+        self.rates: Rates = {}
+        self._stays = stays
+        self._links: dict[tuple[str, str], tuple[float, Series]] = {}
+
+    def update(self, moved: Iterable[Moved], samples: deque[float]) -> Steps:
+        now, rates = samples[-1], defaultdict[str, dict[str, float]](dict)
+        for client, topic, records in moved:
+            if link := self._links.get((client, topic)):
+                total = link[1]
+            elif len(self._links) < _MOST_LINKS:
+                total = Series()
+                total.add(samples[max(len(samples) - 2, 0)], 0)
+            else:
+                continue
+            total.add(now, total.latest + records)
+            self._links[client, topic] = now, total
+            yield
+        for (client, topic), (seen, total) in list(self._links.items()):
+            if now - seen > self._stays:
+                del self._links[client, topic]
+            else:
+                rates[topic][client] = total.rate(samples[0], now)
+            yield
+        self.rates = dict(rates)
+
+
+class Picture:
+    """`readers` are groups, `lone_readers` clients without one. The dicts change while a caller awaits."""
+
+    def __init__(self) -> None:
+        self.topics: dict[str, Topic] = {}
+        self.groups: dict[str, Group] = {}
+        self.writers: Rates = {}
+        self.readers: Rates = {}
+        self.lone_readers: Rates = {}
+        self.troubles: list[Trouble] = []
+        self.now = 0.0
+        self._topic_reports: _Reports[TopicState] = _Reports()
+        self._group_reports: _Reports[GroupState] = _Reports()
+        self._written, self._fetched = _Links(_WRITER_STAYS), _Links(_READER_STAYS)
+        self._samples: deque[float] = deque()  # their times, from the one at which rates begin
+        self._flowing: set[str] = set()
+        self._members: dict[tuple[str, str], float] = {}  # when a client last read a topic in a group
+        self._next_record = 0.0
+
+    def update(self, answers: dict[int, list[Changes]], now: float) -> Steps:
+        """`answers`: by broker, and empty for one that does not serve."""
+        self._samples.append(now)
+        while len(self._samples) > 2 and self._samples[1] <= now - _RATE_OVER:
+            self._samples.popleft()
+        for broker, parts in answers.items():
+            yield from self._take(broker, parts)
+        parts = [part for some in answers.values() for part in some]
+        self.troubles = [one for part in parts for one in part.troubles]
+        yield from self._update_topics(now)
+        yield from self._place_groups({broker for broker, some in answers.items() if some}, now)
+        yield from self._update_groups(now)
+        yield from self._written.update((one for part in parts for one in part.written), self._samples)
+        yield from self._fetched.update((one for part in parts for one in part.fetched), self._samples)
+        yield from self._update_lone_readers(now)
+        self.writers, self.now = self._written.rates, now
+
+    def _take(self, broker: int, parts: list[Changes]) -> Steps:
+        if not parts or parts[0].is_first:
+            self._topic_reports.drop(broker)
+            self._group_reports.drop(broker)
+        for part in parts:
+            self._topic_reports.take(broker, part.topics)
+            self._group_reports.take(broker, part.groups)
+            yield
+
+    def _update_topics(self, now: float) -> Steps:
+        names, self._flowing = self._topic_reports.changed | self._flowing, set()
+        self._topic_reports.changed.clear()
+        for name in names:
+            if not (reports := self._topic_reports.of(name)):
+                self.topics.pop(name, None)
+                continue
+            topic, ids = self.topics.get(name), [one[0] for one in reports.values()]
+            if topic is None or topic.id not in ids:
+                topic = self.topics[name] = Topic(name, ids[0])
+            topic.update(reports, now)
+            topic.rate = sum(one.ends.rate(self._samples[0], now) for one in topic.partitions)
+            if topic.rate:
+                self._flowing.add(name)
+            yield
+
+    def _place_groups(self, serving: set[int], now: float) -> Steps:
+        while self._group_reports.changed:
+            group = self.groups.get(name := self._group_reports.changed.pop())
+            if reports := self._group_reports.of(name):
+                broker, state = reports.popitem()
+                group = self.groups[name] = group or Group(name, state, now)
+                group.coordinator, group.state = broker, state
+            elif group and group.coordinator in serving:
+                del self.groups[name]
+            elif group:
+                group.coordinator, group.health, group.lag = None, Health.UNKNOWN, None
+            yield
+
+    def _update_groups(self, now: float) -> Steps:
+        readers: Rates = {}
+        points = 0
+        for name, group in list(self.groups.items()):
+            if group.coordinator is not None:
+                yield from group.update(self.topics, self._samples[0], now)
+                points += group.record() if now >= self._next_record else 0
+            elif now - group.seen > _ORPHAN_STAYS:
+                del self.groups[name]
+                continue
+            group.rules = sorted({one.rule for one in self.troubles if one.group == name})
+            for topic in (*group.rates, *group.missing):
+                readers.setdefault(topic, {})[name] = group.rates.get(topic, 0.0)
+        self.readers = readers
+        if points:
+            self._next_record = now + HISTORY * points / _MOST_POINTS
+
+    def _update_lone_readers(self, now: float) -> Steps:
+        """A Fetch names no group, so the client id decides. Records are estimated from bytes."""
+        lone: Rates = {}
+        members = {}
+        for name, clients in self._fetched.rates.items():
+            in_groups = {one.client for group in self.readers.get(name, ()) for one in self.groups[group].state.members}
+            for client, rate in clients.items():
+                seen = members[client, name] = now if client in in_groups else self._members.get((client, name), -inf)
+                # The last fetches of a member are still counted when it has left.
+                if now - seen > 2 * _READER_STAYS + now - self.now and (topic := self.topics.get(name)):
+                    lone.setdefault(name, {})[client] = rate * topic.records / max(topic.size, 1)
+            yield
+        self.lone_readers, self._members = lone, members

@@ -1,0 +1,89 @@
+"""Samples the brokers for as long as somebody asks, and for a while after."""
+
+import trio
+
+from pykbroker.web.api.endpoint import Site
+from pykbroker.web.api.flow.group import HISTORY
+from pykbroker.web.api.flow.picture import Picture
+from pykbroker.web.api.flow.scan import Changes, changes
+from pykbroker.web.api.flow.steps import run
+from pykbroker.web.port import LOG
+from pykbroker.web.probing.probe import Absent
+
+_SHARE_OF_A_CORE = 0.015
+_SHORTEST_PAUSE, _LONGEST_PAUSE = 1.0, 20.0  # seconds
+_PATIENCE = 5.0  # seconds for a broker that hangs
+
+
+class Flow:
+    """A part of a Site."""
+
+    def __init__(self, site: Site) -> None:
+        self._site = site
+        self._asked_at = 0.0
+        self._forget()
+
+    def _forget(self) -> None:
+        self._picture = Picture()
+        self._tokens: dict[int, str] = {}
+        self._is_running = self._has_answers = False
+        self._wanted, self._next_sample = trio.Event(), trio.Event()
+
+    async def picture(self, *, fresh: bool = False) -> Picture:
+        """The latest. `fresh` waits for a new sample, as is due after a change. Raises Absent."""
+        self._asked_at = trio.current_time()
+        if not self._is_running:
+            self._is_running = True
+            self._site.nursery.start_soon(self._run, name="flow")
+        if fresh or not self._has_answers:
+            self._wanted.set()
+            await self._next_sample.wait()
+        if not self._is_running:
+            raise RuntimeError("sampling the brokers has failed: see the log")
+        if not self._has_answers:
+            raise Absent("no broker serves at the moment")
+        return self._picture
+
+    async def _run(self) -> None:
+        sampled, before = self._next_sample, 0.0
+        try:
+            while trio.current_time() - self._asked_at < HISTORY:
+                sampled, self._next_sample, self._wanted = self._next_sample, trio.Event(), trio.Event()
+                cost = await self._sample()
+                sampled.set()
+                # One costly sample, as the first is, does not slow the next.
+                pause, before = min(cost, before) / _SHARE_OF_A_CORE, cost
+                with trio.move_on_after(min(max(pause, _SHORTEST_PAUSE), _LONGEST_PAUSE)):
+                    await self._wanted.wait()
+        except Exception:  # the page must never stop the broker
+            LOG.exception("Sampling the brokers has failed")
+        finally:
+            sampled.set()
+            self._next_sample.set()
+            self._forget()
+
+    async def _sample(self) -> float:
+        """Returns its CPU seconds."""
+        answers: dict[int, list[Changes]] = {number: [] for number in self._site.brokers.ids}
+        now = trio.current_time()
+        async with trio.open_nursery() as nursery:
+            for number, parts in answers.items():
+                nursery.start_soon(self._ask, number, parts)
+        cost = await run(self._picture.update(answers, now))
+        self._has_answers = any(answers.values())
+        return cost + max((parts[0].cost for parts in answers.values() if parts), default=0.0)
+
+    async def _ask(self, number: int, parts: list[Changes]) -> None:
+        token = self._tokens.pop(number, "")
+        try:
+            while not parts or parts[-1].has_more:
+                with trio.fail_after(_PATIENCE):
+                    part = await self._site.brokers.ask(number, changes, token)
+                if part.is_first:
+                    parts.clear()
+                parts.append(part)
+                token = part.token
+        except (Absent, trio.TooSlowError):
+            parts.clear()
+        else:
+            self._tokens[number] = token

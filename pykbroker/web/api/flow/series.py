@@ -1,0 +1,45 @@
+"""A figure over time."""
+
+from array import array
+from bisect import bisect_right
+
+
+class Series:
+    """Keeps the changes of the last `seconds`, and the value before them."""
+
+    __slots__ = ("_seconds", "_times", "_values")
+
+    def __init__(self, seconds: float = 60.0) -> None:
+        self._seconds = seconds
+        self._times = array("d")
+        self._values = array("q")
+
+    @property
+    def latest(self) -> int:
+        return self._values[-1] if self._values else 0
+
+    def add(self, time: float, value: int) -> bool:
+        """Returns whether the value is a change."""
+        if self._values and self._values[-1] == value:
+            return False
+        old = self._index(time - self._seconds)
+        del self._times[:old], self._values[:old]
+        self._times.append(time)
+        self._values.append(value)
+        return True
+
+    def at(self, time: float) -> int | None:
+        """None before the first value."""
+        return self._values[self._index(time)] if self._times and self._times[0] <= time else None
+
+    def between(self, first: float, last: float) -> list[int]:
+        return self._values[self._index(first) : bisect_right(self._times, last)].tolist()
+
+    def rate(self, since: float, now: float) -> float:
+        """The rise per second."""
+        if not self._times or (seconds := now - max(since, self._times[0])) <= 0:
+            return 0.0
+        return max(self.latest - self._values[self._index(since)], 0) / seconds
+
+    def _index(self, time: float) -> int:
+        return max(bisect_right(self._times, time) - 1, 0)

@@ -1,0 +1,104 @@
+"""One group: members, offsets, lag over time."""
+
+from heapq import nlargest
+from math import ceil
+from typing import NamedTuple
+
+from pykbroker.web.api.endpoint import Site, endpoint
+from pykbroker.web.api.flow.group import HISTORY, Group
+from pykbroker.web.api.flow.group_state import Member, Subtopology
+from pykbroker.web.api.flow.sampling import Flow
+from pykbroker.web.api.groups.listing import GroupSummary, page, summary_of
+
+_MOST_LINES = 12
+_MOST_POINTS = 180
+_MOST_MEMBERS = 200
+_MOST_TOPICS = 20  # of a member
+
+
+class GroupPartition(NamedTuple):
+    """`offset`: the committed one, or a share group's start offset. `start` and `end` are null without a leader."""
+
+    topic: str
+    partition: int
+    start: int | None
+    offset: int | None
+    end: int | None
+    lag: int | None
+    clients: list[str]
+
+
+class LagLine(NamedTuple):
+    """`lags`: the highest of each step, the latest last."""
+
+    topic: str
+    partition: int
+    lags: list[int | None]
+
+
+class GroupDetail(NamedTuple):
+    """`members`: at most 200, the idle first, each with at most 20 topics. `total`: the number of partitions.
+
+    `missing`: subscribed topics that do not exist. `deleted`: records between the offsets and the partitions' starts.
+    `lines`: up to 15 minutes of the 12 listed partitions with most lag, one value every `step` seconds."""
+
+    summary: GroupSummary
+    coordinator: int | None
+    protocol: str
+    epoch: int
+    assignor: str | None
+    members: list[Member]
+    topology: list[Subtopology]
+    missing: list[str]
+    deleted: int
+    total: int
+    partitions: list[GroupPartition]
+    step: int
+    lines: list[LagLine]
+
+
+async def find(site: Site, name: str, *, fresh: bool = False) -> Group:
+    if (found := (await site.part(Flow).picture(fresh=fresh)).groups.get(name)) is None:
+        raise LookupError(f"There is no group {name!r} on the brokers that serve.")
+    return found
+
+
+def _row(group: Group, topic: str, number: int) -> GroupPartition:
+    one = group.positions[topic, number]
+    start, end = (None, None) if one.partition.leader is None else (one.partition.start, one.partition.end)
+    clients = [member.client for member in group.state.members if number in member.partitions.get(topic, ())]
+    return GroupPartition(topic, number, start, one.offset, end, one.lag, sorted(clients))
+
+
+def _history(group: Group, keys: list[tuple[str, int]]) -> tuple[int, list[LagLine]]:
+    first = max(group.first_seen, group.seen - HISTORY)
+    step = max(ceil(round(group.seen - first) / _MOST_POINTS), 1)
+    # Steps lie on a fixed grid, so that a line keeps its shape from one answer to the next.
+    times = range(int(first // step) * step, int(group.seen) + 1, step)
+    lines = []
+    for key in sorted(nlargest(_MOST_LINES, keys, key=lambda key: group.positions[key].lag or 0)):
+        highs = [max(group.positions[key].lags.between(time, time + step), default=-1) for time in times]
+        lines.append(LagLine(*key, [None if lag < 0 else lag for lag in highs]))
+    return step, lines
+
+
+@endpoint("GET", "/api/groups/detail")
+async def group_detail(site: Site, name: str, skip: int = 0, limit: int = 100) -> GroupDetail:
+    """A group's members, offsets and lag over time. `skip` and `limit` choose among its partitions."""
+    group = await find(site, name)
+    state, keys = group.state, list(group.positions)[page(skip, limit)]
+    members = sorted(state.members, key=lambda one: (bool(one.partitions), one.client, one.id))[:_MOST_MEMBERS]
+    return GroupDetail(
+        summary_of(group),
+        group.coordinator,
+        state.protocol,
+        state.epoch,
+        state.assignor,
+        [one._replace(partitions=dict(list(one.partitions.items())[:_MOST_TOPICS])) for one in members],
+        state.topology,
+        group.missing,
+        sum(max(one.partition.start - one.offset, 0) for one in group.positions.values() if one.offset is not None),
+        len(group.positions),
+        [_row(group, *key) for key in keys],
+        *_history(group, keys),
+    )

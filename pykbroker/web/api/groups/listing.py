@@ -1,0 +1,63 @@
+"""GET /api/groups."""
+
+from collections.abc import Container
+from itertools import islice
+from typing import NamedTuple
+
+from pykbroker.web.api.endpoint import Site, endpoint
+from pykbroker.web.api.flow.group import Group, Health
+from pykbroker.web.api.flow.sampling import Flow
+
+_MOST_TOPICS = 20
+_MOST_ROWS = 500
+
+
+class GroupSummary(NamedTuple):
+    """`type`: classic, consumer, share or streams. `state`: as Kafka names it.
+
+    `idle_members` have no partition. `topics`: records read per second, for at most 20 of `topic_count`.
+    `lag` leaves out deleted records and partitions without an offset or a leader; `growth` is its change per second.
+    `rules`: of the open warnings and errors that name the group. `is_troubled`: by these, or by its `health`."""
+
+    name: str
+    type: str
+    state: str
+    members: int
+    idle_members: int
+    topics: dict[str, float]
+    topic_count: int
+    rate: float
+    lag: int | None
+    growth: float
+    health: Health
+    rules: list[str]
+    is_troubled: bool
+
+
+class GroupList(NamedTuple):
+    total: int
+    groups: list[GroupSummary]
+
+
+def summary_of(group: Group, only: Container[str] | None = None) -> GroupSummary:
+    state, rates = group.state, dict.fromkeys(group.missing, 0.0) | group.rates
+    topics = dict(islice((row for row in rates.items() if only is None or row[0] in only), _MOST_TOPICS))
+    is_assigned = state.state == "Stable" and state.protocol == "consumer"
+    idle = sum(not one.partitions and not any(one.tasks.values()) for one in state.members) if is_assigned else 0
+    figures = len(state.members), idle, topics, len(rates), sum(rates.values()), group.lag, group.growth
+    return GroupSummary(group.name, state.type, state.state, *figures, group.health, group.rules, group.is_troubled)
+
+
+def page(skip: int, limit: int) -> slice:
+    if skip < 0 or not 0 <= limit <= _MOST_ROWS:
+        raise ValueError(f"skip must be 0 or more, and limit between 0 and {_MOST_ROWS}")
+    return slice(skip, skip + limit)
+
+
+@endpoint("GET", "/api/groups")
+async def groups(site: Site, match: str = "", kind: str = "", skip: int = 0, limit: int = 100) -> GroupList:
+    """The groups whose name contains `match`, by name. `kind`: only classic, consumer, share or streams groups."""
+    rows, word = page(skip, limit), match.strip().lower()
+    known = (await site.part(Flow).picture()).groups
+    names = sorted(name for name, one in known.items() if word in name.lower() and kind in ("", one.state.type))
+    return GroupList(len(names), [summary_of(known[name]) for name in names[rows]])

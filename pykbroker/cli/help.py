@@ -18,7 +18,7 @@ MAX_WIDTH = 100
 # Of the pages in which a word is, those that have it most.
 MANY = 3
 _SUFFIX = ".md"
-FIRST = "start.md"
+FIRST = ("demo.md", "start.md")
 USAGE = """\
 usage: pykbroker help          list the commands and the pages of the manual
        pykbroker help PAGE     read a page; the first letters of its name will do
@@ -68,7 +68,7 @@ def _run(arguments: Sequence[str]) -> int:
 def read_pages(folder: str = FOLDER) -> list[Page]:
     """The first steps first, the others by name. Raises OSError."""
     pages = []
-    for name in sorted(os.listdir(folder), key=lambda name: (name != FIRST, name)):
+    for name in sorted(os.listdir(folder), key=lambda name: (name not in FIRST, name)):
         if name.endswith(_SUFFIX):
             with open(os.path.join(folder, name), encoding="utf-8") as file:
                 pages.append(Page(name.removesuffix(_SUFFIX), file.read()))

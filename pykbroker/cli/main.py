@@ -29,7 +29,7 @@ Each command explains itself: pykbroker serve --help, pykbroker wire --help."""
 COMMANDS = {
     "serve": "cli.serve:main",
     "demo": "demo.main:main",
-    "open": "cli.http_port:open_main",
+    "open": "cli.why:open_main",
     "why": "cli.why:why_main",
     "watch": "cli.why:watch_main",
     "cluster": "cli.cluster:main",
@@ -68,6 +68,10 @@ def _run(given: list[str]) -> int:
 
         print(f"pykbroker: {about_command(given[0], NAMES)}", file=sys.stderr)
         return MISUSED
-    module, _, function = COMMANDS[given[0]].partition(":")
+    return _command(given[0])(given[1:])
+
+
+def _command(name: str) -> Callable[[list[str]], int]:
+    module, _, function = COMMANDS[name].partition(":")
     command: Callable[[list[str]], int] = getattr(import_module(f"pykbroker.{module}"), function)
-    return command(given[1:])
+    return command

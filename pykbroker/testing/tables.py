@@ -5,18 +5,19 @@ import io
 import json
 import re
 from collections import Counter
-from collections.abc import Iterator
-from itertools import islice
+from collections.abc import Iterable, Iterator
+from itertools import chain, islice
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from pykbroker.config.sources.text_file import decode
 from pykbroker.testing.record import NewRecord, as_bytes
 
 _DELIMITERS = ",;\t|"
 _SAMPLE = 100  # rows by which the delimiter and the header are found
-# Where Windows' Western code page has signs such as €, Latin-1 has control codes.
-_WESTERN = {code: bytes([code]).decode("cp1252", "replace") for code in range(0x80, 0xA0)}
+MAX_PIECE = 100_000_000  # characters of a line or a JSON document, which are held in memory
+LONG_LINE = "a line may have 100 MB at most"
+_CONTROL = re.compile(r"[\x00-\x07\x0e-\x1a\x1c-\x1f]")
+_NOT_UTF8 = re.compile(r"[\udc80-\udcff]")
 
 
 class Row(NamedTuple):
@@ -29,69 +30,128 @@ class Row(NamedTuple):
 
 def read_table(path: Path, key: str | None) -> list[NewRecord]:
     """A record for each row, whose key is the field `key`. Raises OSError, ValueError."""
+    return parse_table(path.read_bytes(), str(path), key)
+
+
+def parse_table(data: bytes, name: str, key: str | None) -> list[NewRecord]:
+    """As read_table, for the content of the file `name`. Raises ValueError."""
     try:
-        text = text_of(path)
-        suffix = path.suffix.lower()
-        is_json = "json" in suffix or (suffix not in (".csv", ".tsv") and text.lstrip().startswith(("{", "[")))
-        rows = _json_rows(text, may_be_whole=suffix not in (".jsonl", ".ndjson")) if is_json else _csv_rows(text, key)
-        return [NewRecord(row.raw, None if key is None else _key(row, key)) for row in rows]
+        return list(records_of(lines_in(data), Path(name).suffix.lower(), key))
     except ValueError as error:
-        raise ValueError(f"{path}: {error}") from None
+        raise ValueError(f"{name}: {error}") from None
 
 
-def text_of(path: Path) -> str:
-    """In whatever encoding the file was saved. Raises OSError, ValueError."""
-    text, guessed = decode(path.read_bytes())
-    return text.translate(_WESTERN) if guessed else text
+def records_of(lines: Iterator[str], suffix: str, key: str | None) -> Iterator[NewRecord]:
+    """Row by row. Where the file's suffix names no format, the first line decides. Raises ValueError."""
+    head = _up_to_text(lines)
+    is_json = "json" in suffix or (suffix not in (".csv", ".tsv") and "".join(head).lstrip().startswith(("{", "[")))
+    lines = chain(head, lines)
+    if is_json:
+        rows = json_lines(lines) if suffix in (".jsonl", ".ndjson") else _json_rows(lines)
+    else:
+        rows = _csv_rows(lines, key)
+    for row in rows:
+        yield NewRecord(row.raw, None if key is None else _key(row, key))
 
 
-def json_lines(text: str) -> Iterator[Row]:
+def lines_in(data: bytes) -> Iterator[str]:
+    """As text_lines, for a file in memory."""
+    return text_lines(io.BufferedReader(io.BytesIO(data)))
+
+
+def text_lines(file: "io.BufferedReader[Any]") -> Iterator[str]:
+    """With their ends, in whatever encoding the file was saved. Closes the file. Raises OSError, ValueError."""
+    encoding = json.detect_encoding(file.peek(4)[:4])
+    with io.TextIOWrapper(file, encoding, "surrogateescape" if "8" in encoding else "strict") as text:
+        try:
+            while line := text.readline(MAX_PIECE):
+                if _CONTROL.search(line):
+                    raise ValueError("it is no text file")
+                if len(line) == MAX_PIECE:
+                    raise ValueError(LONG_LINE)
+                is_western = not line.isascii() and _NOT_UTF8.search(line)
+                yield line.encode(errors="surrogateescape").decode("cp1252", "replace") if is_western else line
+        except UnicodeError:
+            raise ValueError(f"broken {encoding[:6].upper()} text: save it again, best as UTF-8") from None
+
+
+def json_lines(lines: Iterable[str]) -> Iterator[Row]:
     """Each line keeps its own spelling, so that no number loses a digit. Raises ValueError."""
-    for number, line in enumerate(map(str.strip, re.split(r"\r\n|\r|\n", text)), 1):
+    for number, line in enumerate(map(str.strip, lines), 1):
         if line:
-            try:
-                value = json.loads(line)
-            except json.JSONDecodeError as error:
-                raise ValueError(f"line {number} is no JSON: {error.msg} at column {error.colno}") from None
+            value = _json(line, number)
             yield Row(f"line {number}", value, None if value is None else line.encode())
 
 
-def _json_rows(text: str, *, may_be_whole: bool) -> list[Row]:
-    if not may_be_whole or not text.strip():
-        return list(json_lines(text))
+def _json(text: str, first_line: int = 1) -> Any:
     try:
-        whole = json.loads(text)
+        return json.loads(text)
     except json.JSONDecodeError as error:
-        if error.msg != "Extra data":
-            raise ValueError(f"line {error.lineno} is no JSON: {error.msg} at column {error.colno}") from None
-        return list(json_lines(text))
+        line = first_line + error.lineno - 1
+        raise ValueError(f"line {line} is no JSON: {error.msg} at column {error.colno}") from None
+    except RecursionError:
+        raise ValueError(f"the JSON in line {first_line} is nested too deeply") from None
+
+
+def _up_to_text(lines: Iterator[str]) -> list[str]:
+    """Takes lines until one is not blank."""
+    taken = []
+    for line in lines:
+        taken.append(line)
+        if line.strip():
+            break
+    return taken
+
+
+def _json_rows(lines: Iterator[str]) -> Iterator[Row]:
+    """Of JSON lines or of one document; only a document is held in memory."""
+    first, second = _up_to_text(lines), _up_to_text(lines)
+    lines = chain(first, second, lines)
+    if not "".join(first).strip() or ("".join(second).strip() and _is_json(first[-1])):
+        return json_lines(lines)
+    text = io.StringIO()
+    for line in lines:
+        text.write(line)
+        if text.tell() > MAX_PIECE:
+            raise ValueError("a JSON document may have 100 MB at most: write one record a line instead")
+    whole = _json(text.getvalue())
     items = whole if isinstance(whole, list) else [whole]
-    return [Row(f"item {number}", item, as_bytes(item)) for number, item in enumerate(items, 1)]
+    return (Row(f"item {number}", item, as_bytes(item)) for number, item in enumerate(items, 1))
 
 
-def _csv_rows(text: str, key: str | None) -> Iterator[Row]:
+def _is_json(line: str) -> bool:
+    try:
+        _json(line)
+    except ValueError:
+        return False
+    return True
+
+
+def _csv_rows(lines: Iterator[str], key: str | None) -> Iterator[Row]:
     """Each row as an object of texts, by the names in the header."""
-    if said := re.match(r'"?sep=(.)"?(?=[\r\n])', text):
-        delimiter, text = said[1], text[said.end() :]
+    head = list(islice(lines, 10 * _SAMPLE))
+    if head and (said := re.fullmatch(r'"?sep=(.)"?\n', head[0])):
+        delimiter, head[0] = said[1], "\n"
     else:
-        delimiter = max(_DELIMITERS, key=lambda one: _fit(text, one))
-    rows = list(_cells(text, delimiter, strict=True))
+        delimiter = max(_DELIMITERS, key=lambda one: _fit(head, one))
+    rest = _cells(chain(head, lines), delimiter, strict=True)
+    rows = list(islice(rest, _SAMPLE))
     if not rows:
         return
-    at = _header_position([cells for _, cells in rows[:_SAMPLE]], key)
+    at = _header_position([cells for _, cells in rows], key)
     line, names = rows[at]
     if twice := [name for name, count in Counter(filter(None, names)).items() if count > 1]:
         raise ValueError(f"the header in line {line} has the column {twice[0]!r} twice")
-    for number, cells in rows[at + 1 :]:
+    for number, cells in chain(rows[at + 1 :], rest):
         if any(cell and (column >= len(names) or not names[column]) for column, cell in enumerate(cells)):
             raise ValueError(f"line {number} has a value in a column that the header in line {line} does not name")
         value = {name: cell for name, cell in zip(names, cells + [""] * len(names), strict=False) if name}
         yield Row(f"line {number}", value, as_bytes(value))
 
 
-def _cells(text: str, delimiter: str, *, strict: bool) -> Iterator[tuple[int, list[str]]]:
+def _cells(lines: Iterable[str], delimiter: str, *, strict: bool) -> Iterator[tuple[int, list[str]]]:
     """The rows that are not empty, with their line numbers."""
-    reader = csv.reader(io.StringIO(text, newline=None), delimiter=delimiter, skipinitialspace=True, strict=strict)
+    reader = csv.reader(lines, delimiter=delimiter, skipinitialspace=True, strict=strict)
     try:
         for row in reader:
             if any(cells := [cell.strip() for cell in row]):
@@ -100,9 +160,9 @@ def _cells(text: str, delimiter: str, *, strict: bool) -> Iterator[tuple[int, li
         raise ValueError(f"line {reader.line_num} is no CSV: {error}") from None
 
 
-def _fit(text: str, delimiter: str) -> tuple[int, int]:
+def _fit(lines: list[str], delimiter: str) -> tuple[int, int]:
     """How many rows the delimiter cuts into the same number of cells, and that number."""
-    widths = Counter(len(cells) for _, cells in islice(_cells(text, delimiter, strict=False), _SAMPLE))
+    widths = Counter(len(cells) for _, cells in islice(_cells(lines, delimiter, strict=False), _SAMPLE))
     return max(((count, width) for width, count in widths.items() if width > 1), default=(0, 0))
 
 

@@ -64,8 +64,8 @@ class StandardAuthorizer:
     ) -> None:
         """`acls`: those of the newest image; `super_users`: principals, `User:admin`."""
         self._acls = acls
-        self._super_users = frozenset((NODE, *super_users))
-        self._if_no_acl = Verdict(True, "DefaultAllow") if allow_if_no_acl else Verdict(False, "DefaultDeny")
+        self.super_users = frozenset((NODE, *super_users))
+        self.if_no_acl = Verdict(True, "DefaultAllow") if allow_if_no_acl else Verdict(False, "DefaultDeny")
         self._known: Mapping[Uuid, AclImage] = {}
         self._steps: Iterator[None] = iter(())
         # By resource type, pattern type, name and principal: many users may have rules for one name.
@@ -204,7 +204,7 @@ class StandardAuthorizer:
                 prefixes.remove(name)
 
     def _decide(self, principal: str, host: str, operation: int, resource_type: int, name: str) -> Verdict:
-        if principal in self._super_users:
+        if principal in self.super_users:
             return Verdict(True, "SuperUser")
         allows: AclImage | None = None
         has_rules = False
@@ -219,7 +219,7 @@ class StandardAuthorizer:
                     allows = acl
         if allows is not None:
             return Verdict(True, f"MatchingAcl(acl={_shown(allows)})")
-        return Verdict(False, "DefaultDeny") if has_rules else self._if_no_acl
+        return Verdict(False, "DefaultDeny") if has_rules else self.if_no_acl
 
     def _patterns_for(self, resource_type: int, name: str) -> Iterator[tuple[int, int, str]]:
         """Those with rules. The closest first, whose rule that denies is then the one that the audit log names."""

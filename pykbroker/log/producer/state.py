@@ -131,6 +131,10 @@ class ProducerStateManager:
         """Some are open, or ended where the high watermark has not come to."""
         return bool(self._open or self._unreplicated)
 
+    def oldest_open_transaction(self) -> tuple[int, int] | None:
+        """Its first offset and its producer id."""
+        return min((offset, producer) for producer, offset in self._open.items()) if self._open else None
+
     def first_unstable_offset(self) -> int | None:
         """The first offset of the earliest transaction that is open, or whose end is not replicated yet."""
         if not self._open and not self._unreplicated:

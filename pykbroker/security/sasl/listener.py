@@ -107,6 +107,12 @@ class SaslSettings:
         except ValueError as error:
             raise ConfigError(f"oauthbearer.sasl.jaas.config: {error}") from None
 
+    def users(self, mechanism: str) -> list[str]:
+        """The names that JAAS gives a password."""
+        module = self.mechanisms[mechanism]
+        options = {} if module is None or mechanism == OAUTHBEARER else module.options
+        return [name.removeprefix(_USER) for name in options if name.startswith(_USER)]
+
     def longest_session(self, mechanism: str) -> int:
         return self._longest[mechanism]
 

@@ -1,0 +1,1 @@
+"""/api/cluster: `overview` shows the brokers, `partitions` counts their replicas, `actions` changes them."""

@@ -1,0 +1,133 @@
+"""GET /api/cluster."""
+
+from collections import Counter
+from functools import partial
+from typing import NamedTuple
+
+import trio
+
+from pykbroker.ids import Endpoint
+from pykbroker.metadata.features import KRAFT_VERSION
+from pykbroker.metadata.image import BrokerRegistration
+from pykbroker.metadata.topics import TopicsImage
+from pykbroker.pending import in_thread, pause_after
+from pykbroker.protocol.feature_levels import METADATA_VERSIONS
+from pykbroker.protocol.messages.describe_quorum import DescribeQuorumRequest, PartitionData, TopicData
+from pykbroker.system import disk_space
+from pykbroker.web.api.cluster.partitions import PartitionCounts, count_partitions
+from pykbroker.web.api.endpoint import Site, endpoint
+from pykbroker.web.probing.probe import Absent, Inside, probe
+
+_CONTROLLER_PATIENCE = 2.0  # seconds
+
+
+class LogDirectory(NamedTuple):
+    """`size`: bytes of its logs. `free`: bytes left on its disk; null if the disk does not tell."""
+
+    path: str
+    is_online: bool
+    size: int
+    free: int | None
+
+
+class ClusterBroker(NamedTuple):
+    """`state`: serving, stopping, fenced (by the controller) or down. `is_own`: this port can stop and start it.
+    `connections` (of clients) and `directories` are known of own brokers that run."""
+
+    id: int
+    state: str
+    is_own: bool = False
+    listeners: tuple[Endpoint, ...] = ()
+    rack: str | None = None
+    connections: int | None = None
+    directories: tuple[LogDirectory, ...] = ()
+
+
+class Cluster(NamedTuple):
+    """While no broker serves, only `brokers` is filled. `controller` is also null while none answers."""
+
+    brokers: list[ClusterBroker]
+    id: str | None = None
+    controller: int | None = None
+    metadata_version: str | None = None
+    features: dict[str, int] | None = None
+    partitions: PartitionCounts | None = None
+
+
+class _Counted:
+    """Counts the partitions again only when the topics have changed."""
+
+    def __init__(self, _: Inside) -> None:
+        self._last: tuple[TopicsImage, PartitionCounts] | None = None
+
+    async def of(self, topics: TopicsImage) -> PartitionCounts:
+        if self._last is None or self._last[0] is not topics:
+            self._last = topics, await count_partitions(topics)
+        return self._last[1]
+
+
+@probe
+async def from_metadata(inside: Inside) -> Cluster:
+    controller, image = await _controller(inside), inside.broker.image
+    return Cluster(
+        [_registered(one) for one in image.brokers.values()],
+        image.cluster_id,
+        controller,
+        METADATA_VERSIONS[image.features.metadata_version].version,
+        {**image.features.finalized, KRAFT_VERSION: inside.broker.controller.kraft_version},
+        await inside.part(_Counted).of(image.topics),
+    )
+
+
+def _registered(broker: BrokerRegistration) -> ClusterBroker:
+    state = "fenced" if broker.fenced else "stopping" if broker.in_controlled_shutdown else "serving"
+    return ClusterBroker(broker.id, state, listeners=broker.endpoints, rack=broker.rack)
+
+
+async def _controller(inside: Inside) -> int | None:
+    """Metadata would name some broker, as in Kafka."""
+    with trio.move_on_after(_CONTROLLER_PATIENCE):
+        answer = await inside.client.ask(DescribeQuorumRequest([TopicData("__cluster_metadata", [PartitionData(0)])]))
+        return next((row.leader_id for one in answer.topics for row in one.partitions if not row.error_code), None)
+    return None
+
+
+@probe
+async def usage(inside: Inside) -> tuple[int, tuple[LogDirectory, ...]]:
+    logs, sampler = inside.broker.logs, inside.broker.dispatcher.sampler
+    sizes: Counter[str] = Counter()
+    for count, log in enumerate(logs.all(), 1):
+        await pause_after(count)
+        if (directory := logs.directory_of(log.topic_partition)) is not None:
+            sizes[directory.path] += log.size
+    directories = [
+        LogDirectory(one.path, one.is_online, sizes[one.path], await in_thread(partial(_free, one.path)))
+        for one in logs.directories
+    ]
+    return 0 if sampler is None else len(sampler.sessions), tuple(directories)
+
+
+def _free(path: str) -> int | None:
+    try:
+        return disk_space(path)[1]
+    except OSError:
+        return None
+
+
+@endpoint("GET", "/api/cluster")
+async def cluster(site: Site) -> Cluster:
+    """The brokers, the controller, the feature levels, and the partitions that are offline or under-replicated."""
+    running = await site.brokers.ask_all(usage)
+    try:
+        known = await site.brokers.ask_any(from_metadata)
+    except Absent:
+        known = Cluster([])
+    brokers = {one.id: one for one in known.brokers}
+    for number in site.brokers.ids:
+        row = brokers.get(number, ClusterBroker(number, "down"))._replace(is_own=True)
+        if number in running:
+            connections, directories = running[number]
+            brokers[number] = row._replace(connections=connections, directories=directories)
+        else:
+            brokers[number] = row._replace(state="down")
+    return known._replace(brokers=sorted(brokers.values()))

@@ -1,0 +1,55 @@
+"""What the metadata say of all partitions: who leads them, and which lack replicas."""
+
+from collections import Counter
+from typing import NamedTuple
+
+from pykbroker.metadata.topics import TopicsImage
+from pykbroker.pending import pause_after
+
+_MOST_TROUBLED = 100
+
+
+class TroubledPartition(NamedTuple):
+    """`leader` is null while the partition is offline."""
+
+    topic: str
+    partition: int
+    leader: int | None
+    replicas: tuple[int, ...]
+    in_sync: tuple[int, ...]
+
+
+class PartitionCounts(NamedTuple):
+    """`electable`: partitions whose preferred replica is in sync but does not lead. `leaders` and `replicas` are by
+    broker. `troubled` has at most 100 partitions: the offline ones, then the under-replicated ones."""
+
+    total: int
+    offline: int
+    under_replicated: int
+    electable: int
+    leaders: dict[int, int]
+    replicas: dict[int, int]
+    troubled: list[TroubledPartition]
+
+
+async def count_partitions(topics: TopicsImage) -> PartitionCounts:
+    leaders: Counter[int] = Counter()
+    replicas: Counter[int] = Counter()
+    offline, short, internal = [], [], []
+    total = electable = 0
+    for total, (topic, index, one) in enumerate(topics.partitions(), 1):
+        await pause_after(total)
+        replicas.update(one.replicas)
+        if one.leader < 0:
+            offline.append(TroubledPartition(topic.name, index, None, one.replicas, one.isr))
+            continue
+        leaders[one.leader] += 1
+        electable += one.replicas[0] != one.leader and one.replicas[0] in one.isr
+        if len(one.isr) < len(one.replicas) - len(one.adding_replicas):
+            row = TroubledPartition(topic.name, index, one.leader, one.replicas, one.isr)
+            if topic.name.startswith("__"):  # Kafka's own 50 partitions a topic would crowd out the user's
+                internal.append(row)
+            else:
+                short.append(row)
+    troubled = (offline + short + internal)[:_MOST_TROUBLED]
+    return PartitionCounts(total, len(offline), len(short) + len(internal), electable, leaders, replicas, troubled)

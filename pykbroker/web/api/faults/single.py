@@ -1,0 +1,31 @@
+"""The faults of a single broker. Its kit outlives it, so they can be listed and lifted while it is down."""
+
+from typing import Any
+
+from pykbroker.testing.faults.registry import Faults
+from pykbroker.testing.inside.kit import Kit
+from pykbroker.web.api.faults.kinds import Fault, make, shown
+from pykbroker.web.own_broker import OwnBroker
+
+
+class SingleFaults:
+    def __init__(self, owner: OwnBroker) -> None:
+        self._owner = owner
+
+    async def standing(self) -> list[Fault]:
+        return list(await self._owner.call(_standing, {})) if self._owner.has_kit else []
+
+    async def switch_on(self, kind: str, arguments: dict[str, Any], broker: int | None) -> Fault:
+        return shown(await self._owner.call(make, {"kind": kind, "arguments": arguments}))
+
+    async def switch_off(self, ids: list[int]) -> None:
+        for number in ids:
+            await self._owner.call(_lift, {"number": number})
+
+
+async def _standing(kit: Kit) -> list[Fault]:
+    return [shown(one) for one in kit.part(Faults).since_clear() if not one.is_lifted]
+
+
+async def _lift(kit: Kit, number: int) -> None:
+    await kit.part(Faults).get(number).lift()

@@ -1,0 +1,148 @@
+"""GET /api/settings: a broker's settings, where each comes from, and why one has no effect."""
+
+import re
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from pykbroker.config.broker_config import BrokerConfig
+from pykbroker.config.definitions import BROKER, BROKER_SYNONYMS, QUOTA_BROKER
+from pykbroker.config.documentation import DOCUMENTATION
+from pykbroker.config.dynamic import CLUSTER_DEFAULT, BrokerLevels, why_ignored
+from pykbroker.config.known_names import base_name, is_obeyed, is_of_zookeeper, is_overlooked, row_of
+from pykbroker.config.sources.setting import HIDDEN, Setting
+from pykbroker.config.sources.unknown import near_miss
+from pykbroker.config.sources.without_effect import why_without_effect
+from pykbroker.config.types import INERT, INTERNAL, PASSWORD, to_text
+from pykbroker.config.values import attribute
+from pykbroker.metadata.image import ConfigsImage
+from pykbroker.pending import in_thread
+from pykbroker.web.api.endpoint import Site, endpoint
+from pykbroker.web.api.listing import Listing
+from pykbroker.web.probing.probe import Inside, probe
+
+_OF_AUTHORIZER = ("super.users", "allow.everyone.if.no.acl.found")
+# Kafka hides the value of every name that it has no definition for; these are known to be harmless.
+_NO_SECRETS = (*_OF_AUTHORIZER, "create.topics")
+_SECRETS_IN_URL = re.compile(r"(?<=://).*(?=@)|(?<=\?).+")
+
+
+class BrokerSetting(NamedTuple):
+    """`source`: default; start (file, environment or command line); cluster or broker (set at run time, for all
+    brokers or for this one). A `value` that may be a secret reads [hidden]. `no_effect` says why it has none."""
+
+    name: str
+    value: str | None
+    source: str
+    default: str | None
+    no_effect: str | None
+    description: str | None
+
+
+class Settings(NamedTuple):
+    """`brokers`: the ids that can be asked for."""
+
+    broker: int
+    brokers: list[int]
+    total: int
+    settings: list[BrokerSetting]
+
+
+def describe(config: BrokerConfig, levels: BrokerLevels, stored: ConfigsImage) -> list[BrokerSetting]:
+    rows = list(_ignored(stored, config.node_id))
+    sources = {"broker": levels.broker, "cluster": levels.cluster, "start": levels.static}
+    for name in {*config.texts, *(name for name, row in BROKER.items() if not row[4] & INTERNAL)}:
+        source = next((key for key, texts in sources.items() if name in texts and name in config.texts), "default")
+        value = config.get(name) if name in BROKER else config.texts[name]
+        rows.append(_setting(name, value, source, _why_inert(name, config) or _why_outranked(name, config)))
+    return sorted(rows, key=lambda one: (one.source == "default", one.name))
+
+
+def _ignored(stored: ConfigsImage, broker: int) -> Iterator[BrokerSetting]:
+    """The metadata log may hold values that a broker does not take."""
+    for source, resource in (("broker", str(broker)), ("cluster", CLUSTER_DEFAULT)):
+        for name, value in stored.broker(resource).items():
+            if reason := why_ignored(name, value, per_broker=source == "broker"):
+                yield _setting(name, value, source, reason)
+
+
+def _setting(name: str, value: object, source: str, no_effect: str | None) -> BrokerSetting:
+    base = base_name(name) or name
+    default = getattr(BrokerConfig, attribute(base), None) if base in BROKER else None
+    _, description = DOCUMENTATION["broker"].get(base, (0, None))
+    return BrokerSetting(name, _shown(name, value), source, _shown(name, default), no_effect, description)
+
+
+def _shown(name: str, value: object) -> str | None:
+    if value is None:
+        return None
+    row = row_of(name)
+    if row[0] == PASSWORD if row else name not in _NO_SECRETS:
+        return HIDDEN
+    return _SECRETS_IN_URL.sub(HIDDEN, to_text(value)) if name.endswith(".url") else to_text(value)
+
+
+def _why_inert(name: str, config: BrokerConfig) -> str | None:
+    if name in _OF_AUTHORIZER and not config.authorizer_class_name:
+        return "authorizer.class.name is not set"
+    if name in BROKER:
+        return why_without_effect(name) if BROKER[name][4] & INERT else None
+    if name in QUOTA_BROKER or is_obeyed(name):
+        return None
+    if is_of_zookeeper(name):
+        return "there is no ZooKeeper and no need for one"
+    if is_overlooked(name):
+        return why_without_effect(name)
+    meant = near_miss(Setting(name, "", ""))
+    return "Kafka has no such setting" + (f"; did you mean {meant}?" if meant else "")
+
+
+def _why_outranked(name: str, config: BrokerConfig) -> str | None:
+    """As log.retention.hours is by log.retention.ms."""
+    ranked = ("log.dirs",) if name == "log.dir" else BROKER_SYNONYMS.get(name, ())
+    winner = next((one for one in ranked if one == name or one in config.texts), name)
+    return None if winner == name else f"{winner} is set and takes precedence"
+
+
+class _Described:
+    """Describes the settings again only when they may have changed."""
+
+    def __init__(self, inside: Inside) -> None:
+        self._broker = inside.broker
+        self._last: tuple[BrokerConfig, ConfigsImage, list[BrokerSetting]] | None = None
+
+    async def rows(self) -> list[BrokerSetting]:
+        config, levels, stored = self._broker.config, self._broker.dynamic_config.levels, self._broker.image.configs
+        if self._last is None or self._last[0] is not config or self._last[1] is not stored:
+            self._last = config, stored, await in_thread(lambda: describe(config, levels, stored))
+        return self._last[2]
+
+
+@probe
+async def of_broker(inside: Inside, listing: Listing, only: str) -> Settings:
+    rows = [
+        one
+        for one in await inside.part(_Described).rows()
+        if listing.fits(one.name, one.value, one.description)
+        and (only != "set" or one.source != "default")
+        and (only != "no_effect" or one.no_effect)
+    ]
+    return Settings(inside.broker.node_id, [], len(rows), listing.cut(rows))
+
+
+@endpoint("GET", "/api/settings")
+async def settings(
+    site: Site, broker: int | None = None, match: str = "", only: str = "", skip: int = 0, limit: int = 100
+) -> Settings:
+    """The settings of one broker, by default of the first that serves; those that were set come first.
+    `only`: set or no_effect. `match` looks at name, value and description, and also takes KAFKA_NUM_PARTITIONS."""
+    if only not in ("", "set", "no_effect"):
+        raise ValueError(f"only must be set or no_effect, not {only!r}")
+    listing, ids = (
+        Listing(match.strip().removeprefix("KAFKA_").replace("_", " "), skip, limit).checked(),
+        site.brokers.ids,
+    )
+    if broker is None:
+        return (await site.brokers.ask_any(of_broker, listing, only))._replace(brokers=ids)
+    if broker not in ids:
+        raise ValueError(f"there is no broker {broker} behind this port: the ids are {', '.join(map(str, ids))}")
+    return (await site.brokers.ask(broker, of_broker, listing, only))._replace(brokers=ids)

@@ -1,0 +1,120 @@
+"""GET /api/transactions: coordinators know the transactions, and leaders know what these hold back."""
+
+from heapq import nlargest, nsmallest
+from operator import attrgetter
+from typing import NamedTuple
+
+from pykbroker.coordinator.transaction.transaction_metadata import AT_REST, NEVER_MS, STATE_NAMES, TransactionMetadata
+from pykbroker.ids import TopicPartition
+from pykbroker.metadata.topic_names import GROUP_METADATA_TOPIC
+from pykbroker.pending import compute, pause_after
+from pykbroker.web.api.endpoint import Site, endpoint
+from pykbroker.web.api.listing import MOST_ROWS, Listing
+from pykbroker.web.probing.probe import Inside, probe
+
+_MOST_PARTITIONS = 20
+
+
+class Transaction(NamedTuple):
+    """`age_ms` is null unless a transaction is open; `timeout_ms` is null for a two-phase commit. `partitions` has the
+    first 20 of `partition_count`."""
+
+    id: str
+    state: str
+    producer_id: int
+    epoch: int
+    coordinator: int
+    age_ms: int | None
+    timeout_ms: int | None
+    partition_count: int
+    partitions: list[TopicPartition]
+
+
+class HeldPartition(NamedTuple):
+    """Consumers with read_committed stop at `offset` and miss `records`, transaction markers included.
+    `transaction` is null if no coordinator behind this port knows the producer."""
+
+    topic: str
+    partition: int
+    offset: int
+    records: int
+    producer_id: int
+    transaction: str | None = None
+
+
+class Transactions(NamedTuple):
+    """`held`: the 20 partitions where most records are held back, whatever `match` says."""
+
+    total: int
+    transactions: list[Transaction]
+    held: list[HeldPartition]
+
+
+class Coordinated(NamedTuple):
+    total: int
+    first: list[Transaction]
+    ids: dict[int, str]  # by producer id
+
+
+@probe
+async def held_partitions(inside: Inside) -> list[HeldPartition]:
+    held = []
+    for count, partition in enumerate(inside.broker.replicas, 1):
+        await pause_after(count)
+        if partition.is_leader and (oldest := partition.log.producer_state.oldest_open_transaction()):
+            (offset, producer_id), (topic, index) = oldest, partition.topic_partition
+            if topic != GROUP_METADATA_TOPIC and (records := partition.log.high_watermark - offset) > 0:
+                held.append(HeldPartition(topic, index, offset, records, producer_id))
+    return _worst(held)
+
+
+def _worst(held: list[HeldPartition]) -> list[HeldPartition]:
+    return nlargest(_MOST_PARTITIONS, held, key=attrgetter("records"))
+
+
+@probe
+async def coordinated(inside: Inside, listing: Listing, producer_ids: list[int]) -> Coordinated:
+    runtime = inside.broker.transactions.runtime
+    # A shard that still loads is left out; transactions.all() would refuse the whole list.
+    known = [one for at in runtime.partitions() if runtime.is_active(at) for one in runtime.shard(at).committed()]
+    found, ids = [], {}
+    for count, one in enumerate(known, 1):
+        await pause_after(count)
+        if one.producer_id in producer_ids:
+            ids[one.producer_id] = one.transactional_id
+        if listing.fits(one.transactional_id, STATE_NAMES[one.state]):
+            found.append(one)
+    first = await compute(lambda: nsmallest(listing.skip + listing.limit, found, key=_open_first), len(found))
+    return Coordinated(len(found), [_described(inside, one) for one in first], ids)
+
+
+def _open_first(one: TransactionMetadata) -> tuple[bool, str]:
+    return one.state in AT_REST, one.transactional_id
+
+
+def _described(inside: Inside, one: TransactionMetadata) -> Transaction:
+    return Transaction(
+        one.transactional_id,
+        STATE_NAMES[one.state],
+        one.producer_id,
+        one.epoch,
+        inside.broker.node_id,
+        None if one.state in AT_REST else max(0, inside.broker.clock.wall_ms() - one.start_timestamp),
+        None if one.timeout_ms == NEVER_MS else one.timeout_ms,
+        len(one.partitions),
+        nsmallest(_MOST_PARTITIONS, one.partitions),
+    )
+
+
+@endpoint("GET", "/api/transactions")
+async def transactions(site: Site, match: str = "", skip: int = 0, limit: int = 100) -> Transactions:
+    """Transactional ids, those with an open transaction first; the first 1,000 whose id or state fits `match`."""
+    listing = Listing(match, skip, limit).checked()
+    if skip + limit > MOST_ROWS:
+        raise ValueError(f"only the first {MOST_ROWS} transactional ids are listed: narrow the list with a filter")
+    held = _worst([one for rows in (await site.brokers.ask_all(held_partitions)).values() for one in rows])
+    answers = (await site.brokers.ask_all(coordinated, listing, [one.producer_id for one in held])).values()
+    ids = {producer: name for answer in answers for producer, name in answer.ids.items()}
+    rows = sorted((one for answer in answers for one in answer.first), key=lambda one: (one.age_ms is None, one.id))
+    named = [one._replace(transaction=ids.get(one.producer_id)) for one in held]
+    return Transactions(sum(answer.total for answer in answers), listing.cut(rows), named)

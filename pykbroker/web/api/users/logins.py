@@ -1,0 +1,122 @@
+"""GET /api/users and /api/users/connections."""
+
+from collections import Counter
+from collections.abc import Iterator
+from typing import TYPE_CHECKING, NamedTuple, cast
+
+from pykbroker.config.listener_config import ListenerConfig
+from pykbroker.config.listeners import client_listeners
+from pykbroker.pending import pause_after
+from pykbroker.protocol.enums import SCRAM_MECHANISM_MECHANISM_NAME, ScramMechanism
+from pykbroker.request import NODE
+from pykbroker.web.api.endpoint import Site, endpoint
+from pykbroker.web.api.listing import MOST_ROWS, Listing
+from pykbroker.web.probing.probe import Inside, probe
+
+if TYPE_CHECKING:
+    from pykbroker.security.sasl.listener import SaslSettings
+
+
+class Listener(NamedTuple):
+    """`mechanisms` are those of SASL. `client_certificate`: none, requested or required."""
+
+    name: str
+    security_protocol: str
+    mechanisms: list[str]
+    client_certificate: str
+
+
+class User(NamedTuple):
+    """`source`: settings (--user or JAAS) or cluster (a SCRAM credential in the metadata log)."""
+
+    principal: str
+    source: str
+    mechanisms: list[str]
+
+
+class Authorizer(NamedTuple):
+    """`allows_without_acl`: a resource that no ACL names is open to everyone."""
+
+    super_users: list[str]
+    allows_without_acl: bool
+
+
+class Users(NamedTuple):
+    """Without an `authorizer`, everyone who connects may do everything."""
+
+    listeners: list[Listener]
+    authorizer: Authorizer | None
+    total: int
+    users: list[User]
+
+
+class Connected(NamedTuple):
+    """`connections`: to all brokers together."""
+
+    principal: str
+    client: str
+    host: str
+    listener: str
+    connections: int
+
+
+class Connections(NamedTuple):
+    total: int
+    clients: list[Connected]
+
+
+@probe
+async def known_users(inside: Inside, listing: Listing) -> Users:
+    mechanisms: dict[tuple[str, str], set[str]] = {}
+    for count, (name, source, mechanism) in enumerate(_credentials(inside), 1):
+        await pause_after(count)
+        mechanisms.setdefault((f"User:{name}", source), set()).add(mechanism)
+    total, rows = await listing.page(User(*key, sorted(names)) for key, names in mechanisms.items())
+    own = inside.broker.authorizer
+    authorizer = None if own is None else Authorizer(sorted(own.super_users - {NODE}), own.if_no_acl.is_allowed)
+    return Users(list(_listeners(inside)), authorizer, total, rows)
+
+
+def _credentials(inside: Inside) -> Iterator[tuple[str, str, str]]:
+    for login in inside.broker.dispatcher.logins.values():
+        settings = cast("SaslSettings", login)
+        yield from [(name, "settings", one) for one in settings.mechanisms for name in settings.users(one)]
+    for kind, name in inside.broker.image.scram:
+        yield name, "cluster", SCRAM_MECHANISM_MECHANISM_NAME[ScramMechanism(kind)]
+
+
+def _listeners(inside: Inside) -> Iterator[Listener]:
+    config, logins = inside.broker.config, inside.broker.dispatcher.logins
+    for name, protocol, _, _ in client_listeners(config):
+        own = ListenerConfig(config, name)
+        # Beside SASL, only the listener's own setting asks for a certificate (KIP-684).
+        wish = {"SSL": own.get("ssl.client.auth"), "SASL_SSL": own.own("ssl.client.auth")}.get(protocol) or "none"
+        yield Listener(name, protocol, list(logins[name].mechanisms) if name in logins else [], wish.strip().lower())
+
+
+@endpoint("GET", "/api/users")
+async def users(site: Site, match: str = "", skip: int = 0, limit: int = 100) -> Users:
+    """The listeners, the authorizer, and the users who have a password. No password is ever shown."""
+    return await site.brokers.ask_any(known_users, Listing(match, skip, limit).checked())
+
+
+@probe
+async def connected(inside: Inside, match: str) -> list[Connected]:
+    sampler = inside.broker.dispatcher.sampler
+    counts: Counter[tuple[str, str, str, str]] = Counter()
+    for count, one in enumerate([] if sampler is None else list(sampler.sessions), 1):
+        await pause_after(count)
+        if one.may_stay:  # else it has not logged in yet
+            counts[str(one.principal), one.caller.client, one.client_host, one.listener_name] += 1
+    fits = Listing(match).fits
+    return (await Listing(limit=MOST_ROWS).page(Connected(*key, n) for key, n in counts.items() if fits(*key)))[1]
+
+
+@endpoint("GET", "/api/users/connections")
+async def connections(site: Site, match: str = "", skip: int = 0, limit: int = 100) -> Connections:
+    """Who is connected now; of each broker the first 1,000 clients that fit `match`."""
+    listing = Listing(match, skip, limit).checked()
+    counts: Counter[tuple[str, str, str, str]] = Counter()
+    for rows in (await site.brokers.ask_all(connected, match)).values():
+        counts.update({row[:4]: row.connections for row in rows})
+    return Connections(len(counts), listing.cut(sorted(Connected(*key, count) for key, count in counts.items())))

@@ -1,0 +1,79 @@
+"""GET /api/users/acls and /api/users/quotas."""
+
+from typing import NamedTuple
+
+from pykbroker.metadata.image import AclImage, QuotaEntity
+from pykbroker.protocol.enums import AclOperation, AclPermissionType, PatternType, ResourceType
+from pykbroker.web.api.endpoint import Site, endpoint
+from pykbroker.web.api.listing import Listing
+from pykbroker.web.probing.probe import Inside, probe
+
+
+class Acl(NamedTuple):
+    """In Kafka's words, such as TOPIC, LITERAL or PREFIXED, ALLOW or DENY, and READ."""
+
+    principal: str
+    resource_type: str
+    resource: str
+    pattern: str
+    permission: str
+    operation: str
+    host: str
+
+
+class Acls(NamedTuple):
+    total: int
+    acls: list[Acl]
+
+
+class Quota(NamedTuple):
+    """`entity` reads like "client-id=<default>, user=alice", and `name` like producer_byte_rate."""
+
+    entity: str
+    name: str
+    value: float
+
+
+class Quotas(NamedTuple):
+    total: int
+    quotas: list[Quota]
+
+
+@probe
+async def stored_acls(inside: Inside, listing: Listing) -> Acls:
+    return Acls(*await listing.page(map(_in_words, inside.broker.image.acls.values())))
+
+
+def _in_words(acl: AclImage) -> Acl:
+    return Acl(
+        acl.principal,
+        ResourceType(acl.resource_type).name,
+        acl.resource_name,
+        PatternType(acl.pattern_type).name,
+        AclPermissionType(acl.permission_type).name,
+        AclOperation(acl.operation).name,
+        acl.host,
+    )
+
+
+@endpoint("GET", "/api/users/acls")
+async def acls(site: Site, match: str = "", skip: int = 0, limit: int = 100) -> Acls:
+    """The ACLs that contain every word of `match`, by principal and resource."""
+    return await site.brokers.ask_any(stored_acls, Listing(match, skip, limit).checked())
+
+
+@probe
+async def stored_quotas(inside: Inside, listing: Listing) -> Quotas:
+    stored = inside.broker.image.client_quotas
+    rows = (Quota(_named(entity), *one) for entity, values in stored.items() for one in values.items())
+    return Quotas(*await listing.page(rows))
+
+
+def _named(entity: QuotaEntity) -> str:
+    return ", ".join(f"{kind}={'<default>' if name is None else name}" for kind, name in entity)
+
+
+@endpoint("GET", "/api/users/quotas")
+async def quotas(site: Site, match: str = "", skip: int = 0, limit: int = 100) -> Quotas:
+    """The quotas of users, client ids and addresses. Each broker applies them by itself."""
+    return await site.brokers.ask_any(stored_quotas, Listing(match, skip, limit).checked())

@@ -1,0 +1,132 @@
+// Cluster: the brokers with their switches, and the partitions that lack replicas.
+
+import { post } from "../lib/api.js";
+import { h } from "../lib/dom.js";
+import { bytes, count, number } from "../lib/format.js";
+import { button, dialog, facts, href, table, toast, topicLink } from "../lib/parts.js";
+
+const COLOURS = { serving: "green", down: "red", fenced: "red" };
+const ACTIONS = {
+  Start: { meanwhile: "starting", done: "serves again" },
+  Stop: { meanwhile: "stopping", done: "has stopped", warning: "It hands over its partitions and closes its files." },
+  Kill: { meanwhile: "stopping", done: "was killed", warning: "It ends at once, as in a crash." },
+};
+
+export default function (view) {
+  const underWay = new Map();
+
+  async function act(broker, action) {
+    underWay.set(broker, ACTIONS[action].meanwhile);
+    view.refresh();
+    try {
+      await post("cluster/broker", { broker, action: action.toLowerCase() });
+      toast(`Broker ${broker} ${ACTIONS[action].done}.`);
+    } finally {
+      underWay.delete(broker);
+      view.refresh();
+    }
+  }
+
+  function press(id, action, brokers) {
+    if (underWay.has(id)) return;
+    if (action === "Start") return act(id, action);
+    const outcome = brokers.some((one) => one.id !== id && one.state === "serving")
+      ? "Partitions with a replica in sync elsewhere get a new leader; the others go offline."
+      : "No other broker serves, so no client can write or read.";
+    const text = `${ACTIONS[action].warning} ${outcome} Its data stay, and you can start it again here.`;
+    dialog(`${action} broker ${id}?`, h("p", text), action, () => act(id, action));
+  }
+
+  function brokerTable({ brokers, partitions }) {
+    const state = (text) => h("span", { class: COLOURS[text] ?? "amber" }, text);
+    const switches = ({ id, state }) => (state === "down" ? ["Start"] : ["Stop", "Kill"]).map((action) => [
+      button(action, () => press(id, action, brokers),
+        { "aria-label": `${action} broker ${id}`, "aria-disabled": underWay.has(id) }),
+      " ",
+    ]);
+    return table("Brokers", [
+      ["Broker", ({ id, is_own }) => (is_own ? h("a", { href: href("settings", { broker: id }) }, `Broker ${id}`) : id)],
+      ["State", (one) => state(underWay.get(one.id) ?? one.state)],
+      ["Listeners", (one) => one.listeners.map(address), "hide"],
+      ["Rack", (one) => one.rack ?? "–", "hide"],
+      ["Leads", (one) => number(partitions && (partitions.leaders[one.id] ?? 0)), "n"],
+      ["Replicas", (one) => number(partitions && (partitions.replicas[one.id] ?? 0)), "n hide"],
+      ["Connections", (one) => number(one.connections), "n hide"],
+      ["Actions", (one) => (one.is_own ? switches(one) : h("span.dim", "started elsewhere"))],
+    ], brokers, { key: (one) => one.id });
+  }
+
+  async function elect() {
+    const { moved } = await post("cluster/elect");
+    toast(`${count(moved, "partition")} went back to the preferred leader.`);
+    view.refresh();
+  }
+
+  view.every(2, async () => {
+    const cluster = await view.get("cluster");
+    const { partitions } = cluster;
+    view.show(
+      h("h1", "Cluster"),
+      partitions && facts(
+        ["id ", h("b.mono", cluster.id)],
+        ["controller ", cluster.controller == null ? h("span.red", "does not answer") : h("b", cluster.controller)],
+        ["metadata version ", h("b", cluster.metadata_version)]),
+      h("p.say", { role: "status" }, verdict(partitions)),
+      brokerTable(cluster),
+      partitions?.electable > 0 && h("div.tools",
+        button("Elect preferred leaders", elect),
+        h("span.dim", `${count(partitions.electable, "partition")} can go back to the broker that should lead.`)),
+      partitions && [troubled(partitions), directories(cluster.brokers), features(cluster.features)]);
+  });
+}
+
+const address = ({ listener, host, port }) =>
+  h("div.mono", `${listener}://${host.includes(":") ? `[${host}]` : host}:${port}`);
+
+function verdict(partitions) {
+  if (!partitions) return h("span.red", "No broker serves. Start one below.");
+  const { total, offline, under_replicated: short } = partitions;
+  const are = (value) => count(value, "partition is", "partitions are");
+  if (!total) return "There are no partitions yet.";
+  if (!offline && !short) return `${are(total)} online, with all replicas in sync.`;
+  return [
+    offline > 0 && [h("b.red", `${are(offline)} offline`), ": nobody can write or read there. "],
+    short > 0 && [h("b.amber", `${are(short)} under-replicated`), ": a replica is down or has fallen behind."],
+  ];
+}
+
+// Partitions of a topic that lack the same brokers share a row.
+function troubled({ troubled, offline, under_replicated }) {
+  const missing = (one) => one.replicas.filter((id) => one.leader == null || !one.in_sync.includes(id)).sort();
+  const rows = [...Map.groupBy(troubled, (one) => `${one.topic} ${one.leader == null} ${missing(one)}`).values()];
+  const more = offline + under_replicated - troubled.length;
+  return rows.length > 0 && [
+    h("h2", "Partitions in trouble", more > 0 && ` (and ${number(more)} more)`),
+    table("Partitions in trouble", [
+      ["Topic", ([one]) => topicLink(one.topic)],
+      ["State", ([one]) => (one.leader == null ? h("span.red", "offline") : h("span.amber", "under-replicated"))],
+      ["Missing brokers", ([one]) => missing(one).join(", ")],
+      ["Partitions", (all) => ranges(all.map((one) => one.partition)), "wide"],
+    ], rows),
+  ];
+}
+
+function ranges(numbers) {
+  const runs = Map.groupBy(numbers.toSorted((a, b) => a - b), (value, at) => value - at);
+  return [...runs.values()].map((run) => (run.length > 1 ? `${run[0]}–${run.at(-1)}` : run[0])).join(", ");
+}
+
+const directories = (brokers) => [
+  h("h2", "Log directories"),
+  table("Log directories", [
+    ["Broker", (one) => one.id],
+    ["Path", (one) => [h("code", one.path), !one.is_online && h("b.red", " offline")], "wide"],
+    ["Size", (one) => bytes(one.size), "n"],
+    ["Free", (one) => (one.free == null ? "–" : bytes(one.free)), "n"],
+  ], brokers.flatMap(({ id, directories }) => directories.map((one) => ({ id, ...one })))),
+];
+
+const features = (levels) => [
+  h("h2", "Feature levels"),
+  facts(...Object.entries(levels).sort().map(([name, level]) => [`${name} `, h("b", level)])),
+];

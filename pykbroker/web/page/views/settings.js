@@ -1,0 +1,46 @@
+// Settings: what a broker runs with, where each value comes from, and why one has no effect.
+
+import { h } from "../lib/dom.js";
+import { count } from "../lib/format.js";
+import { choice, empty, filter, href, pager, table } from "../lib/parts.js";
+
+const SOURCES = { start: "at start", cluster: "at run time, all brokers", broker: "at run time, this broker" };
+const KINDS = [["", "All"], ["set", "Only those that were set"], ["no_effect", "Only those without effect"]];
+const text = (value) => (value ? h("code", value) : h("span.dim", value === "" ? "empty" : "–"));
+
+const COLUMNS = [
+  ["Setting", about, "wide setting"],
+  ["Value", (one) => text(one.value), "wide"],
+  ["Source", (one) => SOURCES[one.source] ?? h("span.dim", "default"), "hide"],
+  ["Default", (one) => text(one.default), "wide hide dim"],
+];
+
+export default function (view) {
+  view.every(5, async () => {
+    const { broker, match, only, skip } = view.query;
+    const found = await view.get("settings", { broker, match, only, skip }).catch((error) => {
+      view.show(h("h1", "Settings"), empty(h("a", { href: href("cluster") }, "See which brokers serve")));
+      throw error;
+    });
+    const brokers = [["", "Any broker"], ...found.brokers.map((id) => [id, `Broker ${id}`])];
+    view.show(
+      h("h1", "Settings"),
+      h("p.dim", "Those that were set come first. Passwords, and values of names that Kafka does not know, are hidden."),
+      h("div.tools",
+        filter(view, "match", "Name, value or word"),
+        choice(view, "only", "Which settings", KINDS),
+        found.brokers.length > 1 && choice(view, "broker", "Broker", brokers),
+        h("span.dim", `${count(found.total, "setting")} of broker ${found.broker}`)),
+      found.total ? table("Settings", COLUMNS, found.settings) : empty("No setting fits the filter."),
+      pager(view, found.total));
+  });
+}
+
+function about({ name, source, description, no_effect }) {
+  const isSet = source !== "default";
+  return [
+    h(isSet ? "b.mono" : "code", name),
+    description && h("p.dim", description),
+    no_effect && h(isSet ? "p.amber" : "p", `No effect: ${no_effect}`),
+  ];
+}

@@ -23,7 +23,7 @@ from pykbroker.web.probing.probe import Inside, probe
 _OF_AUTHORIZER = ("super.users", "allow.everyone.if.no.acl.found")
 # Kafka hides the value of every name that it has no definition for; these are known to be harmless.
 _NO_SECRETS = (*_OF_AUTHORIZER, "create.topics")
-_SECRETS_IN_URL = re.compile(r"(?<=://).*(?=@)|(?<=\?).+")
+_SECRETS_IN_URL = re.compile(r"(?<=://)[^?]*(?=@)|(?<=\?).+")
 
 
 class BrokerSetting(NamedTuple):

@@ -3,16 +3,20 @@
 from functools import wraps
 from typing import NamedTuple
 
+import trio
+
 from pykbroker.errors import KafkaError
 from pykbroker.protocol.enums import ElectionType
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages.elect_leaders import ElectLeadersRequest
 from pykbroker.testing.inside import lives
 from pykbroker.testing.inside.kit import Kit
+from pykbroker.web.api.about import registered
 from pykbroker.web.api.endpoint import Site, endpoint
 from pykbroker.web.probing.probe import Inside, probe
 
 _ACTIONS = {"stop": lives.stop, "kill": lives.kill, "start": lives.start}
+_PATIENCE, _PAUSE = 60.0, 0.2  # seconds
 
 
 class Election(NamedTuple):
@@ -33,6 +37,15 @@ async def change_broker(site: Site, broker: int, action: str) -> None:
         await _ACTIONS[action](kit, **arguments)
 
     await site.owner.call(by_hand, {"id": broker})
+    if action != "start":
+        return
+    with trio.move_on_after(_PATIENCE):
+        # A console takes a failing broker for serving until its process has ended, and starts nothing before.
+        while broker not in await site.brokers.ask_all(registered):
+            await trio.sleep(_PAUSE)
+            await site.owner.call(by_hand, {"id": broker})
+        return
+    raise TimeoutError(f"broker {broker} still runs but does not answer: kill it in the terminal, then start it")
 
 
 @probe

@@ -3,7 +3,7 @@
 import { post } from "../lib/api.js";
 import { h } from "../lib/dom.js";
 import { bytes, count, number } from "../lib/format.js";
-import { button, dialog, facts, href, table, toast, topicLink } from "../lib/parts.js";
+import { button, dialog, facts, table, toast, topicLink } from "../lib/parts.js";
 
 const COLOURS = { serving: "green", down: "red", fenced: "red" };
 const ACTIONS = {
@@ -45,7 +45,7 @@ export default function (view) {
       " ",
     ]);
     return table("Brokers", [
-      ["Broker", ({ id, is_own }) => (is_own ? h("a", { href: href("settings", { broker: id }) }, `Broker ${id}`) : id)],
+      ["Broker", (one) => h("b", one.id)],
       ["State", (one) => state(underWay.get(one.id) ?? one.state)],
       ["Listeners", (one) => one.listeners.map(address), "hide"],
       ["Rack", (one) => one.rack ?? "–", "hide"],

@@ -53,7 +53,8 @@ export default function (view) {
         ? "A fault stays on when you stop and start the broker under Cluster."
         : "A broker that is stopped or killed comes back without its faults."),
       h("div.tools",
-        h("b", { role: "status", class: on > 0 && "red" }, on ? count(on, "fault is", "faults are") : "No fault is", " on"),
+        h("b", { role: "status", class: on > 0 && "red" },
+          on ? count(on, "fault is", "faults are") : "No fault is", " on"),
         faults.length > 1 && button("Switch all off", () => switchOff(view))),
       faults.length ? list(view, faults) : empty("Pick a common fault below, or make your own."),
       h("h2", "Common faults"),
@@ -107,10 +108,11 @@ function form(view, choices) {
   const onchange = (event) => view.set({ kind: event.currentTarget.value });
   return h("form.fault-form.sheet", { onsubmit: (event) => submit(view, event) },
     h("div.fault-fields",
-      field("Kind", h("select", { name: "kind", onchange }, Object.keys(KINDS).map((key) => option(key, KINDS[key][0])))),
+      field("Kind",
+        h("select", { name: "kind", onchange }, Object.keys(KINDS).map((key) => option(key, KINDS[key][0])))),
       [...needed, ...further].map(input),
-      choices.brokers.length > 1 &&
-        field("Broker", h("select", { name: "broker" }, option("", "all"), choices.brokers.map((id) => option(id, id))))),
+      choices.brokers.length > 1 && field("Broker",
+        h("select", { name: "broker" }, option("", "all"), choices.brokers.map((id) => option(id, id))))),
     ["apis", "errors"].map((id) => h("datalist", { id }, choices[id].map((name) => option(name)))),
     h("div.tools", h("button.main", "Switch on"), h("span.dim", effect)));
 }

@@ -25,7 +25,7 @@ export default function (view) {
     const brokers = [["", "Any broker"], ...found.brokers.map((id) => [id, `Broker ${id}`])];
     view.show(
       h("h1", "Settings"),
-      h("p.dim", "Those that were set come first. Passwords, and values of names that Kafka does not know, are hidden."),
+      h("p.dim", "Those that were set come first. A value that may be a secret is hidden."),
       h("div.tools",
         filter(view, "match", "Name, value or word"),
         choice(view, "only", "Which settings", KINDS),

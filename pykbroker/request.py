@@ -13,7 +13,7 @@ NODE = "Node:"
 # The security protocol of a request in an Envelope: only the broker that sends it knows how its client has come.
 FORWARDED = ""
 _BROKERS_CLIENT_IDS = (
-    r"broker-\d+-(fetcher-\d+|txn-marker-sender)"
+    r"broker-\d+-(fetcher-\d+|txn-marker-sender|why)"
     r"|(AddPartitionsManager|Persister|NetworkPartitionMetadataClient|ShareGroupDLQManager)-client-\d+"
 )
 

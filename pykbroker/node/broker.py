@@ -115,7 +115,7 @@ class Broker:
         self._shared.fail = self._fail
         self.authorizer = self._shared.authorizer
         self.dispatcher = Dispatcher(self, {**SERVED, **TELEMETRY}, config.unstable_api_versions_enable)
-        self.why = Why(self)
+        self.why = Why(self, self._endpoint_of, lambda *whom: self.connect(*whom))
         self.dispatcher.sampler = self.why.sampler
         self._source: MetadataSource
         self.dynamic_config = DynamicBrokerConfig(config, self.node_id)

@@ -2,6 +2,7 @@
 
 A Fetch names no group. A consumer that starts sends OffsetFetch, ListOffsets if nothing is committed, and then fetches
 at the offset that it was told. Only a broker that coordinates the group and leads the partition sees that whole chain.
+To any other leader the consumer is a stranger, whose group it can ask the coordinators for.
 """
 
 from collections.abc import Iterator
@@ -22,7 +23,9 @@ _LONGEST_START = 10.0  # seconds from OffsetFetch to the first Fetch
 
 
 class Start(NamedTuple):
-    """A consumer's first Fetch of a partition. `reset`: LATEST or EARLIEST, or None at a committed offset."""
+    """A consumer's first Fetch of a partition. `reset`: LATEST or EARLIEST, or None at a committed offset.
+
+    `group` is empty for a stranger."""
 
     group: str
     peer: Peer
@@ -30,6 +33,14 @@ class Start(NamedTuple):
     topic_id: Uuid
     offset: int
     reset: int | None
+
+
+class Identified(NamedTuple):
+    """The coordinators' answer about a stranger. `committed`: the group's offsets in the topic, by partition."""
+
+    start: Start
+    group: str
+    committed: dict[int, int]
 
 
 class Fetched(NamedTuple):
@@ -51,13 +62,15 @@ class PositionRule(Rule):
     """The base of rules that need to know a group's position in a partition."""
 
     APIS: ClassVar[tuple[int, ...]] = (ApiKey.OFFSET_FETCH, ApiKey.LIST_OFFSETS, ApiKey.FETCH)
-    HAPPENINGS = (Closed,)
+    HAPPENINGS = (Closed, Identified)
+    HEARS_STRANGERS: ClassVar[bool] = False  # in started() and fetched()
 
     def __init__(self) -> None:
         self._lookups: Recent[tuple[str, str, TopicPartition], _Lookup] = Recent(_MOST_KEPT)
         self._listed: Recent[tuple[Peer, TopicPartition], dict[int, int]] = Recent(_MOST_KEPT)
         self._fetching: Recent[tuple[Peer, TopicPartition], Start | None] = Recent(_MOST_KEPT)
         self._connected: Recent[Peer, None] = Recent(_MOST_KEPT)
+        self._suspects: Recent[Start, None] = Recent(_MOST_KEPT)
 
     def started(self, start: Start, view: View) -> None:
         """A consumer of a known group has sent its first Fetch of a partition."""
@@ -66,13 +79,33 @@ class PositionRule(Rule):
         """A sampled Fetch of such a consumer was answered."""
         return ()
 
+    def ask_for_group(self, stranger: Start, view: View) -> None:
+        """If the coordinators know the group, identified() is called in a later sweep."""
+        self._suspects[stranger] = None
+        view.suspects.append(stranger)
+
+    def identified(self, start: Start, committed: dict[int, int], view: View) -> Said:
+        """`start` is the stranger's, now with its group."""
+        return ()
+
     def is_connected(self, peer: Peer) -> bool:
         return peer in self._connected
 
     def happened(self, happening: object, view: View) -> Said:
         if isinstance(happening, Closed):
             self._connected.pop(happening.peer, None)
+        elif isinstance(happening, Identified) and (start := happening.start) in self._suspects:
+            del self._suspects[start]
+            # Of a group that it coordinates, this broker has seen the whole chain and found that it does not fit.
+            if view.group(happening.group) is None and not self._has_namesake(start):
+                return self.identified(start._replace(group=happening.group), happening.committed, view)
         return ()
+
+    def _has_namesake(self, start: Start) -> bool:
+        """Coordinators know a member by client.id and host, which another reader of the partition may share."""
+        own = start.peer
+        others = (one for one in self._connected if (one.client, one.host) == (own.client, own.host) and one != own)
+        return any((one, start.partition) in self._fetching for one in others)
 
     def asked(self, asked: Asked, view: View) -> Said:
         if asked.key != ApiKey.FETCH:
@@ -125,14 +158,18 @@ class PositionRule(Rule):
         listed = self._listed.pop((peer, partition), {})
         lookup = self._lookups.get((peer.client, peer.host, partition))
         topic = view.broker.image.topics.get(partition.topic)
-        if topic is None or lookup is None or lookup.group is None or not self._is_current(lookup, view):
+        if topic is None:
             return None
+        # A program that asks for both ends, or fetches elsewhere, chooses its position itself.
+        reset = next(iter(listed)) if list(listed.values()) == [offset] else None
+        if lookup is None or lookup.group is None or not self._is_current(lookup, view):
+            is_heard = self.HEARS_STRANGERS and len(view.broker.image.brokers) > 1
+            return Start("", peer, partition, topic.id, offset, reset) if is_heard else None
         del self._lookups[peer.client, peer.host, partition]
         if offset == lookup.committed:
             return Start(lookup.group, peer, partition, topic.id, offset, None)
-        # A program that asks for both ends, or fetches elsewhere, chooses its position itself.
-        if lookup.committed < 0 and list(listed.values()) == [offset]:
-            return Start(lookup.group, peer, partition, topic.id, offset, next(iter(listed)))
+        if lookup.committed < 0 and reset is not None:
+            return Start(lookup.group, peer, partition, topic.id, offset, reset)
         return None
 
     def _results(self, answered: Answered, view: View) -> Iterator[tuple[Start, Fetched]]:

@@ -12,6 +12,7 @@ if TYPE_CHECKING:
     from pykbroker.coordinator.group.groups import Group
     from pykbroker.metadata.image import MetadataImage
     from pykbroker.services import Services
+    from pykbroker.why.positions import Start
 
 
 class Member(NamedTuple):
@@ -44,7 +45,10 @@ class GroupView:
         rows: dict[str, tuple[Iterable[str], Iterable[TopicPartition]]] = {}
         if isinstance(group, ClassicGroup):
             if group.protocol_type == "consumer":
-                rows = {key: _of_classic(dict(one.protocols), one.assignment) for key, one in group.members.items()}
+                rows = {
+                    key: of_classic(next(iter(dict(one.protocols).values()), b""), one.assignment)
+                    for key, one in group.members.items()
+                }
         elif isinstance(group, ConsumerGroup):
             rows = {key: (one.topics, self._named(one.owned)) for key, one in group.members.items()}
         elif group.group_type == SHARE:
@@ -67,11 +71,12 @@ class GroupView:
                 yield from (TopicPartition(topic.name, number) for number in numbers)
 
 
-def _of_classic(protocols: Mapping[str, bytes], assignment: bytes) -> tuple[list[str], list[TopicPartition]]:
+def of_classic(subscription: bytes, assignment: bytes) -> tuple[list[str], list[TopicPartition]]:
+    """The topics and partitions of a classic member."""
     from pykbroker.coordinator.group.classic.subscription import parse_assignment, parse_subscription
 
     try:
-        topics = parse_subscription(next(iter(protocols.values()), b"")).topics
+        topics = parse_subscription(subscription).topics
         rows = parse_assignment(assignment).assigned_partitions if assignment else []
     except MalformedFrame:  # Kafka passes these bytes on unread, so a client may put anything there
         return [], []
@@ -86,6 +91,7 @@ class View:
         self.now = now
         self.started_at = started_at
         self.incomplete_at = incomplete_at
+        self.suspects: list[Start] = []  # whose groups the coordinators are asked for after this sweep
 
     @cached_property
     def groups(self) -> dict[str, GroupView]:

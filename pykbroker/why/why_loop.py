@@ -1,7 +1,7 @@
 """The task that shows a broker's journal to the rules once a second, and tells what they find."""
 
 import logging
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from typing import TYPE_CHECKING
 
 import trio
@@ -13,19 +13,23 @@ from pykbroker.why.requests import Answered, Asked, Closed
 from pykbroker.why.sampling import Sampler
 
 if TYPE_CHECKING:
+    from pykbroker.channel import Connect
+    from pykbroker.ids import Endpoint
     from pykbroker.services import Services
     from pykbroker.why.diagnosis import Diagnosis
     from pykbroker.why.episodes import Episode
+    from pykbroker.why.positions import Start
     from pykbroker.why.view import View
 
 LOG = logging.getLogger("pykbroker.why")
 INTERVAL = 1.0  # seconds
+_MOST_SUSPECTS = 64  # in one round of questions
 
 
 class Why:
-    """`listeners` get each event when it is told and when it has ended."""
+    """`listeners` get each event when it is told and when it has ended. `where`: how a live broker is reached."""
 
-    def __init__(self, broker: "Services") -> None:
+    def __init__(self, broker: "Services", where: "Callable[[int], Endpoint | None]", connect: "Connect") -> None:
         self.journal = Journal(broker.clock)
         self.sampler = Sampler(self.journal)
         self.listeners: list[Callable[[Event], None]] = []
@@ -33,11 +37,26 @@ class Why:
         self._started_at = broker.clock.monotonic()
         self._diagnosis: Diagnosis | None = None
         self._sweeping = trio.Lock()
+        self._where, self._connect = where, connect
+        self._suspects: list[Start] = []
 
     async def run(self) -> None:
-        while True:
-            await trio.sleep(INTERVAL)
-            await self.sweep()
+        async with trio.open_nursery() as asking:
+            while True:
+                await trio.sleep(INTERVAL)
+                await self.sweep()
+                if self._suspects and not asking.child_tasks:
+                    asking.start_soon(self._ask_coordinators, name="why: coordinators")
+
+    async def _ask_coordinators(self) -> None:
+        suspects, self._suspects = self._suspects, []
+        endpoints = filter(None, map(self._where, self._broker.image.brokers))
+        channels = (self._connect(one, f"broker-{self._broker.node_id}-why") for one in endpoints)
+        try:
+            identify = await in_thread(_load_coordinators)
+            await identify(suspects, channels, self.journal.note)
+        except Exception:  # advice must never stop the broker
+            LOG.exception("Asking the coordinators has a bug")
 
     async def sweep(self) -> None:
         """Also for callers that want to know now. The rules are loaded when a client has come."""
@@ -52,6 +71,7 @@ class Why:
             for _ in self._diagnosis.play(happenings, view):
                 if turn.is_over:
                     await turn.pass_on()
+            self._suspects = [*self._suspects, *view.suspects][-_MOST_SUSPECTS:]
             for episode in self._diagnosis.episodes.settle(view.now):
                 self._tell(episode)
 
@@ -95,3 +115,9 @@ def _load_rules() -> "Diagnosis":
     from pykbroker.why.diagnosis import Diagnosis, all_rules
 
     return Diagnosis(all_rules())
+
+
+def _load_coordinators() -> Callable[..., Awaitable[None]]:
+    from pykbroker.why.coordinators_loop import identify
+
+    return identify

@@ -2,10 +2,11 @@
 
 from typing import NamedTuple
 
-from pykbroker.ids import TopicPartition
+from pykbroker.ids import TopicPartition, Uuid
 from pykbroker.why import words
 from pykbroker.why.positions import LATEST, Fetched, PositionRule, Start
 from pykbroker.why.recent import Recent
+from pykbroker.why.requests import Peer
 from pykbroker.why.rule import Over, Said, Sentence
 from pykbroker.why.view import View
 
@@ -22,33 +23,44 @@ class _Waiting(NamedTuple):
 
 class StartsAtEnd(PositionRule):
     CAUSED_BY = ("expired_offsets", "earlier_cluster")
+    HEARS_STRANGERS = True
 
     def __init__(self) -> None:
         super().__init__()
         self._waiting: Recent[tuple[str, str], _Waiting] = Recent(_MOST_WAITING)
-        self._served: Recent[tuple[str, str], None] = Recent()
+        self._served: Recent[tuple[str | Peer, Uuid], None] = Recent()  # by group, or by a stranger's connection
 
     def started(self, start: Start, view: View) -> None:
         topic, number = start.partition
         key = start.group, topic
         if start.reset != LATEST:
-            self._served[key] = None
+            self._served[start.group or start.peer, start.topic_id] = None
+            return
+        if not start.group:
+            if (now := view.offsets(start.partition)) and now[0] < start.offset == now[1]:
+                self.ask_for_group(start, view)
             return
         if key not in self._waiting:
             self._waiting[key] = _Waiting(_ends(topic, view), {})
         self._waiting[key].ends[number] = start.offset
         self._waiting[key].starts[number] = start
 
+    def identified(self, start: Start, committed: dict[int, int], view: View) -> Said:
+        if not committed:  # a group with offsets may have resumed at the end
+            self.started(start, view)
+        return ()
+
     def fetched(self, start: Start, fetched: Fetched, view: View) -> Said:
         if fetched.has_records or fetched.offset != start.offset:
-            self._served[start.group, start.partition.topic] = None
+            self._served[start.group or start.peer, start.topic_id] = None
         return ()
 
     def sweep(self, view: View) -> Said:
         for key, (ends, starts) in list(self._waiting.items()):
             group, topic = key
             has_gone = not any(self.is_connected(one.peer) for one in starts.values())
-            if has_gone or key in self._served or _ends(topic, view) != ends:
+            is_served = any((who, one.topic_id) in self._served for one in starts.values() for who in (group, one.peer))
+            if has_gone or is_served or _ends(topic, view) != ends:
                 del self._waiting[key]
                 yield Over(key, is_silent=has_gone)
             elif skipped := sum(one.offset - now[0] for one in starts.values() if (now := view.offsets(one.partition))):

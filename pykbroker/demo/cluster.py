@@ -1,0 +1,68 @@
+"""The demo's three brokers: a child process that stops and removes its data when this process ends, in whatever way."""
+
+import json
+import os
+import sys
+from collections.abc import Iterator
+from contextlib import ExitStack, closing, contextmanager
+from http.client import HTTPConnection
+from subprocess import PIPE, Popen
+from tempfile import TemporaryFile
+from typing import NamedTuple
+
+from pykbroker.system.processes import python_apart
+
+BROKERS = (1, 2, 3)
+PATIENCE = 60.0  # seconds for which a command waits for its effect
+_SETTINGS = (
+    "min.insync.replicas=2",
+    # A dead broker is noticed, and retention acts, within seconds.
+    "broker.heartbeat.interval.ms=500",
+    "broker.session.timeout.ms=4000",
+    "log.initial.task.delay.ms=1000",
+    "log.retention.check.interval.ms=1000",
+)
+_FOREIGN_VARIABLES = ("KAFKA_", "CLUSTER_ID", "PYKBROKER_HTTP_", "NOTIFY_SOCKET")
+
+
+class DemoError(Exception):
+    """Its text is a sentence for the person at the terminal."""
+
+
+class Cluster(NamedTuple):
+    servers: str
+    page: str
+    process: Popen[str]
+
+    def command(self, verb: str, broker: int) -> None:
+        """`verb`: kill, stop or start. Raises DemoError, OSError."""
+        with closing(HTTPConnection(self.page.removeprefix("http://"), timeout=PATIENCE)) as connection:
+            connection.request("POST", f"/api/{verb}", json.dumps({"id": broker}), {"Content-Type": "application/json"})
+            with connection.getresponse() as response:
+                if response.status != 200:
+                    raise DemoError(f"Could not {verb} broker {broker}: {json.load(response)['message']}")
+
+
+@contextmanager
+def started(port: int, http_port: int) -> Iterator[Cluster]:
+    """Raises DemoError."""
+    environ = {name: value for name, value in os.environ.items() if not name.upper().startswith(_FOREIGN_VARIABLES)}
+    # The child imports from where this process does, and (-P) not from the working directory.
+    python, options = python_apart(environ | {"PYTHONPATH": os.pathsep.join(sys.path)})
+    command = [python, "-P", "-m", "pykbroker", f"--brokers={len(BROKERS)}", "--ephemeral", "--stop-with-stdin"]
+    command += [f"--port={port}", f"--http-port={http_port}", "--log-level=error"]
+    command += [f"--set={one}" for one in _SETTINGS]
+    with ExitStack() as stack:
+        try:
+            log = stack.enter_context(TemporaryFile())
+            child = stack.enter_context(Popen(command, stdin=PIPE, stdout=PIPE, stderr=log, text=True, **options))
+        except OSError as error:
+            raise DemoError(f"The brokers did not start: {error}") from error
+        assert child.stdout is not None
+        ready, http = child.stdout.readline(), child.stdout.readline()
+        if not http:
+            child.wait()
+            log.seek(0)
+            cause = log.read().decode(errors="replace").strip().rpartition("\n")[2].removeprefix("pykbroker: ")
+            raise DemoError(f"The brokers did not start: {cause or f'exit code {child.returncode}'}")
+        yield Cluster(ready.split()[-1], http.split()[-1].rstrip("/"), child)

@@ -1,0 +1,123 @@
+"""pykbroker demo: its options, its start and end, and the terminal."""
+
+import logging
+import os
+import re
+import shutil
+import stat
+import sys
+import textwrap
+import time
+from argparse import Namespace
+from collections.abc import Iterator
+from contextlib import closing
+from threading import Thread
+from typing import TYPE_CHECKING
+
+from pykbroker.cli.output import is_coloured, run_quietly
+from pykbroker.cli.parser import Parser
+
+if TYPE_CHECKING:
+    from pykbroker.demo.stage import Stage
+
+_WIDEST = 100
+
+
+def main(arguments: list[str]) -> int:
+    parser = Parser(
+        "pykbroker demo",
+        "Runs an online shop on three temporary brokers, opens the page on it and suggests what to try.",
+        "Commands are read from standard input. More: pykbroker help demo",
+    )
+    parser.add_argument("--no-browser", action="store_true", help="only print the page's address")
+    parser.add_argument("--port", type=int, default=0, help="of broker 1; the others follow (default: free ones)")
+    parser.add_argument("--http-port", type=int, default=0, metavar="PORT", help="of the page (default: a free one)")
+    options = parser.parse_args(arguments)
+    return run_quietly(lambda: _run(options))
+
+
+def _run(options: Namespace) -> int:
+    from kafka.errors import KafkaError
+
+    from pykbroker.demo.cluster import DemoError, started
+    from pykbroker.demo.stage import Stage
+
+    logging.getLogger("kafka").setLevel(logging.CRITICAL + 1)  # clients log each retry while a broker is down
+    _say("Starting three brokers and a shop…")
+    try:
+        with started(options.port, options.http_port) as cluster, closing(Stage(cluster)) as stage:
+            stage.open()
+            _greet(stage, opens_browser=not options.no_browser)
+            code = _converse(stage)
+            _say("Closing the shop and removing its data…")
+    except (DemoError, KafkaError) as error:
+        print(f"pykbroker demo: {error}", file=sys.stderr)
+        return 1
+    return code
+
+
+def _greet(stage: "Stage", *, opens_browser: bool) -> None:
+    from pykbroker.demo.commands import SUGGESTIONS
+    from pykbroker.system.browser import open_browser
+
+    _say(
+        "",
+        "The shop writes orders into the topic orders. Billing, inventory and shipping each read all of them, at their "
+        "own pace. Unlike a queue such as RabbitMQ's, a topic keeps what was read, for any number of readers, and each "
+        "of its partitions keeps its order.",
+        "",
+        f"  Page     {stage.cluster.page}",
+        f"  Brokers  {stage.servers}",
+        "",
+        *SUGGESTIONS,
+    )
+    if opens_browser and os.isatty(0) and sys.stdout.isatty():
+        # Some browsers return only when they are closed.
+        Thread(target=open_browser, args=[stage.cluster.page], daemon=True).start()
+
+
+def _converse(stage: "Stage") -> int:
+    """The exit code: 1 if a command of a script has failed."""
+    from pykbroker.demo import commands
+    from pykbroker.demo.cluster import DemoError
+
+    has_failed = False
+    try:
+        for typed in filter(None, map(commands.split, _lines())):
+            if not os.isatty(0):
+                _say(f"demo> {' '.join(typed)}")
+            if typed in commands.ENDINGS:
+                break
+            if stage.cluster.process.poll() is not None:
+                raise DemoError("The brokers' process has ended.")
+            try:
+                for paragraph in commands.answer(stage, typed):
+                    _say(paragraph)
+            except DemoError as error:
+                _say(str(error))
+                has_failed = True
+    except KeyboardInterrupt:
+        _say("")
+    return int(has_failed and not os.isatty(0))
+
+
+def _lines() -> Iterator[str]:
+    if sys.stdin is None or (stat.S_ISCHR(os.fstat(0).st_mode) and not os.isatty(0)):  # the null device
+        _say("", "There is no input to read commands from. The shop runs until Ctrl-C.")
+        while True:
+            time.sleep(3600)
+    while True:
+        print("\ndemo> " if os.isatty(0) else "\n", end="", flush=True)
+        if not (line := sys.stdin.buffer.readline()):
+            return
+        # Commands are ASCII, so without its zero bytes UTF-16 reads like UTF-8.
+        yield line.replace(b"\0", b"").decode(errors="replace")
+
+
+def _say(*paragraphs: str) -> None:
+    """Wraps for a terminal, where `commands` are bold."""
+    width = min(shutil.get_terminal_size().columns - 1, _WIDEST)
+    for text in paragraphs:
+        if sys.stdout.isatty():
+            text = textwrap.fill(text, max(width, 20), break_long_words=False, break_on_hyphens=False)
+        print(re.sub(r"`([^`]+)`", "\x1b[1m\\1\x1b[0m", text) if is_coloured(sys.stdout) else text, flush=True)

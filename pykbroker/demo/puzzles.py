@@ -1,0 +1,142 @@
+"""Three consumers that get nothing. Planting tells only the symptom; mending tells the cause."""
+
+import time
+from collections.abc import Callable
+from contextlib import closing
+from typing import NamedTuple
+
+from kafka import OffsetAndMetadata, OffsetSpec, TopicPartition
+from kafka.admin import ConfigResource
+from kafka.errors import NoError
+
+from pykbroker.demo import shop
+from pykbroker.demo.cluster import PATIENCE, DemoError
+from pykbroker.demo.programs import Seller, Service
+from pykbroker.demo.stage import Stage
+from pykbroker.demo.tour import Answer
+from pykbroker.why import words
+
+_DAY_MS = 86_400_000
+_RECORDS = len(shop.CUSTOMERS)
+
+
+class Puzzle(NamedTuple):
+    group: str
+    topic: str
+    plant: Callable[[Stage, str, str], str]
+    mend: Callable[[Stage, Service], Answer]
+
+
+def plant(stage: Stage, number: int) -> Answer:
+    group, topic, make, _ = PUZZLES[number]
+    _clear(stage, topic)
+    yield make(stage, group, topic)
+    yield f"Why? In a few seconds a card turns red; click it: {stage.link('now')}"
+    yield f"When you know, type `mend {number}`."
+
+
+def mend(stage: Stage, number: int) -> Answer:
+    service = stage.programs.get(PUZZLES[number].group)
+    if not isinstance(service, Service) or all(service.by_member.values()):
+        raise DemoError(f"There is nothing to mend. `puzzle {number}` plants it.")
+    yield from PUZZLES[number].mend(stage, service)
+    ends = stage.offsets(service.topic)
+    if not service.runs:
+        service.start()
+    stage.wait(f"{service.name} to read", lambda: all(service.by_member.values()) and not stage.lag(service, ends))
+    got = " and ".join(f"{member} has got {words.count(one, 'record')}" for member, one in service.by_member.items())
+    yield f"Now {got}: {stage.link('group', service.name)}"
+
+
+def _clear(stage: Stage, topic: str) -> None:
+    """Lets a puzzle be planted again. A group's offsets go with their topic."""
+    for one in [one for one in stage.programs.values() if one.topic == topic]:
+        stage.programs.pop(one.name).stop()
+    if topic in stage.ask(lambda admin: admin.list_topics()):
+        stage.admin.delete_topics([topic])
+        stage.hang_up()
+
+
+def _write(stage: Stage, topic: str, age_ms: int = 0) -> None:
+    at = round(time.time() * 1000) - age_ms
+    records = [{"id": number, "customer": name} for number, name in enumerate(shop.CUSTOMERS, 1)]
+    with closing(shop.new_producer(stage.servers, "website")) as producer:
+        for future in [shop.send(producer, topic, one, at) for one in records]:
+            future.get(PATIENCE)
+
+
+def _set_to_first(stage: Stage, group: str, topic: str) -> None:
+    offsets = {TopicPartition(topic, 0): OffsetAndMetadata(0, "", -1)}
+    stage.wait(
+        f"the offset of {group} to be set",
+        lambda: set(stage.ask(lambda admin: admin.alter_group_offsets(group, offsets)).values()) == {NoError},
+    )
+
+
+def _plant_offset(stage: Stage, group: str, topic: str) -> str:
+    stage.create_topic(topic)
+    _write(stage, topic)
+    stage.run(Service(stage.servers, group, topic, begin="latest"))
+    return f"{_RECORDS} customers have signed up. The new service {group} should greet them, but gets nothing."
+
+
+def _mend_offset(stage: Stage, service: Service) -> Answer:
+    yield (
+        "A group's offset is its bookmark. This group had none, and its program says to begin at the end then "
+        "(auto.offset.reset=latest). Setting the offset to the start…"
+    )
+    service.stop()
+    _set_to_first(stage, service.name, service.topic)
+
+
+def _plant_idle(stage: Stage, group: str, topic: str) -> str:
+    stage.create_topic(topic)
+    service = stage.run(Service(stage.servers, group, topic, members=2))
+    # Records that came before both have joined could go to the member that ends up idle.
+    stage.wait(f"both members of {group}", lambda: _has_settled(stage, service))
+    stage.run(Seller(stage.servers, "kiosk", topic))
+    stage.wait("the first pickup", lambda: service.total)
+    idle = min(service.by_member, key=service.by_member.__getitem__)
+    return f"The service {group} has two workers for the kiosk's orders, but {idle} gets nothing."
+
+
+def _has_settled(stage: Stage, service: Service) -> bool:
+    group = stage.ask(lambda admin: admin.describe_groups([service.name]))[service.name]
+    return len(group["members"]) == len(service.by_member) and group["group_state"] == "Stable"
+
+
+def _mend_idle(stage: Stage, service: Service) -> Answer:
+    yield (
+        f"In a group each partition goes to one member, and {service.topic} had one partition for two members. "
+        "Adding a second one…"
+    )
+    service.stop()
+    if len(stage.partitions(service.topic)) < 2:
+        stage.admin.create_partitions({service.topic: 2})
+    stage.wait("the new partition", lambda: len(stage.offsets(service.topic)) >= 2)
+    stage.programs["kiosk"].start()  # a running client would notice the partition only after minutes
+
+
+def _plant_retention(stage: Stage, group: str, topic: str) -> str:
+    stage.create_topic(topic, settings={"retention.ms": str(2 * _DAY_MS)})
+    _set_to_first(stage, group, topic)
+    _write(stage, topic, age_ms=5 * _DAY_MS)
+    stage.wait("the puzzle to be ready", lambda: sum(stage.offsets(topic, OffsetSpec.EARLIEST).values()) == _RECORDS)
+    stage.run(Service(stage.servers, group, topic))
+    return f"{_RECORDS} customers have returned a parcel. The service {group} is back from a break, but gets nothing."
+
+
+def _mend_retention(stage: Stage, service: Service) -> Answer:
+    yield (
+        "The returns were 5 days old, and the topic keeps records for 2 days, read or not (retention.ms). They are "
+        "gone for good. Raising that to 30 days, and asking the website to send them again…"
+    )
+    stage.admin.alter_configs([ConfigResource("topic", service.topic, {"retention.ms": str(30 * _DAY_MS)})])
+    _write(stage, service.topic)
+
+
+PUZZLES = {
+    1: Puzzle("newsletter", "signups", _plant_offset, _mend_offset),
+    2: Puzzle("packing", "pickups", _plant_idle, _mend_idle),
+    3: Puzzle("refunds", "returns", _plant_retention, _mend_retention),
+}

@@ -1,0 +1,149 @@
+"""The things to try. Each yields its answer in paragraphs, as it observes what happens."""
+
+import time
+from collections.abc import Iterator
+from itertools import count
+
+from pykbroker.demo import shop
+from pykbroker.demo.cluster import BROKERS, PATIENCE, DemoError
+from pykbroker.demo.programs import Program, Seller, Service
+from pykbroker.demo.stage import ORDERS, Stage
+from pykbroker.why import words
+
+Answer = Iterator[str]
+_LONGEST_WATCHED = 20.0  # seconds of catching up, after which the prompt returns
+_ORDERS_AFTER_KILL = 10
+
+
+def status(stage: Stage) -> Answer:
+    yield f"{len(stage.live_brokers())} of {len(BROKERS)} brokers run."
+    for one in stage.programs.values():
+        state = f"{one.name:<12}{'runs' if one.runs else 'stopped':<9}"
+        if isinstance(one, Seller):
+            yield f"{state}wrote {len(one.confirmed):,} to {one.topic}"
+        elif isinstance(one, Service):
+            yield f"{state}read {one.total:,} from {one.topic}, {stage.lag(one):,} behind"
+
+
+def stop(stage: Stage, program: Program) -> Answer:
+    if not program.runs:
+        raise DemoError(f"{program.name} is stopped already. `start {program.name}` starts it.")
+    program.stop()
+    if isinstance(program, Service):
+        yield (
+            f"{program.name} has stopped after {words.count(program.total, 'record')}. No other program notices. "
+            f"What is written to {program.topic} from now on waits for it: that is its lag."
+        )
+        yield f"Watch the lag, then type `start {program.name}`: {stage.link('group', program.name)}"
+    else:
+        yield f"{program.name} writes nothing until you type `start {program.name}`: {stage.link('now')}"
+
+
+def start(stage: Stage, program: Program) -> Answer:
+    if program.runs:
+        raise DemoError(f"{program.name} runs already. `stop {program.name}` stops it.")
+    if isinstance(program, Service):
+        yield f"{program.name} is {words.count(stage.lag(program), 'record')} behind, and starts again."
+        yield from _catch_up(stage, program)
+    else:
+        program.start()
+        yield f"{program.name} writes again: {stage.link('now')}"
+
+
+def replay(stage: Stage) -> Answer:
+    names = (f"analytics{number if number > 1 else ''}" for number in count(1))
+    service = Service(stage.servers, next(name for name in names if name not in stage.programs), ORDERS)
+    yield (
+        f"A new service, {service.name}, reads all {words.count(stage.lag(service), 'order')} from the first one. "
+        "A queue would have dropped them on delivery; in Kafka, reading removes nothing."
+    )
+    yield from _catch_up(stage, service)
+
+
+def _catch_up(stage: Stage, service: Service) -> Answer:
+    yield f"Watch it: {stage.link('group', service.name)}"
+    ends, before, began = stage.offsets(service.topic), service.total, time.monotonic()
+    stage.run(service)
+    if stage.comes_true(lambda: not stage.lag(service, ends), _LONGEST_WATCHED):
+        took = words.duration(time.monotonic() - began)
+        yield f"{service.name} has worked off what waited: {words.count(service.total - before, 'record')} in {took}."
+    else:
+        yield f"{service.name} has read {service.total - before:,} so far, and is {stage.lag(service):,} behind."
+
+
+def kill(stage: Stage, broker: int | None, verb: str = "kill") -> Answer:
+    _need_shop(stage)
+    if down := set(BROKERS) - stage.live_brokers():
+        raise DemoError(
+            f"Broker {min(down)} is down already, and the shop needs two copies of each order. `start broker` first."
+        )
+    before = _leaders(stage)
+    broker = broker or before.get(0, BROKERS[0])
+    began, placed = time.monotonic(), len(stage.shop.placed)
+    stage.hang_up()
+    stage.cluster.command(verb, broker)
+    yield f"Broker {broker} {'is dead, as after a crash' if verb == 'kill' else 'has stopped'}. The shop sells on…"
+    stage.wait("new leaders", lambda: broker not in stage.live_brokers() | set(_leaders(stage).values()))
+    for number, leader in _leaders(stage).items():
+        if before.get(number) == broker:
+            yield f"Broker {leader} had a copy of partition {number}, and leads it after {_since(began)}."
+    stage.wait("more orders", lambda: len(stage.shop.placed) >= placed + _ORDERS_AFTER_KILL)
+    meanwhile = stage.shop.placed[placed:]
+    stage.wait("the orders to be confirmed", lambda: stage.shop.confirmed.issuperset(meanwhile))
+    confirmed = stage.shop.confirmed.copy()
+    lost = confirmed - stage.stored_orders()
+    yield (
+        f"The shop took {words.count(len(meanwhile), 'order')} meanwhile. "
+        f"Reading back all {len(confirmed):,} finds {len(lost) or 'none'} missing."
+    )
+    yield f"Look, then type `start broker`: {stage.link('cluster')}"
+
+
+def revive(stage: Stage, broker: int | None) -> Answer:
+    began = time.monotonic()
+    wanted = {broker} if broker else set(BROKERS)
+    for number in wanted:  # without asking who is down, since none may be left to answer
+        stage.cluster.command("start", number)
+    stage.wait("the copies", lambda: all(wanted <= set(one["isr_nodes"]) for one in stage.partitions(ORDERS).values()))
+    who = f"Broker {broker} runs and has" if broker else "All three brokers run, and each has"
+    yield f"{who} a full copy of the orders, after {_since(began)}: {stage.link('cluster')}"
+
+
+def twice(stage: Stage) -> Answer:
+    _need_shop(stage)
+    order = shop.new_order(number := next(stage.shop.numbers))
+    first, second = (stage.shop.place(order).get(PATIENCE) for _ in range(2))
+    yield (
+        f"{order['customer'].title()} clicks Buy twice. Kafka stores order {number} twice, at offsets {first.offset} "
+        f"and {second.offset} of partition {first.partition}."
+    )
+    readers = [one for one in stage.services() if one.topic == ORDERS]
+    stage.comes_true(lambda: all(one.got[number] >= 2 for one in readers if one.runs), _LONGEST_WATCHED)
+    for one in readers:
+        got, done = one.got[number], one.done[number]
+        why = ": it remembers the ids of orders" if done < got else ""
+        yield f"  {one.name} " + (
+            f"got it {_times(got)} and acted {_times(done)}{why}" if got else "has not got it yet"
+        )
+    yield (
+        "The producer is idempotent, but that only drops its own retries of one send. Two sends are two records, "
+        "and only a reader can know that they mean one order."
+    )
+    yield f"See both: {stage.link('topic', ORDERS)}"
+
+
+def _need_shop(stage: Stage) -> None:
+    if not stage.shop.runs:
+        raise DemoError("That needs orders: `start shop` first.")
+
+
+def _leaders(stage: Stage) -> dict[int, int]:
+    return {number: one["leader_id"] for number, one in sorted(stage.partitions(ORDERS).items())}
+
+
+def _since(began: float) -> str:
+    return words.duration(time.monotonic() - began)
+
+
+def _times(number: int) -> str:
+    return {1: "once", 2: "twice"}.get(number, f"{number} times")

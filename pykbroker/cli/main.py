@@ -3,6 +3,7 @@
 Exit codes: 0 well, 1 broken, 2 misused, 130 ended by Ctrl-C before it ran.
 """
 
+import os
 import sys
 from collections.abc import Callable, Sequence
 from importlib import import_module
@@ -14,6 +15,12 @@ USAGE = """\
 usage: pykbroker [serve] [options]     run a broker (the default)
        pykbroker demo                  run an online shop to play with
        pykbroker open                  open the page in a browser
+       pykbroker topics [TOPIC]        show topics; create, alter and delete them
+       pykbroker produce TOPIC [FILE]  write records: lines, JSON or CSV
+       pykbroker consume TOPIC         print records
+       pykbroker groups [GROUP]        show groups and their lag; reset and delete them
+       pykbroker save TOPIC [FILE]     write a topic to a file
+       pykbroker load FILE [TOPIC]     bring a saved topic back
        pykbroker why [NAME]            tell what is wrong, or how a group, topic or client is
        pykbroker watch [-v]            tell what goes wrong as it happens; -v: each request
        pykbroker cluster COMMAND       show, stop, kill and start brokers of serve --brokers N
@@ -23,6 +30,7 @@ usage: pykbroker [serve] [options]     run a broker (the default)
        pykbroker wire COMMAND          decode, encode and show frames of the Kafka protocol
        pykbroker dump-log FILE...      show what is in the files of a data directory
        pykbroker check-dir DIR...      read everything in data directories and tell what is wrong
+       pykbroker completion SHELL      set up Tab for bash, zsh or fish
        pykbroker help [PAGE]           read the manual
        pykbroker --version
 Each command explains itself: pykbroker serve --help, pykbroker wire --help."""
@@ -30,6 +38,12 @@ COMMANDS = {
     "serve": "cli.serve:main",
     "demo": "demo.main:main",
     "open": "cli.why:open_main",
+    "topics": "cli.daily.arguments:topics",
+    "produce": "cli.daily.arguments:produce",
+    "consume": "cli.daily.arguments:consume",
+    "groups": "cli.daily.arguments:groups",
+    "save": "cli.daily.arguments:save",
+    "load": "cli.daily.arguments:load",
     "why": "cli.why:why_main",
     "watch": "cli.why:watch_main",
     "cluster": "cli.cluster:main",
@@ -39,23 +53,29 @@ COMMANDS = {
     "wire": "cli.wire:main",
     "dump-log": "cli.dump_log:main",
     "check-dir": "cli.check_dir:main",
+    "completion": "cli.daily.completion:main",
     "help": "cli.help:main",
 }
 NAMES = tuple(COMMANDS)
 
 MISUSED, INTERRUPTED = 2, 130
+COMPLETING = "_ARGCOMPLETE"  # the variable that a shell sets when Tab is pressed
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
     """Runs the command; returns the exit code of the process."""
     terminal.choose_encodings()
     try:
-        return _run(list(sys.argv[1:] if arguments is None else arguments))
+        if COMPLETING in os.environ:
+            from pykbroker.cli.daily.completion import answer
+
+            return answer()
+        return run(list(sys.argv[1:] if arguments is None else arguments))
     except KeyboardInterrupt:  # before the broker waits for signals, or where a command has nothing to tidy up
         return INTERRUPTED
 
 
-def _run(given: list[str]) -> int:
+def run(given: list[str]) -> int:
     if (given and given[0] in ("--version", "-V", "version")) or given == ["-v"]:
         print(f"pykbroker {__version__}")
         return 0

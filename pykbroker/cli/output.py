@@ -2,6 +2,7 @@
 
 import json
 import os
+import stat
 import sys
 from collections.abc import Callable
 from typing import Any, TextIO
@@ -33,6 +34,11 @@ def run_quietly(work: Callable[[], int]) -> int:
 def is_coloured(stream: TextIO) -> bool:
     """Only where a person looks who has not said no, see no-color.org."""
     return terminal.obeys_escapes(stream) and not os.environ.get("NO_COLOR") and os.environ.get("TERM") != "dumb"
+
+
+def goes_to_file() -> bool:
+    """Whether standard output stays off the screen, where it would run into a progress bar."""
+    return stat.S_ISREG(os.fstat(sys.stdout.fileno()).st_mode)
 
 
 def as_json(row: Any) -> str:

@@ -1,7 +1,10 @@
 """The parser of every command: a mistake is told in one line, with what was probably meant."""
 
+import os
 from argparse import ArgumentParser, RawDescriptionHelpFormatter
-from typing import NoReturn
+from typing import Any, NoReturn
+
+from pykbroker.cli.main import COMPLETING
 
 MISUSED = 2
 _UNKNOWN = "unrecognized arguments: "
@@ -12,6 +15,14 @@ class Parser(ArgumentParser):
 
     def __init__(self, prog: str, description: str, epilog: str | None = None) -> None:
         super().__init__(prog=prog, description=description, epilog=epilog, formatter_class=RawDescriptionHelpFormatter)
+
+    def print_help(self, file: Any = None) -> None:
+        """Completion reaches a command's parser by --help, which runs nothing."""
+        if COMPLETING in os.environ:
+            from pykbroker.cli.daily.completion import complete
+
+            complete(self)
+        super().print_help(file)
 
     def error(self, message: str) -> NoReturn:
         if message.startswith(_UNKNOWN):

@@ -1,7 +1,7 @@
 """A progress bar on a terminal, and nothing elsewhere."""
 
 import time
-from typing import TextIO
+from typing import Self, TextIO
 
 from pykbroker.system import terminal
 
@@ -11,14 +11,21 @@ _MEBIBYTE = 1 << 20
 
 
 class Progress:
-    """Counts bytes up to `total`. Whoever else writes to the terminal calls clear() before."""
+    """Counts bytes, or `things`, up to `total`. Whoever else writes to the terminal calls clear() before."""
 
-    def __init__(self, total: int, stream: TextIO) -> None:
+    def __init__(self, total: int, stream: TextIO, things: str = "", *, is_wanted: bool = True) -> None:
         self._total = total
         self._stream = stream
-        self._is_shown = terminal.obeys_escapes(stream)
+        self._things = things
+        self._is_shown = is_wanted and terminal.obeys_escapes(stream)
         self._done = 0
         self._drawn_at = 0.0
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.clear()
 
     def add(self, count: int) -> None:
         self._done += count
@@ -30,6 +37,8 @@ class Progress:
         part = min(self._done / self._total, 1.0) if self._total else 1.0
         bar = "#" * int(part * WIDTH)
         sizes = f"{self._done / _MEBIBYTE:.0f} of {self._total / _MEBIBYTE:.0f} MiB"
+        if self._things:
+            sizes = f"{self._done:,} of {self._total:,} {self._things}"
         self._stream.write(f"\r[{bar:.<{WIDTH}}] {part:4.0%}  {sizes} ")
         self._stream.flush()
 

@@ -4,21 +4,13 @@ import os
 import re
 from collections.abc import Iterable
 
-_TOPICS = """\
-a topic is made when a program first writes to it, or by a client:
-  kafka-topics.sh --bootstrap-server localhost:9092 --create --topic orders --partitions 3"""
-_PRODUCE = """\
-records come from your programs: `pykbroker help start` shows how
-  by hand: kcat -b localhost:9092 -P -t orders, or Kafka's kafka-console-producer.sh"""
-_CONSUME = """\
-records are read by your programs: `pykbroker help start` shows how
-  by eye: kcat -b localhost:9092 -C -t orders, or Kafka's kafka-console-consumer.sh"""
-_GROUPS = """\
-Kafka's own tool shows groups
-  kafka-consumer-groups.sh --bootstrap-server localhost:9092 --describe --all-groups"""
+_TOPICS = "`pykbroker topics` lists topics, `pykbroker topics create orders -p 3` makes one"
+_PRODUCE = "`pykbroker produce orders` writes a record for each line that it reads"
+_CONSUME = "`pykbroker consume orders` prints records as they come, with -e those that are there"
+_GROUPS = "`pykbroker groups` shows groups and their lag"
 _START = "`pykbroker` alone starts a broker, `pykbroker serve --brokers 3` three, `pykbroker serve --help` tells more"
 _STOP = "Ctrl-C stops a broker in its terminal, `kill PID` elsewhere; `pykbroker cluster stop N` one of several"
-_STATUS = "`pykbroker cluster status` shows the brokers of serve --brokers N, `kcat -b localhost:9092 -L` topics too"
+_STATUS = "`pykbroker cluster status` shows the brokers of serve --brokers N, `pykbroker topics` the topics"
 _BROKERS = "`pykbroker serve --brokers 3` starts three brokers: see `pykbroker help cluster`"
 _CONFIG = """\
 settings are given at the start: see `pykbroker help settings`
@@ -29,10 +21,10 @@ _ZOOKEEPER = "no ZooKeeper is needed: `pykbroker` alone starts a broker"
 _CONNECT = "pykbroker is the broker alone; `pykbroker help works-with` lists what runs beside it"
 
 _COMMANDS = {
-    _TOPICS: "topic topics create create-topic new-topic kafka-topics",
-    _PRODUCE: "produce producer send publish write kafka-console-producer console-producer",
-    _CONSUME: "consume consumer subscribe read listen tail kafka-console-consumer console-consumer",
-    _GROUPS: "group groups consumer-groups kafka-consumer-groups lag",
+    _TOPICS: "topic create create-topic new-topic kafka-topics",
+    _PRODUCE: "producer send publish write kafka-console-producer console-producer",
+    _CONSUME: "consumer subscribe read listen tail kafka-console-consumer console-consumer",
+    _GROUPS: "group consumer-groups kafka-consumer-groups lag",
     _START: "start run server broker up launch node daemon kafka-server-start kafka-run-class",
     _STOP: "stop down kill quit shutdown restart kafka-server-stop",
     _STATUS: "status ps ls list show describe metadata",
@@ -41,7 +33,10 @@ _COMMANDS = {
     _DATA: "wipe clean purge reset rm delete prune",
     _FORMAT: "storage init kafka-storage",
     _ZOOKEEPER: "zookeeper zookeeper-server-start zookeeper-shell",
-    _CONNECT: "connect schema-registry ui connect-standalone connect-distributed",
+    _CONNECT: "connect schema-registry connect-standalone connect-distributed",
+    "did you mean `pykbroker open`?": "ui web browser dashboard",
+    "did you mean `pykbroker save`?": "export backup",
+    "did you mean `pykbroker load`?": "import restore",
     "did you mean `pykbroker dump-log`?": "dump log logs kafka-dump-log",
     "did you mean `pykbroker check-dir`?": "check verify fsck doctor",
     "did you mean `pykbroker random-uuid`?": "uuid",
@@ -63,6 +58,8 @@ _NO_OPTIONS = {
     "it stays in the foreground; end the line with & to go on in this terminal": "-d -daemon --daemon --detach",
     "that is for clients; the broker's own address is --host and --port": "--bootstrap-server --bootstrap-servers",
 }
+# Kafka's own tools take these as options.
+_PLAIN_WORDS = ("topic", "group", "list", "describe", "create", "alter", "delete", "reset-offsets")
 
 
 def about_command(name: str, names: Iterable[str]) -> str:
@@ -108,10 +105,12 @@ def about_arguments(given: str, options: Iterable[str]) -> str | None:
 
     word = given.split(" ")[0]
     name = word.partition("=")[0]
+    has = set(options)
+    if "--command-config" in has and name.removeprefix("--") in _PLAIN_WORDS:
+        return "verbs and names are plain words here, as in `pykbroker topics create orders`"
     for text, words in _NO_OPTIONS.items():
         if name in words.split():
             return text
-    has = set(options)
     meant = _of_argument(word) if "--port" in has else None
     for option, words in _OPTIONS.items():
         if name in words.split() and option.split(" ")[0] in has:

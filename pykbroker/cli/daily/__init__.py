@@ -1,0 +1,13 @@
+"""The commands for daily work. They are clients, built on kafka-python, and work with any Kafka.
+
+arguments, values       what people type; nothing else is loaded until that is parsed
+run, library            from the arguments to an exit code; the check of kafka-python's version
+client_config           which broker, and how to log in
+connection              the clients of kafka-python, and their errors as sentences
+gaps                    what kafka-python lacks; the only module that uses its private parts
+topic_facts, group_facts    what the brokers tell
+topics, groups, produce, consume, saving    the commands
+reader, writer          records out of topics and into them
+source, template, screen    input files, the format of consume -f, and tables and questions
+completion              Tab in bash, zsh and fish
+"""

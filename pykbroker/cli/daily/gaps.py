@@ -1,0 +1,111 @@
+"""What kafka-python 3.0 lacks, added on its own connections so that TLS and logins still apply."""
+
+from types import SimpleNamespace
+from typing import Any, Self
+
+from kafka import codec, errors
+from kafka.protocol.api_header import RequestHeader, ResponseHeader
+from kafka.protocol.metadata import MetadataRequest
+from kafka.protocol.producer import ProduceRequest
+from kafka.record import MemoryRecordsBuilder
+
+from pykbroker.protocol.messages import consumer_group_describe as consumer
+from pykbroker.protocol.messages import share_group_describe as share
+from pykbroker.testing.record import NewRecord
+
+# By the type of group: API key, version, request, response.
+DESCRIBED: dict[str, tuple[int, int, Any, Any]] = {
+    "consumer": (69, 0, consumer.ConsumerGroupDescribeRequest, consumer.ConsumerGroupDescribeResponse),
+    "share": (77, 1, share.ShareGroupDescribeRequest, share.ShareGroupDescribeResponse),
+}
+
+
+def add_snappy() -> None:
+    """kafka-python wants python-snappy, a wrapper around the cramjam that pykbroker has anyway."""
+    if not codec.has_snappy():
+        import cramjam
+
+        codec.snappy = SimpleNamespace(
+            compress=lambda data: bytes(cramjam.snappy.compress_raw(data)),
+            decompress=lambda data: bytes(cramjam.snappy.decompress_raw(data)),
+        )
+
+
+def advertised(admin: Any) -> list[str]:
+    return sorted(f"{broker.host}:{broker.port}" for broker in admin._manager.cluster.brokers())
+
+
+def positions(reader: Any) -> dict[Any, int]:
+    """Of a KafkaConsumer, whose position() goes through all partitions for each one."""
+    return {partition: one.offset for partition, one in reader._subscription.all_consumed_offsets().items()}
+
+
+def auto_create(admin: Any, topic: str) -> int:
+    """Asks for the topic as a producer does. The error code, unless it only says that the topic is not there yet."""
+    request = MetadataRequest(topics=[MetadataRequest.MetadataRequestTopic(name=topic)], allow_auto_topic_creation=True)
+    code: int = _send(admin, request, None).topics[0].error_code
+    return 0 if errors.for_code(code).retriable else code
+
+
+def describe_group(admin: Any, kind: str, name: str) -> Any:
+    """A group of a type in DESCRIBED, as its coordinator tells it."""
+    coordinator = admin._manager.run(admin._find_coordinator_id, name)
+    return _send(admin, _Describe(kind, name), coordinator).groups[0]
+
+
+def is_refused(record: NewRecord) -> bool:
+    """Whether KafkaProducer refuses this record, which Kafka allows."""
+    return (record.value is None and record.key is None) or any(value is None for _, value in record.headers or ())
+
+
+def produce_one(admin: Any, topic: str, partition: int, leader: int, record: NewRecord) -> None:
+    """Raises KafkaError."""
+    batch = MemoryRecordsBuilder(magic=2, compression_type=0, batch_size=1)
+    batch.append(record.timestamp, record.key, record.value, record.headers or [])
+    batch.close()
+    data = [(topic, [(partition, bytes(batch.buffer()))])]
+    request = ProduceRequest(transactional_id=None, acks=-1, timeout_ms=30_000, topic_data=data, max_version=9)
+    if code := _send(admin, request, leader).responses[0].partition_responses[0].error_code:
+        raise errors.for_code(code)()
+
+
+def _send(admin: Any, request: Any, broker: int | None) -> Any:
+    async def exchange() -> Any:
+        return await admin._manager.send(request, node_id=broker)
+
+    return admin._manager.run(exchange)
+
+
+class _Describe:
+    """Our own messages, in the three roles that kafka-python's parser knows: request, header and response class."""
+
+    def __init__(self, kind: str, name: str) -> None:
+        self.API_KEY, self.API_VERSION, request, self._response = DESCRIBED[kind]
+        self._request = request(group_ids=[name])
+        self.header = self
+
+    def with_header(self, correlation_id: int, client_id: str) -> None:
+        self.correlation_id = correlation_id
+        self._head = RequestHeader(
+            request_api_key=self.API_KEY,
+            request_api_version=self.API_VERSION,
+            correlation_id=correlation_id,
+            client_id=client_id,
+        )
+
+    def encode(self, **_: bool) -> bytes:
+        out = bytearray(self._head.encode(flexible=True))
+        self._request.encode_into(out, self.API_VERSION)
+        return len(out).to_bytes(4) + out
+
+    def expect_response(self) -> bool:
+        return True
+
+    def get_response_class(self) -> Self:
+        return self
+
+    def parse_header(self, data: Any) -> Any:
+        return ResponseHeader.decode(data, flexible=True)
+
+    def decode(self, data: Any) -> Any:
+        return self._response.decode(bytes(data.read()), self.API_VERSION)[0]

@@ -1,0 +1,131 @@
+"""Records into a topic, in order and with bounded memory."""
+
+import time
+from argparse import Namespace
+from collections.abc import Iterable
+from contextlib import suppress
+from typing import Any
+
+from kafka import KafkaProducer, TopicPartition, errors
+from kafka.partitioner import StickyPartitioner, murmur2
+
+from pykbroker.cli.daily import gaps, topic_facts, topics
+from pykbroker.cli.daily.connection import Kafka, check, told
+from pykbroker.cli.daily.screen import Failure, remark, result
+from pykbroker.cli.daily.topic_facts import Topic
+from pykbroker.testing.record import NewRecord
+from pykbroker.testing.tables import MAX_PIECE
+from pykbroker.why import words
+
+# kafka-python's producer buffers without a limit, so the writer waits for it after this many bytes.
+_WINDOW_BYTES = 8 << 20
+_BYTES_PER_RECORD = 1000  # what the producer keeps beside the record itself
+_BATCH_BYTES = 128 << 10
+_LAST_FLUSH_SECONDS = 2
+
+
+class Writer:
+    """Lets the broker create the topic if it is missing. Raises Failure."""
+
+    def __init__(self, kafka: Kafka, name: str, compression: str | None = None) -> None:
+        self._kafka = kafka
+        self._began = time.monotonic()
+        self._written = self._waiting_bytes = 0
+        self._error: Exception | None = None
+        self.topic = topic_facts.find(kafka, [name]).get(name) or _auto_created(kafka, name)
+        self.configs = topic_facts.configs(kafka, name, with_defaults=True)
+        self._producer = KafkaProducer(
+            **kafka.arguments,
+            compression_type=compression,
+            partitioner=StickyPartitioner(),
+            batch_size=min(_BATCH_BYTES, int(self.configs.get("max.message.bytes", _BATCH_BYTES))),
+            linger_ms=50,
+            max_request_size=MAX_PIECE,
+            max_in_flight_requests_per_connection=1,
+            max_block_ms=kafka.patience * 1000,
+            request_timeout_ms=int(kafka.patience * 500),
+            delivery_timeout_ms=int(kafka.patience * 1000),
+            metrics_enabled=False,
+        )
+
+    def write(self, records: Iterable[NewRecord]) -> None:
+        """Returns when the brokers have all. Raises Failure, which tells how many they have."""
+        try:
+            for record in records:
+                self._send(record)
+            self._flush()
+        except (Failure, ValueError, errors.KafkaError) as error:
+            raise Failure(f"{self._cause(error)}; {self._settle()}") from None
+        except KeyboardInterrupt:
+            remark(f"Stopped; {self._settle()}.")
+            raise
+
+    def _send(self, record: NewRecord) -> None:
+        value, key, headers, partition, timestamp = record
+        if self._error or self._waiting_bytes > _WINDOW_BYTES:
+            self._flush()
+        if key is None and "compact" in self.configs.get("cleanup.policy", ""):
+            raise Failure(f"{self.topic.name} is compacted, so each record needs a key")
+        if gaps.is_refused(record):
+            self._send_alone(record)
+            return
+        self._producer.send(self.topic.name, value, key, headers, partition, timestamp).add_both(self._note)
+        self._waiting_bytes += _BYTES_PER_RECORD + len(value or b"") + len(key or b"")
+        if headers:
+            self._waiting_bytes += sum(len(content or b"") for _, content in headers)
+
+    def _send_alone(self, record: NewRecord) -> None:
+        self._flush()
+        name, _, partitions = self.topic
+        number = record.partition
+        if number is None:
+            number = (murmur2(record.key or b"") & 0x7FFFFFFF) % len(partitions)
+        gaps.produce_one(self._kafka.admin, name, number, partitions[TopicPartition(name, number)].leader, record)
+        self._written += 1
+
+    def _note(self, outcome: Any) -> None:
+        """Runs in the producer's thread."""
+        if isinstance(outcome, Exception):
+            self._error = self._error or outcome
+        else:
+            self._written += 1
+
+    def _flush(self) -> None:
+        self._producer.flush(self._kafka.patience + _LAST_FLUSH_SECONDS)
+        self._waiting_bytes = 0
+        if self._error:
+            raise self._error
+
+    def _cause(self, error: Exception) -> str:
+        if isinstance(error, errors.MessageSizeTooLargeError):
+            return f"a record is larger than max.message.bytes of {self.topic.name} allows"
+        if isinstance(error, errors.KafkaTimeoutError):
+            return f"no broker has taken records for {words.duration(self._kafka.patience)}"
+        return told(error)
+
+    def _settle(self) -> str:
+        try:
+            self._producer.flush(_LAST_FLUSH_SECONDS)
+        except errors.KafkaTimeoutError:
+            return f"at least {words.count(self._written, 'record')} written"
+        return f"{words.count(self._written, 'record')} written"
+
+    def report(self, options: Namespace) -> None:
+        name, seconds = self.topic.name, time.monotonic() - self._began
+        text = f"{words.count(self._written, 'record')} to {name} in {seconds:.1f} s"
+        result(options, text, topic=name, records=self._written, seconds=round(seconds, 3))
+
+    def close(self) -> None:
+        with suppress(errors.KafkaTimeoutError):  # write() has told of records that were left unsent
+            self._producer.close(_LAST_FLUSH_SECONDS)
+
+
+def _auto_created(kafka: Kafka, name: str) -> Topic:
+    check(name, gaps.auto_create(kafka.admin, name))
+    try:
+        topic = topics.when_ready(kafka, name)
+    except errors.LeaderNotAvailableError:
+        advice = f"`pykbroker topics create {name}` makes it"
+        raise Failure(f"there is no topic {name}, and the broker creates none by itself: {advice}") from None
+    remark(f"Created {name} with {words.count(len(topic.partitions), 'partition')}.")
+    return topic

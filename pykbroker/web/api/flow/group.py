@@ -6,7 +6,6 @@ A healthy consumer's lag rises between its commits, so a group is judged by wher
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import StrEnum
-from math import inf
 
 from pykbroker.web.api.flow.group_state import GroupState
 from pykbroker.web.api.flow.series import Series
@@ -81,10 +80,10 @@ class Group:
         self.lag: int | None = None
         self.growth = 0.0
         self.health = Health.UNKNOWN
-        self.first_seen = self.seen = self._had_members = now
-        self._was_stopped = -inf
-        self._lone_commits: list[float] = []
-        self._lags = Series()
+        self.first_seen = self.seen = self._had_members = self._was_stopped = self._committed = now
+        self._commit_pause = 0.0
+        self._lone_commits = 0  # since it last had members
+        self._lags = Series(2 * _LONGEST_COMMIT_PAUSE)
         self._read: dict[str, Series] = {}
 
     @property
@@ -108,13 +107,8 @@ class Group:
             read.add(now, read.latest + records)
             has_read |= records > 0
             yield
-        if state.members:
-            self._had_members, self._lone_commits = now, []
-        elif has_read and self._had_members < self.seen:
-            self._lone_commits = [*self._lone_commits[-1:], now]
-        self.positions, self.seen = positions, now
-        if not self._is_active():
-            self._was_stopped = now
+        self._note_activity(has_read, now)
+        self.positions = positions
         self._sum_up()
         yield
         self.health = self._judge()
@@ -127,25 +121,35 @@ class Group:
         return sum(one.lags.add(self.seen, -1 if one.lag is None else one.lag) for one in self.positions.values())
 
     def offsets_were_set(self) -> None:
-        self._lone_commits = []
+        self._lone_commits = 0
+
+    def _note_activity(self, has_read: bool, now: float) -> None:
+        if has_read:
+            self._commit_pause, self._committed = now - self._committed, now
+            self._lone_commits += self._had_members < self.seen
+        if self.state.members:
+            self._had_members, self._lone_commits = now, 0
+        self.seen = now
+        if not self._is_active():
+            self._was_stopped = now
 
     def _sum_up(self) -> None:
         now, lags = self.seen, [one.lag for one in self.positions.values() if one.lag is not None]
         self.lag, self.growth = sum(lags) if lags else None, 0.0
         if self.lag is not None:
             self._lags.add(now, self.lag)
-            if earlier := self._lags.between(now - 2 * _TREND, now - _TREND):
-                later = self._lags.between(now - _TREND, now)
-                # A lag that has turned to fall is still above its old lows, but a period apart it shows at once.
-                is_turning = self.lag < later[0] and self.lag == min(later)
-                self.growth = (min(later) - (later[0] if is_turning else min(earlier))) / _TREND
+            # The lows of two periods with a commit each hide the rise between commits.
+            period = min(max(self._commit_pause, _TREND), _LONGEST_COMMIT_PAUSE)
+            start = self._was_stopped if self._is_active() else self.first_seen
+            first, middle = max(now - 2 * period, start), max(now - period, start)
+            if middle < now and (earlier := self._lags.between(first, middle)):
+                self.growth = (min(self._lags.between(middle, now)) - min(earlier)) / (now - middle)
 
     def _is_active(self) -> bool:
         """Consumers that assign partitions themselves are no members, but commit again and again."""
-        if len(self._lone_commits) < 2:
+        if self._lone_commits < 2:
             return bool(self.state.members)
-        before, last = self._lone_commits
-        return self.seen - last < min(_LATE + 2 * (last - before), 3 * _LONGEST_COMMIT_PAUSE)
+        return self.seen - self._committed < min(_LATE + 2 * self._commit_pause, 3 * _LONGEST_COMMIT_PAUSE)
 
     def _judge(self) -> Health:
         now, subscribed = self.seen, set(self.state.subscribed)

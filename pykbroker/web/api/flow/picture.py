@@ -109,7 +109,7 @@ class Picture:
         yield from self._update_groups(now)
         yield from self._written.update((one for part in parts for one in part.written), self._samples)
         yield from self._fetched.update((one for part in parts for one in part.fetched), self._samples)
-        yield from self._update_lone_readers(now)
+        yield from self._attribute_fetches(now)
         self.writers, self.now = self._written.rates, now
 
     def _take(self, broker: int, parts: list[Changes]) -> Steps:
@@ -167,16 +167,23 @@ class Picture:
         if points:
             self._next_record = now + HISTORY * points / _MOST_POINTS
 
-    def _update_lone_readers(self, now: float) -> Steps:
+    def _attribute_fetches(self, now: float) -> Steps:
         """A Fetch names no group, so the client id decides. Records are estimated from bytes."""
         lone: Rates = {}
         members = {}
         for name, clients in self._fetched.rates.items():
-            in_groups = {one.client for group in self.readers.get(name, ()) for one in self.groups[group].state.members}
+            if (topic := self.topics.get(name)) is None:
+                continue
+            per_byte = topic.records / max(topic.size, 1)
+            in_groups: set[str] = set()
+            for group in map(self.groups.__getitem__, self.readers.get(name, ())):
+                in_groups |= (own := {one.client for one in group.state.members})
+                if group.health is Health.NO_OFFSETS:  # only its fetches show that it reads
+                    group.rates[name] = per_byte * sum(clients.get(client, 0) for client in own)
             for client, rate in clients.items():
                 seen = members[client, name] = now if client in in_groups else self._members.get((client, name), -inf)
                 # The last fetches of a member are still counted when it has left.
-                if now - seen > 2 * _READER_STAYS + now - self.now and (topic := self.topics.get(name)):
-                    lone.setdefault(name, {})[client] = rate * topic.records / max(topic.size, 1)
+                if now - seen > 2 * _READER_STAYS + now - self.now:
+                    lone.setdefault(name, {})[client] = rate * per_byte
             yield
         self.lone_readers, self._members = lone, members

@@ -1,0 +1,101 @@
+// One group: how it is and why, its lag, its members and its offsets.
+
+import { h } from "../lib/dom.js";
+import { number } from "../lib/format.js";
+import { button, clientLink, commas, empty, facts, pager, table, topicLink } from "../lib/parts.js";
+import { sentences } from "../lib/sentences.js";
+import { deleteGroup, setOffsets } from "./group_changes.js";
+import { chart } from "./group_chart.js";
+import { members, sentence, status } from "./group_words.js";
+import { topicsOf } from "./groups.js";
+
+export default function (view) {
+  const { name = "" } = view.query;
+  if (!name) return location.replace("#groups");
+  view.every(1.5, async () => {
+    try {
+      const asked = [view.get("groups/detail", { name, skip: view.query.skip }), view.get("events")];
+      view.show(h("h1", name), content(view, ...(await Promise.all(asked))));
+    } catch (error) {
+      if (error.status !== 409) throw error;
+      view.show(h("h1", name), empty(error.message, " ", h("a", { href: "#groups" }, "All groups")));
+    }
+  });
+}
+
+function content(view, detail, events) {
+  const group = detail.summary;
+  const isOfMember = (event) => detail.members.some((member) => member.client === event.client) &&
+    (!event.topic || Object.hasOwn(group.topics, event.topic));
+  const own = events.filter((event) => (event.group ? event.group === group.name : isOfMember(event)));
+  const [open, over] = [own.filter((event) => !event.ended), own.filter((event) => event.ended)];
+  const section = (title, rows, make) => rows.length > 0 && h("section", { key: title }, h("h2", title), make());
+  return [
+    facts(
+      status(group),
+      group.topic_count && ["reads ", topicsOf(group)],
+      members(group),
+      [`${group.type} group, `, h("b", group.state)],
+      detail.assignor && ["assignor ", h("b", detail.assignor)],
+      [group.type === "classic" ? "generation " : "epoch ", h("b", detail.epoch)],
+      detail.coordinator != null && ["coordinator ", h("b", `broker ${detail.coordinator}`)]),
+    h("p.say", sentence(detail)),
+    open.length > 0 && sentences(open, 10),
+    h("div.tools",
+      button("Set offsets", () => setOffsets(view, detail)),
+      !group.members && button("Delete group", () => deleteGroup(group.name))),
+    chart(detail),
+    section("Members", detail.members, () => memberTable(detail)),
+    section("Partitions", detail.partitions, () => partitionTable(detail)),
+    pager(view, detail.total),
+    section("Topology", detail.topology, () => topologyTable(detail.topology)),
+    section("Earlier", over, () => sentences(over, 5)),
+  ];
+}
+
+function memberTable({ members, summary: group }) {
+  const consumes = ({ partitions }) => {
+    const rows = Object.entries(partitions).map(([topic, all]) => h("div", topicLink(topic), ` ${all.join(", ")}`));
+    return rows.length ? rows : h(group.idle_members ? "b.red" : "span.dim", "no partition");
+  };
+  const tasks = (member) =>
+    Object.entries(member.tasks).map(([role, all]) => all.length > 0 && h("div", `${role} ${all.join(", ")}`));
+  const columns = [
+    ["Client", (member) => clientLink(member.client), "wide"],
+    ["Consumes", consumes, "wide"],
+    group.type === "streams" && ["Tasks", tasks, "wide"],
+    ["Host", (member) => member.host, "dim hide"],
+    ["Member id", (member) => h("code", member.id), "wide dim hide"],
+  ];
+  return [
+    table("Members", columns.filter(Boolean), members, { key: (member) => member.id }),
+    group.members > members.length && h("p.dim", `and ${number(group.members - members.length)} more`),
+  ];
+}
+
+function partitionTable({ partitions, summary: group }) {
+  return table("Partitions", [
+    ["Partition", (row) => [topicLink(row.topic), ` ${row.partition}`]],
+    ["Start", (row) => number(row.start), "n"],
+    [group.type === "share" ? "Group's start" : "Committed", (row) => number(row.offset), "n"],
+    ["End", (row) => number(row.end), "n"],
+    ["Lag", (row) => [number(row.lag), remark(row, group)], "n"],
+    ["Read by", (row) => (row.clients.length ? commas(row.clients.map(clientLink)) : "nobody"), "wide hide"],
+  ], partitions, { key: (row) => `${row.topic} ${row.partition}` });
+}
+
+function remark({ start, offset, end }, group) {
+  if (end == null) return h("div.red", "no leader");
+  if (offset != null && offset < start) return h("div.red", `${number(start - offset)} deleted`);
+  return offset > end && group.health === "past_end" && h("div.red", "past the end");
+}
+
+function topologyTable(topology) {
+  const topics = (field) => (part) => commas(part[field].map(topicLink));
+  return table("Topology", [
+    ["Subtopology", (part) => part.id],
+    ["Reads", topics("sources"), "wide"],
+    ["Repartitions into", topics("repartition_sinks"), "wide"],
+    ["Keeps state in", topics("changelogs"), "wide"],
+  ], topology);
+}

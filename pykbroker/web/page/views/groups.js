@@ -1,0 +1,38 @@
+// Groups: who consumes what, and how far behind each is.
+
+import { h } from "../lib/dom.js";
+import { number, rate } from "../lib/format.js";
+import { choice, commas, empty, filter, groupLink, pager, table, topicLink } from "../lib/parts.js";
+import { members, status } from "./group_words.js";
+
+const KINDS = [["", "All kinds"], ...["classic", "consumer", "share", "streams"].map((kind) => [kind, kind])];
+const COLUMNS = [
+  ["Group", (group) => groupLink(group.name), "wide"],
+  ["How it is", status],
+  ["Reads", topicsOf, "wide hide"],
+  ["Members", members, "hide"],
+  ["Kind", (group) => group.type, "dim hide"],
+  ["State", (group) => group.state, "dim hide"],
+  ["Rate", (group) => rate(group.rate), "n hide"],
+  ["Lag", (group) => number(group.lag), "n"],
+];
+
+export function topicsOf({ topics, topic_count: all }) {
+  return [commas(Object.keys(topics).slice(0, 3).map(topicLink)), all > 3 && ` and ${number(all - 3)} more`];
+}
+
+export default function (view) {
+  view.every(1, async () => {
+    const { match, kind, skip } = view.query;
+    const { total, groups } = await view.get("groups", { match, kind, skip });
+    const nothing = match || kind || total
+      ? "No group fits the filter."
+      : ["No groups yet. Consumers with the same group.id share the partitions of a topic. Start one with ",
+        h("code", "pykbroker consume TOPIC --group NAME"), "."];
+    view.show(
+      h("h1", "Groups"),
+      h("div.tools", filter(view, "match", "Group name"), choice(view, "kind", "Kind", KINDS)),
+      groups.length ? table("Groups", COLUMNS, groups, { key: (group) => group.name }) : empty(nothing),
+      pager(view, total));
+  });
+}

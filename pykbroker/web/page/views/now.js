@@ -1,0 +1,122 @@
+// Now: who writes, into which topics, and who reads them. Beside it what happened.
+
+import { h, show } from "../lib/dom.js";
+import { count, number, rate } from "../lib/format.js";
+import { clientLink, groupLink, topicLink } from "../lib/parts.js";
+import { sentences } from "../lib/sentences.js";
+import { isFailing, members, progress, ruleWords, status } from "./group_words.js";
+import { arrange, linksOf, paths } from "./now_drawing.js";
+
+const MOST_SENTENCES = 6;
+
+export default function (view) {
+  const [picture, told] = [h("div.picture"), h("section.told")];
+  const [cards, lines] = [h("div"), h("svg", { "aria-hidden": true })];
+  let [links, failing, events] = [[], [], null];
+  const tell = () => show(told, h("h2", "What happened"), events && happenings(failing, events));
+  const draw = () => show(lines, paths(picture, links));
+  picture.append(lines, cards);
+  view.show(h("h1.unseen", "Now"), h("div.now", picture, told));
+  addEventListener("resize", draw, { signal: view.signal });
+
+  view.every(1, async () => {
+    const flow = await view.get("flow");
+    show(cards, flow.topics.length || flow.groups.length ? columns(flow) : beginning());
+    links = linksOf(flow);
+    draw();
+    failing = flow.groups.filter((group) => isFailing(group) && !group.rules.length);
+    tell();
+  });
+  view.every(2, async () => {
+    events = await view.get("events");
+    tell();
+  });
+}
+
+// Lag alone causes no event, so such a group gets a sentence from its figures.
+function happenings(failing, events) {
+  const ofGroup = (group) => h("li.error", { key: group.name }, "Group ", h("b", group.name), `: ${progress(group)}`);
+  return [
+    failing.length > 0 && h("ul.sentences", { key: "failing" }, failing.slice(0, MOST_SENTENCES / 2).map(ofGroup)),
+    events.length > 0 && sentences(events, MOST_SENTENCES),
+    events.length > MOST_SENTENCES && h("a.dim", { href: "#events" }, `${events.length - MOST_SENTENCES} more`),
+    events.length + failing.length === 0 &&
+      h("p.dim", "Nothing to report. When a client gets nothing or is refused, the broker says why here."),
+  ];
+}
+
+function beginning() {
+  return h("div.beginning.sheet",
+    h("h2", "Nothing flows yet"),
+    h("p", "Writers, topics and readers appear here as they come. Write a first record in a terminal:"),
+    h("pre", "echo hello | pykbroker produce greetings"),
+    h("p", "Or watch a small online shop, on brokers of its own:"),
+    h("pre", "pykbroker demo"));
+}
+
+function columns({ writers, topics, groups, readers, askers, more }) {
+  const rest = (left, what, href) => left > 0 && h("p.dim", h("a", { href }, `and ${count(left, `more ${what}`)}`));
+  const cards = (clients, make) => clients.map((client) => ({ topics: client.topics, card: make(client) }));
+  const [left, middle, right] = arrange(
+    cards(writers, writerCard),
+    topics.map((topic) => ({ ...topic, card: topicCard(topic) })),
+    [...cards(groups, groupCard), ...cards(readers, readerCard), ...cards(askers, askerCard)]);
+  return h("div.flow",
+    column("Who writes", left, "Nobody is writing.", rest(more.writers, "writer", "#wire")),
+    column("Topics", middle, "No topics.", rest(more.topics, "topic", "#topics")),
+    column("Who reads", right, "Nobody is reading.",
+      rest(more.groups, "group", "#groups"), rest(more.readers + more.askers, "client", "#wire")));
+}
+
+function column(title, cards, nothing, ...rest) {
+  const list = cards.length ? h("ul", { "aria-label": title }, cards) : h("p.dim", nothing);
+  return h("section", h("h2", title), list, rest);
+}
+
+const card = (key, isBad, ...rows) => h(`li.card.sheet${isBad ? ".bad" : ""}`, { key }, rows);
+const row = (left, right) => h("div.row", h("span", left), " ", right);
+const dim = (...text) => h("span.dim", text);
+
+// The lines in words, for screen readers and narrow screens.
+function spoken(verb, topics) {
+  const named = Object.entries(topics).map(([name, flows]) => (flows ? `${name} (${rate(flows)})` : name));
+  return named.length > 0 && h("p.spoken.dim", `${verb} ${named.join(", ")}`);
+}
+
+function writerCard({ name, rate: flows, topics, rules }) {
+  return card(`writers ${name}`, rules.length,
+    row(clientLink(name), dim(flows ? rate(flows) : "quiet")),
+    rules.length > 0 && h("p.red", ruleWords(rules)),
+    spoken("writes to", topics));
+}
+
+function topicCard({ name, exists, records, rate: flows, partitions, offline }) {
+  if (!exists) return h("li.card.sheet.absent", { key: `topics ${name}` }, row(name, h("span.red", "does not exist")));
+  const bar = (size) => h("i", { class: size ? null : "void", style: `flex-grow: ${records ? size : 1}` });
+  return card(`topics ${name}`, offline,
+    row(topicLink(name), dim(count(records, "record"))),
+    offline > 0 && h("p.red", `no leader for ${count(offline, "partition")}`),
+    h("div.shares", { title: `Records by partition: ${partitions.map(number).join(" · ")}` }, partitions.map(bar)),
+    flows > 0 && h("p.spoken.dim", `gets ${rate(flows)}`));
+}
+
+function groupCard(group) {
+  const kind = ["share", "streams"].includes(group.type) && `${group.type} group, `;
+  return card(`groups ${group.name}`, group.is_troubled,
+    row(groupLink(group.name), status(group)),
+    row(dim(kind, members(group)), group.rate > 0 && dim(rate(group.rate))),
+    spoken("reads", group.topics));
+}
+
+function readerCard({ name, rate: flows, topics, rules }) {
+  return card(`readers ${name}`, rules.length,
+    row(clientLink(name), rules.length ? h("span.red", ruleWords(rules)) : dim(flows ? `≈ ${rate(flows)}` : "waits")),
+    row(dim("without a group")),
+    spoken("reads", topics));
+}
+
+function askerCard({ name, topics }) {
+  return card(`askers ${name}`, true,
+    row(clientLink(name), h("span.red", "gets nothing")),
+    spoken("asks for", topics));
+}

@@ -1,0 +1,72 @@
+"""Records and members for the tests of groups."""
+
+import time
+from contextlib import closing
+
+from confluent_kafka import Consumer, KafkaException, Producer, ShareConsumer, TopicPartition
+from confluent_kafka.admin import AdminClient, NewTopic
+
+NOON = 4_070_952_000_000  # 2099-01-01T12:00Z, which retention leaves alone
+
+
+def settings(api, group=None, **more):
+    named = {"group.id": group, "client.id": f"{group}-1"} if group else {}
+    dotted = {key.replace("_", "."): value for key, value in more.items()}
+    return {"bootstrap.servers": api.bootstrap, "log_level": 0} | named | dotted
+
+
+def until(look):
+    deadline = time.monotonic() + 60
+    while not (found := look()):
+        assert time.monotonic() < deadline
+    return found
+
+
+def create(api, *names, partitions=2):
+    admin, copies = AdminClient(settings(api)), len(api.bootstrap.split(","))
+    config = {"message.timestamp.after.max.ms": str(NOON)}
+    for made in admin.create_topics([NewTopic(name, partitions, copies, config=config) for name in names]).values():
+        made.result(60)
+
+
+def fill(api, topic, partitions=2):
+    """Ten records into each partition, a minute apart from NOON."""
+    producer = Producer(settings(api, client_id="filler", enable_idempotence=True))
+    until(lambda: producer.list_topics(topic, 30).topics[topic].partitions)
+    for partition in range(partitions):
+        for minute in range(10):
+            producer.produce(topic, str(minute), partition=partition, timestamp=NOON + 60_000 * minute)
+    assert producer.flush(60) == 0
+
+
+def stopped_group(api, name, *offsets, topic=None):
+    """With a new topic of the same name, unless another is given."""
+    if topic is None:
+        create(api, topic := name, partitions=len(offsets))
+        fill(api, topic, len(offsets))
+    with closing(Consumer(settings(api, name))) as consumer:
+        until(lambda: _commits(consumer, [TopicPartition(topic, *row) for row in enumerate(offsets)]))
+
+
+def _commits(consumer, rows):
+    """A new coordinator takes a moment, and so does its knowledge of a new topic."""
+    try:
+        return not any(row.error for row in consumer.commit(offsets=rows, asynchronous=False))
+    except KafkaException as error:
+        if not any(word in error.args[0].name() for word in ("COORD", "UNKNOWN_TOPIC")):
+            raise
+        return False
+
+
+def member(api, group, topic, *, shares=False, **more):
+    consumer = (ShareConsumer if shares else Consumer)(settings(api, group, **more))
+    consumer.subscribe([topic])
+    return closing(consumer)
+
+
+def fresh(api, name):
+    """The group's detail after a new sample, which a plan brings about. Empty where there is no such group."""
+    api.ask(f"/api/groups/plan?name={name}&to=end", method="GET")
+    status, detail = api.ask(f"/api/groups/detail?name={name}", method="GET")
+    assert status in (200, 409), detail
+    return detail | detail["summary"] if status == 200 else {}

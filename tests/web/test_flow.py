@@ -1,0 +1,108 @@
+"""What the picture makes of samples, one a second on a clock of the test's own."""
+
+import pytest
+
+from pykbroker.web.api.flow.group_state import GroupState, Member
+from pykbroker.web.api.flow.picture import Picture
+from pykbroker.web.api.flow.scan import Changes, Trouble
+
+MEMBER = Member("m", "reader", "host", {"t": [0]}, {})
+
+
+def sample(picture, second, end, offset, *, start=0, runs=True, topic_id="a", **more):
+    members, subscribed = ([MEMBER], ["t"]) if runs else ([], [])
+    offsets = {} if offset is None else {"t": {0: offset}}
+    group = GroupState("classic", "consumer", "Stable", 1, None, members, subscribed, [], offsets, {})
+    changes = Changes("", False, False, 0, {"t": (topic_id, 1, [(0, start, end, 10 * end)])}, {"g": group}, [], [], [])
+    list(picture.update({1: [changes._replace(**more)]}, second))
+    return picture.groups["g"]
+
+
+def story(end, offset, *, every=5, runs=lambda _: True):
+    """The healths of two minutes, in turn. `end`, `offset` and `runs` are functions of the second."""
+    picture, healths = Picture(), []
+    for second in range(120):
+        health = sample(picture, second, end(second), offset(second - second % every), runs=runs(second)).health
+        if [health] != healths[-1:]:
+            healths.append(health)
+    return " ".join(healths)
+
+
+def steady(second):
+    return 100 * second
+
+
+@pytest.mark.parametrize("every", [1, 5, 30])
+@pytest.mark.parametrize("end", [steady, lambda s: s // 7, lambda s: s // 17 * 10_000, lambda s: s**3])
+def test_a_healthy_group_never_flickers(end, every):
+    assert story(end, lambda second: end(max(second - 1, 0)), every=every) == "keeps_up"
+
+
+@pytest.mark.parametrize("every", [1, 3, 5, 7, 30])
+def test_a_slow_group_falls_behind(every):
+    assert story(steady, lambda second: 70 * second, every=every) == "keeps_up falls_behind"
+
+
+def test_a_group_that_no_longer_commits_is_stuck():
+    assert story(steady, lambda second: steady(min(second, 20))) == "keeps_up stuck"
+
+
+def test_the_marker_of_a_transaction_is_no_backlog():
+    assert story(lambda _: 11, lambda _: 10) == "keeps_up"
+
+
+def test_a_stopped_group_is_red_only_until_it_starts_again():
+    def offset(second):
+        return min(steady(second), 1000 + 300 * max(second - 60, 0))
+
+    assert story(steady, offset, runs=lambda s: not 10 < s < 60) == "keeps_up piles_up behind catches_up keeps_up"
+    assert story(lambda _: 50, lambda _: 10, runs=lambda _: False) == "stopped"
+
+
+def test_a_group_that_commits_without_members_is_not_stopped():
+    assert story(steady, steady, runs=lambda _: False).partition("keeps_up")[1:] == ("keeps_up", "")
+
+
+def test_an_offset_is_past_the_end_only_if_it_stays_there():
+    assert story(steady, lambda second: steady(second) + 3) == "keeps_up"
+    assert story(lambda _: 50, lambda _: 900) == "keeps_up past_end"
+
+
+def test_deleted_records_are_no_lag():
+    assert sample(Picture(), 0, 100, 10, start=80).lag == 20
+
+
+def test_a_warning_troubles_its_group_while_it_is_open():
+    picture = Picture()
+    assert sample(picture, 0, 5, 5, troubles=[Trouble("idle_member", "g", "t", None)]).is_troubled
+    assert not sample(picture, 1, 5, 5, troubles=[Trouble("idle_member", "other", "t", None)]).is_troubled
+
+
+@pytest.mark.parametrize("pause", [1, 20])
+def test_rates(pause):
+    picture, records = Picture(), 100 * pause
+    moved = {"written": [("shop", "t", records)], "fetched": [("reader", "t", 10 * records), ("cat", "t", records)]}
+    for second in range(0, 61, pause):
+        group = sample(picture, second, steady(second), None, **moved)
+    assert (picture.topics["t"].rate, group.rates) == (100, {"t": 100})
+    assert (picture.writers, picture.lone_readers) == ({"t": {"shop": 100}}, {"t": {"cat": 10}})
+    sample(picture, 60 + pause, 6000, None, runs=False, topics={}, **moved)
+    assert list(picture.lone_readers["t"]) == ["cat"]
+    sample(picture, 500, 6000, None, topics={})
+    assert (picture.topics["t"].rate, picture.writers, picture.lone_readers) == (0, {}, {})
+
+
+def test_history_ends_after_15_minutes_and_with_its_topic():
+    picture = Picture()
+    for second in range(1000):
+        group = sample(picture, second, second, 0)
+    assert group.positions["t", 0].lags.between(0, 1000) == list(range(99, 1000))
+    assert sample(picture, 1000, 3, 0, topic_id="b").positions["t", 0].lags.between(0, 1000) == [3]
+
+
+def test_a_group_outlasts_its_coordinator_for_a_minute():
+    group = sample(picture := Picture(), 0, 10, 5)
+    list(picture.update({1: []}, 1))
+    assert (list(picture.groups), group.health, group.lag) == (["g"], "unknown", None)
+    list(picture.update({1: []}, 62))
+    assert not picture.groups

@@ -1,6 +1,7 @@
 """A connection on a listener with SASL: nothing but a login, until the client is known; then a Session like others."""
 
 import struct
+from functools import partial
 from typing import TYPE_CHECKING, Any, Final, cast
 
 from pykbroker.dispatch import Answer, Dispatcher, Later, ServedApi, Session, encode_answer
@@ -86,7 +87,9 @@ class SaslSession(Session):
             if isinstance(answer, bytearray) and answer[8:10] == b"\0\0":  # its error code
                 login.step = Step.HANDSHAKE
             return answer
-        return self._answer_login(key, version, correlation_id, frame, now)
+        log_in = partial(self._answer_login, key, version, correlation_id, frame, now)
+        sampler = self._dispatcher.sampler
+        return log_in() if sampler is None else sampler.overhear(lambda *_: log_in(), self, frame, now)
 
     def _answer_login(self, key: int, version: int, correlation_id: int, frame: memoryview, now: float) -> Answer:
         login = self._login

@@ -7,6 +7,7 @@ rule, rules/     what a rule is and says; one file for each state
 requests, view   what a rule hears of requests, and what it may read of the broker
 words, recent    names and figures in sentences; the bounded memory of a rule
 sampling         which requests are noted
+wire/            copies of requests for people who watch them; loaded only then
 diagnosis        finds and runs the rules
 episodes, event  told once, counted, ended; and how people and programs get them
 why_loop         the task, and the lines in the log

@@ -8,6 +8,8 @@ from pykbroker.protocol.apis import API_TABLE
 from pykbroker.protocol.headers import decode_request_header, decode_response_header
 from pykbroker.protocol.lookup import request_class, response_class
 
+LONGEST_CLIENT_ID = 255  # rules remember thousands, and a client may send 32 kB
+
 
 class Peer(NamedTuple):
     """The client on one connection. `client` is its client.id, empty where it has none."""

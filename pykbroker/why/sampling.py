@@ -8,14 +8,15 @@ from functools import partial
 from itertools import islice
 from typing import TYPE_CHECKING
 
-from pykbroker.dispatch import EVERY_API, Answer, Later, Session
+from pykbroker.dispatch import EVERY_API, Answer, Later, Session, Tap
 from pykbroker.happenings.journal import Journal
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.request import is_broker
-from pykbroker.why.requests import Answered, Asked, Closed, Peer
+from pykbroker.why.requests import LONGEST_CLIENT_ID, Answered, Asked, Closed, Peer
 
 if TYPE_CHECKING:
     from pykbroker.quota.quota_managers import Usage
+    from pykbroker.why.wire.watchers import Watched, Watcher, Watchers
 
 # Requests of one API that are noted for a connection between two sweeps.
 _FREQUENT: dict[int, int] = {
@@ -30,53 +31,80 @@ _MOST_FREQUENT = 200  # of all connections between two sweeps
 _MOST_RESUMED = 16  # busy connections that are sampled again after a sweep
 _LARGEST = 16 * 1024  # bytes that are decoded in a few milliseconds
 _LARGEST_WITH_RECORDS = 256 * 1024
-_LONGEST_CLIENT_ID = 255  # rules remember thousands, and a client may send 32 kB
 _SECRET = frozenset((ApiKey.SASL_AUTHENTICATE, ApiKey.ALTER_USER_SCRAM_CREDENTIALS))
 
 
 class Sampler:
-    """`watchers` get every answer at once, from the next sweep on also those of busy connections."""
+    """`watchers`: None unless somebody looks at the requests, on the page or with `pykbroker watch -v`."""
 
     def __init__(self, journal: Journal) -> None:
-        self.watchers: list[Callable[[Answered], None]] = []
+        self.watchers: Watchers | None = None
         self.sessions: set[Session] = set()  # the open connections of clients
         self._journal = journal
         self._left: dict[Session, dict[int, int]] = {}
         self._frequent = 0
-        self._busy: dict[Session, None] = {}  # the longest unnoted first
+        self._busy: dict[Session, set[int]] = {}  # with the APIs that are not noted; the longest unnoted first
 
     def begin(
         self, session: Session, key: int, version: int, frame: memoryview, at: float, usage: "Usage | None"
     ) -> Answer | Later:
         """As Session.begin."""
         unnoted, session.unnoted = session.unnoted, EVERY_API
-        head = b"" if key in _SECRET else bytes(frame[:_LARGEST])
-        answer = Session.begin(session, frame, at, usage)
+        is_noted = key not in self._busy.get(session, ())
+        head = bytes(frame[:_LARGEST]) if is_noted and key not in _SECRET else b""
+        watched = self._watched(session, frame)
+        serve = partial(Session.begin, session, frame, at, usage)
+        answer = serve() if watched is None else watched.serve(serve)
+        if not is_noted:
+            # The tap may go at any time, and then the watchers must hear the next request here.
+            is_wanted = watched is not None or (session.is_past_tap and self.watchers is not None)
+            session.unnoted = unnoted if is_wanted else unnoted | {key}
+            return answer
         if is_broker(session.principal, session.client_id):
             return answer
         self.sessions.add(session)
-        left = self._count(session, key)
-        session.unnoted = unnoted if left > 0 or self.watchers else unnoted | {key}
-        asked = Asked(peer_of(session), key, version, head, len(frame), at, is_busy=left <= 0)
-        if left >= 0:
-            self._journal.note(asked, len(head))
-        finish = partial(self._answered, asked, is_noted=left >= 0)
+        session.unnoted = unnoted
+        asked = Asked(peer_of(session), key, version, head, len(frame), at, is_busy=self._count(session, key) <= 0)
+        self._journal.note(asked, len(head))
+        finish = partial(self._answered, asked)
         return finish(answer) if answer is None or isinstance(answer, (bytearray, tuple)) else _Awaited(answer, finish)
 
+    def add_watcher(self, watcher: "Watcher") -> None:
+        from pykbroker.why.wire.watchers import Watchers, listen_again
+
+        self.watchers = self.watchers or Watchers()
+        self.watchers.members += (watcher,)
+        listen_again(self.sessions)
+
+    def remove_watcher(self, watcher: "Watcher") -> None:
+        if self.watchers is not None:
+            self.watchers.members = tuple(one for one in self.watchers.members if one is not watcher)
+            if not self.watchers.members:
+                self.watchers = None
+
+    def overhear(self, tap: Tap, session: Session, frame: memoryview, at: float) -> Answer | Later:
+        """Shows the watchers a request that `tap` may answer without Session.begin: a login, or one with a fault."""
+        watched = self._watched(session, frame)
+        return tap(session, frame, at) if watched is None else watched.serve(partial(tap, session, frame, at))
+
+    def _watched(self, session: Session, frame: memoryview) -> "Watched | None":
+        # A request that is past the tap has been overheard there.
+        return None if self.watchers is None or session.is_past_tap else self.watchers.watch(session, frame)
+
     def _count(self, session: Session, key: int) -> int:
-        """How many more such requests are noted; negative where this one is not."""
+        """How many more such requests are noted."""
         counts = self._left.setdefault(session, {})
         left = counts.get(key, _FREQUENT.get(key, _OTHERS)) - 1
-        if key in _FREQUENT and left >= 0:
+        if key in _FREQUENT:
             self._frequent += 1
             if self._frequent >= _MOST_FREQUENT:
                 left = 0
         counts[key] = left
         if left <= 0:
-            self._busy[session] = None
+            self._busy.setdefault(session, set()).add(key)
         return left
 
-    def _answered(self, asked: Asked, answer: Answer, *, is_noted: bool) -> Answer:
+    def _answered(self, asked: Asked, answer: Answer) -> Answer:
         parts, size = answer if isinstance(answer, tuple) else ([answer], len(answer)) if answer else ([], 0)
         kept: list[bytes | int] = []
         if size <= _LARGEST_WITH_RECORDS and asked.key not in _SECRET:
@@ -84,11 +112,7 @@ class Sampler:
         held = sum(len(one) for one in kept if isinstance(one, bytes))
         if held > _LARGEST:
             kept, held = [], 0
-        answered = Answered(asked, kept, size)
-        if is_noted:
-            self._journal.note(answered, held)
-        for watcher in self.watchers:
-            watcher(answered)
+        self._journal.note(Answered(asked, kept, size), held)
         return answer
 
     def closed(self, session: Session) -> None:
@@ -97,12 +121,14 @@ class Sampler:
         self._busy.pop(session, None)
         if not is_broker(session.principal, session.client_id):
             self._journal.note(Closed(peer_of(session)))
+            if self.watchers is not None:
+                self.watchers.closed(session)
 
     def resume(self) -> None:
         """After each sweep."""
         self._left.clear()
         self._frequent = 0
-        for session in list(islice(self._busy, None if self.watchers else _MOST_RESUMED)):
+        for session in list(islice(self._busy, _MOST_RESUMED)):
             del self._busy[session]
             session.unnoted = frozenset()
 
@@ -125,4 +151,4 @@ class _Awaited:
 
 def peer_of(session: Session) -> Peer:
     ends = session.client_host, session.client_port, session.local_host, session.local_port
-    return Peer((session.client_id or "")[:_LONGEST_CLIENT_ID], *ends, session.listener_name, session.principal)
+    return Peer((session.client_id or "")[:LONGEST_CLIENT_ID], *ends, session.listener_name, session.principal)

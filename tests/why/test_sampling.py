@@ -10,6 +10,7 @@ from pykbroker.protocol.messages.list_offsets import ListOffsetsPartition, ListO
 from pykbroker.protocol.messages.metadata import MetadataRequest, MetadataRequestTopic
 from pykbroker.protocol.messages.offset_fetch import OffsetFetchRequest, OffsetFetchRequestTopic
 from pykbroker.testing import KafkaBroker
+from pykbroker.web.telling.tail import Tail
 from pykbroker.why import why_loop
 from pykbroker.why.requests import Asked
 from tests.testing.faults.wire import Wire, fetch, produce
@@ -42,12 +43,15 @@ def test_a_busy_connection_is_sampled_after_each_sweep(kafka):
 
 
 def test_a_watcher_gets_every_request_and_the_journal_no_more(kafka):
-    why, seen = kafka._call(why_of), []
-    why.sampler.watchers.append(seen.append)
+    async def take(kit):
+        return await Tail.of(kit.nodes.any().broker, "a").take()
+
+    why = kafka._call(why_of)
+    kafka._call(take)
     with Wire(kafka) as wire:
         for _ in range(50):
             wire.ask(produce("orders"))
-        assert (len(seen), noted(why)) == (50, [False, True])
+        assert (len(kafka._call(take)["requests"]), noted(why)) == (50, [False, True])
 
 
 def test_memory_stays_bounded_while_clients_groups_and_topics_come_and_go(kafka, caplog):

@@ -9,12 +9,13 @@ from functools import partial
 from itertools import count
 from pathlib import Path
 
-from tools.bench import cluster, clusters, compaction, kit, partitions, report, restarts, secured, suites
+from tools.bench import cluster, clusters, compaction, kit, page, partitions, report, restarts, secured, suites
 from tools.bench.processes import Broker, Kafka, Pykbroker, compile_pykbroker
 
 Makers = dict[str, Callable[[], Broker]]
 Starters = dict[str, Callable[[Path], Broker]]  # on a folder, new or old
-ALL = (*suites.NAMES, compaction.NAME, restarts.NAME, partitions.NAME, cluster.NAME, secured.NAME, kit.NAME)
+ALONE = (kit.NAME, page.NAME)  # each has a table of its own
+ALL = (*suites.NAMES, compaction.NAME, restarts.NAME, partitions.NAME, cluster.NAME, secured.NAME, *ALONE)
 CLUSTERS: dict[str, Callable[[Path], clusters.Brokers]] = {"pykbroker": clusters.Ours, "kafka": clusters.Real}
 
 
@@ -126,14 +127,24 @@ def kit_table(rounds: int) -> str:
     return report.table(noted.results, kit.TARGETS)
 
 
+def page_table(rounds: int, connections: int) -> str:
+    print(f"{page.NAME}: {connections} connections", flush=True)
+    noted = Rounds([page.OPEN, page.CLOSED])
+    for number in range(1, rounds + 1):
+        for state, figures in page.round_of(connections):
+            noted.note(state, number, figures)
+    return report.table(noted.results, page.TARGETS)
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(prog="tools/dev.py bench", description=__doc__)
-    parser.add_argument("suites", nargs="*", metavar="SUITE", help=f"{', '.join(ALL)} (all but the last six)")
+    parser.add_argument("suites", nargs="*", metavar="SUITE", help=f"{', '.join(ALL)} (up to {suites.NAMES[-1]})")
     parser.add_argument("--rounds", type=int, default=3, help="counted rounds; one more warms up (3)")
     parser.add_argument("--only", choices=("pykbroker", "kafka"), help="one of the two, without a ratio")
     parser.add_argument("--realtime", action="store_true", help="groups and commits before all else; root on Linux")
     parser.add_argument("--partitions", type=int, default=1000, help=f"in the suite {restarts.NAME} (1000)")
     parser.add_argument("--megabytes", type=int, default=200, help=f"in {compaction.NAME} and {restarts.NAME} (200)")
+    parser.add_argument("--connections", type=int, default=50, help=f"in the suite {page.NAME} (50)")
     arguments = parser.parse_args()
     if unknown := set(arguments.suites) - set(ALL):
         parser.error(f"no suite {', '.join(sorted(unknown))}; there are {', '.join(ALL)}")
@@ -141,8 +152,10 @@ def main() -> int:
     compile_pykbroker()
     if kit.NAME in arguments.suites:
         print("\n" + kit_table(arguments.rounds))
-        if set(arguments.suites) == {kit.NAME}:
-            return 0
+    if page.NAME in arguments.suites:
+        print("\n" + page_table(arguments.rounds, arguments.connections))
+    if arguments.suites and set(arguments.suites) <= set(ALONE):
+        return 0
     with tempfile.TemporaryDirectory(prefix="pykbroker-bench-", ignore_cleanup_errors=True) as folder:
         fresh = (Path(folder) / str(number) for number in count())
         starters: Starters = {"pykbroker": Pykbroker, "kafka": Kafka}

@@ -101,9 +101,9 @@ class Broker:
 
 
 class Pykbroker(Broker):
-    def __init__(self, folder: Path) -> None:
+    def __init__(self, folder: Path, *options: str) -> None:
         command = [sys.executable, "-m", "pykbroker", "serve", "--host", "127.0.0.1", "--port", "0"]
-        command += ["--data-dir", str(folder / "data"), "--log-level", "warning"]
+        command += ["--data-dir", str(folder / "data"), "--log-level", "warning", *options]
         for name, value in SETTINGS.items():
             command += ["--set", f"{name}={value}"]
         started = time.monotonic()

@@ -43,7 +43,8 @@ class Requests(Part):
 
     def on_broker(self, node: Node) -> None:
         is_needed = self.kit.nodes.has_test or (self.rules is not None and self.rules.may_strike())
-        node.broker.dispatcher.attach(partial(self._begin, node) if is_needed else None)
+        tap = partial(node.broker.why.sampler.overhear, partial(self._begin, node))
+        node.broker.dispatcher.attach(tap if is_needed else None)
 
     def on_test(self) -> None:
         self._set_taps()

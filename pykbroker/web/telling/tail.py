@@ -1,89 +1,91 @@
 """The answered requests of one broker, in a bounded queue for one watcher."""
 
+from collections.abc import Callable
+from functools import partial
 from time import monotonic
 from typing import TYPE_CHECKING, Any
 
-import trio
-
+from pykbroker.dispatch import Session
 from pykbroker.pending import Turn, in_thread
-from pykbroker.protocol.lookup import error_of
 from pykbroker.protocol.schema import schemas
-from pykbroker.testing.faults.rows import Rows
-from pykbroker.why.requests import Answered
+from pykbroker.web.api.wire.summary import decoding, summarize
+from pykbroker.why.wire.exchange import Exchange
 
 if TYPE_CHECKING:
     from pykbroker.node.broker import Broker
 
 MOST_QUEUED = 500
+_MOST_BYTES = 16 * 2**20
 LEASE = 15.0  # seconds without a question, after which the watcher counts as gone
 
 
 class Tail:
+    """A watchers.Watcher that wants every request."""
+
     def __init__(self, broker: "Broker", watcher: str) -> None:
         self.watcher = watcher
         self._broker = broker
-        self._queue: list[tuple[int, Answered]] = []
-        self._skipped = 0
+        self._queue: list[tuple[int, Exchange]] = []
+        self._held = self._skipped = 0
         self._asked_at = monotonic()
 
     @classmethod
     def of(cls, broker: "Broker", watcher: str) -> "Tail":
         """Begins to listen with the watcher's first question."""
-        watchers = broker.why.sampler.watchers
-        tails = [one for one in watchers if isinstance(one, Tail)]
+        sampler = broker.why.sampler
+        tails = [one for one in sampler.watchers.members if isinstance(one, Tail)] if sampler.watchers else []
         found = next((one for one in tails if one.watcher == watcher), None)
         if found is None:
             for one in tails:
                 one._leave_if_gone()
-            watchers.append(found := cls(broker, watcher))
+            sampler.add_watcher(found := cls(broker, watcher))
         return found
 
-    def __call__(self, answered: Answered) -> None:
-        if monotonic() - self._asked_at > LEASE:
-            # Not at once: the sampler is walking its list of watchers.
-            trio.lowlevel.current_trio_token().run_sync_soon(self._leave_if_gone, idempotent=True)
-        if len(self._queue) < MOST_QUEUED:
-            self._queue.append((self._broker.clock.wall_ms(), answered))
+    def wants(self, session: Session, client: str, key: int) -> bool:
+        self._leave_if_gone()
+        return True
+
+    def asked(self, exchange: Exchange) -> Callable[[], None]:
+        return partial(self._ended, exchange)
+
+    def closed(self, session: Session) -> None:
+        """A tail keeps nothing about connections."""
+
+    def _ended(self, exchange: Exchange) -> None:
+        if exchange.is_broken:
+            return
+        if len(self._queue) < MOST_QUEUED and self._held < _MOST_BYTES:
+            self._queue.append((self._broker.clock.wall_ms(), exchange))
+            self._held += exchange.held
         else:
             self._skipped += 1
 
     def _leave_if_gone(self) -> None:
-        watchers = self._broker.why.sampler.watchers
-        if monotonic() - self._asked_at > LEASE and self in watchers:
-            watchers.remove(self)
+        if monotonic() - self._asked_at > LEASE:
+            self._broker.why.sampler.remove_watcher(self)
 
     async def take(self) -> dict[str, Any]:
         queue, skipped = self._queue, self._skipped
-        self._queue, self._skipped, self._asked_at = [], 0, monotonic()
+        self._queue, self._held, self._skipped, self._asked_at = [], 0, 0, monotonic()
         if queue:
             await in_thread(schemas)  # the first call reads a large file
-        requests, turn = [], Turn(monotonic)
-        for at, answered in queue:
-            requests.append(self._shown(at, answered))
-            if turn.is_over:
-                await turn.pass_on()
-        return {"requests": requests, "skipped": skipped}
+        turn = Turn(monotonic)
+        return {"requests": [await self._shown(at, one, turn) for at, one in queue], "skipped": skipped}
 
-    def _shown(self, at: int, answered: Answered) -> dict[str, Any]:
-        asked, image = answered.asked, self._broker.image
-        request, response = asked.request, answered.response
-        of_request = Rows(f"{asked.api}Request", asked.version, image, getattr(request, "key_type", -1))
-        of_response = Rows(f"{asked.api}Response", asked.version, image)
-        places = [] if request is None else list(of_request.places(request))
-        code = 0
-        if response is not None:
-            places += of_response.places(response)
-            code = of_response.first_error(response)
+    async def _shown(self, at: int, exchange: Exchange, turn: Turn) -> dict[str, Any]:
+        if turn.is_over:
+            await turn.pass_on()
+        summary = await decoding(summarize, exchange, self._broker.image)
         return {
             "time": at / 1000,
             "broker": self._broker.node_id,
-            "client": asked.peer.client,
-            "host": asked.peer.host,
-            "api": asked.api,
-            "version": asked.version,
-            "groups": sorted({one.group for one in places if one.group}),
-            "topics": sorted({one.topic for one in places if one.topic}),
-            "request_bytes": asked.size,
-            "response_bytes": answered.size,
-            "error": error_of(code).name if code else None,
+            "client": exchange.client,
+            "host": exchange.host,
+            "api": exchange.api,
+            "version": exchange.version,
+            "groups": list(summary.groups),
+            "topics": list(summary.topics),
+            "request_bytes": exchange.request_bytes,
+            "response_bytes": exchange.response_bytes,
+            "error": summary.error,
         }

@@ -1,0 +1,110 @@
+"""GET /api/clients: who is connected, and who has just left."""
+
+from collections import defaultdict
+from functools import lru_cache
+from time import monotonic
+from typing import NamedTuple
+
+from pykbroker.dispatch import Session
+from pykbroker.errors import MalformedFrame
+from pykbroker.pending import Turn
+from pykbroker.protocol.messages.api_versions import ApiVersionsRequest
+from pykbroker.web.api.endpoint import Site, endpoint
+from pykbroker.web.api.wire.recorder import Recorder
+from pykbroker.web.api.wire.recording import Lane, client_of
+from pykbroker.web.probing.probe import Inside, probe
+
+_MOST_LISTED = 1000
+_MOST_NAMES = 10  # of software, users and hosts, for one client id
+
+
+class Client(NamedTuple):
+    """All connections with one client.id; a client that has left has none. `software` has name and version.
+
+    `errors` counts the recorded answers with an error that were decoded so far.
+    `has_gaps`: it has sent so much that the recording left requests out.
+    """
+
+    name: str
+    software: list[str]
+    users: list[str]
+    hosts: list[str]
+    connections: int
+    errors: int
+    has_gaps: bool
+
+
+class Clients(NamedTuple):
+    total: int
+    clients: list[Client]
+
+
+@probe
+async def clients_here(inside: Inside, match: str) -> list[Client]:
+    recorder, found, turn = inside.part(Recorder), [], Turn(monotonic)
+    await recorder.check([lane for _, lane in recorder.recording.lanes()], recorder.for_counts)
+    conversations = dict(recorder.recording.conversations)
+    connected: dict[str, list[Session]] = defaultdict(list)
+    for session in inside.broker.why.sampler.sessions:
+        connected[client_of(session)].append(session)
+    for name in connected.keys() | conversations.keys():
+        if match in name.casefold():
+            lanes = list(conversations[name].lanes.values()) if name in conversations else []
+            found.append(_client(name, connected[name] or [conversations[name].session], len(connected[name]), lanes))
+        if turn.is_over:
+            await turn.pass_on()
+    return found
+
+
+def _client(name: str, sessions: list[Session], connections: int, lanes: list[Lane]) -> Client:
+    return Client(
+        name,
+        _few({_software(*one._introduction) for one in sessions if one._introduction}),
+        _few({str(one.principal) for one in sessions}),
+        _few({one.client_host for one in sessions}),
+        connections,
+        sum(one.errors for one in lanes),
+        any(one.has_gaps for one in lanes),
+    )
+
+
+def _few(names: set[str]) -> list[str]:
+    return sorted(filter(None, names))[:_MOST_NAMES]
+
+
+@lru_cache(maxsize=64)
+def _software(version: int, body: bytes) -> str:
+    """Empty for a client that does not tell."""
+    try:
+        request, _ = ApiVersionsRequest.decode(body, version)
+    except MalformedFrame:
+        return ""
+    return f"{request.client_software_name} {request.client_software_version}".strip()
+
+
+def _joined(one: Client, other: Client) -> Client:
+    return Client(
+        one.name,
+        _few({*one.software, *other.software}),
+        _few({*one.users, *other.users}),
+        _few({*one.hosts, *other.hosts}),
+        one.connections + other.connections,
+        one.errors + other.errors,
+        one.has_gaps or other.has_gaps,
+    )
+
+
+@endpoint("GET", "/api/clients")
+async def clients(site: Site, match: str = "", skip: int = 0, limit: int = 100) -> Clients:
+    """The clients whose id contains `match`, the connected ones first.
+
+    While requests are recorded (POST /api/wire/record), a client that has left is listed for ten more minutes.
+    """
+    if skip < 0 or not 0 <= limit <= _MOST_LISTED:
+        raise ValueError(f"skip must not be negative, and limit must be between 0 and {_MOST_LISTED}")
+    by_name: dict[str, Client] = {}
+    for found in (await site.brokers.ask_all(clients_here, match.strip().casefold())).values():
+        for one in found:
+            by_name[one.name] = _joined(by_name[one.name], one) if one.name in by_name else one
+    ordered = sorted(by_name.values(), key=lambda one: (not one.connections, one.name.casefold(), one.name))
+    return Clients(len(ordered), ordered[skip : skip + limit])

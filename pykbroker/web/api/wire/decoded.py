@@ -1,0 +1,141 @@
+"""Request and response in full, as indented text. A browser would round the 64-bit numbers of JSON."""
+
+import json
+from collections.abc import Iterator
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+from pykbroker.ids import Uuid
+from pykbroker.protocol.lookup import embedded_class, error_of
+from pykbroker.protocol.schema import FieldSchema, schemas
+from pykbroker.record.batch import BatchHeader
+from pykbroker.record.compression import CODEC_NAMES
+from pykbroker.web.api.wire.answers import embedded
+from pykbroker.web.api.wire.secrets import HIDDEN, is_secret, may_quote_secret
+from pykbroker.web.api.wire.summary import why_no_response
+from pykbroker.why import words
+from pykbroker.why.wire.abridged import records_of
+from pykbroker.why.wire.exchange import Exchange
+
+if TYPE_CHECKING:
+    from pykbroker.metadata.image import MetadataImage
+
+Tree = str | list["Tree"] | dict[str, "Tree"]
+_EMBEDDED = {"metadata": "ConsumerProtocolSubscription", "assignment": "ConsumerProtocolAssignment"}
+_CODECS = {int(codec): name for name, codec in CODEC_NAMES.items()}
+_MOST_HEX = 256  # bytes
+_SHORT_ROW = 56  # characters of a row that is shown in one line
+
+
+class WireMessages(NamedTuple):
+    """Both messages as indented text, with the field names of `pykbroker wire`. Secrets read [hidden]."""
+
+    request: str
+    response: str
+
+
+def decode(exchange: Exchange, image: "MetadataImage") -> WireMessages:
+    request, response = exchange.request(), exchange.response()
+    is_consumer = getattr(request, "protocol_type", None) in (None, "consumer")
+
+    def text(message: Any) -> str:
+        hides_messages = may_quote_secret(exchange.api, request)
+        reader = _Reader(type(message).__name__, exchange.version, image, is_consumer, hides_messages)
+        return "\n".join(_lines(reader.struct(message))) or "no fields"
+
+    return WireMessages(
+        f"{words.size(exchange.request_bytes)}, malformed or too large to keep" if request is None else text(request),
+        why_no_response(exchange) if response is None else text(response),
+    )
+
+
+class _Reader(NamedTuple):
+    message: str
+    version: int
+    image: "MetadataImage"
+    is_consumer: bool
+    hides_error_messages: bool
+
+    def struct(self, struct: Any) -> dict[str, Tree]:
+        fields = schemas()[self.message].structs[type(struct).__name__]
+        tree = {one.json_name: self._field(struct, one) for one in fields if one.is_in(self.version)}
+        return tree | {f"unknown tag {tag}": words.size(len(data)) for tag, data in struct.unknown_tags or ()}
+
+    def _field(self, struct: Any, field: FieldSchema) -> Tree:
+        value = getattr(struct, field.attribute)
+        if value is None:
+            return "null"
+        if is_secret(struct, field) or (self.hides_error_messages and field.attribute == "error_message"):
+            return HIDDEN
+        if not field.array:
+            return self._value(field, value)
+        items = [self._value(field, one) for one in value]
+        return items if field.struct and items else f"[{', '.join(map(str, items))}]"
+
+    def _value(self, field: FieldSchema, value: Any) -> Tree:
+        if field.struct:
+            return self.struct(value)
+        if field.type == "uuid":
+            return self._uuid(Uuid(value))
+        if field.type == "records":
+            return _records(value)
+        if field.type == "bytes":
+            return self._bytes(field, bytes(value))
+        if field.attribute.endswith("error_code"):
+            return f"{value} ({error_of(value).name})"
+        return json.dumps(value, ensure_ascii=False)
+
+    def _uuid(self, value: Uuid) -> str:
+        if topic := self.image.topics.by_id(value):
+            return f"{value} ({topic.name})"
+        return str(value) if any(value) else "none"
+
+    def _bytes(self, field: FieldSchema, data: bytes) -> Tree:
+        name = _EMBEDDED.get(field.attribute.removeprefix("member_"))
+        if name and self.is_consumer and (found := embedded(embedded_class(name), data)):
+            message, version = found
+            return {"version": str(version), **self._replace(message=name, version=version).struct(message)}
+        return f"{words.size(len(data))} {data[:_MOST_HEX].hex(' ', -4)}{' …' * (len(data) > _MOST_HEX)}".rstrip()
+
+
+def _records(data: bytes) -> Tree:
+    records = records_of(data)
+    if not records.batches:
+        return words.count(records.size, "byte")
+    name = "batches" if records.is_whole else "first batches"
+    return {"bytes": str(records.size), name: [_batch(one) for one in records.batches]}
+
+
+def _batch(header: BatchHeader) -> Tree:
+    fields: dict[str, object] = {
+        "count": header.record_count,
+        "baseOffset": header.base_offset,
+        "compression": _CODECS.get(header.codec, header.codec),
+        "maxTimestamp": header.max_timestamp,
+    }
+    if header.has_producer_id:
+        fields |= {
+            "producerId": header.producer_id,
+            "producerEpoch": header.producer_epoch,
+            "baseSequence": header.base_sequence,
+            "isTransactional": header.is_transactional,
+            "isControl": header.is_control,
+        }
+    return {name: str(value).lower() for name, value in fields.items()}
+
+
+def _lines(tree: Tree) -> Iterator[str]:
+    if isinstance(tree, str):
+        yield tree
+    elif isinstance(tree, list):
+        for item in tree:
+            lines = list(_lines(item))
+            if len(row := ", ".join(lines)) <= _SHORT_ROW and not any(line.endswith(":") for line in lines):
+                lines = [row]
+            yield from (f"{'  ' if at else '- '}{line}" for at, line in enumerate(lines))
+    else:
+        for name, value in tree.items():
+            if isinstance(value, str):
+                yield f"{name}: {value}"
+            else:
+                yield f"{name}:"
+                yield from (line if isinstance(value, list) else f"  {line}" for line in _lines(value))

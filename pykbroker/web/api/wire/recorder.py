@@ -1,0 +1,163 @@
+"""POST /api/wire/record: starts and ends the recording in a broker, and rations the time for decoding it."""
+
+from collections.abc import Callable, Iterator
+from time import monotonic, process_time
+from typing import TypeVar
+
+import trio
+
+from pykbroker.metadata.image import MetadataImage
+from pykbroker.pending import Turn, in_thread
+from pykbroker.protocol.schema import schemas
+from pykbroker.web.api.endpoint import Site, endpoint
+from pykbroker.web.api.wire.recording import Entry, Lane, Recording
+from pykbroker.web.api.wire.summary import Summary, decoding, first_error, summarize
+from pykbroker.web.probing.probe import Inside, probe
+from pykbroker.why.wire.exchange import Exchange
+
+T = TypeVar("T")
+_LONGEST = 3600  # seconds
+_UNLIMITED_FOR = 10  # seconds
+_MOST_SHOWN_BYTES = 4 * 2**20
+
+
+class Ration:
+    """A share of one core. What is not used is saved up, to at most half a second."""
+
+    _MOST = 0.5
+
+    def __init__(self, share: float, at_first: float) -> None:
+        self._share = share
+        self._left = at_first
+        self._at = monotonic()
+
+    def has_more(self) -> bool:
+        now = monotonic()
+        self._left, self._at = min(self._MOST, self._left + (now - self._at) * self._share), now
+        return self._left > 0
+
+    def use(self, seconds: float) -> None:
+        self._left -= seconds
+
+
+class Recorder:
+    """Of one broker. `recording` is empty while nothing is recorded."""
+
+    def __init__(self, inside: Inside) -> None:
+        self._inside = inside
+        self._sampler = inside.broker.why.sampler
+        self._lease: trio.CancelScope | None = None
+        self._reset()
+
+    def _reset(self) -> None:
+        self.recording = Recording(self._sampler.sessions)
+        self.for_rows = Ration(0.015, at_first=0.5)
+        self.for_searches = Ration(0.015, at_first=0.5)
+        self.for_counts = Ration(0.005, at_first=0.02)
+        self._shown: dict[int, tuple[Entry, int]] = {}
+        self._shown_size = 0
+
+    @property
+    def is_recording(self) -> bool:
+        return self._lease is not None
+
+    def record_for(self, seconds: float) -> None:
+        if self._lease is None:
+            self._lease = trio.CancelScope()
+            self._sampler.add_watcher(self.recording)
+            self._inside.nursery.start_soon(self._run, self._lease, name="wire recording")
+        self._lease.deadline = trio.current_time() + seconds
+
+    async def _run(self, lease: trio.CancelScope) -> None:
+        with lease:
+            while True:
+                await trio.sleep(1)
+                self.recording.tick()
+        self._sampler.remove_watcher(self.recording)
+        self._lease = None
+        self._reset()
+
+    async def summary(self, entry: Entry, ration: Ration | None = None) -> Summary:
+        if entry.summary is not None:
+            return entry.summary
+        took = entry.exchange.took
+        summary = await self._decode(summarize, entry, ration)
+        if took == entry.exchange.took:  # else the answer came while a thread decoded the request
+            entry.summary = summary
+        return summary
+
+    async def check(self, lanes: list[Lane], ration: Ration) -> int:
+        """Looks for errors as far as the ration goes, and returns how many requests are left."""
+        turn = Turn(monotonic)
+        for lane, entry in _fairly({one: one.unchecked for one in lanes}, ration):
+            entry.has_error = bool(await self._decode(first_error, entry, ration))
+            lane.errors += entry.has_error
+            if turn.is_over:
+                await turn.pass_on()
+        return sum(len(one.unchecked) for one in lanes)
+
+    async def read(self, lanes: list[Lane], ration: Ration) -> int:
+        """Summarizes as far as the ration goes, and returns how many requests are left."""
+        turn = Turn(monotonic)
+        for _, entry in _fairly({one: one.unread for one in lanes}, ration):
+            await self.summary(entry, ration)
+            if turn.is_over:
+                await turn.pass_on()
+        return sum(len(one.unread) for one in lanes)
+
+    async def _decode(self, read: Callable[[Exchange, MetadataImage], T], entry: Entry, ration: Ration | None) -> T:
+        if not schemas.cache_info().currsize:
+            await in_thread(schemas)  # it reads a large file
+        began = process_time()
+        result = await decoding(read, entry.exchange, self._inside.broker.image)
+        if ration is not None:
+            ration.use(process_time() - began)
+        return result
+
+    def hold(self, entry: Entry) -> None:
+        """A request that is on somebody's screen can still be opened when a flood has pushed it out."""
+        _, size = self._shown.pop(entry.exchange.id, (None, 0))
+        self._shown[entry.exchange.id] = entry, entry.size
+        self._shown_size += entry.size - size
+        while self._shown_size > _MOST_SHOWN_BYTES:
+            self._shown_size -= self._shown.pop(next(iter(self._shown)))[1]
+
+    def find(self, number: int) -> Entry:
+        if number in self._shown:
+            return self._shown[number][0]
+        for _, lane in self.recording.lanes():
+            for entry in lane.entries:
+                if entry.exchange.id == number:
+                    return entry
+        raise LookupError("This request is no longer in the recording.")
+
+
+def _fairly(backlogs: dict[Lane, list[Entry]], ration: Ration) -> Iterator[tuple[Lane, Entry]]:
+    """Takes the newest entry of each backlog in turn, so that a flood does not hide the requests of a quiet client."""
+    lanes = sorted(backlogs, key=lambda one: (one.has_flooded, len(backlogs[one])))
+    while lanes := [one for one in lanes if backlogs[one]]:
+        for lane in lanes:
+            if not ration.has_more():
+                return
+            if backlogs[lane]:
+                yield lane, backlogs[lane].pop()
+
+
+@probe
+async def record_here(inside: Inside, seconds: float, every_request_of: str | None) -> None:
+    recorder = inside.part(Recorder)
+    recorder.record_for(seconds)
+    if every_request_of is not None:
+        recorder.recording.keep_all_of(every_request_of, _UNLIMITED_FOR)
+
+
+@endpoint("POST", "/api/wire/record")
+async def record_wire(site: Site, seconds: float = 300, every_request_of: str | None = None) -> None:
+    """Records the requests of clients until `seconds` from now, then forgets them. An open page keeps calling this.
+
+    Of a flood only samples are recorded. The client id `every_request_of` is exempt from that for the next ten
+    seconds, which slows the brokers down.
+    """
+    if not 0 <= seconds <= _LONGEST:
+        raise ValueError(f"seconds must be between 0 and {_LONGEST}")
+    await site.brokers.ask_all(record_here, seconds, every_request_of)

@@ -1,0 +1,189 @@
+"""Which requests are kept, and for how long. Sans-I/O: `tick` says that a second has passed.
+
+Each API of each client has a lane of its own. A flood is sampled and pushes out only itself, and heartbeats do not
+push out the JoinGroup before them.
+"""
+
+from collections import Counter
+from collections.abc import Callable, Iterator
+from functools import partial
+from itertools import islice
+from math import inf
+
+from pykbroker.dispatch import Session
+from pykbroker.web.api.wire.summary import Summary
+from pykbroker.why.requests import LONGEST_CLIENT_ID
+from pykbroker.why.wire.exchange import Exchange
+from pykbroker.why.wire.watchers import listen_again
+
+# While fewer requests than the first number are kept in this second, one lane may keep as many as the second.
+_SHARES = ((300, 300), (1000, 50), (3000, 10))
+_LEAST_SHARE = 3
+_MOST_RESUMED = 10  # flooding lanes that are recorded again after each second
+MOST_BYTES = 24 * 2**20
+OVERHEAD = 1000  # bytes of the objects around one request, with its summary
+MOST_CLIENTS = 2000
+STAY = 600  # seconds for which a client that has left is kept
+_FLOOD_WEIGHT = 20  # a lane that has flooded is trimmed as if it were so many times as large
+
+
+class Entry:
+    """`is_before_gap`: the next requests of its lane were left out. `has_error` is false until it is checked."""
+
+    __slots__ = ("exchange", "has_error", "is_before_gap", "summary")
+
+    def __init__(self, exchange: Exchange) -> None:
+        self.exchange = exchange
+        self.summary: Summary | None = None
+        self.has_error = self.is_before_gap = False
+
+    @property
+    def size(self) -> int:
+        return self.exchange.held + OVERHEAD
+
+
+class Lane:
+    """`entries`: the oldest first. Of those that have ended, `unchecked` were not yet searched for an error, which is
+    quick, and `unread` not for a topic."""
+
+    def __init__(self) -> None:
+        self.entries: list[Entry] = []
+        self.unchecked: list[Entry] = []
+        self.unread: list[Entry] = []
+        self.size = self.errors = self.forgotten = 0
+        self.has_gaps = self.has_flooded = False
+
+    def holds(self, entry: Entry) -> bool:
+        return bool(self.entries) and self.entries[0].exchange.id <= entry.exchange.id
+
+    def forget(self, count: int) -> int:
+        """Drops the oldest entries and returns their size."""
+        freed = sum(one.size for one in self.entries[:count])
+        self.entries = self.entries[count:]  # a new list, since a search may be walking the old one
+        first = self.entries[0].exchange.id if self.entries else inf
+        for backlog in (self.unchecked, self.unread):
+            backlog[:] = [one for one in backlog if one.exchange.id >= first]
+        self.size -= freed
+        self.forgotten += count
+        return freed
+
+
+class Conversation:
+    """Of one client id. `session`: its latest connection, which tells who it was after it has left."""
+
+    def __init__(self, session: Session) -> None:
+        self.session = session
+        self.lanes: dict[int, Lane] = {}
+        self.seen_at = 0
+
+
+def client_of(session: Session) -> str:
+    return (session.client_id or "")[:LONGEST_CLIENT_ID]
+
+
+class Recording:
+    """A watchers.Watcher. `sessions`: the broker's open connections."""
+
+    def __init__(self, sessions: set[Session]) -> None:
+        self.conversations: dict[str, Conversation] = {}  # the longest silent first
+        self.size = 0
+        self._sessions = sessions
+        self._second = self._total = 0
+        self._counts: Counter[Lane] = Counter()  # in this second, as _total is
+        self._muted: dict[Lane, set[Session]] = {}  # the longest muted first
+        self._unlimited: str | None = None
+        self._unlimited_until = 0
+
+    def lanes(self, client: str | None = None) -> Iterator[tuple[int, Lane]]:
+        """With their API keys."""
+        for name, conversation in self.conversations.items():
+            if client is None or client == name:
+                yield from conversation.lanes.items()
+
+    def keep_all_of(self, client: str, seconds: int) -> None:
+        self._unlimited, self._unlimited_until = client, self._second + seconds
+        for _, lane in self.lanes(client):
+            listen_again(self._muted.pop(lane, ()))
+
+    def wants(self, session: Session, client: str, key: int) -> bool:
+        lanes = self._seen(session, client).lanes
+        lane = lanes.get(key) or lanes.setdefault(key, Lane())
+        if lane not in self._muted and self._counts[lane] < self._share():
+            self._counts[lane] += 1
+            self._total += 1
+            return True
+        lane.has_flooded = True
+        if client == self._unlimited:
+            return True
+        lane.has_gaps = True
+        if lane.entries:
+            lane.entries[-1].is_before_gap = True
+        self._muted.setdefault(lane, set()).add(session)
+        return False
+
+    def _share(self) -> int:
+        for total, share in _SHARES:
+            if self._total < total:
+                return share
+        return _LEAST_SHARE
+
+    def asked(self, exchange: Exchange) -> Callable[[], None]:
+        lane = self.conversations[exchange.client].lanes[exchange.key]
+        lane.entries.append(entry := Entry(exchange))
+        self._grow(lane, entry.size)
+        return partial(self._ended, lane, entry, exchange.held)
+
+    def _ended(self, lane: Lane, entry: Entry, held_before: int) -> None:
+        entry.summary = None  # if there is one, it says that the request waits
+        if lane.holds(entry):
+            lane.unchecked.append(entry)
+            lane.unread.append(entry)
+            self._grow(lane, entry.exchange.held - held_before)
+
+    def closed(self, session: Session) -> None:
+        if session.client_id is not None:  # else it may be a port check that never sent a request
+            for lane in self._seen(session, client_of(session)).lanes.values():
+                self._muted.get(lane, set()).discard(session)
+
+    def tick(self) -> None:
+        self._second += 1
+        self._total = 0
+        self._counts.clear()
+        if self._second >= self._unlimited_until:
+            self._unlimited = None
+        deserted = [lane for lane, sessions in self._muted.items() if not sessions]
+        for lane in [*deserted, *islice(self._muted, _MOST_RESUMED)]:
+            listen_again(self._muted.pop(lane, ()))
+        if self._second % 60 == 0:
+            for client in self.conversations.keys() - map(client_of, self._sessions):
+                if self._second - self.conversations[client].seen_at >= STAY:
+                    self._drop(client)
+
+    def _seen(self, session: Session, client: str) -> Conversation:
+        conversation = self.conversations.pop(client, None) or Conversation(session)
+        self.conversations[client] = conversation
+        conversation.session, conversation.seen_at = session, self._second
+        if len(self.conversations) > MOST_CLIENTS:
+            connected = {client, *map(client_of, self._sessions)}
+            for name in sorted(self.conversations, key=connected.__contains__)[: MOST_CLIENTS // 10]:
+                self._drop(name)
+        return conversation
+
+    def _drop(self, client: str) -> None:
+        for lane in self.conversations.pop(client).lanes.values():
+            self.size -= lane.forget(len(lane.entries))
+            listen_again(self._muted.pop(lane, ()))
+
+    def _grow(self, lane: Lane, size: int) -> None:
+        lane.size += size
+        self.size += size
+        while self.size > MOST_BYTES:
+            self._trim()
+
+    def _trim(self) -> None:
+        """The heaviest lanes lose their oldest eighth."""
+        weights = {lane: lane.size * (_FLOOD_WEIGHT if lane.has_flooded else 1) for _, lane in self.lanes()}
+        heavy = max(weights.values()) / 2
+        for lane, weight in weights.items():
+            if weight > heavy:
+                self.size -= lane.forget(len(lane.entries) // 8 + 1)

@@ -1,0 +1,214 @@
+"""GET /api/wire/requests and /api/wire/request: the recorded requests of all brokers, the newest first."""
+
+import heapq
+from bisect import bisect_left
+from collections.abc import Iterator
+from operator import attrgetter
+from time import monotonic, perf_counter
+from typing import NamedTuple
+
+from pykbroker.pending import Turn
+from pykbroker.protocol.apis import API_TABLE
+from pykbroker.web.api.endpoint import Site, endpoint
+from pykbroker.web.api.wire.decoded import WireMessages, decode
+from pykbroker.web.api.wire.recorder import Recorder
+from pykbroker.web.api.wire.recording import Entry, Lane
+from pykbroker.web.api.wire.summary import Summary, decoding
+from pykbroker.web.probing.probe import Inside, probe
+
+_MOST_LISTED = 200
+_MOST_BYTES = 256 * 1024  # of the frames that one answer has in full
+_MOST_NAMES = 20  # of topics and of groups, in a row without its messages
+_UNREAD = Summary("", (), (), "not decoded yet", None, is_routine=False)
+_ID = attrgetter("exchange.id")
+
+
+class WireRequest(NamedTuple):
+    """`id`: when the request came, in microseconds since 1970. `took_ms`: so far, if it `is_waiting`.
+
+    `about` and `answer` are for people. `error` names the first error in the answer.
+    `topics` and `groups` are cut to 20 unless `messages` is given.
+    `is_routine`: a heartbeat or a fetch that brought nothing new.
+    `is_before_gap`: this client's next requests of this API to this broker were left out.
+    """
+
+    id: int
+    broker: int
+    client: str
+    address: str
+    api: str
+    version: int
+    correlation_id: int
+    about: str
+    topics: list[str]
+    groups: list[str]
+    answer: str
+    error: str | None
+    took_ms: float
+    request_bytes: int
+    response_bytes: int
+    is_waiting: bool
+    is_routine: bool
+    is_before_gap: bool
+    messages: WireMessages | None
+
+
+class WireRequests(NamedTuple):
+    """`older`: the `before` that gives the next requests, if there are any. `apis`: all that the client has used.
+
+    `unsearched` requests are not decoded yet, so the filter could not judge them: ask again.
+    `forgotten` ones have made room for newer ones. `has_gaps`: requests of a flood were left out.
+    """
+
+    requests: list[WireRequest]
+    older: int | None
+    apis: list[str]
+    unsearched: int
+    forgotten: int
+    has_gaps: bool
+    is_recording: bool
+
+
+class Wanted(NamedTuple):
+    client: str | None
+    api: str
+    topic: str
+    errors_only: bool
+    hide_routine: bool
+    before: int | None
+
+    def fits(self, summary: Summary) -> bool:
+        if (self.errors_only and not summary.error) or (self.hide_routine and summary.is_routine):
+            return False
+        return not self.topic or self.topic in " ".join(summary.topics).lower()
+
+    def candidates(self, lane: Lane, skips_unsearched: bool) -> Iterator[Entry]:
+        """The newest first."""
+        end = None if self.before is None else bisect_left(lane.entries, self.before, key=_ID)
+        for one in reversed(lane.entries[:end]):
+            if one.summary is not None:
+                may_fit = self.fits(one.summary)
+            elif not skips_unsearched:
+                may_fit = True
+            else:
+                may_fit = one.has_error if self.errors_only else one.exchange.took is None
+            if may_fit:
+                yield one
+
+
+@probe
+async def requests_here(inside: Inside, wanted: Wanted, limit: int, decoded: bool) -> WireRequests:
+    recorder = inside.part(Recorder)
+    named = [(API_TABLE[key].name, lane) for key, lane in recorder.recording.lanes(wanted.client)]
+    lanes = [lane for api, lane in named if wanted.api in ("", api.lower())]
+    unsearched = 0
+    if is_search := bool(wanted.topic or wanted.errors_only) and not decoded:
+        unsearched = await (recorder.check if wanted.errors_only else recorder.read)(lanes, recorder.for_searches)
+    entries = heapq.merge(*(wanted.candidates(one, is_search) for one in lanes), key=_ID, reverse=True)
+    rows, older = await _rows(inside, entries, wanted, limit, decoded)
+    unsearched += sum(one.answer == _UNREAD.answer for one in rows)
+    losses = sum(one.forgotten for one in lanes), any(one.has_gaps for one in lanes)
+    return WireRequests(rows, older, list({api for api, _ in named}), unsearched, *losses, recorder.is_recording)
+
+
+async def _rows(
+    inside: Inside, entries: Iterator[Entry], wanted: Wanted, limit: int, decoded: bool
+) -> tuple[list[WireRequest], int | None]:
+    """The first entries that fit, and where the older ones begin."""
+    recorder, turn, size = inside.part(Recorder), Turn(monotonic), 0
+    ration = None if decoded else recorder.for_rows
+    rows: list[WireRequest] = []
+    for entry in entries:
+        if len(rows) == limit or size > _MOST_BYTES:
+            return rows, rows[-1].id
+        may_decode = entry.summary or ration is None or ration.has_more()
+        summary = await recorder.summary(entry, ration) if may_decode else _UNREAD
+        if summary is _UNREAD or wanted.fits(summary):
+            if decoded:
+                size += entry.exchange.held
+            else:
+                recorder.hold(entry)
+            rows.append(await _row(inside, entry, summary, decoded))
+        if turn.is_over:
+            await turn.pass_on()
+    return rows, None
+
+
+async def _row(inside: Inside, entry: Entry, summary: Summary, decoded: bool) -> WireRequest:
+    one, most = entry.exchange, None if decoded else _MOST_NAMES
+    return WireRequest(
+        id=one.id,
+        broker=inside.broker.node_id,
+        client=one.client,
+        address=f"[{one.host}]:{one.port}" if ":" in one.host else f"{one.host}:{one.port}",
+        api=one.api,
+        version=one.version,
+        correlation_id=one.correlation_id,
+        about=summary.about,
+        topics=list(summary.topics[:most]),
+        groups=list(summary.groups[:most]),
+        answer=summary.answer,
+        error=summary.error,
+        took_ms=round(1000 * (perf_counter() - one.began if one.took is None else one.took), 3),
+        request_bytes=one.request_bytes,
+        response_bytes=one.response_bytes,
+        is_waiting=one.took is None,
+        is_routine=summary.is_routine,
+        is_before_gap=entry.is_before_gap,
+        messages=await decoding(decode, one, inside.broker.image) if decoded else None,
+    )
+
+
+@probe
+async def request_here(inside: Inside, number: int) -> WireRequest:
+    recorder = inside.part(Recorder)
+    entry = recorder.find(number)
+    return await _row(inside, entry, await recorder.summary(entry), decoded=True)
+
+
+@endpoint("GET", "/api/wire/requests")
+async def wire_requests(
+    site: Site,
+    *,
+    client: str | None = None,
+    api: str = "",
+    topic: str = "",
+    errors_only: bool = False,
+    hide_routine: bool = False,
+    before: int | None = None,
+    limit: int = 100,
+    decoded: bool = False,
+) -> WireRequests:
+    """The requests that were recorded since POST /api/wire/record, the newest first.
+
+    `client` is a whole client id, `api` a name such as JoinGroup, `topic` any part of a name, `before` a request's id.
+    `decoded` adds the `messages`, and searches everything however long that takes.
+    """
+    if not 1 <= limit <= _MOST_LISTED:
+        raise ValueError(f"limit must be between 1 and {_MOST_LISTED}")
+    wanted = Wanted(client, api.strip().lower(), topic.strip().lower(), errors_only, hide_routine, before)
+    if wanted.api and not any(one.name.lower() == wanted.api for one in API_TABLE.values()):
+        raise ValueError(f"Kafka has no API {api[:100]!r}: `pykbroker wire show` lists them")
+    return _merged(list((await site.brokers.ask_all(requests_here, wanted, limit, decoded)).values()), limit)
+
+
+def _merged(parts: list[WireRequests], limit: int) -> WireRequests:
+    """Ends where the first broker's answer does, since that broker's older requests would be missing."""
+    rows = sorted((row for one in parts for row in one.requests), key=lambda row: -row.id)
+    ends = [one.older for one in parts if one.older] + ([rows[limit - 1].id] if len(rows) > limit else [])
+    older = max(ends, default=None)
+    return WireRequests(
+        [row for row in rows if older is None or row.id >= older],
+        older,
+        sorted({api for one in parts for api in one.apis}),
+        sum(one.unsearched for one in parts),
+        sum(one.forgotten for one in parts),
+        any(one.has_gaps for one in parts),
+        any(one.is_recording for one in parts),
+    )
+
+
+@endpoint("GET", "/api/wire/request")
+async def wire_request(site: Site, broker: int, id: int) -> WireRequest:  # noqa: A002 (named as the field is)
+    """One recorded request with its `messages`."""
+    return await site.brokers.ask(broker, request_here, id)

@@ -1,0 +1,86 @@
+// The clients and the requests of the view Wire.
+
+import { h } from "../../lib/dom.js";
+import { bytes, clock, count, duration, number } from "../../lib/format.js";
+import { button, commas, facts, filter, groupLink, table, topicLink } from "../../lib/parts.js";
+
+export const keyOf = (row) => `${row.broker} ${row.id}`;
+const nameOf = (client) => client || "(no client id)";
+const timeOf = (row) => clock(row.id / 1000, { exact: true });
+const took = (row) => (row.took_ms < 1 ? `${row.took_ms.toFixed(2)} ms` : duration(row.took_ms));
+const breakable = (text) => text.split(/(?<=_)/).map((word, at) => [at > 0 && h("wbr"), word]);
+const presence = (client) => (client.connections ? count(client.connections, "connection") : "has left");
+
+export function clientList(view, { total, clients }, chosen, choose) {
+  const item = (name, ...content) =>
+    h("li", { key: JSON.stringify(name) },
+      button(content, () => choose(name), { "aria-current": name === (chosen ?? null) }));
+  const client = (one) =>
+    item(one.name,
+      h("b", nameOf(one.name)), " ",
+      one.errors > 0 && h("span.red", count(one.errors, "error")), " ",
+      one.has_gaps && h("span.amber", "sampled"), " ",
+      h("small.dim", one.connections ? one.software.join(", ") || presence(one) : presence(one)));
+  return h("nav", { "aria-label": "Clients" },
+    (total > 8 || view.query.match) && filter(view, "match", "Client"),
+    h("ul.sheet", item(null, h("b", "All clients"), " ", h("span.dim", number(total))), clients.map(client)),
+    total > clients.length && h("p.dim", `${number(total - clients.length)} more: type a name.`));
+}
+
+export function clientFacts(name, client) {
+  const known = client
+    ? [client.software.join(", "), presence(client), `from ${client.hosts.join(", ")}`, client.users.join(", ")]
+    : [];
+  return facts(h("b", nameOf(name)), ...known);
+}
+
+// `opened` holds the opened requests by key, with their messages once those have come.
+export function requestTable(rows, opened, showsClient, toggle) {
+  const request = (row) => [
+    row.is_before_gap && h("small.gap.amber", `later ${row.api} requests left out`),
+    button([h("b", row.api), " ", h("span.dim", `v${row.version}`), " ", row.about], () => toggle(row),
+      { class: "plain", "aria-expanded": opened.has(keyOf(row)) }),
+    h("small.phone.dim", timeOf(row), showsClient && ` ${nameOf(row.client)}`),
+  ];
+  const answer = (row) => [h("span", { class: toneOf(row) }, breakable(row.answer)), h("small.phone.dim", took(row))];
+  const columns = [
+    ["Time", timeOf, "time hide"],
+    showsClient && ["Client", (row) => nameOf(row.client), "client hide"],
+    ["Request", request],
+    ["Answer", answer],
+    ["Broker", (row) => row.broker, "n hide"],
+    ["Took", took, "n hide"],
+  ];
+  return table("Requests", columns.filter(Boolean), rows.map((row) => opened.get(keyOf(row)) ?? row),
+    { key: keyOf, detail: (row) => opened.has(keyOf(row)) && detail(row) });
+}
+
+function toneOf(row) {
+  if (row.error) return "red";
+  if (row.is_routine) return "dim";
+  return row.is_waiting ? "amber" : null;
+}
+
+function detail(row) {
+  if (row.problem) return h("p.red", row.problem);
+  if (!row.messages) return h("p.dim", "Decoding…");
+  const half = (title, size, text) => h("div", h("h2", title, size > 0 && `, ${bytes(size)}`), h("pre", marked(text)));
+  const links = (label, names, link) => names.length > 0 && names.length <= 5 && [label, commas(names.map(link))];
+  return [
+    facts(
+      `from ${row.address} to broker ${row.broker}`,
+      `correlation id ${row.correlation_id}`,
+      links("topic ", row.topics, topicLink),
+      links("group ", row.groups, groupLink)),
+    h("div.messages",
+      half("Request", row.request_bytes, row.messages.request),
+      half("Response", row.response_bytes, row.messages.response)),
+  ];
+}
+
+// Strings and errors stand out, unless the text is so long that they would slow the page.
+function marked(text) {
+  if (text.length > 50_000) return text;
+  const pieces = text.split(/("(?:[^"\\\n]|\\.)*"|(?<=rrorCode: )-?[1-9]\d* \(\w+\))/);
+  return pieces.map((piece, at) => (at % 2 ? h(piece.startsWith('"') ? "span.green" : "b.red", piece) : piece));
+}

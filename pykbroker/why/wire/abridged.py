@@ -1,0 +1,133 @@
+"""Copies frames without the bulk of their records, in a form that the codecs still decode.
+
+Long records are replaced by a stand-in: a mark, their true size, and their first bytes.
+"""
+
+from itertools import groupby
+from struct import Struct
+from typing import Any, NamedTuple
+
+from pykbroker import system
+from pykbroker.errors import MalformedFrame
+from pykbroker.network.file_region import FileRegion
+from pykbroker.protocol import primitives as wire
+from pykbroker.protocol.arrays import read_tags
+from pykbroker.protocol.fast_produce import FLEXIBLE_FROM, TOPIC_IDS_FROM
+from pykbroker.protocol.headers import decode_request_header
+from pykbroker.record.batch import HEADER_SIZE, BatchHeader, unpack_header
+
+LARGEST = 256 * 1024  # bytes of a frame that is kept, not counting its records
+SHORT = 1024  # bytes of records that are kept whole
+_MOST_ROWS = 2000  # topics and partitions of one frame
+_MOST_READS = 8  # of segment files, for one answer
+_ACKS_AND_TIMEOUT = 6  # bytes
+_MARK = b"\xffabridge"  # in the place of a batch's base offset, which is never negative
+_STAND_IN = Struct(">8sI")
+
+
+class Records(NamedTuple):
+    """`size` in bytes. `batches`: the first ones, whose headers were kept."""
+
+    size: int
+    batches: list[BatchHeader]
+
+    @property
+    def is_whole(self) -> bool:
+        return sum(one.size_in_bytes for one in self.batches) == self.size
+
+
+def records_of(data: wire.Buffer) -> Records:
+    """Reads records or their stand-in."""
+    size, position, batches = len(data), 0, []
+    if size >= _STAND_IN.size and data[: len(_MARK)] == _MARK:
+        size, position = _STAND_IN.unpack_from(data)[1], _STAND_IN.size
+    while position + HEADER_SIZE <= len(data):
+        header = unpack_header(data, position)
+        if header.magic != 2 or header.size_in_bytes < HEADER_SIZE:
+            break
+        batches.append(header)
+        position += header.size_in_bytes
+    return Records(size, batches)
+
+
+def produce_request(frame: memoryview, version: int) -> bytes | None:
+    """None if the request is malformed or too large even so."""
+    try:
+        spans = _record_spans(frame, version)
+    except MalformedFrame:
+        return None
+    if spans is None or len(frame) - sum(size for _, size in spans) > LARGEST:
+        return None
+    out, copied = bytearray(), 0
+    for start, size in spans:
+        out += frame[copied:start]
+        _put_stand_in(out, size, bytes(frame[start : start + HEADER_SIZE]), version >= FLEXIBLE_FROM)
+        copied = start + size
+    return bytes(out + frame[copied:])
+
+
+def _record_spans(frame: memoryview, version: int) -> list[tuple[int, int]] | None:
+    """Position and size of each partition's records. Unlike the codecs it gives up after _MOST_ROWS."""
+    is_flexible, spans = version >= FLEXIBLE_FROM, []
+    read_string = wire.read_compact_nullable_string if is_flexible else wire.read_nullable_string
+
+    def read_count(position: int) -> tuple[int, int]:
+        number, position = (wire.read_uvarint if is_flexible else wire.read_int32)(frame, position)
+        return max(0, number - is_flexible), position
+
+    def skip_tags(position: int) -> int:
+        return read_tags(frame, position)[1] if is_flexible else position
+
+    _, position = read_string(frame, decode_request_header(frame).body_position)
+    topics, position = read_count(position + _ACKS_AND_TIMEOUT)
+    rows = topics
+    for _topic in range(topics):
+        position = (wire.read_uuid if version >= TOPIC_IDS_FROM else read_string)(frame, position)[1]
+        partitions, position = read_count(position)
+        if (rows := rows + partitions) > _MOST_ROWS:
+            return None
+        for _partition in range(partitions):
+            size, position = read_count(wire.read_int32(frame, position)[1])
+            if position + size > len(frame):
+                return None
+            if size > HEADER_SIZE:
+                spans.append((position, size))
+            position = skip_tags(position + size)
+        position = skip_tags(position)
+    return spans
+
+
+def answer_of_parts(parts: list[Any], is_flexible: bool) -> bytes | None:
+    """`parts`: bytes, and regions of segment files. None if the answer is too large even so."""
+    if len(parts) > 2 * _MOST_ROWS:
+        return None
+    out, reads = bytearray(), 0
+    for is_bytes, group in groupby(parts, lambda part: isinstance(part, (bytes, bytearray, memoryview))):
+        run = list(group)  # the records of one partition may come from several segments
+        if not is_bytes:
+            reads += 1
+            head = _first_bytes(run[0]) if reads <= _MOST_READS else b""
+            _put_stand_in(out, sum(region.length for region in run), head, is_flexible)
+        elif len(out) + sum(map(len, run)) > LARGEST:
+            return None
+        else:
+            out += b"".join(run)
+    return bytes(out)
+
+
+def _first_bytes(region: FileRegion) -> bytes:
+    """Nothing where the loop would have to wait for the disk."""
+    size = region.length if region.length <= SHORT else HEADER_SIZE
+    try:
+        file = region.file.fileno()
+        return system.read_at(file, size, region.position) if system.is_cached(file, region.position, size) else b""
+    except OSError:  # the connection meets the same error when it sends the region, and reports it
+        return b""
+
+
+def _put_stand_in(out: bytearray, size: int, head: bytes, is_flexible: bool) -> None:
+    """`out` ends with the length of the records, which is replaced too."""
+    stand_in = _STAND_IN.pack(_MARK, size) + head
+    length_bytes = ((size + 1).bit_length() + 6) // 7 if is_flexible else 4
+    del out[-length_bytes:]
+    (wire.write_compact_bytes if is_flexible else wire.write_bytes)(out, stand_in)

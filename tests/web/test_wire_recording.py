@@ -1,0 +1,82 @@
+"""Which requests the recording keeps."""
+
+import itertools
+
+import pytest
+
+from pykbroker.protocol.apis import ApiKey
+from pykbroker.web.api.wire import recording as limits
+from pykbroker.web.api.wire.recording import Recording
+from pykbroker.why.wire.exchange import Exchange
+
+IDS = itertools.count()
+
+
+class Connection:
+    """Does for its requests what the sampler does. `offered` counts those that take the slow way."""
+
+    client_host, client_port = "h", 1
+
+    def __init__(self, recording, client):
+        self.recording, self.client_id = recording, client
+        self.unnoted, self.offered = frozenset(), 0
+
+    def send(self, count=1, key=ApiKey.PRODUCE):
+        for _ in range(count):
+            if key in self.unnoted:
+                return
+            self.offered += 1
+            if self.recording.wants(self, self.client_id, key):
+                exchange = Exchange(next(IDS), self, self.client_id, key, 9, memoryview(bytes(100)))
+                ended = self.recording.asked(exchange)
+                exchange.end(bytearray(50))
+                ended()
+            else:
+                self.unnoted |= {key}
+
+    def lane(self, key=ApiKey.PRODUCE):
+        return self.recording.conversations[self.client_id].lanes[key]
+
+
+@pytest.mark.parametrize(("connections", "clients"), [(4, 1), (4, 4), (500, 1), (500, 500)])
+def test_a_flood_costs_little_and_pushes_out_only_itself(monkeypatch, connections, clients):
+    monkeypatch.setattr(limits, "MOST_BYTES", 6 * 2**20)
+    recording = Recording(set())
+    quiet = Connection(recording, "quiet")
+    flood = [Connection(recording, f"flood-{number % clients}") for number in range(connections)]
+    flood[0].send(key=ApiKey.JOIN_GROUP)
+    for _ in range(30):
+        for one in flood:
+            one.send(20_000 // connections)
+        quiet.send(3)
+        recording.tick()
+    assert sum(one.offered for one in flood) < 30 * 1500
+    assert (len(quiet.lane().entries), quiet.lane().has_gaps) == (90, False)
+    assert len(flood[0].lane(ApiKey.JOIN_GROUP).entries) == 1
+    assert flood[0].lane().forgotten
+    assert flood[-1].lane().has_gaps
+    assert recording.size == sum(one.size for _, lane in recording.lanes() for one in lane.entries) <= limits.MOST_BYTES
+
+
+def test_one_client_can_be_recorded_in_full_for_a_time():
+    recording = Recording(set())
+    flood = Connection(recording, "flood")
+    flood.send(1000)
+    recording.keep_all_of("flood", seconds=1)
+    flood.send(1000)
+    recording.tick()
+    flood.send(1000)
+    assert len(flood.lane().entries) == 300 + 1000 + 300
+    assert [at for at, one in enumerate(flood.lane().entries, 1) if one.is_before_gap] == [300, 1600]
+
+
+def test_clients_that_have_left_make_room_and_go_after_a_while():
+    recording = Recording(sessions := set())
+    sessions.add(stays := Connection(recording, "stays"))
+    stays.send()
+    for number in range(limits.MOST_CLIENTS + 500):
+        Connection(recording, f"once-{number}").send()
+    assert 1 < len(recording.conversations) <= limits.MOST_CLIENTS
+    for _ in range(limits.STAY):
+        recording.tick()
+    assert (list(recording.conversations), recording.size) == (["stays"], stays.lane().size)

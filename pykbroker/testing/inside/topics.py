@@ -45,11 +45,15 @@ async def create_topic(
     return name
 
 
-async def ensure_topic(kit: Kit, name: str, partitions: int, replicas: int, settings: dict[str, str]) -> bool:
-    """Returns when all brokers know the topic; True: it is new. Raises KafkaError."""
+def creation_request(name: str, partitions: int, replicas: int, settings: dict[str, str]) -> CreateTopicsRequest:
     configs = [CreatableTopicConfig(name=key, value=value) for key, value in settings.items()]
     topic = CreatableTopic(name=name, num_partitions=partitions, replication_factor=replicas, configs=configs)
-    [row] = (await kit.nodes.any().client.ask(CreateTopicsRequest(topics=[topic], timeout_ms=PATIENCE * 1000))).topics
+    return CreateTopicsRequest(topics=[topic], timeout_ms=PATIENCE * 1000)
+
+
+async def ensure_topic(kit: Kit, name: str, partitions: int, replicas: int, settings: dict[str, str]) -> bool:
+    """Returns when all brokers know the topic; True: it is new. Raises KafkaError."""
+    [row] = (await kit.nodes.any().client.ask(creation_request(name, partitions, replicas, settings))).topics
     if row.error_code not in (ErrorCode.NONE, ErrorCode.TOPIC_ALREADY_EXISTS):
         raise KafkaError(ErrorCode(row.error_code), row.error_message)
 

@@ -8,8 +8,14 @@ from pykbroker.metadata.topic_names import is_internal
 from pykbroker.pending import pause_after
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.hashes import murmur2
-from pykbroker.protocol.messages.produce import PartitionProduceData, ProduceRequest, TopicProduceData
+from pykbroker.protocol.messages.produce import (
+    PartitionProduceData,
+    PartitionProduceResponse,
+    ProduceRequest,
+    TopicProduceData,
+)
 from pykbroker.record.builder import build_batch
+from pykbroker.testing.inside.inside_client import InsideClient
 from pykbroker.testing.inside.kit import Kit, Part, operation
 from pykbroker.testing.inside.reader import TopicReader
 from pykbroker.testing.inside.topics import BROKER_DEFAULT, PATIENCE, describe_topic, ensure_topic, no_such_topic
@@ -28,14 +34,19 @@ class _Turns(Part):
         self._turns: dict[str, Iterator[int]] = {}
 
     def partition(self, topic: str, partitions: int, record: NewRecord) -> int:
-        if record.partition is not None:
-            if not 0 <= record.partition < partitions:
-                told = f"{topic} has no partition {record.partition}: its last is {partitions - 1}"
-                raise KafkaError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, told)
-            return record.partition
-        if record.key is None:
-            return next(self._turns.setdefault(topic, count())) % partitions
-        return (murmur2(record.key) & 0x7FFFFFFF) % partitions
+        return partition_for(topic, partitions, record, self._turns.setdefault(topic, count()))
+
+
+def partition_for(topic: str, partitions: int, record: NewRecord, turns: Iterator[int]) -> int:
+    """A key chooses as in Java's client. Raises KafkaError."""
+    if record.partition is not None:
+        if not 0 <= record.partition < partitions:
+            told = f"{topic} has no partition {record.partition}: its last is {partitions - 1}"
+            raise KafkaError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, told)
+        return record.partition
+    if record.key is None:
+        return next(turns) % partitions
+    return (murmur2(record.key) & 0x7FFFFFFF) % partitions
 
 
 @operation
@@ -62,8 +73,8 @@ async def fill(kit: Kit, topic: str, records: list[NewRecord]) -> int:
     most = min(_BATCH_BYTES, kit.nodes.any().broker.dynamic_config.topic_config(topic).max_message_bytes)
     start = size = 0
     for end, record in enumerate(records, 1):
-        size += _size(record)
-        if end == len(records) or numbers[end] != numbers[start] or size + _size(records[end]) > most:
+        size += size_of(record)
+        if end == len(records) or numbers[end] != numbers[start] or size + size_of(records[end]) > most:
             await _write(kit, topic, numbers[start], records[start:end])
             start, size = end, 0
         await pause_after(end)
@@ -104,22 +115,35 @@ async def clear(kit: Kit) -> None:
                 partition.wake_all()
 
 
-def _size(record: NewRecord) -> int:
+def size_of(record: NewRecord) -> int:
     headers = sum(_OVERHEAD + len(name.encode()) + len(value or b"") for name, value in record.headers or ())
     return _OVERHEAD + len(record.key or b"") + len(record.value or b"") + headers
+
+
+def _row(record: NewRecord, now: int) -> tuple[bytes | None, bytes | None, list[tuple[str, bytes | None]], int]:
+    return record.key, record.value, record.headers or [], now if record.timestamp is None else record.timestamp
+
+
+def batch_of(records: list[NewRecord], now: int) -> bytes:
+    return bytes(build_batch([_row(one, now) for one in records]))
+
+
+async def send_batch(leader: InsideClient, topic: str, partition: int, batch: bytes) -> PartitionProduceResponse:
+    """Raises KafkaError."""
+    data = TopicProduceData(topic, partition_data=[PartitionProduceData(partition, batch)])
+    request = ProduceRequest(acks=-1, timeout_ms=PATIENCE * 1000, topic_data=[data])
+    answer: PartitionProduceResponse = (await leader.ask(request, _BY_NAME)).responses[0].partition_responses[0]
+    if answer.error_code:
+        raise KafkaError(ErrorCode(answer.error_code), answer.error_message)
+    return answer
 
 
 async def _write(kit: Kit, topic: str, partition: int, records: list[NewRecord]) -> Record:
     """One batch; its first record as it is stored. Raises KafkaError."""
     node = kit.nodes.leader(topic, partition)
     now = node.broker.clock.wall_ms()
-    rows = [(one.key, one.value, one.headers or [], now if one.timestamp is None else one.timestamp) for one in records]
-    data = TopicProduceData(topic, partition_data=[PartitionProduceData(partition, bytes(build_batch(rows)))])
-    request = ProduceRequest(acks=-1, timeout_ms=PATIENCE * 1000, topic_data=[data])
-    answer = (await node.client.ask(request, _BY_NAME)).responses[0].partition_responses[0]
-    if answer.error_code:
-        raise KafkaError(ErrorCode(answer.error_code), answer.error_message)
-    stored = Record(topic, partition, answer.base_offset, *rows[0])
+    answer = await send_batch(node.client, topic, partition, batch_of(records, now))
+    stored = Record(topic, partition, answer.base_offset, *_row(records[0], now))
     return stored if answer.log_append_time_ms < 0 else stored._replace(timestamp=answer.log_append_time_ms)
 
 

@@ -1,0 +1,227 @@
+"""The views Topics and Topic."""
+
+import json
+import re
+import socket
+import time
+from itertools import count
+
+import pytest
+from confluent_kafka import Producer, TopicPartition
+from confluent_kafka.admin import AdminClient, NewTopic
+from playwright.sync_api import expect
+
+from pykbroker.protocol.headers import encode_request_header
+from pykbroker.protocol.messages.produce import PartitionProduceData, ProduceRequest, TopicProduceData
+from pykbroker.record.builder import build_batch
+from pykbroker.record.compression import Codec
+from pykbroker.testing import saved_topic
+from tests.web.records.test_avro import DATUM, ORDER, SHOWN, encoded
+from tests.web.served import served
+from tests.web.test_topics import binary
+
+pytestmark = pytest.mark.own_broker
+NAMES = (f"t{number}" for number in count())
+SCRIPT = "<script>alert(1)</script>"
+
+
+@pytest.fixture(scope="module")
+def quiet():
+    with served() as broker:
+        yield broker
+
+
+@pytest.fixture
+def topic(quiet):
+    quiet.call("topics/create", name=(name := next(NAMES)), partitions=1)
+    return name
+
+
+def press(place, name):
+    place.get_by_role("button", name=name, exact=True).click()
+
+
+def submit(page, action, **fields):
+    dialog = page.get_by_role("dialog")
+    for name, text in fields.items():
+        dialog.locator(f"[name={name}]").fill(text)
+    press(dialog, action)
+
+
+def offsets(page):
+    return page.locator(".records button[aria-expanded]")
+
+
+def values(page):
+    return page.locator("td.records-value")
+
+
+def lines(broker, topic, numbers):
+    broker.call("records/produce_file", topic=topic, name="a.txt", content="\n".join(f"n{one}" for one in numbers))
+
+
+def repeat_batch(broker, topic, times, value=b"hay", codec=Codec.NONE):
+    """10,000 records each time."""
+    batch = build_batch([(None, value, [], int(time.time() * 1000))] * 10_000, codec=codec)
+    data = TopicProduceData(topic, partition_data=[PartitionProduceData(0, bytes(batch))])
+    encode_request_header(frame := bytearray(), ProduceRequest.API_KEY, 9, 1, "haymaker")
+    ProduceRequest(acks=1, timeout_ms=30_000, topic_data=[data]).encode_into(frame, 9)
+    with socket.create_connection(broker.bootstrap.split(":"), 60) as link, link.makefile("rb") as answers:
+        for _ in range(times):
+            link.sendall(len(frame).to_bytes(4) + frame)
+            answers.read(int.from_bytes(answers.read(4)))
+
+
+def test_a_topic_by_hand_from_creation_to_deletion(page, quiet):
+    page.goto(f"{quiet.url}/#topics")
+    press(page, "Create topic")
+    submit(page, "Create", name="notes", configs="retention.ms")
+    expect(page.get_by_role("dialog")).to_contain_text("is not name=value")
+    submit(page, "Create", configs=" retention.ms = 3600000\n\n")
+    expect(page.get_by_text("kept 1 h")).to_be_visible()
+    expect(page.get_by_text("No records yet")).to_be_visible()
+    press(page, "Produce")
+    submit(page, "Produce", key=SCRIPT, value=SCRIPT, headers=f"{SCRIPT}={SCRIPT}")
+    offsets(page).click()
+    expect(page.locator("dd")).to_have_text([SCRIPT] * 3)
+    expect(page.locator("dt")).to_have_text(["Key", f"Header {SCRIPT}", "Value"])
+    offsets(page).click()
+    press(page, "Produce")
+    page.get_by_label("Tombstone").check()
+    submit(page, "Produce", key="k")
+    press(page, "Produce a file")
+    file = {"name": "a.csv", "mimeType": "text/csv", "buffer": "id;name\r\n7;Zoë\r\n".encode("cp1252")}
+    page.locator("[name=file]").set_input_files(file)
+    submit(page, "Produce", key="id")
+    expect(values(page)).to_have_text(['{"id": "7", "name": "Zoë"}', "tombstone", SCRIPT])
+    admin = AdminClient({"bootstrap.servers": quiet.bootstrap})
+    admin.delete_records([TopicPartition("notes", 0, 3)]).popitem()[1].result(30)
+    expect(page.get_by_text("were deleted, 3 in all")).to_be_visible()
+    press(page, "Delete")
+    submit(page, "Delete")
+    expect(page.get_by_role("heading", level=1)).to_have_text("Topics")
+    expect(page.get_by_role("link", name="notes")).to_have_count(0)
+
+
+def test_formats_and_large_values(page, quiet, topic):
+    large = "x" * 50_000 + "end"
+    for value in (large, binary(encoded(ORDER, DATUM)), '{"id":9223372036854775807,"a":[1.10,{}]}'):
+        quiet.call("records/produce", topic=topic, value=value)
+    page.goto(f"{quiet.url}/#topic?name={topic}")
+    expect(values(page).first.locator(".blue")).to_have_text(["9223372036854775807", "1.10", "{}"])
+    expect(values(page).nth(1)).to_contain_text("fe ff ff")
+    offsets(page).last.click()
+    press(page, "Show more")
+    expect(page.locator("dd").last).to_have_text(large)
+    with page.expect_download() as download:
+        press(page, "Download value")
+    assert download.value.path().read_text() == large
+    page.get_by_label("Show as").select_option("hex")
+    expect(values(page).first).to_contain_text("7b 22 69 64")
+    page.get_by_label("Show as").select_option("avro")
+    press(page, "Schema")
+    submit(page, "Use", schema="{")
+    expect(page.get_by_role("dialog")).to_contain_text("not JSON")
+    file = {"name": "order.avsc", "mimeType": "text/plain", "buffer": json.dumps(ORDER).encode("utf-16")}
+    page.locator("[name=schema_file]").set_input_files(file)
+    submit(page, "Use")
+    expect(values(page).nth(1)).to_have_text(SHOWN)
+    page.reload()
+    expect(values(page).nth(1)).to_have_text(SHOWN)
+
+
+def test_the_tail_waits_for_a_reader_and_pages_lose_nothing(page, quiet, topic):
+    lines(quiet, topic, range(10))
+    page.goto(f"{quiet.url}/#topic?name={topic}")
+    offsets(page).first.click()
+    lines(quiet, topic, range(10, 130))
+    expect(page.get_by_text("130 records")).to_be_visible()
+    expect(offsets(page)).to_have_count(10)
+    offsets(page).first.click()
+    expect(page.get_by_text("Skipped 70 records")).to_be_visible()
+    lines(quiet, topic, range(130, 135))
+    expect(values(page).first).to_have_text("n134")
+    for button, low, high in (("Older", 35, 85), ("Older", 0, 35), ("Newer", 35, 85), ("Live", 85, 135)):
+        press(page, button)
+        expect(values(page)).to_have_text([f"n{one}" for one in reversed(range(low, high))])
+    page.get_by_label("From").fill("soon")
+    expect(page.get_by_text("is not a position")).to_be_visible()
+    page.get_by_label("From").fill("133")
+    expect(values(page)).to_have_text(["n133", "n134"])
+
+
+def test_transactions_are_marked_and_only_committed_records_saved(page, quiet, topic):
+    producer = Producer({"bootstrap.servers": quiet.bootstrap, "transactional.id": topic, "log_level": 0})
+    producer.init_transactions(30)
+    for value, end in (("a", producer.commit_transaction), ("b", producer.abort_transaction), ("c", producer.flush)):
+        producer.begin_transaction()
+        producer.produce(topic, value)
+        producer.flush(30)
+        end(30)
+    page.goto(f"{quiet.url}/#topic?name={topic}")
+    expect(values(page)).to_have_text(["open transaction c", "aborted b", "a"])
+    press(page, "Save")
+    with page.expect_download() as download:
+        submit(page, "Save")
+    assert [one.value for one in saved_topic.read(download.value.path()).records] == [b"a"]
+    producer.commit_transaction(30)
+    expect(values(page)).to_have_text(["c", "aborted b", "a"])
+
+
+def test_ten_million_records(page, quiet, topic):
+    quiet.call("records/produce", topic=topic, value="needle")
+    repeat_batch(quiet, topic, 1000)
+    page.goto(f"{quiet.url}/#topic?name={topic}")
+    expect(offsets(page).first).to_have_text("10,000,000")
+    expect(offsets(page)).to_have_count(50)
+    page.get_by_label("From").fill("5,000,123")
+    expect(offsets(page).first).to_have_text("5,000,123")
+    assert quiet.call("records/find", topic=topic, text="needle", quick=True)["searched"] < 1_000_000
+    # The search's second step is held back, so that there is time to stop it.
+    held = []
+    page.route("**/find", lambda way: held.append(way) if way.request.post_data_json.get("high") else way.continue_())
+    page.goto(f"{quiet.url}/#topic?name={topic}&text=NEEDLE")
+    expect(page.get_by_text(re.compile(r"Searched .* of 10 million"))).to_be_visible()
+    press(page, "Stop")
+    expect(page.get_by_text("Nothing found so far")).to_be_visible()
+    press(page, "Search on")
+    page.unroute("**/find")
+    expect(values(page)).to_have_text(["needle"])
+
+
+def test_ten_thousand_topics(page):
+    with served() as broker:
+        admin = AdminClient({"bootstrap.servers": broker.bootstrap})
+        for first in range(0, 10_000, 2000):
+            topics = [NewTopic(f"many-{number:04}", 1) for number in range(first, first + 2000)]
+            for made in admin.create_topics(topics, request_timeout=120).values():
+                made.result()
+        page.goto(f"{broker.url}/#topics")
+        expect(page.get_by_text("1 to 100 of 10,000")).to_be_visible()
+        links = page.locator("tbody a")
+        expect(links).to_have_count(100)
+        press(page, "Next")
+        expect(links.first).to_have_text("many-0100")
+        page.get_by_label("Topic name").fill("9999")
+        expect(links).to_have_text(["many-9999"])
+        page.goto(f"{broker.url}/#topic?name=Many_7421")
+        expect(page.get_by_text("Did you mean many-7421")).to_be_visible()
+        page.close()
+
+
+def test_topics_under_load(page, busy):
+    page.goto(f"{busy.url}/#topics?sort=rate")
+    expect(page.locator("tbody tr")).to_contain_text([re.compile(r"clicks.*/s.*analytics"), re.compile("billing")])
+    page.goto(f"{busy.url}/#topic?name=order")
+    expect(page.locator(".sentences")).to_contain_text("mailer")
+    page.locator(".empty").get_by_role("link", name="orders").click()
+    expect(page.get_by_text("written by shop")).to_be_visible()
+    expect(values(page).first).not_to_have_text(values(page).first.inner_text())
+    page.get_by_text("Partitions and configs").click()
+    expect(page.get_by_role("table", name="Partitions").locator("tbody tr")).to_have_count(3)
+    page.goto(f"{busy.url}/#topic?name=orders&key=c-1&at=start")
+    expect(values(page).first).to_contain_text('{"id": 1, "customer": "c-1"')
+    offsets(page).first.press("Enter")
+    expect(page.get_by_text("past it: billing")).to_be_visible()
+    page.set_viewport_size({"width": 375, "height": 700})
+    assert page.evaluate("document.documentElement.scrollWidth") <= 375

@@ -1,0 +1,155 @@
+"""The endpoints that read records. Two are POST only because their arguments can be too long for a query."""
+
+import time
+from functools import partial
+from typing import NamedTuple
+
+from pykbroker.config.sources.text_file import decode
+from pykbroker.pending import in_thread
+from pykbroker.testing import saved_topic
+from pykbroker.testing.record import NewRecord
+from pykbroker.web.api.endpoint import Site, endpoint
+from pykbroker.web.api.records.avro import LARGEST, AvroReader, announces_avro, parse_schema, schema_id
+from pykbroker.web.api.records.registry import Registry
+from pykbroker.web.api.records.search import STEP, NoSuchTopic, Search, Step, step
+from pykbroker.web.api.records.walk import Content, FoundRecord
+from pykbroker.web.api.topics.describing import metadata_of
+from pykbroker.web.messages import Response
+from pykbroker.web.probing.probe import Absent
+
+_MOST_RECORDS = 500
+_QUICK_STEP = 6 << 20
+_DAY = 86_400
+
+
+class SavedPart(NamedTuple):
+    """While offsets are `left`, ask again with this `low` and `high`, and append the `lines`."""
+
+    lines: str
+    records: int
+    low: dict[int, int]
+    high: dict[int, int]
+    left: int
+
+
+@endpoint("POST", "/api/records/find")
+async def find_records(
+    site: Site,
+    topic: str,
+    partition: int | None = None,
+    key: bytes | None = None,
+    text: str = "",
+    at: str = "",
+    utc_offset: int = 0,
+    low: dict[int, int] | None = None,
+    high: dict[int, int] | None = None,
+    oldest_first: bool = False,
+    limit: int = 50,
+    cut: int = 4000,
+    quick: bool = False,
+    schema: str = "",
+    key_schema: str = "",
+) -> Step:
+    """One step of a search for records, from the newest on. It changes nothing.
+
+    `key` must be the whole key. `text` may stand in the bytes of key, value or headers, in any case.
+    The search covers each partition from `low` to before `high`. Without `low` it starts `at` an offset, -10, 5m,
+    14:00 or a date, in the zone `utc_offset` seconds east of UTC.
+
+    A step does bounded work, a tenth of it if `quick`, and so may end with fewer than `limit` records. To go on, pass
+    the answer's `low` as `high`; with `oldest_first`, its `high` as `low`.
+
+    Keys, values and headers end after `cut` bytes. `schema` and `key_schema` are for Avro that names no known schema.
+    """
+    if not (1 <= limit <= _MOST_RECORDS and 0 <= cut <= LARGEST):
+        raise ValueError(f"limit must be from 1 to {_MOST_RECORDS}, and cut from 0 to {LARGEST}")
+    search = Search(topic, partition, key, text, _moment(at, utc_offset), low, high, oldest_first, limit, cut)
+    found = await step(site, search._replace(work=_QUICK_STEP if quick else STEP))
+    return found._replace(records=await _with_avro(site, found.records, key_schema, schema))
+
+
+@endpoint("GET", "/api/records/value")
+async def record_value(site: Site, topic: str, partition: int, offset: int) -> Response:
+    """All bytes of one record's value."""
+    found = await step(site, Search(topic, partition, low={partition: offset}, high={partition: offset + 1}))
+    _need_leaders(found)
+    if not found.records or (value := found.records[0].value) is None:
+        raise LookupError(f"partition {partition} of {topic} has no value at offset {offset}")
+    return Response(200, value.data, "application/octet-stream", (("Content-Disposition", "attachment"),))
+
+
+@endpoint("POST", "/api/records/save")
+async def save_records(
+    site: Site,
+    topic: str,
+    partition: int | None = None,
+    key: bytes | None = None,
+    text: str = "",
+    at: str = "",
+    utc_offset: int = 0,
+    low: dict[int, int] | None = None,
+    high: dict[int, int] | None = None,
+) -> SavedPart:
+    """A part of a file for `pykbroker load`, with the committed records that /api/records/find would find."""
+    search = Search(topic, partition, key, text, _moment(at, utc_offset), low, high)
+    found = await step(site, search._replace(oldest_first=True, limit=_MOST_RECORDS))
+    _need_leaders(found)
+    records = [one for one in found.records if one.transaction in (None, "committed")]
+    head = await _head(site, topic) if low is None else ""
+    lines = await in_thread(lambda: "".join(map(_line, records)))
+    return SavedPart(head + lines, len(records), found.high, high or found.end, found.left)
+
+
+@endpoint("POST", "/api/records/check_schema")
+async def check_schema(_: Site, content: bytes) -> str:
+    """The text of an Avro schema in any encoding, or an error that says what is wrong with it."""
+    if text := decode(content)[0].strip():
+        await in_thread(partial(parse_schema, text))
+    return text
+
+
+def _moment(at: str, utc_offset: int) -> tuple[str, float, int] | None:
+    if abs(utc_offset) >= _DAY:
+        raise ValueError("utc_offset must be less than a day, in seconds")
+    return (at, time.time(), utc_offset) if at.strip() else None
+
+
+def _need_leaders(found: Step) -> None:
+    if found.absent:
+        raise Absent(f"no leader answers for partition {found.absent[0]}")
+
+
+async def _with_avro(site: Site, records: list[FoundRecord], key_schema: str, schema: str) -> list[FoundRecord]:
+    contents = [content for one in records for content in (one.key, one.value)]
+    if not records or not (schema or key_schema or any(map(announces_avro, contents))):
+        return records
+    ids = {number for one in contents if (number := schema_id(one)) is not None}
+    registered = await site.part(Registry).schemas(ids) if ids else {}
+
+    def explained() -> list[FoundRecord]:
+        reader = AvroReader(registered)
+        for given in filter(None, (key_schema, schema)):
+            reader.schema(given)
+        return [
+            one._replace(key=reader.explain(one.key, key_schema), value=reader.explain(one.value, schema))
+            for one in records
+        ]
+
+    return await in_thread(explained)
+
+
+async def _head(site: Site, name: str) -> str:
+    if (topic := await site.brokers.ask_any(metadata_of, name)) is None:
+        raise NoSuchTopic(name)
+    own = {one.name: one.value for one in topic.configs if one.is_own and one.value is not None}
+    return saved_topic.head_line(name, topic.partitions, own)
+
+
+def _line(record: FoundRecord) -> str:
+    def data(content: Content | None) -> bytes | None:
+        return None if content is None else content.data
+
+    headers = [(name, data(value)) for name, value in record.headers]
+    return saved_topic.record_line(
+        NewRecord(data(record.value), data(record.key), headers, record.partition, record.timestamp)
+    )

@@ -1,0 +1,1 @@
+"""Topics: listed (listing), described (describing), created and deleted (changing)."""

@@ -1,0 +1,163 @@
+"""One topic: its partitions, its configs, and where the groups stand in it."""
+
+from difflib import get_close_matches
+from functools import partial
+from typing import NamedTuple
+
+from pykbroker.metadata.topic_names import is_internal
+from pykbroker.pending import in_thread, pause_after
+from pykbroker.protocol.messages.describe_configs import DescribeConfigsRequest, DescribeConfigsResource
+from pykbroker.web.api.endpoint import Site, endpoint
+from pykbroker.web.api.flow.sampling import Flow
+from pykbroker.web.api.topics.listing import names_at, page_of
+from pykbroker.web.probing.probe import Inside, probe
+
+_TOPIC_RESOURCE = 2
+_TOPIC_SOURCE, _DEFAULT_SOURCE = 1, 5
+_LONGEST_NAME = 249
+
+
+class TopicConfig(NamedTuple):
+    """`is_own`: set for this topic, not for the broker."""
+
+    name: str
+    value: str | None
+    is_own: bool
+
+
+class ListedPartition(NamedTuple):
+    """`end`: the high watermark. Offsets and size are null where the leader could not be asked."""
+
+    partition: int
+    leader: int | None
+    replicas: list[int]
+    isr: list[int]
+    start: int | None = None
+    end: int | None = None
+    size: int | None = None
+
+
+class TopicDescription(NamedTuple):
+    """`listed`: one page of the partitions. `configs`: those that are not Kafka's defaults. -1 means no limit.
+
+    `deleted`: the offsets before the partitions' starts. `writers`: up to 20 client ids. The rest is as in the list.
+    """
+
+    name: str
+    id: str
+    is_internal: bool
+    partitions: int
+    listed: list[ListedPartition]
+    configs: list[TopicConfig]
+    cleanup_policy: list[str]
+    retention_ms: int
+    retention_bytes: int
+    records: int = 0
+    size: int = 0
+    deleted: int = 0
+    is_cut_by_retention: bool = False
+    rate: float = 0.0
+    writers: tuple[str, ...] = ()
+    readers: tuple[str, ...] = ()
+
+
+class TopicAnswer(NamedTuple):
+    """`topic` is null if it does not exist. `near` then has the names that may have been meant."""
+
+    topic: TopicDescription | None
+    near: list[str]
+
+
+class GroupPosition(NamedTuple):
+    """`offset`: the next that the group will read."""
+
+    group: str
+    offset: int
+
+
+class _Log(NamedTuple):
+    start: int
+    end: int
+    size: int
+    is_cut_by_retention: bool
+
+
+@endpoint("GET", "/api/topics/describe")
+async def one_topic(site: Site, name: str, skip: int = 0, limit: int = 100) -> TopicAnswer:
+    """One topic. `skip` and `limit` choose among its partitions."""
+    topic = await site.brokers.ask_any(metadata_of, name, skip, limit)
+    picture = await site.part(Flow).picture()
+    if topic is None:
+        return TopicAnswer(None, await in_thread(partial(_near, name, list(picture.topics))))
+    answers = await site.brokers.ask_all(led_logs, name)
+    logs = {number: log for answer in answers.values() for number, log in answer.items()}
+    topic = topic._replace(
+        listed=[
+            one._replace(start=log.start, end=log.end, size=log.size) if (log := logs.get(one.partition)) else one
+            for one in topic.listed
+        ],
+        records=sum(log.end - log.start for log in logs.values()),
+        size=sum(log.size for log in logs.values()),
+        deleted=sum(log.start for log in logs.values()),
+        is_cut_by_retention=any(log.is_cut_by_retention for log in logs.values()),
+        rate=picture.topics[name].rate if name in picture.topics else 0.0,
+        writers=tuple(names_at(picture.writers, name)),
+        readers=tuple(names_at(picture.readers, name)),
+    )
+    return TopicAnswer(topic, [])
+
+
+@endpoint("GET", "/api/topics/positions")
+async def group_positions(site: Site, topic: str, partition: int) -> list[GroupPosition]:
+    """The offsets that groups have committed in a partition, as of the latest sample."""
+    groups = (await site.part(Flow).picture()).groups
+    offsets = ((name, group.state.offsets.get(topic, {}).get(partition)) for name, group in groups.items())
+    return sorted(GroupPosition(name, offset) for name, offset in offsets if offset is not None)
+
+
+@probe
+async def metadata_of(inside: Inside, name: str, skip: int = 0, limit: int = 0) -> TopicDescription | None:
+    topic = inside.broker.image.topics.get(name)
+    if topic is None:
+        return None
+    listed = [
+        ListedPartition(number, one.leader if one.leader >= 0 else None, list(one.replicas), list(one.isr))
+        for number, one in sorted(topic.partitions.items())[page_of(skip, limit)]
+    ]
+    config = inside.broker.dynamic_config.topic_config(name)
+    cleanup = list(config.cleanup_policy), config.retention_ms, config.retention_bytes
+    configs = await _differing(inside, name)
+    return TopicDescription(name, str(topic.id), is_internal(name), len(topic.partitions), listed, configs, *cleanup)
+
+
+@probe
+async def led_logs(inside: Inside, name: str) -> dict[int, _Log]:
+    topic, logs = inside.broker.image.topics.get(name), {}
+    for number in topic.partitions if topic else ():
+        partition = inside.broker.replicas.find(name, number)
+        if partition is not None and partition.is_leader:
+            log, removed = partition.log, partition.log.removed_by_retention
+            is_cut = removed is not None and removed.end == log.log_start_offset
+            logs[number] = _Log(log.log_start_offset, log.high_watermark, log.size, is_cut)
+        await pause_after(number + 1)
+    return logs
+
+
+async def _differing(inside: Inside, name: str) -> list[TopicConfig]:
+    request = DescribeConfigsRequest([DescribeConfigsResource(_TOPIC_RESOURCE, name, None)], include_synonyms=True)
+    found = []
+    for one in (await inside.client.ask(request)).results[0].configs:
+        defaults = [other.value for other in one.synonyms if other.source == _DEFAULT_SOURCE]
+        is_own = one.config_source == _TOPIC_SOURCE
+        if is_own or (one.config_source != _DEFAULT_SOURCE and one.value not in defaults):
+            found.append(TopicConfig(one.name, one.value, is_own))
+    return sorted(found)
+
+
+def _near(name: str, names: list[str]) -> list[str]:
+    """difflib is too slow for thousands of names, so it gets those that share most pairs of letters."""
+    wanted = name.strip().lower()[:_LONGEST_NAME]
+    pairs = [wanted[at : at + 2] for at in range(0, len(wanted), 1 + len(wanted) // 16)]
+    spelled = {one.lower(): one for one in names if one != name}
+    likely = sorted(spelled, key=lambda one: -sum(map(one.__contains__, pairs)))[:100]
+    return [spelled[one] for one in get_close_matches(wanted, likely)]

@@ -1,0 +1,78 @@
+"""GET /api/topics."""
+
+from enum import StrEnum
+from operator import attrgetter
+from typing import NamedTuple
+
+from pykbroker.metadata.topic_names import is_internal
+from pykbroker.pending import compute
+from pykbroker.web.api.endpoint import Site, endpoint
+from pykbroker.web.api.flow.picture import Rates
+from pykbroker.web.api.flow.sampling import Flow
+from pykbroker.web.api.flow.topic import Topic
+
+_MOST_ROWS, _MOST_NAMES = 1000, 20
+
+
+class Order(StrEnum):
+    NAME = "name"
+    PARTITIONS = "partitions"
+    RECORDS = "records"
+    SIZE = "size"
+    RATE = "rate"
+
+
+class ListedTopic(NamedTuple):
+    """`records` counts offsets, so it includes what compaction removed and the ends of transactions.
+
+    `size`: bytes on the leaders. `rate`: records per second. `readers`: up to 20 groups.
+    `absent`: partitions whose leader could not be asked; their figures are the last that were seen.
+    """
+
+    name: str
+    partitions: int
+    records: int
+    size: int
+    rate: float
+    readers: list[str]
+    absent: int
+
+
+class TopicList(NamedTuple):
+    total: int
+    topics: list[ListedTopic]
+
+
+@endpoint("GET", "/api/topics")
+async def list_topics(
+    site: Site, match: str = "", skip: int = 0, limit: int = 100, sort: Order = Order.NAME, internal: bool = False
+) -> TopicList:
+    """The topics whose name contains `match`, as of the latest sample. Figures sort with the largest first."""
+    page, picture = page_of(skip, limit), await site.part(Flow).picture()
+    topics, wanted = list(picture.topics.values()), match.strip().lower()
+
+    def chosen() -> list[Topic]:
+        found = [one for one in topics if wanted in one.name.lower() and (internal or not is_internal(one.name))]
+        found.sort(key=lambda one: one.name.lower())
+        if sort is Order.PARTITIONS:
+            found.sort(key=lambda one: -len(one.partitions))
+        elif sort is not Order.NAME:
+            found.sort(key=attrgetter(sort), reverse=True)
+        return found
+
+    def listed(topic: Topic) -> ListedTopic:
+        readers, absent = names_at(picture.readers, topic.name), sum(one.leader is None for one in topic.partitions)
+        return ListedTopic(topic.name, len(topic.partitions), topic.records, topic.size, topic.rate, readers, absent)
+
+    found = await compute(chosen, len(topics))
+    return TopicList(len(found), [listed(one) for one in found[page]])
+
+
+def page_of(skip: int, limit: int) -> slice:
+    if skip < 0 or not 0 <= limit <= _MOST_ROWS:
+        raise ValueError(f"skip must be 0 or more, and limit from 0 to {_MOST_ROWS}")
+    return slice(skip, skip + limit)
+
+
+def names_at(rates: Rates, topic: str) -> list[str]:
+    return sorted(rates.get(topic, ()))[:_MOST_NAMES]

@@ -1,0 +1,79 @@
+// One topic: its facts, what is wrong with it, its partitions and configs, and its records.
+
+import { h } from "../lib/dom.js";
+import { bytes, count, duration, number, rate } from "../lib/format.js";
+import { button, clientLink, commas, empty, facts, groupLink, href, pager, table, topicLink } from "../lib/parts.js";
+import { sentences } from "../lib/sentences.js";
+import { Finder } from "./topic/finder.js";
+import { createTopic, deleteTopic, produce, produceFile, some } from "./topic/manage.js";
+import { records } from "./topic/records.js";
+
+const inSync = ({ isr, replicas }) => [isr.join(", "), isr.length < replicas.length && h("span.red", " (not all)")];
+const PARTITIONS = [
+  ["Partition", (one) => one.partition, "n"],
+  ["Leader", (one) => one.leader ?? h("span.red", "none"), "n"],
+  ["Replicas", (one) => one.replicas.join(", "), "n hide"],
+  ["In sync", inSync, "n"],
+  ["Start", (one) => number(one.start), "n"],
+  ["End", (one) => number(one.end), "n"],
+  ["Size", (one) => (one.size == null ? "–" : bytes(one.size)), "n"],
+];
+const CONFIGS = [
+  ["Config", (one) => one.name, "mono"],
+  ["Value", (one) => one.value, "mono wide"],
+  ["Set for", (one) => (one.is_own ? "this topic" : "the broker")],
+];
+
+export default function (view) {
+  const { name } = view.query;
+  if (!name) return location.replace(href("topics"));
+  const finder = new Finder(view, draw);
+  let [topic, near, events] = [null, [], []];
+
+  function draw() {
+    const title = h("h1", name);
+    const told = events.length > 0 && sentences(events, 5);
+    if (!topic) return view.show(title, missing(view, near), told);
+    view.show(
+      h("div.topic-head.tools", title, !topic.is_internal && [
+        button("Produce", () => produce(view, topic), { class: "push main" }),
+        button("Produce a file", () => produceFile(view)),
+        button("Delete", () => deleteTopic(topic))]),
+      summary(topic),
+      told,
+      h("details.topic-more", h("summary", "Partitions and configs"),
+        table("Partitions", PARTITIONS, topic.listed),
+        pager(view, topic.partitions),
+        topic.configs.length ? table("Configs", CONFIGS, topic.configs) : h("p.dim", "All configs are the defaults.")),
+      records(view, topic, finder));
+  }
+
+  view.every(2, async () => {
+    ({ topic, near } = await view.get("topics/describe", { name, skip: view.query.skip }));
+    finder.follow(topic?.id);
+    draw();
+    events = (await view.get("events")).filter((event) => event.topic === name && !event.ended);
+    draw();
+  });
+}
+
+function missing(view, near) {
+  return empty("This topic does not exist. ",
+    near.length > 0 && ["Did you mean ", commas(near.map(topicLink)), "? "],
+    button("Create it", () => createTopic(view)));
+}
+
+function summary(topic) {
+  const { retention_ms: ms, retention_bytes: most, cleanup_policy: policy } = topic;
+  const limits = [ms >= 0 && duration(ms), most >= 0 && `up to ${bytes(most)} a partition`].filter(Boolean);
+  const readers = some(topic.readers, groupLink);
+  const writers = some(topic.writers, clientLink);
+  return facts(
+    h("b", count(topic.records, "record")),
+    count(topic.partitions, "partition"),
+    [h("b", bytes(topic.size)), policy.includes("delete") && `, kept ${limits.join(", ") || "for ever"}`],
+    policy.includes("compact") && "compacted: older records of a key go, and leave gaps in the offsets",
+    rate(topic.rate),
+    writers && ["written by ", writers],
+    readers ? ["read by ", readers] : "read by no group");
+}

@@ -1,0 +1,60 @@
+// A key or a value as text, JSON, Avro or hex.
+
+import { h } from "../../lib/dom.js";
+
+// JSON is shown token by token, because parsing would round large numbers.
+const TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"?|[{[]\s*[}\]]|[{}[\],:]|[^\s{}[\],:"]+/g;
+const CONTROL = /[\0-\x08\x0e-\x1a]/;
+const PREVIEW = 200;
+const MOST_COLOURED = 10_000;
+
+const hex = (bytes) => Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join(" ");
+const bytesOf = (data) =>
+  data.base64 ? Uint8Array.from(atob(data.base64), (one) => one.charCodeAt(0)) : new TextEncoder().encode(data);
+
+// Without a `format`, the content decides.
+export function content(field, format, isOpen) {
+  if (!field?.size) return h("i.dim", field ? "empty" : "null");
+  const bytes = bytesOf(field.data);
+  const text = field.data.base64 ? new TextDecoder().decode(bytes) : field.data;
+  if (field.avro && format !== "hex" && format !== "text") return json(field.avro, isOpen);
+  if (format === "hex" || (format !== "text" && (field.data.base64 || CONTROL.test(text)))) {
+    return isOpen ? dump(bytes) : hex(bytes.slice(0, PREVIEW / 3));
+  }
+  if (format === "json" || (format !== "text" && isJson(text, bytes.length < field.size))) return json(text, isOpen);
+  return isOpen ? text : text.slice(0, PREVIEW);
+}
+
+function isJson(text, isCut) {
+  if (isCut) return /^\s*(\[\s*)*(\{\s*"|\[\s*("|\d+,))/.test(text);
+  try {
+    return typeof JSON.parse(text) === "object";
+  } catch {
+    return false;
+  }
+}
+
+function json(text, isOpen) {
+  const tokens = (isOpen ? text : text.slice(0, PREVIEW)).match(TOKEN) ?? [];
+  const isWord = (token = ",") => !"{}[],:".includes(token);
+  let depth = 0;
+  const line = (change) => (isOpen ? `\n${"  ".repeat(Math.min(30, Math.max(0, (depth += change))))}` : "");
+  const parts = tokens.map((token, at) => {
+    if (token === "{" || token === "[") return token + line(1);
+    if (token === "}" || token === "]") return line(-1) + token;
+    if (token === ",") return token + (line(0) || " ");
+    if (token === ":" || isWord(tokens[at + 1])) return `${token} `;
+    const colour = tokens[at + 1] === ":" ? "dim" : token[0] === '"' ? "green" : "blue";
+    return tokens.length > MOST_COLOURED ? token : h(`span.${colour}`, token);
+  });
+  return tokens.length > MOST_COLOURED ? parts.join("") : parts;
+}
+
+function dump(bytes) {
+  const width = innerWidth < 800 ? 8 : 16;
+  return Array.from({ length: Math.ceil(bytes.length / width) }, (_, line) => {
+    const row = bytes.subarray(line * width, (line + 1) * width);
+    const letters = String.fromCharCode(...row).replace(/[^ -~]/g, ".");
+    return `${(line * width).toString(16).padStart(5, "0")}  ${hex(row).padEnd(3 * width)} ${letters}`;
+  }).join("\n");
+}

@@ -1,0 +1,149 @@
+// One page of a topic's records, which covers the offsets from `low` to before `high` of each partition.
+
+import { post } from "../../lib/api.js";
+
+const ROWS = 50;
+
+export class Finder {
+  #view;
+  #topicId;
+  #signature;
+
+  constructor(view, draw) {
+    this.#view = view;
+    this.draw = draw;
+    view.every(1, () => this.#work());
+  }
+
+  get question() {
+    const { name: topic, key, text, at, partition } = this.#view.query;
+    const utc_offset = -60 * new Date().getTimezoneOffset();
+    return { topic, key, text: text?.trim(), at: at?.trim(), utc_offset, partition: partition && Number(partition) };
+  }
+
+  get schemas() {
+    return JSON.parse(localStorage.getItem(`avro ${this.#view.query.name}`)) ?? {};
+  }
+
+  set schemas(schemas) {
+    localStorage.setItem(`avro ${this.#view.query.name}`, JSON.stringify(schemas));
+    this.restart();
+  }
+
+  // Rows must not move away under someone who reads them.
+  get isHeld() {
+    return Boolean(this.opened || document.querySelector(".records tbody :focus-visible"));
+  }
+
+  follow(topicId) {
+    if (topicId === this.#topicId) return;
+    this.#topicId = topicId;
+    this.restart();
+  }
+
+  restart() {
+    this.#signature = null;
+    this.#view.refresh();
+  }
+
+  turn(isForward) {
+    this.isLive = false;
+    this.#begin(isForward, isForward ? this.page.high : this.page.low);
+    this.#view.refresh();
+  }
+
+  search(isSearching) {
+    Object.assign(this.page, { isSearching, isStopped: !isSearching });
+    this.#view.refresh();
+    this.draw();
+  }
+
+  async open(record, cut = 20_000) {
+    Object.assign(this, { opened: record, groups: [] });
+    this.draw();
+    if (!record) return;
+    const [found = record] = await this.#again([record], cut);
+    if (this.opened === record) this.opened = { ...found, cut };
+    this.#view.refresh();
+  }
+
+  // The records from the first to the last of these rows, as they are now.
+  async #again(rows, cut) {
+    const [{ partition }] = rows;
+    const offsets = rows.map((row) => row.offset);
+    const range = { low: { [partition]: Math.min(...offsets) }, high: { [partition]: Math.max(...offsets) + 1 } };
+    return (await this.#ask({ ...this.question, partition, ...range, cut, quick: true, oldest_first: true })).records;
+  }
+
+  // Groups read on and transactions end while the rows are shown.
+  async #update({ rows }) {
+    const { opened, question: { topic } } = this;
+    const groups = opened && await this.#view.get("topics/positions", { topic, partition: opened.partition });
+    if (opened === this.opened) this.groups = groups;
+    const open = [...Map.groupBy(rows.filter((row) => row.transaction === "open"), (row) => row.partition).values()];
+    for (const some of open.slice(-4)) {
+      const now = await this.#again(some, 0);
+      for (const row of some) row.transaction = (now.find((one) => one.offset === row.offset) ?? row).transaction;
+    }
+  }
+
+  #ask(question) {
+    return post("records/find", { ...question, ...this.schemas }, this.#view.signal);
+  }
+
+  #begin(isForward, from) {
+    this.opened = null;
+    this.page = { rows: [], isForward, low: { ...from }, high: { ...from }, searched: 0, skipped: 0, isSearching: true };
+  }
+
+  async #work() {
+    while (this.#topicId) {
+      const signature = JSON.stringify(this.question);
+      if (signature !== this.#signature) {
+        this.#signature = signature;
+        this.isOldestFirst = Boolean(this.question.at);
+        this.isLive = !this.isOldestFirst;
+        this.#begin(this.isOldestFirst);
+      }
+      const { page } = this;
+      try {
+        if (page.isSearching) await this.#step(page);
+        else if (this.isLive && !this.isHeld && !page.isStopped && !page.problem) await this.#tail(page);
+        await this.#update(page);
+      } catch (error) {
+        if (error.status !== 400) throw error;
+        Object.assign(page, { problem: error.message, isSearching: false });
+      }
+      this.draw();
+      if (!this.page.isSearching) return;
+    }
+  }
+
+  async #step(page) {
+    const { isForward } = page;
+    const [ahead, behind] = isForward ? ["high", "low"] : ["low", "high"];
+    const way = { [behind]: page[ahead], oldest_first: isForward, ...(!isForward && { at: "" }) };
+    const step = await this.#ask({ ...this.question, ...way, limit: ROWS - page.rows.length });
+    if (isForward === this.isOldestFirst) page.rows.push(...step.records);
+    else page.rows.unshift(...step.records.reverse());
+    Object.assign(page[ahead], step[ahead]);
+    page[behind] = { ...step[behind], ...page[behind] };
+    page.older = isForward ? page.older ?? step.older : step.older;
+    Object.assign(page, { left: step.left, absent: step.absent, searched: page.searched + step.searched });
+    if (!step.left || page.rows.length === ROWS) page.isSearching = page.isStopped = false;
+  }
+
+  // One quick step back from the end, so the cost does not grow with the topic's rate.
+  async #tail(page) {
+    const step = await this.#ask({ ...this.question, low: page.high, limit: ROWS, quick: true });
+    if (this.isHeld || !this.isLive) return;
+    Object.assign(page.high, step.high);
+    Object.assign(page, { absent: step.absent, skipped: page.skipped + step.left });
+    page.rows = [...step.records, ...page.rows.filter((row) => !(row.offset < step.start[row.partition]))];
+    for (const { partition, offset } of page.rows.splice(ROWS)) {
+      page.low[partition] = Math.max(page.low[partition] ?? 0, offset + 1);
+      page.older += 1;
+    }
+    if (step.records.length === ROWS) Object.assign(page, { low: { ...page.low, ...step.low }, older: step.older });
+  }
+}

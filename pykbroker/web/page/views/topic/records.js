@@ -1,0 +1,116 @@
+// The search for records, their table, and an opened record.
+
+import { queryOf, request } from "../../lib/api.js";
+import { h } from "../../lib/dom.js";
+import { about, bytes, clock, count, number } from "../../lib/format.js";
+import { button, choice, download, empty, facts, filter, groupLink, table } from "../../lib/parts.js";
+import { content } from "./content.js";
+import { askForSchemas, save, some } from "./manage.js";
+
+const FORMATS = [["", "Detect format"], ...["Text", "JSON", "Avro", "Hex"].map((one) => [one.toLowerCase(), one])];
+const TAGS = { aborted: "aborted", open: "open transaction" };
+const LARGEST_CUT = 1_000_000;
+const tag = (word) => [h("b.records-tag.amber", word), " "];
+const idOf = (record) => record && `${record.partition} ${record.offset}`;
+
+export function records(view, topic, finder) {
+  const { page, isLive } = finder;
+  const numbers = Array.from({ length: topic.partitions }, (_, at) => [at, `Partition ${at}`]);
+  function toggleLive() {
+    finder.isLive = false;
+    if (!isLive) finder.restart();
+    view.set({ at: null });
+  }
+  return h("section.records", { "aria-label": "Records" },
+    h("div.tools",
+      filter(view, "text", "Text anywhere"),
+      filter(view, "key", "Exact key"),
+      filter(view, "at", "From: 14:00, 5m, offset"),
+      choice(view, "partition", "Partition", [["", "All partitions"], ...numbers]),
+      choice(view, "format", "Show as", FORMATS),
+      view.query.format === "avro" && button("Schema", () => askForSchemas(finder), { key: "schema" }),
+      button("Save", () => save(finder.question), { class: "push" })),
+    page && [
+      h("div.records-state.tools",
+        button("Live", toggleLive, { "aria-pressed": isLive }),
+        button("Newer", () => finder.turn(true), { disabled: isLive }),
+        button("Older", () => finder.turn(false), { disabled: page.older === 0 }),
+        state(finder)),
+      page.absent?.length > 0 && h("p.red", "No leader answers for partition ", some(page.absent, String), "."),
+      page.rows.length ? list(view, finder) : !page.isSearching && empty(page.problem ?? nothing(topic, finder))]);
+}
+
+function state(finder) {
+  const { isSearching, isStopped, searched, left, skipped } = finder.page;
+  if ((isSearching || isStopped) && left) {
+    return [
+      button(isStopped ? "Search on" : "Stop", () => finder.search(isStopped)),
+      h("progress", { value: searched, max: searched + left, "aria-label": "Searched" }),
+      h("span.dim", `Searched ${about(searched)} of ${about(searched + left)}`)];
+  }
+  return h("span.dim",
+    finder.isOldestFirst ? "Oldest first." : "Newest first.",
+    finder.isLive && finder.isHeld && " Paused while you look at a record.",
+    skipped > 0 && ` Skipped ${count(skipped, "record")} to keep up.`);
+}
+
+function nothing(topic, { page, question, isLive }) {
+  if (!topic.records && topic.deleted) {
+    const cause = topic.is_cut_by_retention ? " by retention" : "";
+    return `The records of this topic were deleted${cause}, ${number(topic.deleted)} in all. Nobody can read them now.`;
+  }
+  if (page.isStopped) return "Nothing found so far.";
+  if (question.key || question.text) return `Nothing found in ${count(page.searched, "record")}.`;
+  return isLive ? "No records yet. Produce one, and it shows here." : "No records from here on.";
+}
+
+function list(view, finder) {
+  const { format } = view.query;
+  const isOpen = (record) => idOf(record) === idOf(finder.opened);
+  const opener = (record) => button(number(record.offset), () => finder.open(isOpen(record) ? null : record), {
+    class: "plain",
+    "aria-expanded": isOpen(record),
+    "aria-label": `Offset ${number(record.offset)} of partition ${record.partition}`,
+  });
+  const value = ({ value, transaction }) => [
+    TAGS[transaction] && tag(TAGS[transaction]),
+    format === "avro" && value && !value.avro && tag("not read as Avro"),
+    value ? content(value, format) : tag("tombstone")];
+  const columns = [
+    ["Time", (record) => clock(record.timestamp, { exact: true }), "mono dim hide"],
+    ["Partition", (record) => record.partition, "n hide"],
+    ["Offset", opener, "n"],
+    ["Key", (record) => content(record.key, format === "hex" && format), "mono records-key"],
+    ["Value", value, "mono records-value"],
+  ];
+  return table("Records", columns, finder.page.rows, { key: idOf, detail: (one) => isOpen(one) && detail(view, finder, one) });
+}
+
+function detail(view, finder, { transaction }) {
+  const { name: topic, format } = view.query;
+  const { partition, offset, key, value, headers, ...record } = finder.opened;
+  const part = (title, field, as = format === "hex" && format) => [h("dt", title), h("dd", h("pre", content(field, as, true)))];
+  const readers = (words, isPast) => {
+    const names = finder.groups.filter((one) => one.offset > offset === isPast).map((one) => one.group);
+    return names.length > 0 && [words, some(names, groupLink, 20)];
+  };
+  async function saveValue() {
+    const answer = await request(`records/value${queryOf({ topic, partition, offset })}`);
+    download(`${topic}-${partition}-${offset}.bin`, await answer.blob());
+  }
+  const problem = value?.problem ?? (format === "avro" && value && !value.avro && "This value names no schema.");
+  return [
+    facts(
+      `partition ${partition}, ${clock(record.timestamp, { exact: true })}`,
+      value ? [bytes(value.size), value.avro && " of Avro"] : "a tombstone, which tells readers to forget the key",
+      record.compression,
+      transaction && `transaction ${transaction}`,
+      readers("past it: ", true),
+      readers("not past it yet: ", false)),
+    h("dl", part("Key", key), headers.map(([name, one]) => part(`Header ${name}`, one)), part("Value", value, format)),
+    h("div.tools",
+      record.is_cut && h("span.amber", "This is only the beginning."),
+      record.is_cut && record.cut < LARGEST_CUT && button("Show more", () => finder.open(finder.opened, LARGEST_CUT)),
+      value && button("Download value", saveValue),
+      problem && [button("Give an Avro schema", () => askForSchemas(finder)), h("span.dim", problem)])];
+}

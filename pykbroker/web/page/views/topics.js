@@ -1,0 +1,35 @@
+// Topics: one page of the list, which the broker filters and sorts.
+
+import { h } from "../lib/dom.js";
+import { bytes, count, number, rate } from "../lib/format.js";
+import { button, choice, empty, facts, filter, groupLink, pager, table, topicLink } from "../lib/parts.js";
+import { createTopic, some } from "./topic/manage.js";
+
+const ORDERS = [["", "By name"], ...["records", "size", "rate", "partitions"].map((one) => [one, `By ${one}`])];
+const unseen = ({ absent }) => absent > 0 && h("span.red", ` ${count(absent, "partition")} out of reach`);
+const COLUMNS = [
+  ["Topic", (topic) => [topicLink(topic.name), unseen(topic)], "wide"],
+  ["Partitions", (topic) => number(topic.partitions), "n hide"],
+  ["Records", (topic) => number(topic.records), "n"],
+  ["Size", (topic) => bytes(topic.size), "n"],
+  ["Rate", (topic) => h("span", { class: !topic.rate && "dim" }, rate(topic.rate)), "n"],
+  ["Read by", (topic) => some(topic.readers, groupLink) || h("span.dim", "no group"), "wide hide"],
+];
+
+export default function (view) {
+  view.every(2, async () => {
+    const { match, skip, sort, internal } = view.query;
+    const { total, topics } = await view.get("topics", { match, skip, sort, internal });
+    const nothing = match || total ? "No topic fits the filter." : "No topics yet. Create one, or start a producer.";
+    view.show(
+      h("h1", "Topics"),
+      facts(count(total, "topic")),
+      h("div.tools",
+        filter(view, "match", "Topic name"),
+        choice(view, "sort", "Order", ORDERS),
+        choice(view, "internal", "Internal topics", [["", "Without internal"], ["true", "With internal"]]),
+        button("Create topic", () => createTopic(view), { class: "push main" })),
+      topics.length ? table("Topics", COLUMNS, topics, { key: (topic) => topic.name }) : empty(nothing),
+      pager(view, total));
+  });
+}

@@ -1,0 +1,75 @@
+import json
+from decimal import Decimal
+from io import BytesIO
+
+import fastavro
+import pytest
+
+from pykbroker.web.api.records.avro import AvroReader, parse_schema
+from pykbroker.web.api.records.walk import Content
+
+
+def record_type(name, /, **fields):
+    return {"type": "record", "name": name, "fields": [{"name": key, "type": one} for key, one in fields.items()]}
+
+
+MONEY = {"type": "bytes", "logicalType": "decimal", "precision": 9, "scale": 2}
+ORDER = record_type("Order", id="long", total=MONEY, note=["null", "string"])
+DATUM = {"id": 2**63 - 1, "total": Decimal("12.50"), "note": "früh"}
+SHOWN = '{"id": 9223372036854775807, "total": "12.50", "note": "früh"}'
+
+
+def encoded(schema, datum):
+    fastavro.schemaless_writer(out := BytesIO(), schema, datum)
+    return out.getvalue()
+
+
+def container(schema, items, codec="null"):
+    fastavro.writer(out := BytesIO(), schema, items, codec)
+    return out.getvalue()
+
+
+def explain(data, schema=None):
+    return AvroReader({}).explain(Content(data, len(data)), json.dumps(schema) if schema else "")
+
+
+@pytest.mark.parametrize("codec", ["null", "deflate", "snappy", "bzip2", "xz"])
+def test_a_container_explains_itself_within_a_limit(codec):
+    assert explain(container(ORDER, [DATUM], codec)).avro == SHOWN
+    assert explain(container(ORDER, [DATUM] * 2, codec)).avro == f"[{SHOWN}, {SHOWN}]"
+    assert "000" in explain(container("bytes", [bytes(1_100_000)], codec)).problem
+
+
+@pytest.mark.parametrize("frame", [b"", b"\0\0\0\0\7"])
+def test_a_given_schema_reads_raw_and_framed(frame):
+    assert explain(frame + encoded(ORDER, DATUM), ORDER).avro == SHOWN
+
+
+def test_raw_data_may_begin_like_a_frame():
+    assert json.loads(explain(encoded(ORDER, DATUM | {"id": 0}), ORDER).avro)["id"] == 0
+
+
+def doubling(depth):
+    return record_type(f"R{depth}", a=doubling(depth - 1), b=f"R{depth - 1}") if depth else record_type("R0")
+
+
+MISFITS = {
+    "endless nulls": ({"type": "array", "items": "null"}, encoded("long", 2**60), "too long"),
+    "a huge string": ("string", encoded("long", 2**60), "too early"),
+    "endless nesting": (record_type("Link", next=["null", "Link"]), b"\2" * 100_000, "recursion"),
+    "empty records": (doubling(60), b"x", "too long"),
+    "a huge decimal": (MONEY, encoded("bytes", b"x" * 900_000), "decimal"),
+    "bytes left over": ("int", b"plain text", "only 1 of 10"),
+    "no schema": (None, b"\0\0\0\0\7abc", "the id 7"),
+}
+
+
+@pytest.mark.parametrize(("schema", "data", "words"), MISFITS.values(), ids=MISFITS)
+def test_bytes_that_do_not_fit_end_with_a_reason(schema, data, words):
+    assert words in explain(data, schema).problem
+
+
+@pytest.mark.parametrize("text", ["{", '{"type": "record"}', '"Nothing"', "7", "[" * 5000], ids=range(5))
+def test_a_wrong_schema_is_refused(text):
+    with pytest.raises(ValueError, match="schema"):
+        parse_schema(text)

@@ -1,0 +1,179 @@
+"""The API of topics and records, on three brokers in processes of their own."""
+
+import json
+import time
+from base64 import b64encode
+from contextlib import closing
+from datetime import UTC, datetime, timedelta
+from itertools import count
+
+import pytest
+from confluent_kafka import Consumer, Producer, TopicPartition
+
+from pykbroker.testing import saved_topic
+from tests.handlers.cluster_asker import eventually
+from tests.web.records.test_avro import DATUM, ORDER, SHOWN, encoded, record_type
+from tests.web.served import served
+
+NAMES = (f"t{number}" for number in count())
+
+
+@pytest.fixture(scope="module")
+def cluster():
+    with served("--brokers", "3") as started:
+        yield started
+
+
+@pytest.fixture
+def topic(cluster):
+    cluster.call("topics/create", name=(name := next(NAMES)), partitions=3, replicas=1, configs={"retention.ms": -1})
+    return name
+
+
+def binary(data):
+    return {"base64": b64encode(data).decode()}
+
+
+def find(cluster, topic, **question):
+    return cluster.call("records/find", topic=topic, **question)["records"]
+
+
+def values(cluster, topic, **question):
+    return [one["value"] and one["value"]["data"] for one in find(cluster, topic, **question)]
+
+
+def refusal(cluster, path, **body):
+    status, answer = cluster.ask(f"/api/{path}", body)
+    assert 400 <= status < 500, answer
+    return answer["message"]
+
+
+def test_a_topic_from_creation_to_deletion(cluster):
+    cluster.call("topics/create", name=" life-b ", partitions=3, replicas=2, configs={"cleanup.policy": "compact"})
+    cluster.call("records/produce", topic="life-b", key="k", value="v", partition=2)
+    cluster.call("topics/create", name="life-a", partitions=1)
+    assert [one["name"] for one in cluster.get("topics", match=" LIFE")["topics"]] == ["life-a", "life-b"]
+    for order in ("records", "size", "partitions"):
+        page = cluster.get("topics", match="life", sort=order, skip=1, limit=1)
+        assert (page["total"], [one["name"] for one in page["topics"]]) == (2, ["life-a"])
+    topic = cluster.get("topics/describe", name="life-b")["topic"]
+    assert [(len(one["replicas"]), one["end"]) for one in topic["listed"]] == [(2, 0), (2, 0), (2, 1)]
+    assert {"name": "cleanup.policy", "value": "compact", "is_own": True} in topic["configs"]
+    assert "retention.ms" not in str(topic["configs"])
+    assert topic["writers"] == []
+    cluster.call("topics/delete", name="life-b")
+    assert cluster.get("topics/describe", name="life-b") == {"topic": None, "near": ["life-a"]}
+    assert "no topic" in refusal(cluster, "records/find", topic="life-b")
+    assert "no topic" in refusal(cluster, "records/produce", topic="life-b", value="v")
+
+
+def test_refusals_name_their_cause(cluster, topic):
+    assert "exists" in refusal(cluster, "topics/create", name=topic)
+    assert "characters" in refusal(cluster, "topics/create", name="two words")
+    assert "that many" in refusal(cluster, "topics/create", name="x", replicas=10**6)
+    assert "retention.mss" in refusal(cluster, "topics/create", name="x", configs={"retention.mss": "1"})
+    assert "internal" in refusal(cluster, "topics/delete", name="__consumer_offsets")
+    assert "its last is 2" in refusal(cluster, "records/find", topic=topic, partition=3)
+    assert "not a position" in refusal(cluster, "records/find", topic=topic, at="soon")
+    assert "500" in refusal(cluster, "records/find", topic=topic, limit=501)
+    assert "its last is 2" in refusal(cluster, "records/produce", topic=topic, value="v", partition=3)
+    assert "max.message.bytes" in refusal(cluster, "records/produce", topic=topic, value="v" * 2_000_000)
+    for name, content, words in [
+        ("a.jsonl", '{"a": 1}\n{', "line 2"),
+        ("a.txt", "", "no records"),
+        ("a.txt", "a\n" * 200_001, "200,000"),
+        ("a.txt", "a" * 10_000_001, "10 MB"),
+        ("a.txt", "a\nb\nc\n" + "d" * 2_000_000, "Record 4"),
+    ]:
+        assert words in refusal(cluster, "records/produce_file", topic=topic, name=name, content=content)
+    assert not find(cluster, topic)
+
+
+def test_records_by_time_offset_and_key(cluster, topic):
+    producer, now = Producer({"bootstrap.servers": cluster.bootstrap, "partitioner": "murmur2"}), time.time()
+    for hours in range(9, 0, -1):
+        producer.produce(topic, str(hours), f"key-{hours}", timestamp=int((now - hours * 3600) * 1000))
+    assert not producer.flush(30)
+    assert values(cluster, topic) == list("123456789")
+    assert values(cluster, topic, at="150 min") == ["1", "2"]
+    tokyo = datetime.fromtimestamp(now, UTC) + timedelta(hours=9 - 3.5)
+    assert values(cluster, topic, at=f"{tokyo:%H:%M}", utc_offset=9 * 3600, oldest_first=True) == ["3", "2", "1"]
+    for record in find(cluster, topic):
+        key, partition = record["key"]["data"], record["partition"]
+        assert find(cluster, topic, partition=partition, at=str(record["offset"]), oldest_first=True)[0] == record
+        assert cluster.call("records/produce", topic=topic, key=key, value=None)["partition"] == partition
+        assert values(cluster, topic, key=key) == [None, record["value"]["data"]]
+
+
+def test_where_groups_stand(cluster, topic):
+    with closing(Consumer({"bootstrap.servers": cluster.bootstrap, "group.id": "audit"})) as consumer:
+        consumer.committed([TopicPartition(topic, 1)], 60)  # waits for the coordinator
+        consumer.commit(offsets=[TopicPartition(topic, 1, 7)], asynchronous=False)
+    found = eventually(lambda: cluster.get("topics/positions", topic=topic, partition=1), bool)
+    assert found == [{"group": "audit", "offset": 7}]
+    assert [cluster.get("topics", match="__consumer", internal=one)["total"] for one in (False, True)] == [0, 1]
+    assert "internal" in refusal(cluster, "records/produce", topic="__consumer_offsets", key="k", value="v")
+
+
+@pytest.mark.parametrize(
+    ("name", "content", "key", "expected"),
+    [
+        ("a.txt", "eins, zwei\r\nfünf\r\n".encode("utf-16"), "", {(None, "eins, zwei"), (None, "fünf")}),
+        ("a.jsonl", b'\xef\xbb\xbf{"id": 7, "n": 1.10}\r\n\r\n', "id", {("7", '{"id": 7, "n": 1.10}')}),
+        ("A.CSV", "Id;Preis\r\n7;3 €\r\n;\r\n".encode("cp1252"), " id ", {("7", '{"Id":"7","Preis":"3 €"}')}),
+    ],
+)
+def test_files_as_people_save_them(cluster, topic, name, content, key, expected):
+    assert cluster.call("records/produce_file", topic=topic, name=name, content=binary(content), key=key)
+    assert {(one["key"] and one["key"]["data"], one["value"]["data"]) for one in find(cluster, topic)} == expected
+
+
+def save(cluster, path, **question):
+    part, text = {"low": None, "high": None, "left": 1}, ""
+    while part["left"]:
+        part = cluster.call("records/save", low=part["low"], high=part["high"], **question)
+        text += part["lines"]
+    path.write_text(text, encoding="utf-8")
+    return saved_topic.read(path)
+
+
+def test_what_was_saved_can_be_produced_again(cluster, topic, tmp_path):
+    lines = "".join(f"keep {number}\ndrop\n" for number in range(700))
+    cluster.call("records/produce_file", topic=topic, name="a.txt", content=lines)
+    cluster.call("records/produce", topic=topic, key="keep", value=binary(b"\xff" * 9000), headers=[["h", None]])
+    saved = save(cluster, tmp_path / "a", topic=topic, text="keep")
+    assert (saved.partitions, saved.settings, len(saved.records)) == (3, {"retention.ms": "-1"}, 701)
+    assert (b"\xff" * 9000, b"keep", [("h", None)]) in [one[:3] for one in saved.records]
+    file = {"name": "a.jsonl", "content": binary((tmp_path / "a").read_bytes())}
+    for partitions in (2, 3):
+        cluster.call("topics/create", name=f"copy-{partitions}", partitions=partitions)
+        assert cluster.call("records/produce_file", topic=f"copy-{partitions}", **file) == 701
+    assert sorted(save(cluster, tmp_path / "b", topic="copy-3").records) == sorted(saved.records)
+
+
+def test_framed_avro_finds_its_schema(cluster, topic):
+    cluster.call("records/produce", topic=topic, value=binary(b"\0\0\0\0\2" + encoded(ORDER, DATUM)))
+    assert "the id 2" in find(cluster, topic)[0]["value"]["problem"]
+    cluster.call("topics/create", name="_schemas", partitions=1)
+    order = {"subject": "order", "version": 1}
+    outer = {"subject": "paid", "version": 1, "id": 2, "schema": json.dumps(record_type("Paid", order="Order"))}
+    for value in (None, {"compatibilityLevel": "FULL"}, order | {"id": 1, "schema": json.dumps(ORDER)}):
+        cluster.call("records/produce", topic="_schemas", value=value)
+    assert find(cluster, topic)[0]["value"]["avro"] is None
+    cluster.call("records/produce", topic="_schemas", value=outer | {"references": [order | {"name": "Order"}]})
+    assert find(cluster, topic)[0]["value"]["avro"] == f'{{"order": {SHOWN}}}'
+
+
+def test_a_killed_broker_hides_only_its_own_partition(cluster, topic):
+    for number in range(3):
+        cluster.call("records/produce", topic=topic, value=str(number), partition=number)
+    leader = cluster.get("topics/describe", name=topic)["topic"]["listed"][0]["leader"]
+    cluster.call("kill", id=leader)
+    try:
+        assert cluster.call("records/find", topic=topic)["absent"] == [0]
+        assert values(cluster, topic) == ["2", "1"]
+        assert [one["end"] for one in cluster.get("topics/describe", name=topic)["topic"]["listed"]] == [None, 1, 1]
+        assert "partition 0" in refusal(cluster, "records/save", topic=topic)
+        assert refusal(cluster, "records/produce", topic=topic, value="v", partition=0)
+    finally:
+        cluster.call("start", id=leader)

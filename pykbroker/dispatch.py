@@ -84,7 +84,7 @@ def _highest(info: ApiInfo, unstable: bool) -> int:
 
 
 class ServedApi:
-    """One row of the table; `requests` counts since start."""
+    """One row of the table; `requests` counts since start, by version."""
 
     __slots__ = (
         "basis",
@@ -119,7 +119,7 @@ class ServedApi:
         self.request_flexible = info.request_flexible
         # A client must understand this answer before it knows our versions (KIP-511).
         self.response_flexible = 32767 if info.key == ApiKey.API_VERSIONS else info.response_flexible
-        self.requests = 0
+        self.requests = [0] * (info.latest_version + 1)
         self.loaded = False
         self.keeps_frame = False
         self.basis: Callable[[Services], object] | None = None
@@ -198,10 +198,12 @@ class Dispatcher:
         self._quotas = quotas
         self.has_detour = quotas is not None or self._tap is not None
 
-    def attach(self, tap: Tap) -> None:
-        """Sends the requests of all sessions to `tap`, which sets a session's `is_past_tap` to have one served."""
+    def attach(self, tap: Tap | None) -> None:
+        """Sends the requests of all sessions to `tap`, which sets a session's `is_past_tap` to have one served.
+
+        None takes the tap away."""
         self._tap = tap
-        self.has_detour = True
+        self.has_detour = tap is not None or self._quotas is not None
 
     def open_session(
         self,
@@ -326,7 +328,7 @@ class Session:
             return FirstRequest(self, api, frame, received_at, usage)
         if key not in self.unnoted and self._dispatcher.sampler is not None:
             return self._dispatcher.sampler.begin(self, key, version, frame, received_at, usage)
-        api.requests += 1
+        api.requests[version] += 1
         position = self._read_header(frame, client_id_length, version >= api.request_flexible)
         question = None
         if api.basis is not None and len(frame) <= LARGEST_QUESTION:

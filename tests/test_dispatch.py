@@ -203,7 +203,7 @@ def test_requests_are_counted() -> None:
     dispatcher.apis[ApiKey.HEARTBEAT].handle = handler(HeartbeatResponse())
     for _ in range(3):
         dispatcher.open_session("L", "PLAINTEXT", ("h", 1), ("h", 2)).begin(heartbeat_frame(), 0)
-    assert dispatcher.apis[ApiKey.HEARTBEAT].requests == 3
+    assert sum(dispatcher.apis[ApiKey.HEARTBEAT].requests) == 3
 
 
 # What closes the connection

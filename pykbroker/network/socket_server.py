@@ -101,6 +101,10 @@ class SocketServer:
         self._scope = trio.CancelScope()
         self._sweeping = trio.CancelScope()
 
+    def connection_counts(self) -> dict[str, int]:
+        """Open connections by listener."""
+        return {listener.name: listener.own_limits.count for listener in self._listeners}
+
     def update(self, config: "BrokerConfig") -> None:
         """The limits of connections changed; at once, unless names must be looked up."""
         self._config = config

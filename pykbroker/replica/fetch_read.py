@@ -22,6 +22,8 @@ FUTURE_REPLICA = -3
 POSITION = 1
 # The first version whose consumers may be served by a follower (KIP-392).
 FOLLOWER_FETCH_FROM = 11
+# Kafka counts only these as failed fetches.
+_UNEXPECTED = (ErrorCode.UNKNOWN_SERVER_ERROR, ErrorCode.CORRUPT_MESSAGE)
 
 
 class FetchParams(NamedTuple):
@@ -149,6 +151,8 @@ def read_row(
     except KafkaError as error:
         if partition is None and error.code == ErrorCode.UNKNOWN_TOPIC_OR_PARTITION:
             return FetchedPartition(row, row.partition, error.code, aborted=[])
+        if partition is not None and error.code in _UNEXPECTED:
+            partition.stats.failed_fetches += 1
         return FetchedPartition(row, row.partition, error.code, must_answer=True)
 
 

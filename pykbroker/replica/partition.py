@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Protocol
 from pykbroker.errors import KafkaError
 from pykbroker.ids import TopicPartition, Uuid
 from pykbroker.log.unified_log import CLIENT, LogAppendInfo, UnifiedLog
+from pykbroker.metadata.topics import RECOVERING
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.record.batch import WritableBuffer
 from pykbroker.replica.topic_stats import TopicStats
@@ -127,6 +128,8 @@ class Partition:
             # Also without an append: a follower may ask for an epoch later than any batch here.
             self.log.leader_epochs.begin(image.leader_epoch, self.log.log_end_offset)
             self.epoch_start_offset = self.log.log_end_offset
+            if image.leader_recovery_state == RECOVERING and not was_leader:
+                self.stats.unclean_elections += 1
         # The only replica: in sync by definition, whatever min.insync.replicas says.
         self._is_alone = len(image.replicas) == 1
         if not is_leader or self._is_alone:

@@ -3,6 +3,7 @@
 from collections import OrderedDict
 
 from pykbroker.happenings.connections import LONGEST_NAME
+from pykbroker.protocol.apis import API_TABLE, ApiKey
 from pykbroker.request import NODE, RequestContext
 
 MAX_FLOWS = 5000  # pairs of client and topic, in each direction
@@ -15,6 +16,7 @@ class TopicStats:
         "bytes_in",
         "bytes_out",
         "bytes_rejected",
+        "failed_fetches",
         "failed_isr_updates",
         "failed_produces",
         "fetches",
@@ -24,13 +26,14 @@ class TopicStats:
         "records_in",
         "replication_bytes_in",
         "replication_bytes_out",
+        "unclean_elections",
     )
 
     def __init__(self) -> None:
         self.records_in = self.bytes_in = self.bytes_out = self.bytes_rejected = 0
-        self.produces = self.failed_produces = self.fetches = 0
+        self.produces = self.failed_produces = self.fetches = self.failed_fetches = 0
         self.replication_bytes_in = self.replication_bytes_out = 0
-        self.isr_expands = self.isr_shrinks = self.failed_isr_updates = 0
+        self.isr_expands = self.isr_shrinks = self.failed_isr_updates = self.unclean_elections = 0
 
     def add(self, other: "TopicStats") -> None:
         for name in self.__slots__:
@@ -74,6 +77,9 @@ class BrokerTopicStats:
     def __init__(self) -> None:
         self.topics: dict[str, TopicStats] = {}
         self.gone = TopicStats()
+        # Answered Fetch requests, by version.
+        self.consumer_fetches = [0] * (API_TABLE[ApiKey.FETCH].latest_version + 1)
+        self.follower_fetches = self.consumer_fetches.copy()
         self.writers: Flows | None = None
         self.readers: Flows | None = None
 

@@ -59,6 +59,7 @@ SESSION_ERRORS = (
 )
 _READ, _TOPIC = AclOperation.READ, ResourceType.TOPIC  # Python takes long to find them in their classes
 _TOPIC_OF = attrgetter("row.topic")
+_ERROR_OF = attrgetter("error_code")
 Told = tuple[list[FetchedPartition], int, int]  # what an answer names, its session and its error
 
 
@@ -178,7 +179,7 @@ class Fetch:
             query.replica_id >= 0 or ctx.api_version < FOLLOWER_FETCH_FROM,
             query.replica_epoch,
             query.rack_id if config.replica_selector_class == RACK_AWARE and query.replica_id < 0 else "",
-            is_hurried=query.replica_id < 0,
+            query.replica_id < 0,  # is_hurried; a keyword makes the call slower
         )
         self.session: FetchSession | None = None
         self.epoch = FINAL_EPOCH
@@ -373,19 +374,21 @@ class Fetch:
 
     def _count(self, fetched: list[FetchedPartition]) -> None:
         """What the page and the test kit read themselves is left out."""
+        stats, ctx = self.broker.replicas.stats, self.ctx
         if self.query.replica_id >= 0:
+            stats.follower_fetches[ctx.api_version] += 1
             for one in fetched:
                 if (partition := one.partition) is not None:
                     partition.stats.fetches += 1
                     partition.stats.replication_bytes_out += one.size
-        elif self.ctx.principal != NODE:
-            readers = self.broker.replicas.stats.readers
+        elif ctx.principal != NODE:
+            stats.consumer_fetches[ctx.api_version] += 1
             for one in fetched:
                 if (partition := one.partition) is not None:
                     partition.stats.fetches += 1
                     partition.stats.bytes_out += one.size
-                    if readers is not None:
-                        readers.count(self.ctx, partition.topic_partition.topic, 0, one.size)
+                    if stats.readers is not None:
+                        stats.readers.count(ctx, partition.topic_partition.topic, 0, one.size)
 
     def _refusal(self, fetched: list[FetchedPartition]) -> Told | None:
         """The answer that names nothing, and so tells the session nothing."""
@@ -431,7 +434,7 @@ class Fetch:
     def _encode(self, fetched: list[FetchedPartition], session_id: int, error_code: int) -> RawResponse:
         version = self.ctx.api_version
         nodes: list[Endpoint] = []
-        if any(one.error_code for one in fetched):
+        if any(map(_ERROR_OF, fetched)):
             fetched = [self._explained(one) if one.error_code else one for one in fetched]
             nodes = self._endpoints(fetched)
         topics = [(topic, list(rows)) for topic, rows in groupby(fetched, _TOPIC_OF)]

@@ -163,6 +163,7 @@ class Follower:
             )
         info = self._append(row.records, now_ms) if row.records else NOTHING
         if info.num_bytes:
+            self.partition.stats.replication_bytes_in += info.num_bytes
             self.fetch_offset = info.last_offset + 1
             if info.last_leader_epoch >= 0:
                 self.last_fetched_epoch = info.last_leader_epoch

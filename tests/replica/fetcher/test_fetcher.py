@@ -32,6 +32,7 @@ from pykbroker.protocol.messages.list_offsets import (
 from pykbroker.replica.fetcher.fetcher import Asked, Fetcher, FetcherSettings
 from pykbroker.replica.list_offsets import EARLIEST, LATEST
 from pykbroker.replica.partition import Partition
+from pykbroker.replica.topic_stats import TopicStats
 from tests.golden_data import golden_lines
 from tests.log.logs import NOW, topic_config
 from tests.log.logs import batch as build
@@ -83,7 +84,7 @@ class World:
         log = self.logs.create(tp, topic_id or Uuid.random(), topic_config())
         assert log.topic_id is not None
         image = partition_image(LEADER, epoch)._replace(replicas=(LEADER, self.node_id), isr=(LEADER,))
-        partition = Partition(tp, log.topic_id, self.node_id, log, image)
+        partition = Partition(tp, log.topic_id, self.node_id, log, image, TopicStats())
         assert partition.apply(image)
         return partition
 

@@ -14,6 +14,7 @@ from pykbroker.protocol.messages.fetch import EpochEndOffset, PartitionData
 from pykbroker.replica.fetcher.follower import Follower, Outcome
 from pykbroker.replica.list_offsets import EARLIEST, LATEST
 from pykbroker.replica.partition import Partition
+from pykbroker.replica.topic_stats import TopicStats
 from tests.log.logs import NOW, FailingFiles, batch, open_log
 from tests.replica.stand import partition_image
 
@@ -43,7 +44,7 @@ class Story:
             append_as_follower(self.log, records(base_offset, count, epoch), NOW)
         self.log.update_high_watermark(high_watermark)
         image = partition_image(LEADER, 9)._replace(replicas=(LEADER, 1), isr=(LEADER,))
-        self.partition = Partition(self.log.topic_partition, image.directories[0], 1, self.log, image)
+        self.partition = Partition(self.log.topic_partition, image.directories[0], 1, self.log, image, TopicStats())
         self.partition.apply(image)
         self.follower = Follower(self.partition, Truncation())
 

@@ -159,6 +159,7 @@ class Broker:
         self.topic_creation: AutoTopicCreation
         self._publishing: PublisherLoop
         self.streams_topics: StreamsTopicCreation
+        self.socket_server: SocketServer
 
     # What handlers see (request.Services)
 
@@ -479,6 +480,7 @@ class Broker:
             return dispatcher.open_session(listener, protocol, client, local)
 
         server = SocketServer(self._bound, self.config, self.clock, open_session, lambda: self.image.client_quotas)
+        self.socket_server = server
         self._apply_changes_to(server)
         async with trio.open_nursery() as clients:
             await clients.start(server.run, name="socket server")

@@ -1,0 +1,41 @@
+"""Prometheus' text format, version 0.0.4, written in pieces between which the broker goes on."""
+
+from collections.abc import AsyncGenerator, Iterable
+from typing import Any
+
+from pykbroker.pending import MANY, give_way
+from pykbroker.web.api.metrics.table import Row, Table, slices
+
+CONTENT_TYPE = "text/plain; version=0.0.4; charset=utf-8"
+
+
+class Exposition:
+    def __init__(self) -> None:
+        # Keyed by their labels, because two brokers may report a partition or a group that is just moving.
+        self._rows: dict[Table[Any], dict[str, Row]] = {}
+
+    async def add(self, table: Table[Any], rows: Iterable[Row], broker: int | None = None) -> None:
+        known, names, count = self._rows.setdefault(table, {}), ("broker", *table.labels), len(table.labels)
+        for piece in slices(rows):
+            known.update((_labels(names, (broker, *row[:count])), row[count:]) for row in piece)
+            await give_way()
+
+    async def chunks(self) -> AsyncGenerator[bytes, None]:
+        for table in list(self._rows):
+            rows = self._rows.pop(table)
+            for at, (name, text) in enumerate(table.helps.items()):
+                head = f"# HELP {name} {text}\n# TYPE {name} {'counter' if name.endswith('_total') else 'gauge'}\n"
+                for piece in slices(rows.items(), MANY):
+                    # The plus sign makes 1 of True.
+                    lines = [f"{name}{labels} {+row[at]}\n" for labels, row in piece if row[at] is not None]
+                    yield (head + "".join(lines)).encode(errors="replace")
+                    head = ""
+
+
+def _labels(names: tuple[str, ...], values: Row) -> str:
+    pairs = [f'{name}="{_escaped(str(value))}"' for name, value in zip(names, values, strict=True) if value is not None]
+    return "{" + ",".join(pairs) + "}" if pairs else ""
+
+
+def _escaped(text: str) -> str:
+    return text.replace("\\", "\\\\").replace('"', '\\"').replace("\n", "\\n")

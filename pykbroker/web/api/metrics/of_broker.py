@@ -1,0 +1,134 @@
+"""What the JMX exporter tells of one broker."""
+
+from collections import Counter
+from collections.abc import Iterable, Iterator
+from itertools import chain
+from typing import Any
+
+from pykbroker.coordinator.group.classic.group import ClassicGroup
+from pykbroker.log.log_manager import LogManager
+from pykbroker.node.broker import Broker
+from pykbroker.observability.metrics import NetworkMetrics
+from pykbroker.pending import in_thread, in_turns, pause_after
+from pykbroker.replica.topic_stats import BrokerTopicStats, TopicStats
+from pykbroker.system.usage import Usage, usage
+from pykbroker.web.api.metrics.of_groups import groups_of
+from pykbroker.web.api.metrics.of_replicas import REPLICA, REPLICAS, count_replicas
+from pykbroker.web.api.metrics.table import Packed, Row, Table, pack
+from pykbroker.web.probing.probe import Inside, probe
+
+_RUNNING = 3  # of Kafka's BrokerState
+
+TRAFFIC = Table[TopicStats](
+    "kafka_server_brokertopicmetrics_",
+    ("topic",),
+    ("messagesin_total", "Records appended as leader.", lambda one: one.records_in),
+    ("bytesin_total", "Bytes appended as leader.", lambda one: one.bytes_in),
+    ("bytesout_total", "Bytes of records sent to consumers.", lambda one: one.bytes_out),
+    ("bytesrejected_total", "Bytes of batches that were too large.", lambda one: one.bytes_rejected),
+    ("totalproducerequests_total", "Appends tried, one for each partition.", lambda one: one.produces),
+    ("failedproducerequests_total", "Appends that failed.", lambda one: one.failed_produces),
+    ("totalfetchrequests_total", "Fetches answered, one for each partition.", lambda one: one.fetches),
+    ("failedfetchrequests_total", "Reads that failed unexpectedly.", lambda one: one.failed_fetches),
+)
+REPLICATION = Table[TopicStats](
+    "kafka_",
+    (),
+    ("server_brokertopicmetrics_replicationbytesin_total", "From leaders.", lambda one: one.replication_bytes_in),
+    ("server_brokertopicmetrics_replicationbytesout_total", "To followers.", lambda one: one.replication_bytes_out),
+    ("server_replicamanager_isrshrinks_total", "ISRs that this leader shrank.", lambda one: one.isr_shrinks),
+    ("server_replicamanager_isrexpands_total", "ISRs that this leader expanded.", lambda one: one.isr_expands),
+    ("server_replicamanager_failedisrupdates_total", "ISR changes refused.", lambda one: one.failed_isr_updates),
+    ("controller_controllerstats_uncleanleaderelections_total", "Won here.", lambda one: one.unclean_elections),
+)
+REQUESTS = Table[int]("kafka_network_requestmetrics_", ("request", "version"), ("requests_total", "Requests.", int))
+LISTENER = Table[int](
+    "kafka_server_socket_server_metrics_",
+    ("listener", "networkProcessor"),
+    ("connection_count", "Open connections.", int),
+)
+NETWORK = Table[NetworkMetrics](
+    "pykbroker_",
+    (),
+    ("connections_opened_total", "Connections accepted.", lambda one: one.connections_opened),
+    ("connections_rejected_total", "Connections beyond max.connections.per.ip.", lambda one: one.connections_rejected),
+    ("failed_authentications_total", "Clients that could not log in.", lambda one: one.failed_authentications),
+    ("malformed_frames_total", "Connections closed for what they sent.", lambda one: one.malformed_frames),
+)
+STATE = Table[LogManager](
+    "kafka_",
+    (),
+    ("server_kafkaserver_brokerstate", "3 is running; a broker in another state tells nothing.", lambda _: _RUNNING),
+    ("log_logmanager_offlinelogdirectorycount", "Failed directories.", lambda logs: len(logs.offline_directory_ids)),
+)
+GROUPS = Table[Counter[str]](
+    "kafka_coordinator_group_groupmetadatamanager_",
+    (),
+    ("numgroups", "Classic groups.", lambda states: states.total()),
+    ("numgroupsstable", "Classic groups that are stable.", lambda states: states["Stable"]),
+    ("numgroupsempty", "Classic groups without members.", lambda states: states["Empty"]),
+    ("numgroupspreparingrebalance", "Classic groups awaiting members.", lambda states: states["PreparingRebalance"]),
+    ("numgroupscompletingrebalance", "Classic groups being assigned.", lambda states: states["CompletingRebalance"]),
+)
+PROCESS = Table[Usage](
+    "",
+    (),
+    ("process_cpu_seconds_total", "CPU time of the broker's process.", lambda one: one.cpu_seconds),
+    ("process_resident_memory_bytes", "Memory in use.", lambda one: one.resident_bytes),
+    ("process_virtual_memory_bytes", "Address space in use.", lambda one: one.virtual_bytes),
+    ("process_open_fds", "Open files and sockets.", lambda one: one.open_files),
+    ("process_max_fds", "Limit of open files and sockets.", lambda one: one.max_files),
+    ("process_start_time_seconds", "When the process started, in Unix time.", lambda one: one.started_at),
+    ("kafka_server_kafkaserver_linux_disk_read_bytes", "Bytes read from disks.", lambda one: one.read_bytes),
+    ("kafka_server_kafkaserver_linux_disk_write_bytes", "Bytes written to disks.", lambda one: one.written_bytes),
+)
+TABLES: list[Table[Any]] = [
+    STATE,
+    TRAFFIC,
+    REPLICATION,
+    REQUESTS,
+    LISTENER,
+    NETWORK,
+    GROUPS,
+    PROCESS,
+    REPLICAS,
+    REPLICA,
+]
+
+
+@probe
+async def broker_rows(inside: Inside) -> dict[str, Packed]:
+    """The rows of TABLES, by their keys."""
+    broker, server = inside.broker, inside.broker.socket_server
+    total, topics = await _total(broker.replicas.stats), broker.replicas.stats.topics.copy()
+    states = await in_turns(group.state if isinstance(group, ClassicGroup) else "" for group, _ in groups_of(broker))
+    rows: dict[Table[Any], Iterable[Row]] = {
+        STATE: [STATE.row(broker.logs)],
+        TRAFFIC: chain([TRAFFIC.row(total, None)], (TRAFFIC.row(one, name) for name, one in topics.items())),
+        REPLICATION: [REPLICATION.row(total)],
+        REQUESTS: _requests(broker),
+        LISTENER: [LISTENER.row(count, name, 0) for name, count in server.connection_counts().items()],
+        NETWORK: [NETWORK.row(server.shared.metrics)],
+        GROUPS: [GROUPS.row(Counter(filter(None, states)))],
+        PROCESS: [PROCESS.row(await in_thread(usage))],
+        REPLICAS: [REPLICAS.row(await count_replicas(broker.replicas))],
+        REPLICA: (REPLICA.row(one, *one.topic_partition) for one in broker.replicas),
+    }
+    return {table.key: await pack(rows[table]) for table in TABLES}
+
+
+async def _total(stats: BrokerTopicStats) -> TopicStats:
+    total = TopicStats()
+    # `gone` comes before the first pause, or a topic that is deleted meanwhile would count twice.
+    for count, one in enumerate([stats.gone, *stats.topics.values()], 1):
+        total.add(one)
+        await pause_after(count)
+    return total
+
+
+def _requests(broker: Broker) -> Iterator[Row]:
+    stats = broker.replicas.stats
+    by_name = {api.name: api.requests for api in broker.dispatcher.apis.values()}
+    by_name |= {"FetchConsumer": stats.consumer_fetches, "FetchFollower": stats.follower_fetches}
+    for name, counts in by_name.items():
+        yield from (REQUESTS.row(count, name, version) for version, count in enumerate(counts) if count)

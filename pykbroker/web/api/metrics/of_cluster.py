@@ -1,0 +1,80 @@
+"""What kafka_exporter and the controller's JMX exporter tell of the metadata."""
+
+from collections import Counter
+from collections.abc import Iterable, Iterator
+from typing import Any
+
+from pykbroker.metadata.image import MetadataImage
+from pykbroker.metadata.topics import NO_LEADER, PartitionImage
+from pykbroker.pending import pause_after
+from pykbroker.web.api.metrics.table import Packed, Row, Table, pack
+from pykbroker.web.probing.probe import Inside, probe
+
+BROKERS = Table[int]("kafka_", (), ("brokers", "Brokers that clients are told of.", int))
+BROKER = Table[int]("kafka_", ("id", "address"), ("broker_info", "1 for each broker that clients are told of.", int))
+TOPIC = Table[int]("kafka_topic_", ("topic",), ("partitions", "Partitions of the topic.", int))
+PARTITION = Table[PartitionImage](
+    "kafka_topic_partition_",
+    ("topic", "partition"),
+    ("leader", "Id of the leader.", lambda one: None if one.leader == NO_LEADER else one.leader),
+    ("leader_is_preferred", "1 if the first replica leads.", lambda one: one.leader == one.replicas[0]),
+    ("replicas", "Replicas.", lambda one: len(one.replicas)),
+    ("in_sync_replica", "Replicas in sync.", lambda one: len(one.isr)),
+    ("under_replicated_partition", "1 if a replica is out of sync.", lambda one: len(one.isr) < len(one.replicas)),
+)
+CONTROLLER = Table[Counter[str]](
+    "kafka_controller_kafkacontroller_",
+    (),
+    ("activecontrollercount", "1 in the process of the controller.", lambda count: count["controllers"]),
+    ("activebrokercount", "Brokers that are not fenced.", lambda count: count["active"]),
+    ("fencedbrokercount", "Brokers that are fenced.", lambda count: count["fenced"]),
+    ("globaltopiccount", "Topics of the cluster.", lambda count: count["topics"]),
+    ("globalpartitioncount", "Partitions of the cluster.", lambda count: count["partitions"]),
+    ("offlinepartitionscount", "Partitions without a leader.", lambda count: count["offline"]),
+    ("preferredreplicaimbalancecount", "Partitions not led by their first replica.", lambda count: count["displaced"]),
+)
+TABLES: list[Table[Any]] = [CONTROLLER, BROKERS, BROKER, TOPIC, PARTITION]
+
+
+@probe
+async def cluster_rows(inside: Inside, own: list[int], has_console: bool) -> dict[str, Packed]:
+    """The rows of TABLES, by their keys. `own`: the brokers behind the port. A console runs the controller."""
+
+    def is_own(partition: PartitionImage) -> bool:
+        """Where a cluster has several ports, one of them tells of a partition, so that sums over all are right."""
+        return (partition.replicas[0] if partition.leader == NO_LEADER else partition.leader) in own
+
+    image, brokers = inside.broker.image, list(_brokers(inside))
+    has_controller = has_console or "controller" in inside.broker.config.process_roles
+    partitions = image.topics.partitions()
+    rows: dict[Table[Any], Iterable[Row]] = {
+        CONTROLLER: [CONTROLLER.row(await _count(image))] if has_controller else [],
+        BROKERS: [BROKERS.row(len(brokers))],
+        BROKER: brokers,
+        TOPIC: (
+            TOPIC.row(len(topic.partitions), topic.name)
+            for topic in image.topics
+            if 0 in topic.partitions and is_own(topic.partitions[0])
+        ),
+        PARTITION: (PARTITION.row(one, topic.name, index) for topic, index, one in partitions if is_own(one)),
+    }
+    return {table.key: await pack(rows[table]) for table in TABLES}
+
+
+def _brokers(inside: Inside) -> Iterator[Row]:
+    listener = next(iter(inside.broker.socket_server.connection_counts()))
+    for one in inside.broker.image.brokers.values():
+        if not one.fenced and (endpoint := one.endpoint(listener)) is not None:
+            host = f"[{endpoint.host}]" if ":" in endpoint.host else endpoint.host
+            yield BROKER.row(1, one.id, f"{host}:{endpoint.port}")
+
+
+async def _count(image: MetadataImage) -> Counter[str]:
+    count = Counter("fenced" if one.fenced else "active" for one in image.brokers.values())
+    count.update(controllers=1, topics=len(image.topics))
+    for _, _, one in image.topics.partitions():
+        count["partitions"] += 1
+        count["offline"] += one.leader == NO_LEADER
+        count["displaced"] += one.leader != one.replicas[0]
+        await pause_after(count["partitions"])
+    return count

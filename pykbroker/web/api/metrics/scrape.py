@@ -1,0 +1,80 @@
+"""GET /metrics."""
+
+from collections.abc import Awaitable, Callable
+from contextlib import suppress
+from typing import TypeVar
+
+import trio
+
+from pykbroker.web.api.endpoint import Site, endpoint
+from pykbroker.web.api.health import RollCall
+from pykbroker.web.api.metrics import of_broker, of_cluster, of_groups
+from pykbroker.web.api.metrics.exposition import CONTENT_TYPE, Exposition
+from pykbroker.web.api.metrics.table import Table, unpack
+from pykbroker.web.messages import Refusal, Response
+from pykbroker.web.own_broker import OwnBroker
+from pykbroker.web.probing.probe import Absent
+
+T = TypeVar("T")
+NO_BROKER = "none"
+UP = Table[bool]("pykbroker_", (), ("broker_up", "1 if the broker has answered this scrape.", int))
+
+
+@endpoint("GET", "/metrics")
+async def metrics(site: Site, broker: str = "") -> Response:
+    """Prometheus' text format, with the names of the JMX exporter and of kafka_exporter.
+
+    With an id as `broker`, only that broker's series (503 while it is down); with `none`, only the cluster's.
+    """
+    ids, broker = site.brokers.ids, broker.strip().lower()
+    wanted = [number for number in ids if broker in ("", NO_BROKER, str(number))]
+    if not wanted:
+        raise ValueError(f"there is no broker {broker!r:.40} here: give {', '.join(map(str, ids))} or {NO_BROKER}")
+    # A frozen broker is waited for once, and not by every probe.
+    states = await _of_each(wanted, site.part(RollCall).is_ready)
+    living = [number for number, state in states.items() if state is not None]
+    out = Exposition()
+    if broker in ("", NO_BROKER):
+        await _add_cluster(site, out, living)
+    elif not living:
+        raise Refusal(503, f"broker {broker} does not serve")
+    if broker != NO_BROKER:
+        await _add_brokers(site, out, wanted, living)
+    return Response(200, out.chunks(), CONTENT_TYPE)
+
+
+async def _add_brokers(site: Site, out: Exposition, wanted: list[int], living: list[int]) -> None:
+    told = await _of_each(living, lambda number: site.brokers.ask(number, of_broker.broker_rows))
+    for number in wanted:
+        await out.add(UP, [UP.row(number in told)], number)
+    for number, rows in told.items():
+        for table in of_broker.TABLES:
+            await out.add(table, unpack(rows[table.key]), number)
+
+
+async def _add_cluster(site: Site, out: Exposition, living: list[int]) -> None:
+    ask, has_console = site.brokers.ask, not isinstance(site.owner, OwnBroker)
+    for number in living:
+        with suppress(Absent):
+            rows = await ask(number, of_cluster.cluster_rows, site.brokers.ids, has_console)
+            for table in of_cluster.TABLES:
+                await out.add(table, unpack(rows[table.key]))
+            break
+    # The commits are read before the ends, or a group that keeps up would get a negative lag.
+    groups = await _of_each(living, lambda number: ask(number, of_groups.group_rows))
+    offsets = await _of_each(living, lambda number: ask(number, of_groups.offset_rows))
+    await of_groups.add_groups(out, groups.values(), offsets.values())
+
+
+async def _of_each(numbers: list[int], ask: Callable[[int], Awaitable[T]]) -> dict[int, T]:
+    """Asks all at once, and leaves out a broker that has stopped."""
+    results: dict[int, T] = {}
+
+    async def ask_one(number: int) -> None:
+        with suppress(Absent):
+            results[number] = await ask(number)
+
+    async with trio.open_nursery() as nursery:
+        for number in numbers:
+            nursery.start_soon(ask_one, number)
+    return {number: results[number] for number in numbers if number in results}

@@ -4,7 +4,7 @@ import json
 import os
 import sys
 from collections.abc import Iterator
-from contextlib import ExitStack, closing, contextmanager
+from contextlib import ExitStack, closing, contextmanager, suppress
 from http.client import HTTPConnection
 from subprocess import PIPE, Popen
 from tempfile import TemporaryFile
@@ -16,9 +16,7 @@ BROKERS = (1, 2, 3)
 PATIENCE = 60.0  # seconds for which a command waits for its effect
 _SETTINGS = (
     "min.insync.replicas=2",
-    # A dead broker is noticed, and retention acts, within seconds.
-    "broker.heartbeat.interval.ms=500",
-    "broker.session.timeout.ms=4000",
+    # The third puzzle cannot wait minutes for retention.
     "log.initial.task.delay.ms=1000",
     "log.retention.check.interval.ms=1000",
 )
@@ -65,4 +63,10 @@ def started(port: int, http_port: int) -> Iterator[Cluster]:
             log.seek(0)
             cause = log.read().decode(errors="replace").strip().rpartition("\n")[2].removeprefix("pykbroker: ")
             raise DemoError(f"The brokers did not start: {cause or f'exit code {child.returncode}'}")
-        yield Cluster(ready.split()[-1], http.split()[-1].rstrip("/"), child)
+        cluster = Cluster(ready.split()[-1], http.split()[-1].rstrip("/"), child)
+        yield cluster
+        # An orderly stop takes seconds, to save data that is about to go. If killing fails, that stop still follows.
+        if child.poll() is None:
+            with suppress(DemoError, OSError):
+                for broker in BROKERS:
+                    cluster.command("kill", broker)

@@ -14,6 +14,7 @@ from contextlib import closing
 from threading import Thread
 from typing import TYPE_CHECKING
 
+from pykbroker.cli.daily.library import lack
 from pykbroker.cli.output import is_coloured, run_quietly
 from pykbroker.cli.parser import Parser
 
@@ -33,6 +34,9 @@ def main(arguments: list[str]) -> int:
     parser.add_argument("--port", type=int, default=0, help="of broker 1; the others follow (default: free ones)")
     parser.add_argument("--http-port", type=int, default=0, metavar="PORT", help="of the page (default: a free one)")
     options = parser.parse_args(arguments)
+    if missing := lack():
+        print(f"pykbroker demo: {missing}", file=sys.stderr)
+        return 1
     return run_quietly(lambda: _run(options))
 
 

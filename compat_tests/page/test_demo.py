@@ -1,0 +1,181 @@
+"""The real `pykbroker demo`: its suggestions, the manual's puzzles step by step in a browser, and how it ends."""
+
+import os
+import re
+import select
+import socket
+import sys
+from contextlib import contextmanager
+from importlib.resources import files
+from subprocess import PIPE, STDOUT, Popen, run
+
+import pytest
+from playwright.sync_api import expect
+
+from compat_tests.windows.programs import until
+
+pytestmark = pytest.mark.own_broker
+COMMAND = [sys.executable, "-m", "pykbroker", "demo"]
+MANUAL = (files("pykbroker") / "manual" / "demo.md").read_text(encoding="utf-8")
+RED = re.compile(r"\bbad\b")
+
+
+class Demo:
+    """A person at the demo's terminal."""
+
+    def __init__(self, process, keyboard):
+        self.process, self.keyboard = process, keyboard
+        self.greeting = self._until_prompt()
+        self.url = re.search(r"Page +(\S+)", self.greeting)[1]
+
+    def type(self, line):
+        os.write(self.keyboard, f"{line}\n".encode())
+        return self._until_prompt()
+
+    def _until_prompt(self):
+        shown = b""
+        while not shown.endswith(b"demo> "):
+            assert select.select([self.process.stdout], [], [], 100)[0], shown
+            shown += (more := self.process.stdout.read(4096))
+            assert more, shown
+        assert not re.search(rb"Traceback|Error|ERROR|WARN|Gave up", shown), shown
+        return shown.decode()
+
+
+def environment(folder):
+    """Keeps all files in the folder, beside variables that are meant for the user's own broker."""
+    own = dict.fromkeys(("TMPDIR", "XDG_DATA_HOME", "KAFKA_LOG_DIRS"), str(folder))
+    foreign = {"KAFKA_MESSAGE_MAX_BYTES": "10", "CLUSTER_ID": "none", "PYKBROKER_HTTP_TOKEN": "secret"}
+    return os.environ | own | foreign | {"PYKBROKER_RUNTIME_DIR": str(folder / "running")}
+
+
+def leftovers(folder):
+    return [one for one in folder.rglob("*") if one.name != "running"]
+
+
+@contextmanager
+def running(folder):
+    keyboard, terminal = os.openpty()
+    with Popen(COMMAND, stdin=terminal, stdout=PIPE, stderr=STDOUT, bufsize=0, env=environment(folder)) as process:
+        try:
+            yield Demo(process, keyboard)
+        finally:
+            process.kill()
+            os.close(keyboard)
+            os.close(terminal)
+
+
+@pytest.fixture(scope="module")
+def demo(tmp_path_factory):
+    with running(folder := tmp_path_factory.mktemp("demo")) as demo:
+        yield demo
+        os.write(demo.keyboard, b"quit\n")
+        assert demo.process.wait(60) == 0
+    assert not leftovers(folder)
+
+
+def card(page, name):
+    return page.locator("li.card").filter(has=page.get_by_role("link", name=name, exact=True))
+
+
+def test_shipping_falls_behind_and_catches_up(page, demo):
+    page.goto(demo.url)
+    for name in ("shop", "orders", "billing", "inventory", "shipping"):
+        expect(card(page, name)).not_to_have_class(RED)
+    assert "shipping has stopped" in demo.type("stop shipping")
+    expect(card(page, "shipping")).to_have_class(RED)
+    assert re.search(r"is [1-9]\d* records? behind.*has worked off", demo.type("start shipping"), re.DOTALL)
+    expect(card(page, "shipping")).not_to_have_class(RED)
+
+
+def test_a_new_service_replays_all_orders(page, demo):
+    written = int(re.search(r"wrote (\d+) to orders", demo.type("status").replace(",", ""))[1])
+    answer = demo.type("replay").replace(",", "")
+    assert int(re.search(r"what waited: (\d+) record", answer)[1]) >= written
+    page.goto(re.search(r"http\S+", answer)[0])
+    expect(page.get_by_role("link", name="analytics-1").first).to_be_visible()
+
+
+def test_only_billing_acts_once_on_an_order_sent_twice(demo):
+    answer = demo.type("twice")
+    assert "billing got it twice and acted once" in answer
+    assert "inventory got it twice and acted twice" in answer
+
+
+@pytest.mark.parametrize("number", [1, 2, 3])
+def test_the_steps_of_the_manual_solve_a_puzzle(page, demo, number):
+    plant, look, read, mend = re.findall(r"^\d\. (.+)", MANUAL.split("### Puzzle")[number], re.MULTILINE)
+    page.goto(f"{demo.url}/#events")
+    symptom = demo.type(re.match("Type `(.+?)`", plant)[1])
+    assert "gets nothing" in symptom
+    assert not re.search("offset|partition|retention", symptom)
+
+    view, group = re.fullmatch(r"On \*\*(\w+)\*\*, wait until \*\*(\w+)\*\* is red, and click it\.", look).groups()
+    page.get_by_role("link", name=view, exact=True).click()
+    expect(card(page, group)).to_have_class(RED)
+    card(page, group).get_by_role("link", name=group, exact=True).click()
+
+    expect(page.get_by_role("heading", level=1)).to_have_text(group)
+    expect(page.get_by_role("main")).to_contain_text(re.match('Read "(.+?)"', read)[1])
+
+    assert re.search(rf"Now {group}-1 has got [1-9]", demo.type(re.match("Type `(.+?)`", mend)[1]))
+    page.go_back()
+    expect(card(page, group)).not_to_have_class(RED)
+
+
+def test_no_order_is_lost_with_a_broker_and_the_shop_gets_no_sentence(page, demo):
+    answer = demo.type("kill broker")
+    assert "had a copy of partition 0, and leads it" in answer
+    assert "finds none missing" in answer
+    assert "2 of 3 brokers run" in demo.type("status")
+    assert "is down already" in demo.type("kill broker")
+    assert "each has a full copy" in demo.type("start broker")
+    page.goto(demo.url)
+    for name in ("orders", "billing", "inventory", "shipping"):
+        expect(card(page, name)).not_to_have_class(RED)
+    events = page.request.get(f"{demo.url}/api/events").json()
+    assert [one for one in events if one["rule"] not in ("starts_at_end", "idle_member", "missed_records")] == []
+    assert "orders" not in [one["topic"] for one in events]
+
+
+@pytest.mark.parametrize(
+    ("line", "answer"),
+    [
+        ("  START   Billing. ", "billing runs already"),
+        ("stpo shipping", "Did you mean `stop shipping`?"),
+        ("stop", "There are shop, billing, inventory, shipping"),
+        ("puzzle7", "`puzzle 3`"),
+        ("kill broker 9", "`kill broker 3`"),
+        ("mend 1", "nothing to mend"),
+        ("code", "shop.py"),
+        ("?", "`stop shipping`"),
+    ],
+)
+def test_typing_is_forgiven(demo, line, answer):
+    assert answer in demo.type(line)
+
+
+def test_a_script_in_utf_16_ends_the_demo_and_its_mistake_counts(tmp_path):
+    script = "Send an order twice\r\n\r\ndance\r\n".encode("utf-16")
+    done = run(COMMAND, input=script, capture_output=True, env=environment(tmp_path), timeout=120, check=False)
+    assert (done.returncode, done.stderr, leftovers(tmp_path)) == (1, b"", [])
+    assert b"clicks Buy twice" in done.stdout
+    assert done.stdout.count(b"no command") == 1
+
+
+def test_a_killed_demo_leaves_nothing(tmp_path):
+    with running(tmp_path) as demo:
+        assert leftovers(tmp_path)
+        demo.process.kill()
+    # The brokers' parent removes their directory last, when they all have ended.
+    until(lambda: not list(tmp_path.glob("pykbroker-*")), "the data is gone")
+    assert not leftovers(tmp_path)
+
+
+def test_a_taken_port_is_named(tmp_path):
+    with socket.create_server(("127.0.0.1", 0)) as taken:
+        port = str(taken.getsockname()[1])
+        done = run([*COMMAND, "--port", port], input=b"", capture_output=True, env=environment(tmp_path), check=False)
+    [line] = done.stderr.decode().splitlines()
+    assert (done.returncode, leftovers(tmp_path)) == (1, [])
+    assert port in line

@@ -3,16 +3,17 @@
 import json
 import random
 from collections.abc import Callable
-from contextlib import closing, suppress
+from contextlib import closing
 from threading import Event
 from typing import Any
 
 from kafka import KafkaConsumer, KafkaProducer
-from kafka.errors import CommitFailedError, KafkaTimeoutError, RebalanceInProgressError
+from kafka.errors import CommitFailedError, KafkaError, KafkaTimeoutError, RebalanceInProgressError
 
 Order = dict[str, Any]
 CUSTOMERS = ("ada", "ben", "chen", "dana", "emil", "farah", "gus", "hana", "ivo", "june", "kofi", "lena")
 PRICES = {"tea": 6, "mug": 9, "honey": 7, "teapot": 24, "kettle": 39}
+PASSING = (CommitFailedError, KafkaTimeoutError, RebalanceInProgressError)
 
 
 def new_order(number: int) -> Order:
@@ -46,16 +47,22 @@ def new_consumer(servers: str, topic: str, group: str, name: str, begin: str) ->
 
 
 def serve(consumer: KafkaConsumer, handle: Callable[[Order], None], stop: Event) -> None:
+    is_uncommitted = False
     with closing(consumer):
         while not stop.is_set():
-            records = [record for batch in consumer.poll(timeout_ms=1000).values() for record in batch]
-            for record in records:
-                if order := parse(record.value):
+            try:
+                records = [record for batch in consumer.poll(timeout_ms=1000).values() for record in batch]
+                for order in filter(None, (parse(record.value) for record in records)):
                     handle(order)
-            if records:
-                # The commit follows the work. If it fails, an order may come again, but none is lost.
-                with suppress(CommitFailedError, RebalanceInProgressError, KafkaTimeoutError):
+                is_uncommitted |= bool(records)
+                if is_uncommitted:  # after the work: a crash may repeat an order, but loses none
                     consumer.commit(timeout_ms=10_000)
+                    is_uncommitted = False
+            except KafkaError as error:
+                # A dead broker or a rebalance is a reason to try again.
+                if not (error.retriable or isinstance(error, PASSING)):
+                    raise
+                stop.wait(0.2)
 
 
 def parse(value: bytes | None) -> Order | None:

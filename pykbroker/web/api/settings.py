@@ -68,7 +68,8 @@ def _ignored(stored: ConfigsImage, broker: int) -> Iterator[BrokerSetting]:
 def _setting(name: str, value: object, source: str, no_effect: str | None) -> BrokerSetting:
     base = base_name(name) or name
     default = getattr(BrokerConfig, attribute(base), None) if base in BROKER else None
-    _, description = DOCUMENTATION["broker"].get(base, (0, None))
+    _, documented = DOCUMENTATION["broker"].get(base, (0, ""))
+    description = documented.partition(" Without effect here:")[0] or None
     return BrokerSetting(name, _shown(name, value), source, _shown(name, default), no_effect, description)
 
 

@@ -10,9 +10,10 @@ from pykbroker.metadata.topic_names import GROUP_METADATA_TOPIC
 from pykbroker.pending import compute, pause_after
 from pykbroker.web.api.endpoint import Site, endpoint
 from pykbroker.web.api.listing import MOST_ROWS, Listing
-from pykbroker.web.probing.probe import Inside, probe
+from pykbroker.web.probing.probe import Absent, Inside, probe
 
 _MOST_PARTITIONS = 20
+_MOST_HELD = 100
 
 
 class Transaction(NamedTuple):
@@ -43,7 +44,7 @@ class HeldPartition(NamedTuple):
 
 
 class Transactions(NamedTuple):
-    """`held`: the 20 partitions where most records are held back, whatever `match` says."""
+    """`held`: the 100 partitions where most records are held back, whatever `match` says."""
 
     total: int
     transactions: list[Transaction]
@@ -69,7 +70,7 @@ async def held_partitions(inside: Inside) -> list[HeldPartition]:
 
 
 def _worst(held: list[HeldPartition]) -> list[HeldPartition]:
-    return nlargest(_MOST_PARTITIONS, held, key=attrgetter("records"))
+    return nlargest(_MOST_HELD, held, key=attrgetter("records"))
 
 
 @probe
@@ -114,6 +115,8 @@ async def transactions(site: Site, match: str = "", skip: int = 0, limit: int = 
         raise ValueError(f"only the first {MOST_ROWS} transactional ids are listed: narrow the list with a filter")
     held = _worst([one for rows in (await site.brokers.ask_all(held_partitions)).values() for one in rows])
     answers = (await site.brokers.ask_all(coordinated, listing, [one.producer_id for one in held])).values()
+    if not answers:
+        raise Absent("no broker serves at the moment")
     ids = {producer: name for answer in answers for producer, name in answer.ids.items()}
     rows = sorted((one for answer in answers for one in answer.first), key=lambda one: (one.age_ms is None, one.id))
     named = [one._replace(transaction=ids.get(one.producer_id)) for one in held]

@@ -6,7 +6,7 @@ from typing import NamedTuple
 from pykbroker.metadata.topics import TopicsImage
 from pykbroker.pending import pause_after
 
-_MOST_TROUBLED = 100
+_MOST_TROUBLED = 200
 
 
 class TroubledPartition(NamedTuple):
@@ -21,7 +21,7 @@ class TroubledPartition(NamedTuple):
 
 class PartitionCounts(NamedTuple):
     """`electable`: partitions whose preferred replica is in sync but does not lead. `leaders` and `replicas` are by
-    broker. `troubled` has at most 100 partitions: the offline ones, then the under-replicated ones."""
+    broker. `troubled` has at most 200 partitions: the offline ones, then the under-replicated ones."""
 
     total: int
     offline: int

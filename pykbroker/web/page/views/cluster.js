@@ -105,8 +105,8 @@ function troubled({ troubled, offline, under_replicated }) {
     table("Partitions in trouble", [
       ["Topic", ([one]) => topicLink(one.topic)],
       ["State", ([one]) => (one.leader == null ? h("span.red", "offline") : h("span.amber", "under-replicated"))],
-      ["Missing brokers", ([one]) => missing(one).join(", ")],
-      ["Partitions", (all) => ranges(all.map((one) => one.partition)), "wide"],
+      ["Missing", ([one]) => `broker ${missing(one).join(", ")}`],
+      ["Partitions", (all) => ranges(all.map((one) => one.partition)), "wide hide"],
     ], rows),
   ];
 }

@@ -40,7 +40,7 @@ function about({ name, source, description, no_effect }) {
   const isSet = source !== "default";
   return [
     h(isSet ? "b.mono" : "code", name),
-    description && h("p.dim", description),
+    description && h("p.dim.hide", description),
     no_effect && h(isSet ? "p.amber" : "p", `No effect: ${no_effect}`),
   ];
 }

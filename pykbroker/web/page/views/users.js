@@ -21,7 +21,7 @@ const USERS = [
 const CLIENTS = [
   ["User", (one) => one.principal, "wide"],
   ["Client", (one) => clientLink(one.client), "wide"],
-  ["Host", (one) => one.host, "mono hide"],
+  ["Host", (one) => code(one.host), "hide"],
   ["Listener", (one) => one.listener, "hide"],
   ["Connections", (one) => number(one.connections), "n hide"],
 ];

@@ -1,0 +1,1 @@
+"""tools/image, run without Docker on a root of its own."""

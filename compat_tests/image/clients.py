@@ -1,0 +1,38 @@
+"""What the tests ask of a container, by stock clients."""
+
+from contextlib import closing
+from http.client import HTTPConnection
+
+from confluent_kafka import Consumer, Producer
+from confluent_kafka.admin import AdminClient, ClusterMetadata
+
+
+def produce(address: str, value: bytes, settings: dict[str, str] | None = None) -> None:
+    errors = []
+    producer = Producer({"bootstrap.servers": address, **(settings or {})})
+    producer.produce("orders", value, on_delivery=lambda error, _: errors.append(error))
+    producer.flush(60)
+    assert errors == [None]
+
+
+def consume(address: str) -> bytes:
+    with closing(
+        Consumer({"bootstrap.servers": address, "group.id": "g", "auto.offset.reset": "earliest"})
+    ) as consumer:
+        consumer.subscribe(["orders"])
+        return consumer.poll(60).value()
+
+
+def metadata(address: str) -> ClusterMetadata:
+    return AdminClient({"bootstrap.servers": address}).list_topics(timeout=60)
+
+
+def advertised(address: str) -> list[str]:
+    return [f"{broker.host}:{broker.port}" for broker in metadata(address).brokers.values()]
+
+
+def http_status(host: str, path: str, token: str | None = None) -> int:
+    with closing(HTTPConnection(host, 9080, timeout=60)) as connection:
+        connection.request("GET", path, headers={"Authorization": f"Bearer {token}"} if token else {})
+        with connection.getresponse() as response:
+            return response.status

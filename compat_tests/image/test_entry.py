@@ -1,0 +1,175 @@
+"""/etc/kafka/docker/run keeps the contract of the apache/kafka image."""
+
+import os
+import signal
+import socket
+
+import pytest
+from cryptography.hazmat.primitives.serialization import BestAvailableEncryption, pkcs12
+
+from compat_tests.cluster.namespaces import Network
+from compat_tests.image.clients import advertised, consume, http_status, metadata, produce
+from compat_tests.image.engine import RUNNING, Container, Image, inside
+from tests.security.tls.authority import authority, server
+
+pytestmark = [pytest.mark.own_broker, pytest.mark.network]
+MOUNTED = "/mnt/shared/config/server.properties"
+
+
+def test_without_settings_it_is_kafkas_default_node(container: Container, image: Image) -> None:
+    container.start()
+    container.wait_for()
+    assert advertised(f"{container.address}:9092") == ["localhost:9092"]
+    assert metadata("localhost:9092").cluster_id == "5L6g3nShT-eMCtK--X86sw"
+    produce("localhost:9092", b"kept")
+    assert container.stop() == 0
+    mark = inside(container.root, "/tmp/kraft-combined-logs/.kafka_cleanshutdown").stat()
+    assert (mark.st_uid, mark.st_gid) == (1000, 1000)
+    container.run(f"touch {' '.join(f'{volume}/written' for volume in image.volumes)}")
+
+    container.start()
+    container.wait_for()
+    assert consume("localhost:9092") == b"kept"
+
+
+def test_one_setting_is_enough_for_any_user_and_the_page_stays_inside(container: Container) -> None:
+    container.user = "4711:4711"
+    container.start(
+        KAFKA_NUM_PARTITIONS="2",
+        KAFKA_LOG4J_ROOT_LOGLEVEL="WARN",
+        KAFKA_ADVERTISED_LISTENERS="",
+        CLUSTER_ID="",
+        PYKBROKER_HTTP_TOKEN="",
+    )
+    container.wait_for()
+    assert advertised(f"{container.address}:9092") == ["localhost:9092"]
+    produce("localhost:9092", b"one")
+    assert inside(container.root, "/tmp/kafka-logs/orders-1").is_dir()
+    assert http_status("localhost", "/api/why") == 200
+    with pytest.raises(ConnectionRefusedError):
+        http_status(container.address, "/api/why")
+    assert container.stop() == 0
+    assert "stopping in order" not in container.log
+
+
+@pytest.mark.parametrize(
+    "ending", ["\n/etc/kafka/docker/run \n", ",\nexec /etc/kafka/docker/run\n"], ids=["java", "net"]
+)
+def test_the_steps_of_testcontainers(container: Container, network: Network, ending: str) -> None:
+    starter, address = "/tmp/testcontainers_start.sh", f"{container.address}:9092"
+    container.start(
+        *("sh", "-c", f"while [ ! -f {starter} ]; do sleep 0.1; done; {starter}"),
+        CLUSTER_ID="4L6g3nShT-eMCtK--X86sw",
+        KAFKA_NODE_ID="1",
+        KAFKA_PROCESS_ROLES="broker,controller",
+        KAFKA_LISTENERS="PLAINTEXT://0.0.0.0:9092,BROKER://:9093,CONTROLLER://:9094,TC-0://kafka:19092",
+        KAFKA_LISTENER_SECURITY_PROTOCOL_MAP="BROKER:PLAINTEXT,PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,TC-0:PLAINTEXT",
+        KAFKA_INTER_BROKER_LISTENER_NAME="BROKER",
+        KAFKA_CONTROLLER_LISTENER_NAMES="CONTROLLER",
+        KAFKA_CONTROLLER_QUORUM_VOTERS="1@localhost:9094",
+        KAFKA_OFFSETS_TOPIC_NUM_PARTITIONS="1",
+        KAFKA_LOG_FLUSH_INTERVAL_MESSAGES=str(2**63 - 1),
+    )
+    listeners = f"PLAINTEXT://{address},BROKER://kafka:9093,TC-0://localhost:32768"
+    container.write(starter, f"#!/bin/bash\nexport KAFKA_ADVERTISED_LISTENERS={listeners}{ending}")
+    container.wait_for()
+    with network.inside("other"):
+        socket.create_connection((container.address, 9092)).close()  # at the first attempt
+        produce(address, b"tested")
+        assert consume(address) == b"tested"
+        assert metadata(address).cluster_id == "4L6g3nShT-eMCtK--X86sw"
+        assert advertised(f"{container.address}:19092") == ["localhost:32768"]
+
+
+def test_the_environment_extends_a_mounted_file(container: Container) -> None:
+    container.write(MOUNTED, "\ufeffnode.id=7\r\nlog.dirs=/var/lib/kafka/data\r\nadvertised.listeners=OLD://old:1\r\n")
+    container.start(KAFKA_ADVERTISED_LISTENERS="PLAINTEXT://known-outside-only:9094")
+    container.wait_for("[KafkaRaftServer nodeId=7] Kafka Server started")
+    assert advertised(f"{container.address}:9094") == ["known-outside-only:9094"]
+    assert "node.id=7" in inside(container.root, "/var/lib/kafka/data/meta.properties").read_text()
+
+
+def test_stores_and_logins_come_from_the_folder_of_secrets(container: Container) -> None:
+    locked = BestAvailableEncryption(b"store secret")
+    plain = "org.apache.kafka.common.security.plain.PlainLoginModule required"
+    login = f'{plain} username="alice" password="wonderland"'
+    for name, content in {
+        "key.p12": pkcs12.serialize_key_and_certificates(b"kafka", *server(), None, locked),
+        "trust.p12": pkcs12.serialize_java_truststore([pkcs12.PKCS12Certificate(authority()[1], b"ca")], locked),
+        "password": "store secret\n",
+        "password-from-windows": "store secret\r\n".encode("utf-16"),
+        "jaas.conf": f'KafkaServer {{ {login} user_alice="wonderland"; }};',
+        "client.properties": f"security.protocol=SASL_SSL\nsasl.mechanism=PLAIN\nsasl.jaas.config={login};\n"
+        "ssl.truststore.location=/etc/kafka/secrets/trust.p12\nssl.truststore.password=store secret\n",
+    }.items():
+        container.write(f"/etc/kafka/secrets/{name}", content)
+    container.start(
+        KAFKA_ADVERTISED_LISTENERS="SSL://localhost:9093,SASL_SSL://localhost:9094",
+        KAFKA_LISTENER_SECURITY_PROTOCOL_MAP="SSL:SSL,SASL_SSL:SASL_SSL,CONTROLLER:PLAINTEXT",
+        KAFKA_INTER_BROKER_LISTENER_NAME="SSL",
+        KAFKA_SSL_KEYSTORE_FILENAME="key.p12",
+        KAFKA_SSL_KEYSTORE_CREDENTIALS="password",
+        KAFKA_SSL_KEY_CREDENTIALS="password-from-windows",
+        KAFKA_SSL_TRUSTSTORE_FILENAME="trust.p12",
+        KAFKA_SSL_TRUSTSTORE_CREDENTIALS="password",
+        KAFKA_SSL_CLIENT_AUTH="required",
+        KAFKA_SASL_ENABLED_MECHANISMS="PLAIN",
+        KAFKA_OPTS="-Djava.security.auth.login.config=/etc/kafka/secrets/jaas.conf",
+    )
+    container.wait_for()
+    keys = {"ssl.ca.pem": authority().pem, "ssl.certificate.pem": server().pem, "ssl.key.pem": server().key_pem}
+    produce("localhost:9093", b"sealed", {"security.protocol": "SSL", **keys})
+    options = "--bootstrap-server localhost:9094 --command-config /etc/kafka/secrets/client.properties"
+    assert container.run(f"kafka-topics.sh --list {options}") == "orders\n"
+    assert container.stop() == 0
+    assert "store secret" not in container.log
+
+
+def test_a_broker_is_running_only_once_its_controller_is(container: Container, other: Container) -> None:
+    shared = {
+        "KAFKA_CONTROLLER_QUORUM_VOTERS": "1@other:9093",
+        "KAFKA_CONTROLLER_LISTENER_NAMES": "CONTROLLER",
+        "PYKBROKER_HTTP_TOKEN": "sesame",
+    }
+    broker = {
+        "KAFKA_NODE_ID": "2",
+        "KAFKA_PROCESS_ROLES": "broker",
+        "KAFKA_ADVERTISED_LISTENERS": "PLAINTEXT://localhost:9092",
+        **shared,
+    }
+    alone = container.run("/etc/kafka/docker/run", 2, KAFKA_INITIAL_BROKER_REGISTRATION_TIMEOUT_MS="200", **broker)
+    assert "controller" in alone
+    assert RUNNING not in alone
+
+    container.start(**broker)
+    other.start(KAFKA_NODE_ID="1", KAFKA_PROCESS_ROLES="controller", KAFKA_LISTENERS="CONTROLLER://:9093", **shared)
+    other.wait_for("Kafka Server started")
+    container.wait_for()
+    produce("localhost:9092", b"in a cluster")
+    assert (container.stop(), other.stop()) == (0, 0)
+    assert RUNNING not in other.log
+
+
+def test_a_stop_during_the_start_is_heard(container: Container) -> None:
+    pipe = inside(container.root, MOUNTED)
+    os.mkfifo(pipe)
+    container.start()
+    with pipe.open("w"):  # opens when the container reads its settings
+        os.kill(container.pid, signal.SIGTERM)
+    assert container.wait() == 143
+
+
+@pytest.mark.parametrize(
+    ("variables", "cause"),
+    [
+        ("KAFKA_NUM_PARTITIONS=many", "KAFKA_NUM_PARTITIONS"),
+        ("KAFKA_LOG_DIRS=/etc/data", "/etc/data"),
+        ("KAFKA_SSL_KEY_CREDENTIALS=hunter2", "KAFKA_SSL_KEY_CREDENTIALS must name a file in /etc/kafka/secrets"),
+        ("KAFKA_PROCESS_ROLES=controller KAFKA_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS=kafka:1,other:1", "QUORUM_VOTERS"),
+    ],
+)
+def test_a_start_that_fails_names_the_cause(container: Container, variables: str, cause: str) -> None:
+    output = container.run(f"{variables} /etc/kafka/docker/run", 2)
+    assert cause in output.splitlines()[-1]
+    assert RUNNING not in output
+    assert "hunter2" not in output

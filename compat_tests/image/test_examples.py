@@ -1,0 +1,53 @@
+"""The compose file and the systemd unit do what they say."""
+
+import shlex
+from configparser import ConfigParser
+
+import pytest
+import yaml
+
+from compat_tests.cluster.namespaces import Network
+from compat_tests.image.clients import http_status, metadata, produce
+from compat_tests.image.engine import FOLDER, Container, inside, instructions
+
+pytestmark = pytest.mark.own_broker
+
+
+@pytest.mark.network
+def test_the_compose_example(container: Container, other: Container, network: Network) -> None:
+    services = yaml.safe_load((FOLDER / "compose.yaml").read_text().replace("${PYKBROKER_HTTP_TOKEN:-}", "sesame"))
+    kafka, topics = services["services"].values()
+    assert (FOLDER / kafka["build"]["context"] / kafka["build"]["dockerfile"]).samefile(FOLDER / "Dockerfile")
+    container.start(**{name: str(value) for name, value in kafka["environment"].items()})
+    container.wait_for()
+    container.run(kafka["healthcheck"]["test"])
+    assert other.run(topics["command"]) == "Created topic orders.\n"
+    assert len(metadata("localhost:9092").topics["orders"].partitions) == 3
+    produce("localhost:9092", b"composed")
+    assert (inside(container.root, kafka["volumes"][0].partition(":")[2]) / "orders-2").is_dir()
+    with network.inside("other"):
+        assert http_status(container.address, "/api/why") == 401
+        assert http_status(container.address, "/api/why", "sesame") == 200
+        assert http_status(container.address, "/ready") == 200
+
+
+@pytest.mark.network
+def test_the_command_of_the_systemd_unit(container: Container) -> None:
+    unit = ConfigParser()
+    unit.read(FOLDER / "pykbroker.service")
+    service = unit["Service"]
+    container.user = "root"
+    container.run(f"install -d -o 61234 /var/lib/{service['StateDirectory']}")
+    container.user = "61234:61234"  # like a DynamicUser it has no home
+    container.start(*shlex.split(service["ExecStart"]))
+    container.wait_for("pykbroker ready: localhost:9092")
+    produce("localhost:9092", b"served")
+    assert container.stop() == 0
+    container.run(service["ExecStart"], int(service["RestartPreventExitStatus"]), KAFKA_NUM_PARTITIONS="many")
+
+
+def test_the_build_context_has_all_that_is_copied() -> None:
+    kept = [line[1:] for line in (FOLDER / "Dockerfile.dockerignore").read_text().split() if line.startswith("!")]
+    copied = [source for word, rest in instructions() if word == "COPY" for source in rest.split()[:-1]]
+    assert copied
+    assert [source for source in copied if not any(f"{source}/".startswith(f"{one}/") for one in kept)] == []

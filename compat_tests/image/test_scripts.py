@@ -1,0 +1,57 @@
+"""/opt/kafka/bin, as health checks and init steps use it."""
+
+import socket
+
+import pytest
+
+from compat_tests.image.clients import metadata
+from compat_tests.image.engine import Container
+
+pytestmark = [pytest.mark.own_broker, pytest.mark.network]
+SERVER = "--bootstrap-server localhost:9092"
+TOPICS = f"/opt/kafka/bin/kafka-topics.sh {SERVER}"
+
+
+def test_the_life_of_a_topic(container: Container) -> None:
+    container.start(KAFKA_CREATE_TOPICS="returns:1:1")
+    container.wait_for()
+    create = f"{TOPICS} --create --topic orders --partitions 2 --replication-factor 1 --config retention.ms=60000"
+    assert container.run(create) == "Created topic orders.\n"
+    assert container.run(f"{create} --if-not-exists") == ""
+    assert "already exists" in container.run(create, 1)
+    container.run(f"{TOPICS} --alter --topic orders --partitions 3")
+    head, *rows = container.run(f"{TOPICS} --describe --topic 'ord.*'").splitlines()
+    assert "\tPartitionCount: 3\tReplicationFactor: 1\t" in head
+    assert "retention.ms=60000" in head
+    assert rows[2:] == ["\tTopic: orders\tPartition: 2\tLeader: 1\tReplicas: 1\tIsr: 1\tElr: \tLastKnownElr: "]
+    assert container.run(f"{TOPICS} --delete", 1) == "kafka-topics.sh: --topic is missing\n"
+    container.run(f"{TOPICS} --delete --topic orders")
+    assert "does not exist" in container.run(f"{TOPICS} --describe --topic orders", 1)
+    assert list(metadata("localhost:9092").topics) == ["returns"]
+
+
+def test_a_script_waits_for_its_broker(container: Container, other: Container) -> None:
+    with socket.create_server((container.address, 9092)) as too_early:
+        other.start("kafka-broker-api-versions.sh", "--bootstrap-server=kafka:9092")
+        too_early.accept()[0].close()
+    container.start(KAFKA_ADVERTISED_LISTENERS="PLAINTEXT://kafka:9092")
+    assert other.wait() == 0, other.log
+    assert other.log.startswith("kafka:9092 (id: 1 rack: null isFenced: false) -> (\n\tProduce(0): 0 to ")
+
+
+def test_a_health_check_fails_without_a_broker(container: Container) -> None:
+    container.write("/tmp/hasty", "default.api.timeout.ms=200")
+    assert "no broker answers at localhost:9092" in container.run(f"{TOPICS} --list --command-config /tmp/hasty", 1)
+
+
+def test_a_formatted_directory_keeps_its_cluster_id(container: Container) -> None:
+    settings = "/mnt/shared/config/server.properties"
+    container.write(settings, "node.id=1\nlog.dirs=/var/lib/kafka/data\ncontroller.quorum.voters=1@localhost:9093")
+    container.start("sh", "-c", f"kafka-storage.sh format -t shop -c {settings} && exec /etc/kafka/docker/run")
+    container.wait_for()
+    assert container.run(f"kafka-cluster.sh cluster-id {SERVER}") == "Cluster ID: shop\n"
+
+
+def test_the_rest_is_refused(container: Container) -> None:
+    assert "use `pykbroker consume`" in container.run(f"kafka-console-consumer.sh {SERVER} --topic orders", 1)
+    assert "--unavailable-partitions" in container.run(f"{TOPICS} --describe --unavailable-partitions", 2)

@@ -1,0 +1,120 @@
+"""What apache/kafka does to the environment before Kafka sees it: defaults, listeners, files of secrets."""
+
+import os
+import re
+from collections.abc import Mapping, MutableMapping
+from pathlib import Path
+from typing import NamedTuple
+
+from pykbroker.config.environment import OTHER_CLUSTER_IDS, TOLD
+from pykbroker.config.errors import ConfigError
+from pykbroker.config.parse import given
+from pykbroker.config.sources.text_file import decode
+
+MOUNTED = "/mnt/shared/config/server.properties"
+SECRETS = Path("/etc/kafka/secrets")
+# Containers without a CLUSTER_ID form one cluster because all of them take this one.
+USUAL_CLUSTER_ID = "5L6g3nShT-eMCtK--X86sw"
+_WITHOUT_SETTINGS = {
+    "KAFKA_LISTENERS": "PLAINTEXT://:9092,CONTROLLER://:9093",
+    "KAFKA_ADVERTISED_LISTENERS": "PLAINTEXT://localhost:9092",
+    "KAFKA_CONTROLLER_QUORUM_VOTERS": "1@localhost:9093",
+    "KAFKA_LOG_DIRS": "/tmp/kraft-combined-logs",
+}
+_ADDRESSES = {"listeners", "advertised.listeners", "advertised.host.name", "advertised.port", "host.name", "port"}
+_LOG_LEVELS = {
+    "TRACE": "debug",
+    "DEBUG": "debug",
+    "WARN": "warning",
+    "ERROR": "error",
+    "FATAL": "error",
+    "OFF": "error",
+}
+
+
+class Node(NamedTuple):
+    id: str
+    is_broker: bool
+    options: list[str]  # of `pykbroker serve`
+
+
+def prepare(environ: MutableMapping[str, str]) -> Node:
+    """Completes the environment. Raises ConfigError."""
+    file = MOUNTED if os.path.exists(MOUNTED) else None
+    _tidy_listeners(environ)
+    environ.update(_secrets(environ))
+    environ.update(_defaults(_written(file, environ)))
+    if not any(map(environ.get, OTHER_CLUSTER_IDS)):
+        environ["KAFKA_CLUSTER_ID"] = USUAL_CLUSTER_ID  # CLUSTER_ID and formatted directories count more
+    written = _written(file, environ)
+    _refuse_fresh_dynamic_quorum(written)
+    is_broker = "broker" in written.get("process.roles", "broker")
+    options = [] if file is None else ["--config", file]
+    advertised = written.get("advertised.listeners")
+    if advertised and "_{HOSTNAME_COMMAND}" not in advertised:
+        # Only by --set is a host advertised that the container cannot resolve, such as the name of its machine.
+        options += ["--set", f"advertised.listeners={advertised}"]
+    if is_broker and environ.get("PYKBROKER_HTTP_TOKEN"):
+        options += ["--http-host", "0.0.0.0"]
+    if level := _LOG_LEVELS.get(environ.get("KAFKA_LOG4J_ROOT_LOGLEVEL", "").strip().upper()):
+        options += ["--log-level", level]
+    return Node(written.get("node.id") or written.get("broker.id", "1"), is_broker, options)
+
+
+def _written(file: str | None, environ: Mapping[str, str]) -> dict[str, str]:
+    return {name: setting.value.strip() for name, setting in given(file, {**environ, TOLD: ""}, []).items()}
+
+
+def _tidy_listeners(environ: MutableMapping[str, str]) -> None:
+    """An empty list counts as none, and Testcontainers for .NET ends its list with a comma."""
+    for name in ("KAFKA_LISTENERS", "KAFKA_ADVERTISED_LISTENERS"):
+        if value := environ.pop(name, "").strip().rstrip(","):
+            environ[name] = value
+
+
+def _defaults(written: Mapping[str, str]) -> dict[str, str]:
+    if not written:
+        return _WITHOUT_SETTINGS
+    added = {}
+    if "log.dirs" not in written and "log.dir" not in written:
+        added["KAFKA_LOG_DIRS"] = "/tmp/kafka-logs"
+    advertised = written.get("advertised.listeners")
+    if _ADDRESSES.isdisjoint(written):
+        added["KAFKA_LISTENERS"] = "PLAINTEXT://:9092"
+        if "process.roles" not in written:  # a broker of a larger cluster goes by its host name
+            added["KAFKA_ADVERTISED_LISTENERS"] = "PLAINTEXT://localhost:9092"
+    elif advertised and "listeners" not in written:
+        added["KAFKA_LISTENERS"] = re.sub(r"://[^,]*:", "://:", advertised)
+    return added
+
+
+def _secrets(environ: Mapping[str, str]) -> dict[str, str]:
+    """Stores and their passwords, of which the environment has the file names. Raises ConfigError."""
+    added = {}
+    for variable, name in environ.items():
+        found = re.fullmatch(r"(KAFKA_SSL_(?:KEY|KEYSTORE|TRUSTSTORE))_(FILENAME|CREDENTIALS)", variable)
+        if found is None or not name.strip():
+            continue
+        path = SECRETS / name.strip()
+        if found[2] == "FILENAME":
+            added[f"{found[1]}_LOCATION"] = str(path)
+            continue
+        try:
+            added[f"{found[1]}_PASSWORD"] = decode(path.read_bytes())[0].rstrip("\r\n")
+        except (OSError, ValueError) as error:
+            # The value is not shown: people put the password itself there by mistake.
+            cause = error.strerror if isinstance(error, OSError) else error
+            raise ConfigError(f"{variable} must name a file in {SECRETS} that holds the password: {cause}") from None
+    return added
+
+
+def _refuse_fresh_dynamic_quorum(written: Mapping[str, str]) -> None:
+    """Each controller would format itself as the only voter, and lead a cluster of its own. Raises ConfigError."""
+    if "controller" not in written.get("process.roles", "") or written.get("controller.quorum.voters"):
+        return
+    directories = written.get("metadata.log.dir") or written.get("log.dirs") or written.get("log.dir", "")
+    is_formatted = Path(directories.split(",")[0].strip(), "meta.properties").exists()
+    if "," in written.get("controller.quorum.bootstrap.servers", "") and not is_formatted:
+        raise ConfigError(
+            "several controllers need KAFKA_CONTROLLER_QUORUM_VOTERS, or directories that `pykbroker format` has made"
+        )

@@ -23,7 +23,7 @@ def test_a_consumer_is_followed_from_its_join_to_its_records(page, busy):
     consumer = Consumer({"bootstrap.servers": busy.bootstrap, "group.id": "audit", "client.id": "audit-1"})
     try:
         consumer.subscribe(["orders"])
-        assert consumer.poll(30)
+        assert consumer.poll(30) is not None
         button(page, "audit-1").click()
         expect(page.get_by_label("Conversation")).to_contain_text("confluent-kafka-python")
         until(lambda: len({one["broker"] for one in rows(busy, "audit-1")}) == 3)

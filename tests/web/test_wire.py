@@ -19,9 +19,12 @@ from pykbroker.protocol.messages.leave_group import LeaveGroupRequest
 from pykbroker.protocol.messages.metadata import MetadataRequest, MetadataRequestTopic
 from pykbroker.protocol.messages.sasl_authenticate import SaslAuthenticateRequest
 from pykbroker.protocol.messages.sasl_handshake import SaslHandshakeRequest
+from pykbroker.protocol.primitives import read_compact_bytes, write_uvarint
 from pykbroker.protocol.schema import schemas
+from pykbroker.record.builder import build_batch
 from pykbroker.web.api.wire.decoded import decode
 from pykbroker.web.api.wire.summary import summarize
+from pykbroker.why.wire.abridged import answer_of_parts, records_of
 from pykbroker.why.wire.exchange import Exchange
 from tests.testing.faults.wire import Wire, fetch, produce
 from tests.web.served import served
@@ -104,6 +107,17 @@ def test_large_requests_and_answers_keep_all_but_their_records(kafka, version):
     )
     assert produced["messages"]["request"].count("bytes: 600072") == 2
     assert "bytes: 600072" in fetched["messages"]["response"]
+
+
+def test_records_from_several_segments_get_one_stand_in(tmp_path):
+    batch = bytes(build_batch([(None, bytes(100), [], -1)]))
+    (tmp_path / "segment").write_bytes(batch)
+    write_uvarint(length := bytearray(), 2 * len(batch) + 1)
+    with (tmp_path / "segment").open("rb") as file:
+        region = SimpleNamespace(file=file, position=0, length=len(batch))
+        kept = answer_of_parts([length, region, region, b"rest"], is_flexible=True)
+    records, end = read_compact_bytes(kept, 0)
+    assert (records_of(records).size, records_of(records).is_whole, kept[end:]) == (2 * len(batch), False, b"rest")
 
 
 def test_a_join_waits_until_it_is_answered(kafka):

@@ -40,18 +40,18 @@ class Connection:
 
 @pytest.mark.parametrize(("connections", "clients"), [(4, 1), (4, 4), (500, 1), (500, 500)])
 def test_a_flood_costs_little_and_pushes_out_only_itself(monkeypatch, connections, clients):
-    monkeypatch.setattr(limits, "MOST_BYTES", 6 * 2**20)
+    monkeypatch.setattr(limits, "MOST_BYTES", 4 * 2**20)
     recording = Recording(set())
     quiet = Connection(recording, "quiet")
     flood = [Connection(recording, f"flood-{number % clients}") for number in range(connections)]
     flood[0].send(key=ApiKey.JOIN_GROUP)
-    for _ in range(30):
+    for _ in range(40):
         for one in flood:
             one.send(20_000 // connections)
         quiet.send(3)
         recording.tick()
-    assert sum(one.offered for one in flood) < 30 * 1500
-    assert (len(quiet.lane().entries), quiet.lane().has_gaps) == (90, False)
+    assert sum(one.offered for one in flood) < 40 * 1500
+    assert (len(quiet.lane().entries), quiet.lane().has_gaps) == (120, False)
     assert len(flood[0].lane(ApiKey.JOIN_GROUP).entries) == 1
     assert flood[0].lane().forgotten
     assert flood[-1].lane().has_gaps

@@ -20,6 +20,7 @@ from pykbroker.why.wire.watchers import listen_again
 _SHARES = ((300, 300), (1000, 50), (3000, 10))
 _LEAST_SHARE = 3
 _MOST_RESUMED = 10  # flooding lanes that are recorded again after each second
+_RESUMED_CONNECTIONS = 200  # a second, on average
 MOST_BYTES = 24 * 2**20
 OVERHEAD = 1000  # bytes of the objects around one request, with its summary
 MOST_CLIENTS = 2000
@@ -88,7 +89,7 @@ class Recording:
         self.conversations: dict[str, Conversation] = {}  # the longest silent first
         self.size = 0
         self._sessions = sessions
-        self._second = self._total = 0
+        self._second = self._total = self._resumable = 0
         self._counts: Counter[Lane] = Counter()  # in this second, as _total is
         self._muted: dict[Lane, set[Session]] = {}  # the longest muted first
         self._unlimited: str | None = None
@@ -151,13 +152,20 @@ class Recording:
         self._counts.clear()
         if self._second >= self._unlimited_until:
             self._unlimited = None
-        deserted = [lane for lane, sessions in self._muted.items() if not sessions]
-        for lane in [*deserted, *islice(self._muted, _MOST_RESUMED)]:
-            listen_again(self._muted.pop(lane, ()))
+        self._resume()
         if self._second % 60 == 0:
             for client in self.conversations.keys() - map(client_of, self._sessions):
                 if self._second - self.conversations[client].seen_at >= STAY:
                     self._drop(client)
+
+    def _resume(self) -> None:
+        """Each connection of a resumed lane takes the slow way once, so a lane with hundreds rests for longer."""
+        self._muted = {lane: sessions for lane, sessions in self._muted.items() if sessions}
+        self._resumable = min(self._resumable, 0) + _RESUMED_CONNECTIONS
+        for lane in list(islice(self._muted, _MOST_RESUMED)):
+            if self._resumable > 0:
+                self._resumable -= len(self._muted[lane])
+                listen_again(self._muted.pop(lane))
 
     def _seen(self, session: Session, client: str) -> Conversation:
         conversation = self.conversations.pop(client, None) or Conversation(session)

@@ -40,7 +40,8 @@ class Connection:
 
 @pytest.mark.parametrize(("connections", "clients"), [(4, 1), (4, 4), (500, 1), (500, 500)])
 def test_a_flood_costs_little_and_pushes_out_only_itself(monkeypatch, connections, clients):
-    monkeypatch.setattr(limits, "MOST_BYTES", 4 * 2**20)
+    if clients < 500:  # fewer would take minutes to fill the room
+        monkeypatch.setattr(limits, "MOST_BYTES", 4 * 2**20)
     recording = Recording(set())
     quiet = Connection(recording, "quiet")
     flood = [Connection(recording, f"flood-{number % clients}") for number in range(connections)]

@@ -25,7 +25,6 @@ MOST_BYTES = 24 * 2**20
 OVERHEAD = 1000  # bytes of the objects around one request, with its summary
 MOST_CLIENTS = 2000
 STAY = 600  # seconds for which a client that has left is kept
-_FLOOD_WEIGHT = 20  # a lane that has flooded is trimmed as if it were so many times as large
 
 
 class Entry:
@@ -189,9 +188,12 @@ class Recording:
             self._trim()
 
     def _trim(self) -> None:
-        """The heaviest lanes lose their oldest eighth."""
-        weights = {lane: lane.size * (_FLOOD_WEIGHT if lane.has_flooded else 1) for _, lane in self.lanes()}
-        heavy = max(weights.values()) / 2
-        for lane, weight in weights.items():
-            if weight > heavy:
+        """The largest lanes lose their oldest eighth. Floods go first, as long as they fill a quarter of the room."""
+        lanes = [lane for _, lane in self.lanes()]
+        floods = [lane for lane in lanes if lane.has_flooded]
+        if sum(lane.size for lane in floods) > MOST_BYTES / 4:
+            lanes = floods
+        large = max(lane.size for lane in lanes) / 2
+        for lane in lanes:
+            if lane.size > large:
                 self.size -= lane.forget(len(lane.entries) // 8 + 1)

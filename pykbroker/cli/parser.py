@@ -1,7 +1,7 @@
 """The parser of every command: a mistake is told in one line, with what was probably meant."""
 
 import os
-from argparse import ArgumentParser, RawDescriptionHelpFormatter
+from argparse import ArgumentParser, Namespace, RawDescriptionHelpFormatter
 from typing import Any, NoReturn
 
 from pykbroker.cli.main import COMPLETING
@@ -15,6 +15,10 @@ class Parser(ArgumentParser):
 
     def __init__(self, prog: str, description: str, epilog: str | None = None) -> None:
         super().__init__(prog=prog, description=description, epilog=epilog, formatter_class=RawDescriptionHelpFormatter)
+
+    def parse_in_any_order(self, arguments: list[str]) -> Namespace:
+        """Options may stand between plain words. For that argparse hides the words a while, also from completion."""
+        return self.parse_args(arguments) if COMPLETING in os.environ else self.parse_intermixed_args(arguments)
 
     def print_help(self, file: Any = None) -> None:
         """Completion reaches a command's parser by --help, which runs nothing."""

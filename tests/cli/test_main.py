@@ -51,7 +51,7 @@ def test_serve_is_the_default(
         ("9093", "no command '9093': did you mean `pykbroker --port 9093`?"),
         ("log.dirs=/x", "no command 'log.dirs=/x': did you mean `pykbroker --set log.dirs=/x`?"),
         ("topic", "no command 'topic': `pykbroker topics` lists topics"),
-        ("topcs", "no command 'topcs': `pykbroker topics` lists topics"),
+        ("topcs", "no command 'topcs': did you mean `pykbroker topics`?"),
         ("kafka-topics.sh", "no command 'kafka-topics.sh': `pykbroker topics` lists topics"),
         ("kafka-acls", "no command 'kafka-acls': Kafka's own tools work here: kafka-acls.sh --bootstrap-server"),
         ("kafka-storage.sh", "no command 'kafka-storage.sh': `pykbroker format` does what kafka-storage does"),

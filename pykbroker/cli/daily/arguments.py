@@ -92,7 +92,7 @@ def produce(arguments: list[str]) -> int:
     add("-Z", "--tombstones", action="store_true", help="with -K: write empty values as null, to delete their keys")
     add("--input", type=str.lower, choices=("lines", "jsonl", "json", "csv"), help="default: by the file's name")
     add("-P", "-t", action="store_true", help=SUPPRESS)  # kcat's habit; the topic follows as a plain word
-    options = parser.parse_intermixed_args(arguments)
+    options = parser.parse_in_any_order(arguments)
     if options.field and options.input == "lines":
         parser.error("plain lines have no fields for --key; -K splits them into key and value")
     if options.separator and options.input not in (None, "lines"):
@@ -115,7 +115,7 @@ def consume(arguments: list[str]) -> int:
     levels = ("read_committed", "read_uncommitted")
     add("--isolation-level", type=str.lower, choices=levels, help="default: read_committed, no aborted or open records")
     add("-C", "-t", action="store_true", help=SUPPRESS)
-    options = parser.parse_intermixed_args(arguments)
+    options = parser.parse_in_any_order(arguments)
     if options.json and options.format:
         parser.error("give either --json or --format")
     if options.group and (options.partition or (options.offset and options.offset.kind not in ("start", "end"))):
@@ -131,7 +131,7 @@ def save(arguments: list[str]) -> int:
     add("file", nargs="?", metavar="FILE", help="default: TOPIC.kafka; - is standard output")
     add("-o", "--offset", type=values.position, default="start", metavar="POSITION", help=f"where to begin: {FORMS}")
     add("-y", "--yes", action="store_true", help="replace the file without asking")
-    return _run(parser, "saving:save", parser.parse_intermixed_args(arguments))
+    return _run(parser, "saving:save", parser.parse_in_any_order(arguments))
 
 
 def load(arguments: list[str]) -> int:
@@ -141,7 +141,7 @@ def load(arguments: list[str]) -> int:
     add("file", metavar="FILE", help="- is standard input")
     add("topic", nargs="?", type=values.name, metavar="TOPIC", help="default: the topic that was saved")
     add("--now", action="store_true", help="give the records the present time, so that retention starts anew")
-    return _run(parser, "saving:load", parser.parse_intermixed_args(arguments))
+    return _run(parser, "saving:load", parser.parse_in_any_order(arguments))
 
 
 def _parser(command: str, usage: str, description: str, examples: str) -> Parser:
@@ -158,7 +158,7 @@ def _parser(command: str, usage: str, description: str, examples: str) -> Parser
 
 
 def _with_verb(parser: Parser, command: str, arguments: list[str]) -> Namespace:
-    options, verbs = parser.parse_intermixed_args(arguments), VERBS[command]
+    options, verbs = parser.parse_in_any_order(arguments), VERBS[command]
     names = options.names
     if len(names) > 1 and names[0] not in verbs:
         parser.error(f"{names[0]!r} is not one of {', '.join(verbs)}")

@@ -15,7 +15,7 @@ _SETUP = """\
 bash, in ~/.bashrc:                    eval "$(pykbroker completion bash)"
 zsh, in ~/.zshrc after compinit:       eval "$(pykbroker completion zsh)"
 fish, in ~/.config/fish/config.fish:   pykbroker completion fish | source"""
-_CONNECT_SECONDS = 2
+_MOST_NAMES = 10
 
 
 def main(arguments: list[str]) -> int:
@@ -66,7 +66,12 @@ def complete(parser: ArgumentParser) -> None:
     command = parser.prog.removeprefix("pykbroker ")
     if parser.get_default("is_client"):
         actions: list[Any] = parser._actions
+        if command in VERBS:
+            for _ in range(_MOST_NAMES):
+                parser.add_argument("names", action="append")
         for action in actions:
+            if not action.option_strings and action.nargs in ("?", "*"):
+                action.nargs = 1  # argparse would take these words for finished at the first option
             if action.dest not in ("file", "config") and not action.choices:
                 action.completer = partial(_values, command, action.dest)
     autocomplete(parser, always_complete_options=False)
@@ -101,7 +106,6 @@ def _names(kind: str, options: Namespace) -> list[str]:
         return []
     from pykbroker.cli.daily import connection, group_facts, screen, topic_facts
 
-    options.timeout = _CONNECT_SECONDS
     try:
         with connection.connected(options) as kafka:
             names = list(topic_facts.find(kafka) if kind == "topics" else group_facts.listed(kafka))

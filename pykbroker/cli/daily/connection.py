@@ -60,8 +60,9 @@ def connected(options: Namespace) -> Iterator[Kafka]:
         try:
             yield Kafka(admin, arguments, settings, options.timeout)
         except (errors.KafkaConnectionError, errors.NodeNotReadyError):
+            brokers = ", ".join(gaps.advertised(admin).values())
             raise Failure(
-                f"the cluster names its brokers {', '.join(gaps.advertised(admin))}, and one does not answer there: "
+                f"the cluster names its brokers {brokers}, and one does not answer there: "
                 "it has stopped, or its advertised.listeners cannot be reached from here"
             ) from None
         except errors.KafkaError as error:
@@ -87,20 +88,23 @@ def _reachable(addresses: list[str], context: ssl.SSLContext | None, timeout: fl
 
 
 def _admin(arguments: dict[str, Any]) -> Any:
-    address = arguments["bootstrap_servers"]
-    login = f"{arguments.get('sasl_plain_username')} by {arguments.get('sasl_mechanism')}"
     try:
-        return KafkaAdminClient(**arguments)
-    except errors.SaslAuthenticationFailedError:
-        raise Failure(f"{address} refuses the login of {login}: check the user's name and password") from None
-    except errors.KafkaTimeoutError:
-        way = arguments["security_protocol"] + (f" as {login}" if "sasl_mechanism" in arguments else "")
-        raise Failure(
-            f"{address} takes connections but does not answer Kafka's requests over {way}: "
-            "check the port, and give the TLS settings and the login that it needs by --config FILE"
-        ) from None
-    except errors.KafkaError as error:
-        raise Failure(f"{address}: {told(error)}") from None
+        return KafkaAdminClient(**arguments, kafka_client=gaps.network_client)
+    except (errors.KafkaError, OSError) as error:
+        raise Failure(f"{arguments['bootstrap_servers']} {_refusal(arguments, error)}") from None
+
+
+def _refusal(arguments: dict[str, Any], error: Exception) -> str:
+    protocol = arguments["security_protocol"]
+    if isinstance(error, (errors.KafkaTimeoutError, errors.RequestTimedOutError)):
+        return "takes connections but does not answer in time: check that it is a broker's port, or raise --timeout"
+    if isinstance(error, errors.IncompatibleBrokerVersion):
+        return f"may be a controller's port, or take no login: {error}"
+    # kafka-python often loses the broker's last answer, so a wrong password looks like any closed connection.
+    if "SASL" in protocol:
+        login = f"{arguments['sasl_plain_username']} by {arguments['sasl_mechanism']} over {protocol}"
+        return f"refuses the login of {login}: check name and password, then sasl.mechanism and security.protocol"
+    return f"does not answer Kafka's requests over {protocol}: check the port, and give TLS and login by --config FILE"
 
 
 def told(error: Any) -> str:

@@ -4,6 +4,7 @@ from types import SimpleNamespace
 from typing import Any, Self
 
 from kafka import codec, errors
+from kafka.net.compat import KafkaNetClient
 from kafka.protocol.api_header import RequestHeader, ResponseHeader
 from kafka.protocol.metadata import MetadataRequest
 from kafka.protocol.producer import ProduceRequest
@@ -31,8 +32,32 @@ def add_snappy() -> None:
         )
 
 
-def advertised(admin: Any) -> list[str]:
-    return sorted(f"{broker.host}:{broker.port}" for broker in admin._manager.cluster.brokers())
+def network_client(**config: Any) -> Any:
+    """For the argument `kafka_client`. It raises where the first connection fails, as after a wrong password."""
+    client = KafkaNetClient(**config)
+    manager, connect = client._manager, client._manager.get_connection
+    failures: list[Exception] = []
+
+    def watched(node_id: Any, *arguments: Any, **keywords: Any) -> Any:
+        if failures:  # kafka-python would try until its time is up
+            raise failures.pop()
+        connection = connect(node_id, *arguments, **keywords)
+        if manager.cluster.is_bootstrap(node_id):
+            connection.close_future.add_errback(failures.append)
+        return connection
+
+    manager.get_connection = watched
+    return client
+
+
+def join(reader: Any, timeout_ms: int) -> bool:
+    """Waits until a KafkaConsumer is in its group. Its poll() drops an assignment that comes between two calls."""
+    return bool(reader._coordinator.poll(timeout_ms=timeout_ms))
+
+
+def advertised(admin: Any) -> dict[int, str]:
+    """The address of each broker, without a request."""
+    return {broker.node_id: f"{broker.host}:{broker.port}" for broker in admin._manager.cluster.brokers()}
 
 
 def positions(reader: Any) -> dict[Any, int]:

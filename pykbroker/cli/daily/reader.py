@@ -11,6 +11,7 @@ from pykbroker.cli.daily.topic_facts import Offsets
 
 _MOST_AT_ONCE = 2000
 _POLL_MS = 200
+_JOIN_MS = 330_000  # a rebalance may wait five minutes for a slow member
 _CLOSE_MS = 3000
 _FETCH_BYTES = 8 << 20
 
@@ -62,9 +63,12 @@ class Reader:
     def subscribe(self, topics: list[str]) -> None:
         self._joining.is_waiting = True
         self._consumer.subscribe(topics, listener=self._joining)
+        self._consumer.topics()  # a leader that joins without metadata would first assign no partitions
 
     def poll(self, most: int = _MOST_AT_ONCE) -> list[Any]:
         """Raises Failure if the end does not come nearer."""
+        if not gaps.join(self._consumer, _JOIN_MS):
+            raise Failure("joining the group took too long: its coordinator is gone, or a rebalance does not end")
         records = []
         for partition, batch in self._consumer.poll(_POLL_MS, min(most, _MOST_AT_ONCE)).items():
             kept = batch if self._ends is None else [one for one in batch if one.offset < self._ends.get(partition, 0)]

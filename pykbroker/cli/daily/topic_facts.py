@@ -6,6 +6,7 @@ from typing import Any, NamedTuple
 from kafka import TopicPartition, errors
 from kafka.admin import ConfigResource
 
+from pykbroker.cli.daily import gaps
 from pykbroker.cli.daily.connection import Kafka, check
 from pykbroker.cli.daily.screen import Failure, missing, remark
 from pykbroker.moments import Position
@@ -114,6 +115,14 @@ def configs(kafka: Kafka, name: str, *, with_defaults: bool = False) -> dict[str
         for key, row in sorted(rows.items())
         if row["value"] is not None and (with_defaults or row["config_source"] == "DYNAMIC_TOPIC_CONFIG")
     }
+
+
+def broker_config(kafka: Kafka, name: str) -> str | None:
+    """Of any one broker; None where the user may not see it."""
+    broker = str(min(gaps.advertised(kafka.admin)))
+    rows = kafka.ask(kafka.admin.describe_configs, [ConfigResource("broker", broker, [name])], False, "all")
+    value: str | None = rows["broker"][broker].get(name, {}).get("value")
+    return value
 
 
 def producers(kafka: Kafka, topic: Topic) -> dict[int, int] | None:

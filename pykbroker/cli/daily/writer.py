@@ -121,11 +121,15 @@ class Writer:
 
 
 def _auto_created(kafka: Kafka, name: str) -> Topic:
+    """A broker answers alike whether it creates the topic or not, so only its config or a wait can tell."""
+    advice = f"`pykbroker topics create {name}` makes it"
+    refusal = Failure(f"there is no topic {name}, and the broker creates none by itself: {advice}")
+    if topic_facts.broker_config(kafka, "auto.create.topics.enable") == "false":
+        raise refusal
     check(name, gaps.auto_create(kafka.admin, name))
     try:
         topic = topics.when_ready(kafka, name)
     except errors.LeaderNotAvailableError:
-        advice = f"`pykbroker topics create {name}` makes it"
-        raise Failure(f"there is no topic {name}, and the broker creates none by itself: {advice}") from None
+        raise refusal from None
     remark(f"Created {name} with {words.count(len(topic.partitions), 'partition')}.")
     return topic

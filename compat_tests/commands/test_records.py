@@ -1,0 +1,127 @@
+"""produce, consume, save and load with what people give them."""
+
+import subprocess
+import sys
+import time
+from pathlib import Path
+
+import pytest
+from confluent_kafka import Producer
+from kafka import codec
+
+from pykbroker.cli.daily import reader
+
+pytestmark = pytest.mark.own_broker
+ROW = '{"id":"é","n":"1"}'
+
+
+@pytest.mark.parametrize(
+    ("name", "content", "options"),
+    [
+        ("a.CSV", "Orders\r\n\r\nid;n\r\né;1\r\n;\r\n".encode("cp1252"), "--key ID"),
+        ("a.jsonl", f"\r\n{ROW}\r\n".encode("utf-16"), "--key id"),
+        ("a.json", f"[\n{ROW}\n]".encode("utf-8-sig"), "--key id"),
+        ("a.txt", f"{ROW}\r\n\r\n".encode("utf-16"), "-k é"),
+        ("a", f"é\t{ROW}\r\n".encode("utf-8-sig"), r"-K '\t'"),
+        ("a", "id,n\né,1".encode(), "--input csv -k é"),
+    ],
+)
+def test_files(cli, kit, name, content, options):
+    Path(name).write_bytes(content)
+    cli(f"produce t {name} {options}")
+    assert [(one.key, one.value) for one in kit.records("t")] == [("é".encode(), ROW.encode())]
+
+
+def test_a_bad_file_writes_nothing(cli):
+    Path("a.jsonl").write_text('{"id":1}\n{"id":\n')
+    Path("word").write_text("hello\n")
+    assert "a.jsonl: line 2 is no JSON" in cli("produce t a.jsonl", 1)
+    assert "line 1 has no field 'x'" in cli("produce t a.jsonl --key x", 1)
+    assert "-k gives the key itself" in cli("produce t word --key me", 1)
+    assert "line 1 has no ':'" in cli("produce t word -K :", 1)
+    assert "gone: No such file" in cli("produce t gone", 1)
+    assert "not a saved topic" in cli("load a.jsonl", 1)
+    assert "there is no topic t" in cli("consume t", 1)
+    assert cli("topics") == ""
+    assert "topics create" in cli.remarks
+
+
+def test_what_the_broker_refuses_is_told(cli):
+    cli("topics create t -c max.message.bytes=1kB")
+    Path("a").write_text("small\n" * 500 + "x" * 2000)
+    assert "larger than max.message.bytes of t allows; 500 records written" in cli("produce t a", 1)
+    assert "t has no partition 1" in cli("produce t a -p 1", 1)
+    assert "'a b' cannot be a topic" in cli("produce 'a b' a", 1)
+
+
+def test_positions_and_filters(cli, kit):
+    cli("topics create t -p 2")
+    for number in range(6):
+        kit.produce("t", number, key=number % 2, partition=0, timestamp=int(time.time() - (5.5 - number) * 3600) * 1000)
+    wanted = {"": "012345", "-o -2": "45", "-o 3": "345", "-o -1h": "5", "-o 1m": "", "-k 1 -n 2": "13", "-p 1": ""}
+    assert {options: cli(f"consume -C -t t -e -f %v {options}") for options in wanted} == wanted
+
+
+def test_the_end_of_a_compacted_topic(cli, kit):
+    cli("topics create t -c cleanup.policy=compact -c segment.ms=1h")
+    Path("a").write_text("a:1\nb:2\na:3\nb:\n")
+    assert "needs a key" in cli("produce t a", 1)
+    cli("produce t a -K : -Z")
+    kit.clock.advance(hours=2)
+    assert cli("consume t -e -f '%o:%k:%V '") == "2:a:1 3:b:-1 "
+
+
+@pytest.mark.parametrize("kind", ["gzip", "snappy", "lz4", "zstd"])
+def test_codecs_without_python_snappy(cli, kind, monkeypatch):
+    monkeypatch.setattr(codec, "snappy", None)
+    Path("a").write_text("a" * 5000)
+    cli(f"produce t a -z {kind}")
+    producer = Producer({"bootstrap.servers": cli.address, "compression.type": kind})
+    producer.list_topics("t", 60)
+    producer.produce("t", "b" * 5000)
+    assert producer.flush(60) == 0
+    assert cli("consume t -e").split() == ["a" * 5000, "b" * 5000]
+    assert cli.json("topics t")["bytes"] < 2000
+
+
+def test_saved_files_are_those_of_the_test_kit(cli, kit):
+    cli("topics create t -p 2")
+    kit.produce("t", b"\xff\0", key="\x7f\u2028\n", headers={"a": b"\xfe"}, partition=1, timestamp=5)
+    kit.save("t", "kit")
+    cli("save t ours")
+    assert Path("ours").read_bytes() == Path("kit").read_bytes()
+    assert "pykbroker load" in cli("produce t ours", 1)
+    cli("load kit old")
+    assert "older than retention.ms" in cli.remarks
+    cli("load kit new --now")
+    record = cli.json("consume new -e")
+    assert (record["value"], record["key"], record["partition"]) == ({"base64": "/wA="}, "\x7f\u2028\n", 1)
+    assert record["timestamp"] > 5
+    cli("topics create narrow")
+    assert "topics alter narrow -p 2" in cli("load kit narrow", 1)
+
+
+def test_an_interrupted_save_leaves_the_former_file(cli, kit, monkeypatch):
+    def interrupt(_):
+        raise KeyboardInterrupt
+
+    kit.produce("t", "a")
+    Path("t.kafka").write_text("former")
+    assert "--yes" in cli("save t", 2)
+    monkeypatch.setattr(reader.Reader, "poll", interrupt)
+    cli("save t --yes", 130)
+    assert [path.read_text() for path in Path().iterdir()] == ["former"]
+
+
+def test_memory_does_not_grow_with_the_file(cli):
+    script = (
+        "import resource, subprocess, sys; subprocess.run(sys.argv[1:], check=True);"
+        "print(resource.getrusage(resource.RUSAGE_CHILDREN).ru_maxrss * (1 if sys.platform == 'darwin' else 1024))"
+    )
+    with Path("big").open("w") as file:
+        file.writelines(["x" * 50_000 + "\n"] * 2000)
+    for line in ("produce t big", "save t big --yes", "load big copy"):
+        told = subprocess.check_output([sys.executable, "-c", script, *cli.process(line)], text=True).split()
+        assert told[0] == "2,000"
+        assert int(told[-1]) < Path("big").stat().st_size
+    Path("big").unlink()

@@ -94,13 +94,3 @@ def test_from_an_empty_broker_to_a_streams_group(page):
             expect(cells(page, "Members")).to_contain_text(["words 0, 1", "active 0_0, 0_1"])
             expect(cells(page, "Topology")).to_have_text(["0", "words", "", "counting-changelog"])
             expect(cells(page, "Partitions").nth(4)).to_have_text("6")
-
-
-def test_offsets_are_set_after_the_coordinator_was_killed():
-    with served("--brokers", "3") as api:
-        stopped_group(api, "orphan", 5, 5, 5)
-        killed = until(lambda: fresh(api, "orphan"))["coordinator"]
-        api.call("kill", id=killed)
-        until(lambda: (group := fresh(api, "orphan")).get("lag") == 15 and group["coordinator"] != killed)
-        api.call("groups/offsets", name="orphan", offsets={"orphan": {0: 0}})
-        until(lambda: fresh(api, "orphan").get("lag") == 20)

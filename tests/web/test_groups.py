@@ -103,3 +103,13 @@ def test_of_many_topics_the_flow_shows_the_troubled_and_the_used():
         admin = AdminClient(settings(api))
         admin.delete_topics(["used"])["used"].result(60)
         until(lambda: "used" not in [one["name"] for one in api.get("flow")["topics"]])
+
+
+def test_offsets_are_set_after_the_coordinator_was_killed():
+    with served("--brokers", "3") as api:
+        stopped_group(api, "orphan", 5, 5, 5)
+        killed = until(lambda: fresh(api, "orphan"))["coordinator"]
+        api.call("kill", id=killed)
+        until(lambda: (group := fresh(api, "orphan")).get("lag") == 15 and group["coordinator"] != killed)
+        api.call("groups/offsets", name="orphan", offsets={"orphan": {0: 0}})
+        until(lambda: fresh(api, "orphan").get("lag") == 20)

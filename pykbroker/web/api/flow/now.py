@@ -1,6 +1,6 @@
 """GET /api/flow: the part of the picture that is worth showing."""
 
-from collections.abc import Mapping
+from collections.abc import Container, Mapping
 from heapq import nsmallest
 from typing import NamedTuple
 
@@ -90,7 +90,7 @@ class _Choice:
                     asked.setdefault(topic, {})[client or ""] = 0.0
         return asked
 
-    def _choose_topics(self, troubled: set[str | None], missing: set[str]) -> Steps:
+    def _choose_topics(self, troubled: Container[str | None], missing: set[str]) -> Steps:
         picture = self._picture
         topics, used = dict(picture.topics), {*picture.readers, *picture.writers, *picture.lone_readers}
         ranks = dict.fromkeys(missing, _rank(True, 0, True))

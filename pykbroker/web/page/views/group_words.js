@@ -44,11 +44,13 @@ export function members({ members, idle_members: idle }) {
 }
 
 export function sentence(detail) {
-  const { summary: group, missing, deleted, protocol } = detail;
+  const { summary: group, missing, deleted, partitions, protocol } = detail;
   if (detail.coordinator == null) return "Its coordinator is down. Until another broker takes over, this view is old.";
   if (protocol !== "consumer") return `Its members share work by the protocol ${protocol}, which has no offsets.`;
+  const isEmptied = partitions.length === detail.total && partitions.some((row) => row.end) &&
+    partitions.every((row) => row.end != null && row.start === row.end);
   return [
-    progress(group),
+    isEmptied && !isFailing(group) ? "There is nothing to read: all records have been deleted." : progress(group),
     missing.length && `Create ${missing.slice(0, 3).join(", ")}, which it asks for, or correct the name.`,
     group.idle_members && !missing.length && group.type !== "share" &&
       `There is no partition for ${count(group.idle_members, "member")}: ` +

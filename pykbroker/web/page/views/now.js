@@ -35,7 +35,7 @@ export default function (view) {
 
 // Lag alone causes no event, so such a group gets a sentence from its figures.
 function happenings(failing, events) {
-  const ofGroup = (group) => h("li.error", { key: group.name }, "Group ", h("b", group.name), `: ${progress(group)}`);
+  const ofGroup = (group) => h("li.error", { key: group.name }, "Group ", groupLink(group.name), ": ", progress(group));
   return [
     failing.length > 0 && h("ul.sentences", { key: "failing" }, failing.slice(0, MOST_SENTENCES / 2).map(ofGroup)),
     events.length > 0 && sentences(events, MOST_SENTENCES),

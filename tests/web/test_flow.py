@@ -68,8 +68,10 @@ def test_an_offset_is_past_the_end_only_if_it_stays_there():
     assert story(lambda _: 50, lambda _: 900) == "keeps_up past_end"
 
 
-def test_deleted_records_are_no_lag():
-    assert sample(Picture(), 0, 100, 10, start=80).lag == 20
+def test_deleted_records_are_neither_lag_nor_read():
+    assert sample(picture := Picture(), 0, 100, 10, start=80).lag == 20
+    assert sample(picture, 1, 120, 10, start=120).rates == {"t": 0}
+    assert sample(picture, 2, 120, 120, start=120).rates == {"t": 0}
 
 
 def test_a_warning_troubles_its_group_while_it_is_open():

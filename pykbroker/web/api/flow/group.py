@@ -59,7 +59,7 @@ class Position:
         self.is_past_end = offset == before and offset > partition.end
         left = max(partition.end - max(offset, partition.start), 0)
         self.lag = left if lag is None else min(lag, left)
-        return 0 if before is None else max(min(offset, partition.end) - before, 0)
+        return 0 if before is None else max(min(offset, partition.end) - max(before, partition.start), 0)
 
     def is_late(self, now: float) -> bool:
         due = self.partition.ends.at(max(self.moved_after - _LATE, now - _LONGEST_COMMIT_PAUSE))
@@ -114,7 +114,7 @@ class Group:
         self.health = self._judge()
         self.rates = {name: read.rate(since, now) if self._is_active() else 0.0 for name, read in self._read.items()}
         if self.health is Health.KEEPS_UP:  # the topic's rate is the same, without the jumps of commits
-            self.rates |= {name: topics[name].rate for name in state.subscribed if name in topics}
+            self.rates |= {one.name: one.rate for one in map(topics.get, state.subscribed) if one and one.records}
 
     def record(self) -> int:
         """Adds the lags to the history, -1 for none. Returns how many have changed."""

@@ -13,6 +13,7 @@ from pykbroker.web.probing.probe import Absent
 _SHARE_OF_A_CORE = 0.015
 _SHORTEST_PAUSE, _LONGEST_PAUSE = 1.0, 20.0  # seconds
 _PATIENCE = 5.0  # seconds for a broker that hangs
+_FIRST_PATIENCE = 30.0  # a broker loads its probes with the first
 
 
 class Flow:
@@ -77,7 +78,7 @@ class Flow:
         token = self._tokens.pop(number, "")
         try:
             while not parts or parts[-1].has_more:
-                with trio.fail_after(_PATIENCE):
+                with trio.fail_after(_PATIENCE if self._has_answers else _FIRST_PATIENCE):
                     part = await self._site.brokers.ask(number, changes, token)
                 if part.is_first:
                     parts.clear()

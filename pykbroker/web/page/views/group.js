@@ -4,9 +4,9 @@ import { h } from "../lib/dom.js";
 import { number } from "../lib/format.js";
 import { button, clientLink, commas, empty, facts, pager, table, topicLink } from "../lib/parts.js";
 import { sentences } from "../lib/sentences.js";
-import { deleteGroup, setOffsets } from "./group_changes.js";
-import { chart } from "./group_chart.js";
-import { members, sentence, status } from "./group_words.js";
+import { deleteGroup, setOffsets } from "./group/changes.js";
+import { chart } from "./group/chart.js";
+import { members, sentence, status } from "./group/words.js";
 import { topicsOf } from "./groups.js";
 
 export default function (view) {

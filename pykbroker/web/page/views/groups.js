@@ -3,7 +3,7 @@
 import { h } from "../lib/dom.js";
 import { number, rate } from "../lib/format.js";
 import { choice, commas, empty, filter, groupLink, pager, table, topicLink } from "../lib/parts.js";
-import { members, status } from "./group_words.js";
+import { members, status } from "./group/words.js";
 
 const KINDS = [["", "All kinds"], ...["classic", "consumer", "share", "streams"].map((kind) => [kind, kind])];
 const COLUMNS = [

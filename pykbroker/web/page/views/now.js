@@ -4,7 +4,7 @@ import { h, show } from "../lib/dom.js";
 import { count, number, rate } from "../lib/format.js";
 import { clientLink, groupLink, topicLink } from "../lib/parts.js";
 import { sentences } from "../lib/sentences.js";
-import { isFailing, members, progress, ruleWords, status } from "./group_words.js";
+import { isFailing, members, progress, ruleWords, status } from "./group/words.js";
 import { arrange, linksOf, paths } from "./now_drawing.js";
 
 const MOST_SENTENCES = 6;

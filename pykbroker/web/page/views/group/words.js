@@ -1,7 +1,7 @@
 // How a group is, in a few words and in a sentence.
 
-import { h } from "../lib/dom.js";
-import { about, count, rate } from "../lib/format.js";
+import { h } from "../../lib/dom.js";
+import { about, count, rate } from "../../lib/format.js";
 
 const RULES = {
   starts_at_end: "gets nothing",

@@ -1,9 +1,9 @@
 // The dialogs that set a group's offsets and delete it.
 
-import { post } from "../lib/api.js";
-import { h, show } from "../lib/dom.js";
-import { count, number } from "../lib/format.js";
-import { dialog, field, table, toast } from "../lib/parts.js";
+import { post } from "../../lib/api.js";
+import { h, show } from "../../lib/dom.js";
+import { count, number } from "../../lib/format.js";
+import { dialog, field, table, toast } from "../../lib/parts.js";
 
 const FORMS = "start, end, an age (10 min), a time (14:00), a date, an offset (1200), or each partition's last (-10)";
 const TYPING_PAUSE = 250;

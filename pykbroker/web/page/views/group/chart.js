@@ -1,7 +1,7 @@
 // The lag of each partition as a line over time.
 
-import { h } from "../lib/dom.js";
-import { about, clock, duration, number } from "../lib/format.js";
+import { h } from "../../lib/dom.js";
+import { about, clock, duration, number } from "../../lib/format.js";
 
 const COLOURS = ["blue", "green", "amber", "dim"];
 const DASHES = ["none", "7 3", "2 3"];

@@ -1,7 +1,8 @@
 // What stands above every view: the address, the tabs, the search, and trouble with the brokers themselves.
 
-import { keepToken } from "./lib/api.js";
+import { keepToken, post } from "./lib/api.js";
 import { h, show } from "./lib/dom.js";
+import { count } from "./lib/format.js";
 import { button, href, toast } from "./lib/parts.js";
 import { isProblem } from "./lib/sentences.js";
 
@@ -31,10 +32,16 @@ export function showHead(view) {
   draw(view);
   view.every(3, async () => {
     try {
-      const [about, events] = await Promise.all([view.get("about"), view.get("events")]);
+      const [about, events, faults] = await Promise.all([
+        view.get("about"),
+        view.get("events"),
+        view.get("faults"),
+        // Every view keeps the recording alive, so that a link to a client finds its conversation.
+        post("wire/record", {}, view.signal),
+      ]);
       servers = about.bootstrap_servers;
       problems = events.filter(isProblem).length;
-      show(trouble, missing(about));
+      show(trouble, notices(about, faults));
       draw(view);
     } catch (error) {
       if (error.status === 401) show(trouble, tokenForm(view));
@@ -50,22 +57,25 @@ function draw(view) {
       title,
       name === "events" && problems > 0 && h("b.red", ` ${problems}`, h("span.unseen", " open")));
   const [first, ...others] = servers.split(",");
+  const address = others.length ? `${first} +${others.length}` : first;
   const label = "Find a topic, group or client";
   show(header,
     button("Skip to the view", () => document.querySelector("main").focus(), { class: "skip" }),
     h("strong", "pykbroker"),
-    first && button([first, others.length > 0 && ` +${others.length}`], copy, { class: "plain mono", title: `Copy ${servers}` }),
+    first && button(address, copy, { class: "plain mono", title: `Copy ${servers}` }),
     h("nav", { "aria-label": "Views" }, Object.entries(TABS).map(tab)),
     h("form", { role: "search", onsubmit: find },
       h("input", { name: "match", placeholder: "Find  /", "aria-label": label, autocomplete: "off" })),
     button("◐", switchTheme, { class: "theme plain", "aria-label": "Switch between light and dark" }));
 }
 
-function missing({ absent_brokers: absent, other_brokers: others }) {
+function notices({ absent_brokers: absent, other_brokers: others }, { on }) {
   const named = (ids) => `${ids.length > 1 ? "Brokers" : "Broker"} ${ids.join(", ")}`;
   return [
+    on > 0 && h("p", h("a", { href: href("faults") }, count(on, "fault is on", "faults are on"))),
     absent.length > 0 && h("p", `${named(absent)}: not serving. `, h("a", { href: href("cluster") }, "See the cluster")),
-    others.length > 0 && h("p", `${named(others)}: started elsewhere. Records, groups and clients there are not shown here.`),
+    others.length > 0 &&
+      h("p", `${named(others)}: started elsewhere. Records, groups and clients there are not shown here.`),
   ];
 }
 

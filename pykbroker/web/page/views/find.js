@@ -1,0 +1,35 @@
+// The search of the head: topics, groups and clients by a part of their name, and a way to records with that key.
+
+import { h } from "../lib/dom.js";
+import { number } from "../lib/format.js";
+import { clientLink, groupLink, href, topicLink } from "../lib/parts.js";
+
+const MOST = 20;
+
+export default function (view) {
+  view.every(10, async () => {
+    const { match = "" } = view.query;
+    const ask = (path) => view.get(path, { match, limit: MOST });
+    const [topics, groups, clients, all] = await Promise.all([
+      ask("topics"),
+      ask("groups"),
+      ask("clients"),
+      view.get("topics", { limit: MOST }),
+    ]);
+    const byKey = (name) => h("a", { href: href("topic", { name, key: match }) }, `in ${name}`);
+    view.show(
+      h("h1", `Find “${match}”`),
+      section("Topics", topics.topics, topics.total, topicLink, href("topics", { match })),
+      section("Groups", groups.groups, groups.total, groupLink, href("groups", { match })),
+      section("Clients", clients.clients, clients.total, clientLink, href("wire")),
+      match && section("Look for records with this key", all.topics, all.total, byKey, href("topics")));
+  });
+}
+
+function section(title, rows, total, link, rest) {
+  return h("section", { "aria-label": title },
+    h("h2", title),
+    h("div.facts",
+      total ? rows.map((row) => link(row.name)) : "None.",
+      total > rows.length && h("a", { href: rest }, `and ${number(total - rows.length)} more`)));
+}

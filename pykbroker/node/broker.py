@@ -326,11 +326,12 @@ class Broker:
         """Stops without asking the controller, who may not answer; run() raises."""
         self._failure = self._failure or reason
         self._starting.cancel()
+        self._farewell.cancel()  # an orderly stop may be waiting for the controller already
         self._stop.set()
 
     def _on_directory_failure(self, path: str) -> None:
         self.replicas.on_directory_failure(path)
-        if self._lifecycle is None or self.is_stopping:
+        if self._lifecycle is None:
             return  # loading or closing the logs, in a thread
         failed = [directory.id for directory in self.logs.directories if directory.path == path]
         if path == self._shared.metadata_directory.path:
@@ -453,6 +454,7 @@ class Broker:
                 data.start_soon(self.cleaner.run, name="log cleaner")
             await self._serve(lifecycle, on_ready)
             data.cancel_scope.cancel()
+        self._lifecycle = None
         await trio.to_thread.run_sync(self.logs.shutdown, lifecycle.broker_epoch)
 
     async def _create_first_topics(self) -> None:

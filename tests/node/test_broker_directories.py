@@ -188,3 +188,20 @@ async def test_a_directory_that_fails_has_no_leaders_until_it_is_back(tmp_path: 
     async with running(tmp_path, **two(tmp_path)) as (broker, client):
         assert await leader_of(client, bad) == (0, broker.node_id)
         assert b"kept" in await fetched(client, "t")
+
+
+async def test_a_disk_that_fills_during_an_orderly_stop_ends_the_broker(tmp_path: Path, loop_clock: LoopClock) -> None:
+    """The controller cannot write the broker's leave down, and the broker must not wait a session for it."""
+    disk = FailingDisk(tmp_path)
+
+    async def stop_on_full_disk() -> None:
+        async with running_on(tmp_path, disk, {"broker_session_timeout_ms": "3600000"}) as (_, client):
+            await create(client, "t")
+            await produce(client, "t", b"kept")
+            disk.room = 0
+
+    with trio.fail_after(30), pytest.raises(ExceptionGroup) as caught:
+        await stop_on_full_disk()
+    assert caught.group_contains(BrokerFailure, match="the directory of the metadata log")
+    async with running(tmp_path) as (_, client):
+        assert b"kept" in await fetched(client, "t")

@@ -71,8 +71,6 @@ class _Disks(Part):
     def _refuse_write(self, node: Node, *_: object) -> int:
         """Worker threads write too."""
         node.has_met_full_disk = True
-        if node.broker.is_stopping:  # its leave could not be written down, and the broker would wait for it
-            self._loop.run_sync_soon(node.broker.abandon)
         for fault in tuple(self.full):
             if node in fault.nodes:
                 self._loop.run_sync_soon(fault.fire)

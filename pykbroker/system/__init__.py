@@ -10,6 +10,7 @@ ports           which ports a program gets
 runtime         the folder in which a user's processes find each other
 scratch         where short-lived data are written fastest
 terminal        encodings, colours, a closed window, the usual folder, commands to paste
+usage           what this process uses of the machine
 """
 
 import sys

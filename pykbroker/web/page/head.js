@@ -30,6 +30,7 @@ style.colorScheme = localStorage.getItem("theme") ?? "";
 
 export function showHead(view) {
   draw(view);
+  header.querySelector("[aria-current]")?.scrollIntoView({ block: "nearest", inline: "center" });
   view.every(3, async () => {
     try {
       const [about, events, faults] = await Promise.all([

@@ -9,7 +9,7 @@ from pykbroker.testing.inside.inside_client import InsideClient
 
 if TYPE_CHECKING:
     from pykbroker.node.broker import Broker
-    from pykbroker.web.own_broker import OwnBroker
+    from pykbroker.web.port import Owner
 
 T = TypeVar("T")
 F = TypeVar("F", bound=Callable[..., Awaitable[Any]])
@@ -37,7 +37,7 @@ class Inside:
     `nursery` outlives the broker, so a task in it must end by itself.
     """
 
-    def __init__(self, broker: "Broker", address: tuple[str, int], owner: "OwnBroker", nursery: trio.Nursery) -> None:
+    def __init__(self, broker: "Broker", address: tuple[str, int], owner: "Owner", nursery: trio.Nursery) -> None:
         self.broker = broker
         self.address = address
         self.client = InsideClient(broker.dispatcher, address, trio.lowlevel.checkpoint)

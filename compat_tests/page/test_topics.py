@@ -2,22 +2,22 @@
 
 import json
 import re
-import socket
 import time
+from contextlib import contextmanager
 from itertools import count
+from subprocess import PIPE, Popen
 
 import pytest
 from confluent_kafka import Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 from playwright.sync_api import expect
 
-from pykbroker.protocol.headers import encode_request_header
-from pykbroker.protocol.messages.produce import PartitionProduceData, ProduceRequest, TopicProduceData
+from pykbroker.record.batch import stamp
 from pykbroker.record.builder import build_batch
 from pykbroker.record.compression import Codec
 from pykbroker.testing import saved_topic
 from tests.web.records.test_avro import DATUM, ORDER, SHOWN, encoded
-from tests.web.served import served
+from tests.web.served import COMMAND, Served, served
 from tests.web.test_topics import binary
 
 pytestmark = pytest.mark.own_broker
@@ -60,16 +60,31 @@ def lines(broker, topic, numbers):
     broker.call("records/produce_file", topic=topic, name="a.txt", content="\n".join(f"n{one}" for one in numbers))
 
 
-def repeat_batch(broker, topic, times, value=b"hay", codec=Codec.NONE):
-    """10,000 records each time."""
-    batch = build_batch([(None, value, [], int(time.time() * 1000))] * 10_000, codec=codec)
-    data = TopicProduceData(topic, partition_data=[PartitionProduceData(0, bytes(batch))])
-    encode_request_header(frame := bytearray(), ProduceRequest.API_KEY, 9, 1, "haymaker")
-    ProduceRequest(acks=1, timeout_ms=30_000, topic_data=[data]).encode_into(frame, 9)
-    with socket.create_connection(broker.bootstrap.split(":"), 60) as link, link.makefile("rb") as answers:
-        for _ in range(times):
-            link.sendall(len(frame).to_bytes(4) + frame)
-            answers.read(int.from_bytes(answers.read(4)))
+@contextmanager
+def on_disk(folder):
+    """Ends by a kill, because a clean stop would flush thousands of logs."""
+    command = [*(one for one in COMMAND if one != "--ephemeral"), "--stop-with-stdin", "--data-dir", folder]
+    with Popen(command, stdin=PIPE, stdout=PIPE, text=True) as process:
+        try:
+            yield Served(process)
+        finally:
+            process.kill()
+
+
+@pytest.fixture(scope="module")
+def large(tmp_path_factory):
+    """The topic hay: a needle, and one batch of 10,000 records a thousand times."""
+    folder = tmp_path_factory.mktemp("large")
+    with on_disk(folder) as broker:
+        broker.call("topics/create", name="hay", partitions=1)
+        broker.call("records/produce", topic="hay", value="needle")
+    batch = build_batch([(None, b"straw", [], int(time.time() * 1000))] * 10_000, codec=Codec.ZSTD)
+    with next(folder.rglob("hay-0/*.log")).open("ab") as segment:
+        for offset in range(1, 10_000_000, 10_000):
+            stamp(batch, 0, offset, 0)
+            segment.write(batch)
+    with on_disk(folder) as broker:
+        yield broker
 
 
 def test_a_topic_by_hand_from_creation_to_deletion(page, quiet):
@@ -95,7 +110,8 @@ def test_a_topic_by_hand_from_creation_to_deletion(page, quiet):
     submit(page, "Produce", key="id")
     expect(values(page)).to_have_text(['{"id": "7", "name": "Zoë"}', "tombstone", SCRIPT])
     admin = AdminClient({"bootstrap.servers": quiet.bootstrap})
-    admin.delete_records([TopicPartition("notes", 0, 3)]).popitem()[1].result(30)
+    for deleted in admin.delete_records([TopicPartition("notes", 0, 3)]).values():
+        deleted.result(30)
     expect(page.get_by_text("were deleted, 3 in all")).to_be_visible()
     press(page, "Delete")
     submit(page, "Delete")
@@ -104,18 +120,18 @@ def test_a_topic_by_hand_from_creation_to_deletion(page, quiet):
 
 
 def test_formats_and_large_values(page, quiet, topic):
-    large = "x" * 50_000 + "end"
-    for value in (large, binary(encoded(ORDER, DATUM)), '{"id":9223372036854775807,"a":[1.10,{}]}'):
+    long = "x" * 50_000 + "end"
+    for value in (long, binary(encoded(ORDER, DATUM)), '{"id":9223372036854775807,"a":[1.10,{}]}'):
         quiet.call("records/produce", topic=topic, value=value)
     page.goto(f"{quiet.url}/#topic?name={topic}")
     expect(values(page).first.locator(".blue")).to_have_text(["9223372036854775807", "1.10", "{}"])
     expect(values(page).nth(1)).to_contain_text("fe ff ff")
     offsets(page).last.click()
     press(page, "Show more")
-    expect(page.locator("dd").last).to_have_text(large)
+    expect(page.locator("dd").last).to_have_text(long)
     with page.expect_download() as download:
         press(page, "Download value")
-    assert download.value.path().read_text() == large
+    assert download.value.path().read_text() == long
     page.get_by_label("Show as").select_option("hex")
     expect(values(page).first).to_contain_text("7b 22 69 64")
     page.get_by_label("Show as").select_option("avro")
@@ -138,7 +154,7 @@ def test_the_tail_waits_for_a_reader_and_pages_lose_nothing(page, quiet, topic):
     expect(page.get_by_text("130 records")).to_be_visible()
     expect(offsets(page)).to_have_count(10)
     offsets(page).first.click()
-    expect(page.get_by_text("Skipped 70 records")).to_be_visible()
+    expect(page.get_by_text("skipped 70 records")).to_be_visible()
     lines(quiet, topic, range(130, 135))
     expect(values(page).first).to_have_text("n134")
     for button, low, high in (("Older", 35, 85), ("Older", 0, 35), ("Newer", 35, 85), ("Live", 85, 135)):
@@ -148,6 +164,8 @@ def test_the_tail_waits_for_a_reader_and_pages_lose_nothing(page, quiet, topic):
     expect(page.get_by_text("is not a position")).to_be_visible()
     page.get_by_label("From").fill("133")
     expect(values(page)).to_have_text(["n133", "n134"])
+    press(page, "Live")
+    expect(page.get_by_label("From")).to_be_empty()
 
 
 def test_transactions_are_marked_and_only_committed_records_saved(page, quiet, topic):
@@ -168,45 +186,43 @@ def test_transactions_are_marked_and_only_committed_records_saved(page, quiet, t
     expect(values(page)).to_have_text(["c", "aborted b", "a"])
 
 
-def test_ten_million_records(page, quiet, topic):
-    quiet.call("records/produce", topic=topic, value="needle")
-    repeat_batch(quiet, topic, 1000)
-    page.goto(f"{quiet.url}/#topic?name={topic}")
+def test_ten_million_records(page, large):
+    page.goto(f"{large.url}/#topic?name=hay")
     expect(offsets(page).first).to_have_text("10,000,000")
     expect(offsets(page)).to_have_count(50)
     page.get_by_label("From").fill("5,000,123")
     expect(offsets(page).first).to_have_text("5,000,123")
-    assert quiet.call("records/find", topic=topic, text="needle", quick=True)["searched"] < 1_000_000
-    # The search's second step is held back, so that there is time to stop it.
-    held = []
-    page.route("**/find", lambda way: held.append(way) if way.request.post_data_json.get("high") else way.continue_())
-    page.goto(f"{quiet.url}/#topic?name={topic}&text=NEEDLE")
+    assert large.call("records/find", topic="hay", text="needle", quick=True)["searched"] < 1_000_000
+    is_broken = True  # the search gets no further than its first step, so there is time to stop it
+    page.route(
+        "**/find", lambda way: way.abort() if is_broken and way.request.post_data_json.get("high") else way.continue_()
+    )
+    page.goto(f"{large.url}/#topic?name=hay&text=NEEDLE")
     expect(page.get_by_text(re.compile(r"Searched .* of 10 million"))).to_be_visible()
     press(page, "Stop")
     expect(page.get_by_text("Nothing found so far")).to_be_visible()
     press(page, "Search on")
-    page.unroute("**/find")
+    is_broken = False
     expect(values(page)).to_have_text(["needle"])
+    page.unroute_all(behavior="ignoreErrors")
 
 
-def test_ten_thousand_topics(page):
-    with served() as broker:
-        admin = AdminClient({"bootstrap.servers": broker.bootstrap})
-        for first in range(0, 10_000, 2000):
-            topics = [NewTopic(f"many-{number:04}", 1) for number in range(first, first + 2000)]
-            for made in admin.create_topics(topics, request_timeout=120).values():
-                made.result()
-        page.goto(f"{broker.url}/#topics")
-        expect(page.get_by_text("1 to 100 of 10,000")).to_be_visible()
-        links = page.locator("tbody a")
-        expect(links).to_have_count(100)
-        press(page, "Next")
-        expect(links.first).to_have_text("many-0100")
-        page.get_by_label("Topic name").fill("9999")
-        expect(links).to_have_text(["many-9999"])
-        page.goto(f"{broker.url}/#topic?name=Many_7421")
-        expect(page.get_by_text("Did you mean many-7421")).to_be_visible()
-        page.close()
+def test_ten_thousand_topics(page, large):
+    admin = AdminClient({"bootstrap.servers": large.bootstrap, "log_level": 0})
+    for first in range(0, 10_000, 2000):
+        topics = [NewTopic(f"many-{number:04}", 1) for number in range(first, first + 2000)]
+        for made in admin.create_topics(topics, request_timeout=120).values():
+            made.result()
+    page.goto(f"{large.url}/#topics?match=many")
+    expect(page.get_by_text("1 to 100 of 10,000")).to_be_visible()
+    links = page.locator("tbody a")
+    expect(links).to_have_count(100)
+    press(page, "Next")
+    expect(links.first).to_have_text("many-0100")
+    page.get_by_label("Topic name").fill("9999")
+    expect(links).to_have_text(["many-9999"])
+    page.goto(f"{large.url}/#topic?name=Many_7421")
+    expect(page.get_by_text("Did you mean many-7421")).to_be_visible()
 
 
 def test_topics_under_load(page, busy):

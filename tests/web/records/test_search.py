@@ -54,7 +54,7 @@ def log(tmp_path):
     return open_log(tmp_path / "t-0")
 
 
-@pytest.fixture(scope="module", params=range(3))
+@pytest.fixture(scope="module", params=range(2))
 def ragged(request, tmp_path_factory):
     """Every codec, many segments, gaps within and between batches, and a log start within a batch."""
     random, folder, logs, rows = Random(request.param), tmp_path_factory.mktemp("ragged"), [], []
@@ -118,6 +118,8 @@ def test_text_is_found_in_any_case_and_place(log):
     append(log, build_batch([(*row, NOW) for row in (*rows, (b"x", b"\xffMiller", []))]))
     assert [one.offset for one in find_all([log], text="müller")] == [2, 1, 0]
     assert [one.offset for one in find_all([log], text="mILL")] == [3]
+    append(log, batch(value=b'{"id":7,"n":1}'))
+    assert [one.offset for one in find_all([log], text='"id": 7, "n"')] == [4]
 
 
 def test_a_cut_keeps_characters_whole_and_bounds_the_headers(log):

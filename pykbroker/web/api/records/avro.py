@@ -19,7 +19,7 @@ from pykbroker.record.compression import Codec, decompress
 from pykbroker.web.api.records.walk import Content
 
 LARGEST = 1_000_000  # bytes of a schema, of a decompressed container, and of the JSON
-_SECONDS = 2.0  # of CPU time for all values of one answer
+_SECONDS = 1.0  # of CPU time for all values of one answer
 _CALLS, _CALLS_PER_BYTE = 5000, 200
 _LONGEST_DECIMAL = 500  # bytes
 _CONTAINER = b"Obj\x01"
@@ -109,14 +109,14 @@ class AvroReader:
                 return content._replace(avro=_as_json(way()))
             except Exception as error:  # fastavro raises whatever wrong bytes lead to
                 reason = "they end too early" if isinstance(error, EOFError) else f"{error!s:.200}"
-                problem = f"The bytes do not fit the schema: {reason}."
+                problem = f"The bytes cannot be read as Avro: {reason}."
         return content._replace(problem=problem)
 
     def _datum(self, data: bytes, *texts: str) -> Any:
         stream = BytesIO(data)
         datum = self._read(stream, self.schema(*texts))["datum"]
         if stream.tell() < len(data):
-            raise ValueError(f"it explains only {stream.tell():,} of {len(data):,}")
+            raise ValueError(f"the schema explains only {stream.tell():,} of {len(data):,}")
         return datum
 
     def _container(self, data: bytes) -> Any:

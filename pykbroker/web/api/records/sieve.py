@@ -1,10 +1,13 @@
 """Takes the wanted records out of a piece of a log, and decodes as few others as it can."""
 
 import json
+import re
 from bisect import bisect_left
 from collections.abc import Iterator
+from itertools import count
 from typing import NamedTuple
 
+from pykbroker.protocol.primitives import write_varint
 from pykbroker.record.batch import CURRENT_MAGIC, HEADER_SIZE, MAGIC_OFFSET, BatchHeader, iterate_frames, unpack_header
 from pykbroker.record.compression import decompress
 from pykbroker.record.reader import Record, iterate_payload, iterate_records
@@ -13,6 +16,7 @@ from pykbroker.record.varints import read_varint
 # Work is counted in bytes searched. These take about as long as so many bytes.
 _PER_BATCH, _PER_RECORD, _PER_DECODING = 1000, 200, 2000
 _PER_PIECE = 4 << 20
+_MOST_DECODED = 2000  # records of one piece
 
 
 class Wanted:
@@ -20,14 +24,21 @@ class Wanted:
 
     def __init__(self, key: bytes | None = None, text: str = "") -> None:
         self._key = key
+        self._stored_key = bytearray()
+        if key is not None:
+            write_varint(self._stored_key, len(key))
+            self._stored_key += key
         self._text = text.casefold()
         self._is_ascii = text.isascii()
         # Many writers of JSON escape what is not ASCII.
         escaped = [] if self._is_ascii else [json.dumps(one)[1:-1] for one in (text, text.lower(), text.title())]
-        self._spellings = {one.encode().lower() for one in (text, *escaped)}
+        # Text that was copied from the page's JSON has spaces that the record may lack.
+        compact = re.sub(r'(?<=":) |(?<=,) (?=")', "", text)
+        self._spellings = {one.encode().lower() for one in (text, compact, *escaped)}
+        self._in_all_spellings = max(re.split(rb"[^a-z0-9]", text.encode().lower()), key=len)
 
     def may_be_in(self, data: bytes) -> bool:
-        return (self._key is None or self._key in data) and (not self._text or self._has_text(data))
+        return self._stored_key in data and (not self._text or self._has_text(data))
 
     def fits(self, record: Record) -> bool:
         if self._key is not None and record.key != self._key:
@@ -36,7 +47,10 @@ class Wanted:
         return not self._text or any(part and self._has_text(part) for part in (record.key, record.value, *headers))
 
     def _has_text(self, data: bytes) -> bool:
-        if any(map(data.lower().__contains__, self._spellings)):
+        lowered = data.lower()
+        if len(self._spellings) > 1 and self._in_all_spellings not in lowered:
+            return False
+        if any(map(lowered.__contains__, self._spellings)):
             return True
         return not self._is_ascii and self._text in data.decode(errors="replace").casefold()
 
@@ -71,15 +85,15 @@ class Sieve:
     def sift(self, piece: bytes, limit: int) -> list[Hit]:
         """May stop before the piece's end: at `limit` hits, or after much work. Raises KafkaError for damage."""
         hits: list[Hit] = []
-        enough = self.work + _PER_PIECE
+        enough, decoded = self.work + _PER_PIECE, count()
         for position, size in list(iterate_frames(piece))[:: self._direction]:
             batch = piece[position : position + size]
             for hit in self._candidates(batch) if batch[MAGIC_OFFSET] == CURRENT_MAGIC else self._legacy(batch):
                 self.pass_over(hit.record.offset, hit.record.offset)
                 if self._wanted.fits(hit.record):
                     hits.append(hit)
-                    if len(hits) == limit:
-                        return hits
+                if len(hits) == limit or next(decoded) == _MOST_DECODED:
+                    return hits
             if self.work > enough:
                 break
         return hits

@@ -93,7 +93,8 @@ export class Finder {
 
   #begin(isForward, from) {
     this.opened = null;
-    this.page = { rows: [], isForward, low: { ...from }, high: { ...from }, searched: 0, skipped: 0, isSearching: true };
+    const range = { low: { ...from }, high: { ...from } };
+    this.page = { rows: [], isForward, ...range, searched: 0, skipped: 0, isSearching: true };
   }
 
   async #work() {
@@ -133,9 +134,12 @@ export class Finder {
     if (!step.left || page.rows.length === ROWS) page.isSearching = page.isStopped = false;
   }
 
-  // One quick step back from the end, so the cost does not grow with the topic's rate.
+  // One quick step back from the end, so the cost does not grow with the topic's rate. A slow one is rarer.
   async #tail(page) {
+    const began = performance.now();
+    if (began < page.restsUntil) return;
     const step = await this.#ask({ ...this.question, low: page.high, limit: ROWS, quick: true });
+    page.restsUntil = began + Math.min(5000, 20 * (performance.now() - began));
     if (this.isHeld || !this.isLive) return;
     Object.assign(page.high, step.high);
     Object.assign(page, { absent: step.absent, skipped: page.skipped + step.left });

@@ -49,7 +49,7 @@ export function createTopic(view) {
 }
 
 export function deleteTopic({ name, records }) {
-  const loss = h("p", `This deletes the topic, its ${count(records, "record")} and the groups' offsets in it, for good.`);
+  const loss = h("p", `This deletes the topic, its ${count(records, "record")} and the groups' offsets for good.`);
   dialog(`Delete ${name}?`, loss, "Delete", async () => {
     await post("topics/delete", { name });
     toast(`Deleted ${name}.`);
@@ -101,7 +101,7 @@ export function askForSchemas(finder) {
 
 export function save(question) {
   const progress = h("p.dim");
-  const what = h("p", "Saves all committed records that fit the search, up to 200 MB, for ", h("code", "pykbroker load"));
+  const what = h("p", "Saves the committed records of this search, up to 200 MB, for ", h("code", "pykbroker load"));
   const box = dialog("Save records", [what, progress], "Save", async () => {
     let [file, saved, step] = [new Blob(), 0, { left: 1 }];
     while (step.left) {

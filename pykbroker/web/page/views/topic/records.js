@@ -19,6 +19,7 @@ export function records(view, topic, finder) {
   function toggleLive() {
     finder.isLive = false;
     if (!isLive) finder.restart();
+    view.element.querySelector("[name=at]").value = "";
     view.set({ at: null });
   }
   return h("section.records", { "aria-label": "Records" },
@@ -51,7 +52,7 @@ function state(finder) {
   return h("span.dim",
     finder.isOldestFirst ? "Oldest first." : "Newest first.",
     finder.isLive && finder.isHeld && " Paused while you look at a record.",
-    skipped > 0 && ` Skipped ${count(skipped, "record")} to keep up.`);
+    skipped > 0 && ` This view skipped ${count(skipped, "record")} to keep up.`);
 }
 
 function nothing(topic, { page, question, isLive }) {
@@ -83,15 +84,17 @@ function list(view, finder) {
     ["Key", (record) => content(record.key, format === "hex" && format), "mono records-key"],
     ["Value", value, "mono records-value"],
   ];
-  return table("Records", columns, finder.page.rows, { key: idOf, detail: (one) => isOpen(one) && detail(view, finder, one) });
+  const below = (record) => isOpen(record) && detail(view, finder, record);
+  return table("Records", columns, finder.page.rows, { key: idOf, detail: below });
 }
 
 function detail(view, finder, { transaction }) {
   const { name: topic, format } = view.query;
   const { partition, offset, key, value, headers, ...record } = finder.opened;
-  const part = (title, field, as = format === "hex" && format) => [h("dt", title), h("dd", h("pre", content(field, as, true)))];
+  const part = (title, field, as = format === "hex" && format) =>
+    [h("dt", title), h("dd", h("pre", content(field, as, true)))];
   const readers = (words, isPast) => {
-    const names = finder.groups.filter((one) => one.offset > offset === isPast).map((one) => one.group);
+    const names = finder.groups.filter((one) => (one.offset > offset) === isPast).map((one) => one.group);
     return names.length > 0 && [words, some(names, groupLink, 20)];
   };
   async function saveValue() {
@@ -105,7 +108,7 @@ function detail(view, finder, { transaction }) {
       value ? [bytes(value.size), value.avro && " of Avro"] : "a tombstone, which tells readers to forget the key",
       record.compression,
       transaction && `transaction ${transaction}`,
-      readers("past it: ", true),
+      readers("groups past it: ", true),
       readers("not past it yet: ", false)),
     h("dl", part("Key", key), headers.map(([name, one]) => part(`Header ${name}`, one)), part("Value", value, format)),
     h("div.tools",

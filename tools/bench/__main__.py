@@ -9,12 +9,24 @@ from functools import partial
 from itertools import count
 from pathlib import Path
 
-from tools.bench import cluster, clusters, compaction, kit, page, partitions, report, restarts, secured, suites
+from tools.bench import (
+    cluster,
+    clusters,
+    commands,
+    compaction,
+    kit,
+    page,
+    partitions,
+    report,
+    restarts,
+    secured,
+    suites,
+)
 from tools.bench.processes import Broker, Kafka, Pykbroker, compile_pykbroker
 
 Makers = dict[str, Callable[[], Broker]]
 Starters = dict[str, Callable[[Path], Broker]]  # on a folder, new or old
-ALONE = (kit.NAME, page.NAME)  # each has a table of its own
+ALONE = (kit.NAME, page.NAME, commands.NAME)  # each has a table of its own
 ALL = (*suites.NAMES, compaction.NAME, restarts.NAME, partitions.NAME, cluster.NAME, secured.NAME, *ALONE)
 CLUSTERS: dict[str, Callable[[Path], clusters.Brokers]] = {"pykbroker": clusters.Ours, "kafka": clusters.Real}
 
@@ -136,6 +148,21 @@ def page_table(rounds: int, connections: int) -> str:
     return report.table(noted.results, page.TARGETS)
 
 
+def commands_table(rounds: int, only: str | None) -> str:
+    """Our commands and Kafka's tools speak to the same pykbroker, so that only the clients differ."""
+    print(commands.NAME, flush=True)
+    noted = Rounds([only] if only else ["pykbroker", "kafka"])
+    with tempfile.TemporaryDirectory(prefix="pykbroker-bench-") as folder:
+        broker = Pykbroker(Path(folder))
+        try:
+            for number in range(rounds + 1):
+                for name in noted.results:
+                    noted.note(name, number, commands.measure(broker.bootstrap, with_java=name == "kafka"))
+        finally:
+            broker.stop()
+    return report.table(noted.results, {})
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(prog="tools/dev.py bench", description=__doc__)
     parser.add_argument("suites", nargs="*", metavar="SUITE", help=f"{', '.join(ALL)} (up to {suites.NAMES[-1]})")
@@ -154,6 +181,8 @@ def main() -> int:
         print("\n" + kit_table(arguments.rounds))
     if page.NAME in arguments.suites:
         print("\n" + page_table(arguments.rounds, arguments.connections))
+    if commands.NAME in arguments.suites:
+        print("\n" + commands_table(arguments.rounds, arguments.only))
     if arguments.suites and set(arguments.suites) <= set(ALONE):
         return 0
     with tempfile.TemporaryDirectory(prefix="pykbroker-bench-", ignore_cleanup_errors=True) as folder:

@@ -13,7 +13,7 @@ def table(results: Results, targets: Mapping[str, str]) -> str:
         f"{'median of the counted rounds':46}" + "".join(f"{name:>13}" for name in names) + f"{'ratio':>8}  target"
     ]
     for figure in results[names[0]]:
-        medians = [statistics.median(results[name][figure]) for name in names]
+        medians = [statistics.median(results[name][figure]) for name in names if figure in results[name]]
         ratio = medians[0] / medians[1] if len(medians) > 1 and medians[1] else None
         target = targets.get(figure, "")
         lines.append(

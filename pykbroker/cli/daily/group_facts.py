@@ -54,7 +54,7 @@ def find(kafka: Kafka, names: list[str] | None = None) -> dict[str, Group]:
         if names:
             raise
     # A user who may describe the cluster is told the names of all groups, but not more of each.
-    found = {}
+    found: dict[str, Group] = {}
     for name, row in rows.items():
         try:
             found |= _described(kafka, {name: row})

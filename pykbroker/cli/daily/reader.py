@@ -69,7 +69,7 @@ class Reader:
         """Raises Failure if the end does not come nearer."""
         if not gaps.join(self._consumer, _JOIN_MS):
             raise Failure("joining the group took too long: its coordinator is gone, or a rebalance does not end")
-        records = []
+        records: list[Any] = []
         for partition, batch in self._consumer.poll(_POLL_MS, min(most, _MOST_AT_ONCE)).items():
             kept = batch if self._ends is None else [one for one in batch if one.offset < self._ends.get(partition, 0)]
             if len(kept) < len(batch):

@@ -9,7 +9,7 @@ import pytest
 from confluent_kafka import Producer
 from kafka import codec
 
-from pykbroker.cli.daily import reader
+from pykbroker.cli.daily import reader, topic_facts
 
 pytestmark = pytest.mark.own_broker
 ROW = '{"id":"é","n":"1"}'
@@ -52,6 +52,14 @@ def test_what_the_broker_refuses_is_told(cli):
     assert "larger than max.message.bytes of t allows; 500 records written" in cli("produce t a", 1)
     assert "t has no partition 1" in cli("produce t a -p 1", 1)
     assert "'a b' cannot be a topic" in cli("produce 'a b' a", 1)
+
+
+def test_a_batch_over_a_limit_that_the_user_may_not_see(cli, monkeypatch):
+    cli("topics create t -c max.message.bytes=1kB")
+    monkeypatch.setattr(topic_facts, "configs", lambda *_, **__: {})
+    Path("a").write_text("".join(f"{number}\n" for number in range(500)))
+    assert cli.json("produce t a")["records"] == 500
+    assert cli("consume t -e") == Path("a").read_text()
 
 
 def test_positions_and_filters(cli, kit):

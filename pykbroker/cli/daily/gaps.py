@@ -1,5 +1,6 @@
 """What kafka-python 3.0 lacks, added on its own connections so that TLS and logins still apply."""
 
+from contextlib import suppress
 from types import SimpleNamespace
 from typing import Any, Self
 
@@ -76,6 +77,13 @@ def describe_group(admin: Any, kind: str, name: str) -> Any:
     """A group of a type in DESCRIBED, as its coordinator tells it."""
     coordinator = admin._manager.run(admin._find_coordinator_id, name)
     return _send(admin, _Describe(kind, name), coordinator).groups[0]
+
+
+def flush(producer: Any, timeout: float) -> None:
+    """KafkaProducer.flush() gives up on a batch that is split because the broker found it too large."""
+    while producer._accumulator._incomplete.all():
+        with suppress(errors.UnknownError):
+            producer.flush(timeout)
 
 
 def is_refused(record: NewRecord) -> bool:

@@ -31,6 +31,8 @@ def run(kafka: Kafka, options: Namespace) -> None:
             for one in _read(file, options)
         )
     writer.report(options)
+    if options.key and options.file.lower().endswith(_TABLES):
+        remark(f"All records have the key {os.fsdecode(options.key)!r}; --key FIELD takes each from a field.")
 
 
 def _read(file: source.File, options: Namespace) -> Iterator[NewRecord]:

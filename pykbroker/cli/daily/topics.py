@@ -84,7 +84,10 @@ def _describe(kafka: Kafka, options: Namespace) -> None:
         head = ["partition", "start", "end", "size", "leader", "replicas", "in sync"]
         table([head, *map(_partition, report["partitions"])], figures=(0, 1, 2, 4))
         print()
-        rows = [["config", _config(name, value)] for name, value in configs.items()] or [["config", "the defaults"]]
+        rows = [["config", _config(name, value)] for name, value in configs.items()]
+        if not rows:
+            is_told = topic_facts.configs(kafka, topic.name, with_defaults=True)
+            rows = [["config", "the defaults" if is_told else "the broker does not tell"]]
         readers = ", ".join(map(words.name, report["groups"])) or "no group"
         table([*rows, ["written by", _writers(producers)], ["read by", readers]])
 

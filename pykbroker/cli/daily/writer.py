@@ -91,7 +91,7 @@ class Writer:
             self._written += 1
 
     def _flush(self) -> None:
-        self._producer.flush(self._kafka.patience + _LAST_FLUSH_SECONDS)
+        gaps.flush(self._producer, self._kafka.patience + _LAST_FLUSH_SECONDS)
         self._waiting_bytes = 0
         if self._error:
             raise self._error
@@ -105,7 +105,7 @@ class Writer:
 
     def _settle(self) -> str:
         try:
-            self._producer.flush(_LAST_FLUSH_SECONDS)
+            gaps.flush(self._producer, _LAST_FLUSH_SECONDS)
         except errors.KafkaTimeoutError:
             return f"at least {words.count(self._written, 'record')} written"
         return f"{words.count(self._written, 'record')} written"

@@ -1,5 +1,6 @@
 """A partition's leader tells of a group's position although another broker coordinates the group."""
 
+import re
 import time
 from contextlib import closing
 
@@ -27,10 +28,11 @@ def kafka(kafka_cluster):
 
 def wait_for(kafka, one, rule):
     deadline = time.monotonic() + 30
-    while rule not in (events := told(kafka)):
+    # The clock is not advanced until the coordinators have answered, so that their question cannot time out.
+    while not re.search(r"^(why|perhaps): Group", kafka.report(), re.MULTILINE):
         assert time.monotonic() < deadline
         one.poll(0.2)
-    return events[rule]
+    return told(kafka)[rule]
 
 
 @both_protocols

@@ -32,9 +32,12 @@ class Cluster(NamedTuple):
     page: str
     process: Popen[str]
 
+    def connection(self) -> closing[HTTPConnection]:
+        return closing(HTTPConnection(self.page.removeprefix("http://"), timeout=PATIENCE))
+
     def command(self, verb: str, broker: int) -> None:
         """`verb`: kill, stop or start. Raises DemoError, OSError."""
-        with closing(HTTPConnection(self.page.removeprefix("http://"), timeout=PATIENCE)) as connection:
+        with self.connection() as connection:
             connection.request("POST", f"/api/{verb}", json.dumps({"id": broker}), {"Content-Type": "application/json"})
             with connection.getresponse() as response:
                 if response.status != 200:
@@ -64,6 +67,9 @@ def started(port: int, http_port: int) -> Iterator[Cluster]:
             cause = log.read().decode(errors="replace").strip().rpartition("\n")[2].removeprefix("pykbroker: ")
             raise DemoError(f"The brokers did not start: {cause or f'exit code {child.returncode}'}")
         cluster = Cluster(ready.split()[-1], http.split()[-1].rstrip("/"), child)
+        # The HTTP port loads its code at the first connection; it can do so while the shop opens.
+        with suppress(OSError), cluster.connection() as connection:
+            connection.connect()
         yield cluster
         # An orderly stop takes seconds, to save data that is about to go. If killing fails, that stop still follows.
         if child.poll() is None:

@@ -1,5 +1,6 @@
 """pykbroker demo: its options, its start and end, and the terminal."""
 
+import errno
 import logging
 import os
 import re
@@ -7,11 +8,11 @@ import shutil
 import stat
 import sys
 import textwrap
+import threading
 import time
 from argparse import Namespace
 from collections.abc import Iterator
 from contextlib import closing
-from threading import Thread
 from typing import TYPE_CHECKING
 
 from pykbroker.cli.daily.library import lack
@@ -47,6 +48,7 @@ def _run(options: Namespace) -> int:
     from pykbroker.demo.stage import Stage
 
     logging.getLogger("kafka").setLevel(logging.CRITICAL + 1)  # clients log each retry while a broker is down
+    threading.excepthook = _report_crash
     _say("Starting three brokers and a shop…")
     try:
         with started(options.port, options.http_port) as cluster, closing(Stage(cluster)) as stage:
@@ -58,6 +60,12 @@ def _run(options: Namespace) -> int:
         print(f"pykbroker demo: {error}", file=sys.stderr)
         return 1
     return code
+
+
+def _report_crash(crash: threading.ExceptHookArgs) -> None:
+    # On Windows, closing a kafka-python client can end its network thread with this error.
+    if getattr(crash.exc_value, "errno", None) != errno.ENOTSOCK:
+        threading.__excepthook__(crash)
 
 
 def _greet(stage: "Stage", *, opens_browser: bool) -> None:
@@ -77,7 +85,7 @@ def _greet(stage: "Stage", *, opens_browser: bool) -> None:
     )
     if opens_browser and os.isatty(0) and sys.stdout.isatty():
         # Some browsers return only when they are closed.
-        Thread(target=open_browser, args=[stage.cluster.page], daemon=True).start()
+        threading.Thread(target=open_browser, args=[stage.cluster.page], daemon=True).start()
 
 
 def _converse(stage: "Stage") -> int:

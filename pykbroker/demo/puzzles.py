@@ -31,7 +31,7 @@ def plant(stage: Stage, number: int) -> Answer:
     group, topic, make, _ = PUZZLES[number]
     _clear(stage, topic)
     yield make(stage, group, topic)
-    yield f"Why? In a few seconds a card turns red; click it: {stage.link('now')}"
+    yield f"Why? In about 10 s a card turns red; click it: {stage.link('now')}"
     yield f"When you know, type `mend {number}`."
 
 

@@ -79,10 +79,10 @@ def kill(stage: Stage, broker: int | None, verb: str = "kill") -> Answer:
         )
     before = _leaders(stage)
     broker = broker or before.get(0, BROKERS[0])
-    began, placed = time.monotonic(), len(stage.shop.placed)
     stage.hang_up()
     stage.cluster.command(verb, broker)
-    yield f"Broker {broker} {'is dead, as after a crash' if verb == 'kill' else 'has stopped'}. The shop sells on…"
+    began, placed = time.monotonic(), len(stage.shop.placed)
+    yield f"Broker {broker} {'is dead, as after a crash' if verb == 'kill' else 'has stopped'}. The shop keeps selling…"
     stage.wait("new leaders", lambda: broker not in stage.live_brokers() | set(_leaders(stage).values()))
     for number, leader in _leaders(stage).items():
         if before.get(number) == broker:

@@ -21,7 +21,7 @@ from pykbroker.why.positions import Identified, Start
 from pykbroker.why.view import of_classic
 
 LOG = logging.getLogger("pykbroker.why")
-_TIMEOUT = 5.0  # seconds
+_TIMEOUT = 15.0  # seconds
 _MOST_GROUPS = 200  # with members, of one coordinator
 _AT_ONCE = 10  # groups in one answer, which is decoded on the broker's loop
 _Holding = tuple[str, str, TopicPartition]  # client id, host, partition

@@ -1,16 +1,15 @@
 """The demo's three brokers: a child process that stops and removes its data when this process ends, in whatever way."""
 
-import json
 import os
 import sys
 from collections.abc import Iterator
-from contextlib import ExitStack, closing, contextmanager, suppress
-from http.client import HTTPConnection
+from contextlib import ExitStack, contextmanager, suppress
 from subprocess import PIPE, Popen
 from tempfile import TemporaryFile
 from typing import NamedTuple
 
 from pykbroker.system.processes import python_apart
+from pykbroker.web.telling.client import Client, NoAnswer
 
 BROKERS = (1, 2, 3)
 PATIENCE = 60.0  # seconds for which a command waits for its effect
@@ -32,16 +31,16 @@ class Cluster(NamedTuple):
     page: str
     process: Popen[str]
 
-    def connection(self) -> closing[HTTPConnection]:
-        return closing(HTTPConnection(self.page.removeprefix("http://"), timeout=PATIENCE))
+    def ask(self, path: str, body: object = None) -> None:
+        """Raises DemoError."""
+        try:
+            Client(self.page, None, PATIENCE).ask(path, body)
+        except NoAnswer as error:
+            raise DemoError(f"That failed: {error}.") from error
 
     def command(self, verb: str, broker: int) -> None:
-        """`verb`: kill, stop or start. Raises DemoError, OSError."""
-        with self.connection() as connection:
-            connection.request("POST", f"/api/{verb}", json.dumps({"id": broker}), {"Content-Type": "application/json"})
-            with connection.getresponse() as response:
-                if response.status != 200:
-                    raise DemoError(f"Could not {verb} broker {broker}: {json.load(response)['message']}")
+        """`verb`: kill, stop or start. Raises DemoError."""
+        self.ask(f"/{verb}", {"id": broker})
 
 
 @contextmanager
@@ -67,12 +66,10 @@ def started(port: int, http_port: int) -> Iterator[Cluster]:
             cause = log.read().decode(errors="replace").strip().rpartition("\n")[2].removeprefix("pykbroker: ")
             raise DemoError(f"The brokers did not start: {cause or f'exit code {child.returncode}'}")
         cluster = Cluster(ready.split()[-1], http.split()[-1].rstrip("/"), child)
-        # The HTTP port loads its code at the first connection; it can do so while the shop opens.
-        with suppress(OSError), cluster.connection() as connection:
-            connection.connect()
+        cluster.ask("/events")  # the HTTP port loads its code now, and not when somebody waits for it
         yield cluster
         # An orderly stop takes seconds, to save data that is about to go. If killing fails, that stop still follows.
         if child.poll() is None:
-            with suppress(DemoError, OSError):
+            with suppress(DemoError):
                 for broker in BROKERS:
                     cluster.command("kill", broker)

@@ -11,8 +11,8 @@ wire/            copies of requests for people who watch them; loaded only then
 diagnosis        finds and runs the rules
 episodes, event  told once, counted, ended; and how people and programs get them
 why_loop         the task, and the lines in the log
-coordinators_loop  asks other brokers for the group of a consumer that a rule suspects
 
 Shared by several rules: positions and fetch_positions (what a fetch reads, and for which group), batches and sender
 (what a producer sent), error_rows (the errors in any answer), refusal_rule (clients that are not let in).
+In a cluster, coordinators_loop asks other brokers for the group of a consumer whose start (starts) a rule suspects.
 """

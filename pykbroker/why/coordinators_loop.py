@@ -17,7 +17,7 @@ from pykbroker.protocol.messages.consumer_group_describe import ConsumerGroupDes
 from pykbroker.protocol.messages.describe_groups import DescribeGroupsRequest
 from pykbroker.protocol.messages.list_groups import ListGroupsRequest
 from pykbroker.protocol.messages.offset_fetch import OffsetFetchRequest
-from pykbroker.why.positions import Identified, Start
+from pykbroker.why.starts import Identified, Start
 from pykbroker.why.view import of_classic
 
 LOG = logging.getLogger("pykbroker.why")

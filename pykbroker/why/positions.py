@@ -9,38 +9,18 @@ from collections.abc import Iterator
 from itertools import islice
 from typing import ClassVar, NamedTuple
 
-from pykbroker.ids import TopicPartition, Uuid
+from pykbroker.ids import TopicPartition
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.why.recent import Recent
 from pykbroker.why.requests import Answered, Asked, Closed, Peer
 from pykbroker.why.rule import Rule, Said
+from pykbroker.why.starts import Identified, Start
 from pykbroker.why.view import View
 
 LATEST, EARLIEST = -1, -2  # timestamps of ListOffsets
 _MOST_ROWS = 64  # partitions of one request that are followed
 _MOST_KEPT = 1000
 _LONGEST_START = 10.0  # seconds from OffsetFetch to the first Fetch
-
-
-class Start(NamedTuple):
-    """A consumer's first Fetch of a partition. `reset`: LATEST or EARLIEST, or None at a committed offset.
-
-    `group` is empty for a stranger."""
-
-    group: str
-    peer: Peer
-    partition: TopicPartition
-    topic_id: Uuid
-    offset: int
-    reset: int | None
-
-
-class Identified(NamedTuple):
-    """The coordinators' answer about a stranger. `committed`: the group's offsets in the topic, by partition."""
-
-    start: Start
-    group: str
-    committed: dict[int, int]
 
 
 class Fetched(NamedTuple):

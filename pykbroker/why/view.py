@@ -12,7 +12,7 @@ if TYPE_CHECKING:
     from pykbroker.coordinator.group.groups import Group
     from pykbroker.metadata.image import MetadataImage
     from pykbroker.services import Services
-    from pykbroker.why.positions import Start
+    from pykbroker.why.starts import Start
 
 
 class Member(NamedTuple):

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from pykbroker.services import Services
     from pykbroker.why.diagnosis import Diagnosis
     from pykbroker.why.episodes import Episode
-    from pykbroker.why.positions import Start
+    from pykbroker.why.starts import Start
     from pykbroker.why.view import View
 
 LOG = logging.getLogger("pykbroker.why")

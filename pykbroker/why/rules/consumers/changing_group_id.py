@@ -4,10 +4,11 @@ import re
 
 from pykbroker.ids import Uuid
 from pykbroker.why import words
-from pykbroker.why.positions import EARLIEST, Fetched, PositionRule, Start
+from pykbroker.why.positions import EARLIEST, Fetched, PositionRule
 from pykbroker.why.recent import Recent
 from pykbroker.why.requests import Peer
 from pykbroker.why.rule import Said, Sentence
+from pykbroker.why.starts import Start
 from pykbroker.why.view import View
 
 _WINDOW = 600.0  # seconds

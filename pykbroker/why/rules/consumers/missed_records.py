@@ -5,10 +5,11 @@ from typing import NamedTuple
 from pykbroker.ids import TopicPartition
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.why import words
-from pykbroker.why.positions import Fetched, PositionRule, Start
+from pykbroker.why.positions import Fetched, PositionRule
 from pykbroker.why.recent import Recent
 from pykbroker.why.requests import Peer
 from pykbroker.why.rule import Over, Said, Sentence
+from pykbroker.why.starts import Start
 from pykbroker.why.view import View
 
 _LEAST_SHOWN = 3.0  # seconds, so that a record which arrives at once does not keep the loss from being told

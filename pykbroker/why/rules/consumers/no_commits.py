@@ -3,10 +3,11 @@
 from pykbroker.ids import Uuid
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.why import words
-from pykbroker.why.positions import EARLIEST, Fetched, PositionRule, Start
+from pykbroker.why.positions import EARLIEST, Fetched, PositionRule
 from pykbroker.why.recent import Recent
 from pykbroker.why.requests import Asked
 from pykbroker.why.rule import Over, Said, Sentence
+from pykbroker.why.starts import Start
 from pykbroker.why.view import View
 
 _COMMITS = (ApiKey.OFFSET_COMMIT, ApiKey.TXN_OFFSET_COMMIT)

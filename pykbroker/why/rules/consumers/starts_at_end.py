@@ -4,10 +4,11 @@ from typing import NamedTuple
 
 from pykbroker.ids import TopicPartition, Uuid
 from pykbroker.why import words
-from pykbroker.why.positions import LATEST, Fetched, PositionRule, Start
+from pykbroker.why.positions import LATEST, Fetched, PositionRule
 from pykbroker.why.recent import Recent
 from pykbroker.why.requests import Peer
 from pykbroker.why.rule import Over, Said, Sentence
+from pykbroker.why.starts import Start
 from pykbroker.why.view import View
 
 _QUIET = 5.0  # seconds

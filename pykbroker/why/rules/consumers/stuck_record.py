@@ -4,9 +4,10 @@ from dataclasses import dataclass
 
 from pykbroker.ids import Uuid
 from pykbroker.why import words
-from pykbroker.why.positions import Fetched, PositionRule, Start, committed_now
+from pykbroker.why.positions import Fetched, PositionRule, committed_now
 from pykbroker.why.recent import Recent
 from pykbroker.why.rule import Over, Said, Sentence
+from pykbroker.why.starts import Start
 from pykbroker.why.view import View
 
 _LEAST_DELIVERIES = 5

@@ -37,7 +37,10 @@ VIEWS = {
 }
 TARGETS = {f"{view}: requests/s": "≥ 0.9" for view in VIEWS}
 PARTITIONS = 10
-IN_FLIGHT = 400  # requests of all connections, so that the broker has work while the browser has the load's core
+IN_FLIGHT = 8000  # requests of all connections, so that the broker has work while the browser has the load's core
+BURSTS = 2  # under way on each connection
+LONGEST_BURST = 500  # requests that the buffers of a socket take at once
+PAUSE = 0.005  # seconds in which answers gather, so that the load needs few system calls
 WARM_UP = 1.0  # seconds
 SECONDS = 6.0  # a multiple of the page's intervals
 FIND, COMMIT = 4, 8  # versions
@@ -61,13 +64,14 @@ class Loaded:
         self.url = self.broker.process.stdout.readline().split()[-1]
         self.topic = loads.new_topic(self.broker.address, PARTITIONS)
         self._poller = stack.enter_context(select.epoll())
-        self._depth = max(1, IN_FLIGHT // connections)
-        self._lines = {}
-        requests = self._requests()
-        for number in range(connections):
+        frames, answer_sizes = zip(*self._requests(), strict=True)
+        times = max(1, min(IN_FLIGHT // BURSTS // connections, LONGEST_BURST) // len(frames))
+        self._burst, self._burst_length = b"".join(frames) * times, len(frames) * times
+        self._answers_size: int = sum(answer_sizes) * times
+        self._connections = {}
+        for _ in range(connections):
             connection = stack.enter_context(connect(self.broker.address))
-            request, answer_size = requests[number % len(requests)]
-            self._lines[connection.fileno()] = connection, request * self._depth, answer_size * self._depth
+            self._connections[connection.fileno()] = connection
             self._poller.register(connection, select.EPOLLIN)
 
     def _requests(self) -> list[tuple[bytes, int]]:
@@ -77,33 +81,31 @@ class Loaded:
             group_id=GROUP, topics=[OffsetCommitRequestTopic(name=self.topic, partitions=rows)]
         )
         frames = [produce_frame(self.topic, partition, batch_of(1, 10)) for partition in range(8)]
-        frames[2:2] = [frame(ApiKey.OFFSET_COMMIT, COMMIT, commit), metadata_frame(self.topic)]
+        frames += [frame(ApiKey.OFFSET_COMMIT, COMMIT, commit), metadata_frame(self.topic)]
         with Wire(self.broker.address) as wire:
             wire.ask(frame(ApiKey.FIND_COORDINATOR, FIND, FindCoordinatorRequest(coordinator_keys=[GROUP])))
             return [(one, 4 + len(wire.ask(one))) for one in frames]
 
     def run(self, seconds: float) -> Run:
         cpu, began = self.broker.cpu_seconds(), time.monotonic()
-        answered, buffer, missing = 0, bytearray(1 << 16), {}
-        for number, (connection, requests, size) in self._lines.items():
-            connection.sendall(requests)
-            missing[number] = size
-        while missing:
+        buffer, bursts = bytearray(1 << 18), BURSTS * len(self._connections)
+        missing = dict.fromkeys(self._connections, BURSTS * self._answers_size)
+        for connection in self._connections.values():
+            connection.sendall(self._burst * BURSTS)
+        while any(missing.values()):
+            time.sleep(PAUSE)
             if not (ready := self._poller.poll(loads.PATIENCE)):
                 raise TimeoutError("the broker does not answer")
             goes_on = time.monotonic() < began + seconds
             for number, _ in ready:
-                connection, requests, size = self._lines[number]
-                if not (received := connection.recv_into(buffer)):
+                if not (received := self._connections[number].recv_into(buffer)):
                     raise ConnectionError("the broker closed a connection")
-                if left := missing.pop(number) - received:
-                    missing[number] = left
-                    continue
-                answered += self._depth
-                if goes_on:
-                    connection.sendall(requests)
-                    missing[number] = size
-        return Run(answered, time.monotonic() - began, self.broker.cpu_seconds() - cpu)
+                missing[number] -= received
+                while goes_on and missing[number] <= (BURSTS - 1) * self._answers_size:
+                    self._connections[number].sendall(self._burst)
+                    missing[number] += self._answers_size
+                    bursts += 1
+        return Run(bursts * self._burst_length, time.monotonic() - began, self.broker.cpu_seconds() - cpu)
 
 
 def round_of(connections: int) -> Iterator[tuple[str, dict[str, float]]]:

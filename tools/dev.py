@@ -27,6 +27,7 @@ NEED_JAVA = (
     "disk",
     "cluster",
     "mixed_cluster",
+    "commands/test_beside_kafkas_tools.py",
     "test_transactions_handover.py",
     "test_consumer_groups_handover.py",
 )
@@ -43,8 +44,8 @@ TWO = ("-n", "2")
 TWO_BY_FILES = (*TWO, "--dist", "loadfile", "--no-loadscope-reorder")
 ALONE = ("-n", "0")
 # What shows whether a version of pykbroker's own dependencies will do: tasks, sockets, records and a broker in all
-# codecs.
-OWN_DEPENDENCIES = ("tests/record", "tests/network")
+# codecs, and Avro.
+OWN_DEPENDENCIES = ("tests/record", "tests/network", "tests/web/records/test_avro.py")
 EVERY_CODEC = "compat_tests/confluent/test_confluent.py::test_every_codec_round_trips"
 # What tests the modules that can be compiled.
 COMPILED = ("tests/handlers", "tests/log", "tests/network", "tests/protocol", "tests/record", "tests/replica")

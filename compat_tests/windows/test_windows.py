@@ -4,6 +4,7 @@ import json
 import os
 import time
 from contextlib import closing
+from http.client import HTTPConnection
 from itertools import islice
 
 import pytest
@@ -85,6 +86,17 @@ class TestOneBroker:
             assert [record.value for record in islice(consumer, len(VALUES))] == VALUES
             consumer.commit()
             assert consumer.committed(TopicPartition(topic, 0)) == len(VALUES)
+
+    def test_the_commands_and_the_page(self, served, topic, tmp_path):
+        (file := tmp_path / "Zoë.csv").write_text("id;name\r\n7;Zoë\r\n", "utf-16")
+        run("-m", "pykbroker", "produce", topic, wine.path(file), "-b", served.bootstrap)
+        printed = run("-m", "pykbroker", "consume", topic, "-e", "-b", served.bootstrap)
+        assert json.loads(printed) == {"id": "7", "name": "Zoë"}
+        address = served.expect(r"The page is at http://(\S+)\s")[1]
+        with closing(HTTPConnection(address, timeout=SECONDS * 2)) as connection:
+            for path, text in (("/page/views/now.js", "import"), ("/api/flow", topic), ("/metrics", topic)):
+                connection.request("GET", path)
+                assert text in connection.getresponse().read().decode()
 
     def test_a_deleted_topic_leaves_the_disk_and_its_name_is_free(self, clients, data, topic):
         clients.create(topic)

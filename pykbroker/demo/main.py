@@ -1,6 +1,5 @@
 """pykbroker demo: its options, its start and end, and the terminal."""
 
-import errno
 import logging
 import os
 import re
@@ -15,7 +14,7 @@ from collections.abc import Iterator
 from contextlib import closing
 from typing import TYPE_CHECKING
 
-from pykbroker.cli.daily.library import lack
+from pykbroker.cli.daily.library import hush_closing, lack
 from pykbroker.cli.output import is_coloured, run_quietly
 from pykbroker.cli.parser import Parser
 
@@ -48,7 +47,7 @@ def _run(options: Namespace) -> int:
     from pykbroker.demo.stage import Stage
 
     logging.getLogger("kafka").setLevel(logging.CRITICAL + 1)  # clients log each retry while a broker is down
-    threading.excepthook = _report_crash
+    hush_closing()
     _say("Starting three brokers and a shop…")
     try:
         with started(options.port, options.http_port) as cluster, closing(Stage(cluster)) as stage:
@@ -60,12 +59,6 @@ def _run(options: Namespace) -> int:
         print(f"pykbroker demo: {error}", file=sys.stderr)
         return 1
     return code
-
-
-def _report_crash(crash: threading.ExceptHookArgs) -> None:
-    # On Windows, closing a kafka-python client can end its network thread with this error.
-    if getattr(crash.exc_value, "errno", None) != errno.ENOTSOCK:
-        threading.__excepthook__(crash)
 
 
 def _greet(stage: "Stage", *, opens_browser: bool) -> None:

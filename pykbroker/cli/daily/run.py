@@ -25,6 +25,7 @@ def _run(command: str, options: Namespace) -> int:
         raise Failure(lack)
     from pykbroker.cli.daily.connection import connected
 
+    library.hush_closing()
     module, _, function = command.partition(":")
     with connected(options) as kafka:
         getattr(import_module(f"pykbroker.cli.daily.{module}"), function)(kafka, options)

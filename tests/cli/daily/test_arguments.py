@@ -20,7 +20,7 @@ def old_library(monkeypatch):
 
 def test_an_old_kafka_python_is_named(capsys):
     assert main(["topics"]) == 1
-    assert "needs kafka-python 3, but 2.2.15 is installed: run `pip install" in capsys.readouterr().err
+    assert "needs kafka-python 3.0.12, but 2.2.15 is installed: run `pip install" in capsys.readouterr().err
 
 
 @pytest.mark.parametrize(

@@ -51,7 +51,7 @@ def test_a_view_is_accessible_fits_a_phone_and_uses_the_documented_api(page, bus
     page.evaluate((check.parent / "node_modules/axe-core/axe.min.js").read_text())
     for name, scheme, width in ((view, "light", 1280), (f"{view}-phone", "dark", 375)):
         page.emulate_media(color_scheme=scheme)
-        page.set_viewport_size({"width": width, "height": 640})
+        page.set_viewport_size({"width": width, "height": 340 if name == "now" else 720})
         if folder := os.environ.get("PYKBROKER_SCREENSHOTS"):
             page.screenshot(path=Path(folder, f"{name}.png"))
         assert page.evaluate(check.read_text()) == []

@@ -23,7 +23,7 @@ class Fresh(Dispatcher):
 
         def load_with_another_handler(row: ServedApi) -> None:
             load(row)
-            row.handle = lambda *_: HeartbeatResponse(throttle_time_ms=self.row.requests)
+            row.handle = lambda *_: HeartbeatResponse(throttle_time_ms=sum(self.row.requests))
 
         monkeypatch.setattr(ServedApi, "load", load_with_another_handler)
 

@@ -27,6 +27,8 @@ NOT_OBEYING = {
     "validate_group.py",
     "validate_node.py",
 }
+# These write and read the settings of clients, which have names in common with the broker's.
+OF_CLIENTS = {"client_config.py", "client_files.py"}
 # What a config is read from; other objects have fields of the same names.
 CONFIGS = ("config", "static", "current", "topic", "group", "schedule")
 
@@ -38,11 +40,9 @@ def obeyed() -> frozenset[str]:
 
 
 def is_obeying(path: Path) -> bool:
-    if path.name == "client_files.py":  # settings of clients, which have names in common with the broker's
+    if path.name in OF_CLIENTS:
         return False
     folders = path.relative_to(PACKAGE).parts[:-1]
-    if path.name == "client_files.py":  # the names are those of clients' settings
-        return False
     if folders == ("config", "sources"):
         return path.name == "providers.py"
     return folders[:1] != ("protocol",) and (folders != ("config",) or path.name not in NOT_OBEYING)

@@ -23,6 +23,8 @@ SETTINGS = (
 TIMEOUT = 30  # seconds until a broker that does not answer has failed
 MIB = 1024 * 1024
 MOST_GROWTH = 48 * MIB  # what one hostile request may cost at its peak, unless the test says why it may be more
+# Lines that no request of a test has caused: how busy the broker is, ends of groups, sentences, the page's address.
+LATE = (" slow: ", "coordinator.group", "why: ", "http: The page is at ")
 
 
 class WatchedBroker:
@@ -47,10 +49,10 @@ class WatchedBroker:
         return self.process.bootstrap
 
     def log(self) -> list[str]:
-        """Lines since the last call, but for those that come late: how busy it is, ends of groups, rules' sentences."""
+        """Lines since the last call, but for those that come late."""
         text = self.process.errors.read_text()
         lines, self._read = text[self._read :].splitlines(), len(text)
-        return [line for line in lines if not any(sign in line for sign in (" slow: ", "coordinator.group", "why: "))]
+        return [line for line in lines if not any(sign in line for sign in LATE)]
 
     def has_told(self, text: str) -> bool:
         return text in self.process.errors.read_text()

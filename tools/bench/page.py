@@ -1,7 +1,8 @@
 """What an open page costs a broker that is saturated with small requests. Needs Linux, two cores and Chromium.
 
-A broker goes on sampling for minutes after its page was closed. So there are two brokers, of which one never has its
-page opened. They take turns on one core, and the browser shares the other cores with the load.
+A core's speed may wander by more than the page costs. So two brokers, of which one never has its page opened, bear the
+same load at the same time, and swap their cores five times a second. Where browser and load take a part of those cores,
+what the page asks each second weighs more than it does for a user.
 """
 
 import os
@@ -10,6 +11,7 @@ import shutil
 import tempfile
 import time
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import ExitStack, closing, contextmanager
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -35,14 +37,16 @@ VIEWS = {
     "group": (f"group?name={GROUP}", "main tbody tr"),
     "wire": ("wire", ".wire tbody tr"),
 }
-TARGETS = {f"{view}: requests/s": "≥ 0.9" for view in VIEWS}
+RATE = "requests per CPU second"
+TARGETS = {f"{view}: {RATE}": "≥ 0.9" for view in VIEWS}
 PARTITIONS = 10
 IN_FLIGHT = 8000  # requests of all connections, so that the broker has work while the browser has the load's core
 BURSTS = 2  # under way on each connection
 LONGEST_BURST = 500  # requests that the buffers of a socket take at once
 PAUSE = 0.005  # seconds in which answers gather, so that the load needs few system calls
 WARM_UP = 1.0  # seconds
-SECONDS = 6.0  # a multiple of the page's intervals
+SECONDS = 18.0  # a multiple of the page's intervals
+SWAP = 0.2  # seconds
 FIND, COMMIT = 4, 8  # versions
 
 
@@ -53,12 +57,11 @@ class Run(NamedTuple):
 
 
 class Loaded:
-    """A broker on `core`, and connections that send Produce, OffsetCommit and Metadata, 8 to 1 to 1."""
+    """A broker, and connections that send Produce, OffsetCommit and Metadata, 8 to 1 to 1."""
 
-    def __init__(self, stack: ExitStack, core: int, connections: int) -> None:
+    def __init__(self, stack: ExitStack, connections: int) -> None:
         folder = stack.enter_context(tempfile.TemporaryDirectory(prefix="pykbroker-bench-"))
-        with _on({core}):
-            self.broker = Pykbroker(Path(folder), "--http-port", "0")
+        self.broker = Pykbroker(Path(folder), "--http-port", "0")
         stack.callback(self.broker.stop)
         assert self.broker.process.stdout is not None
         self.url = self.broker.process.stdout.readline().split()[-1]
@@ -87,77 +90,71 @@ class Loaded:
             return [(one, 4 + len(wire.ask(one))) for one in frames]
 
     def run(self, seconds: float) -> Run:
+        """Counts what is answered within `seconds`, and then waits for the rest."""
         cpu, began = self.broker.cpu_seconds(), time.monotonic()
-        buffer, bursts = bytearray(1 << 18), BURSTS * len(self._connections)
+        buffer, answered, run = bytearray(1 << 18), 0, None
         missing = dict.fromkeys(self._connections, BURSTS * self._answers_size)
         for connection in self._connections.values():
             connection.sendall(self._burst * BURSTS)
-        while any(missing.values()):
+        while run is None or any(missing.values()):
             time.sleep(PAUSE)
             if not (ready := self._poller.poll(loads.PATIENCE)):
                 raise TimeoutError("the broker does not answer")
-            goes_on = time.monotonic() < began + seconds
             for number, _ in ready:
                 if not (received := self._connections[number].recv_into(buffer)):
                     raise ConnectionError("the broker closed a connection")
+                answered += received
                 missing[number] -= received
-                while goes_on and missing[number] <= (BURSTS - 1) * self._answers_size:
+                while run is None and missing[number] <= (BURSTS - 1) * self._answers_size:
                     self._connections[number].sendall(self._burst)
                     missing[number] += self._answers_size
-                    bursts += 1
-        return Run(bursts * self._burst_length, time.monotonic() - began, self.broker.cpu_seconds() - cpu)
-
-
-def round_of(connections: int) -> Iterator[tuple[str, dict[str, float]]]:
-    """Each view is compared with the runs of the other broker just before and just after it."""
-    *others, core = sorted(os.sched_getaffinity(0))
-    if not others:
-        raise RuntimeError(f"the suite {NAME} needs two cores")
-    with _on(set(others)), ExitStack() as stack:
-        browser = stack.enter_context(_chromium())
-        watched, plain = Loaded(stack, core, connections), Loaded(stack, core, connections)
-        plain.run(2 * WARM_UP)
-        watched.run(WARM_UP)
-        before = plain.run(SECONDS / 2)
-        for view in VIEWS:
-            yield OPEN, _figures(view, _with_page(browser, watched, view))
-            after = plain.run(SECONDS / 2)
-            yield CLOSED, _figures(view, before, after)
-            before = after
-
-
-def _with_page(browser: Any, loaded: Loaded, view: str) -> Run:
-    address, element = VIEWS[view]
-    with closing(browser.new_page()) as page:
-        page.goto(f"{loaded.url}/#{address.format(topic=loaded.topic)}")
-        page.wait_for_selector("h1")
-        loaded.run(WARM_UP)
-        page.wait_for_selector(element)
-        shown = page.inner_text("main")
-        run = loaded.run(SECONDS)
-        if page.inner_text("main") == shown:
-            raise RuntimeError(f"the view {view} has not followed the load")
+            if run is None and (passed := time.monotonic() - began) >= seconds:
+                run = Run(answered / self._answers_size * self._burst_length, passed, self.broker.cpu_seconds() - cpu)
         return run
 
 
-def _figures(view: str, *runs: Run) -> dict[str, float]:
-    requests, seconds, cpu_seconds = map(sum, zip(*runs, strict=True))
+def round_of(connections: int) -> Iterator[tuple[str, dict[str, float]]]:
+    if len(os.sched_getaffinity(0)) < 2:
+        raise RuntimeError(f"the suite {NAME} needs two cores")
+    with ExitStack() as stack:
+        browser = stack.enter_context(_chromium())
+        watched, plain = Loaded(stack, connections), Loaded(stack, connections)
+        _run_both(watched, plain, 2 * WARM_UP)
+        for view in VIEWS:
+            for state, run in zip((OPEN, CLOSED), _with_page(browser, watched, plain, view), strict=True):
+                yield state, _figures(view, run)
+
+
+def _figures(view: str, run: Run) -> dict[str, float]:
     return {
-        f"{view}: requests/s": requests / seconds,
-        f"{view}: CPU us per request": cpu_seconds / requests * 1e6,
-        f"{view}: broker busy, %": cpu_seconds / seconds * 100,
+        f"{view}: {RATE}": run.requests / run.cpu_seconds,
+        f"{view}: share of a core, %": run.cpu_seconds / run.seconds * 100,
     }
 
 
-@contextmanager
-def _on(cores: set[int]) -> Iterator[None]:
-    """Processes that are started meanwhile stay on these cores."""
-    before = os.sched_getaffinity(0)
-    os.sched_setaffinity(0, cores)
-    try:
-        yield
-    finally:
-        os.sched_setaffinity(0, before)
+def _run_both(watched: Loaded, plain: Loaded, seconds: float) -> list[Run]:
+    cores = sorted(os.sched_getaffinity(0))[:2]
+    with ThreadPoolExecutor() as pool:
+        runs = [pool.submit(one.run, seconds) for one in (watched, plain)]
+        while wait(runs, SWAP).not_done:
+            cores.reverse()
+            for one, core in zip((watched, plain), cores, strict=True):
+                os.sched_setaffinity(one.broker.process.pid, {core})
+        return [one.result() for one in runs]
+
+
+def _with_page(browser: Any, watched: Loaded, plain: Loaded, view: str) -> list[Run]:
+    address, element = VIEWS[view]
+    with closing(browser.new_page()) as page:
+        page.goto(f"{watched.url}/#{address.format(topic=watched.topic)}")
+        page.wait_for_selector("h1")
+        watched.run(WARM_UP)
+        page.wait_for_selector(element)
+        shown = page.inner_text("main")
+        runs = _run_both(watched, plain, SECONDS)
+        if page.inner_text("main") == shown:
+            raise RuntimeError(f"the view {view} has not followed the load")
+        return runs
 
 
 @contextmanager

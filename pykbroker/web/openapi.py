@@ -77,6 +77,8 @@ def _telling(prefix: str) -> dict[str, Schema]:
     items = {"events": event | {"properties": event["properties"] | {"broker": number}}, "about": _TEXT}
     lists = {name: {"type": "array", "items": one} for name, one in (items | {"absent_brokers": number}).items()}
     events = _operation(f"{prefix}list_events", "What was told of late, the newest last.", None, lists["events"])
+    fresh = {"type": "boolean", "default": True, "description": "false is cheaper, and up to a second behind."}
+    events["parameters"] = [{"name": "fresh", "in": "query", "schema": fresh}]
     answer = {"type": "object", "properties": lists}
     why = _operation(f"{prefix}why", "What is wrong now, the worst first; for a name, how it is.", None, answer)
     why["parameters"] = [{"name": "name", "in": "query", "schema": _TEXT}]

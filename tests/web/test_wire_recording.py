@@ -41,7 +41,7 @@ class Connection:
 @pytest.mark.parametrize(("connections", "clients"), [(4, 1), (4, 4), (500, 1), (500, 500)])
 def test_a_flood_costs_little_and_pushes_out_only_itself(monkeypatch, connections, clients):
     if clients < 500:  # fewer would take minutes to fill the room
-        monkeypatch.setattr(limits, "MOST_BYTES", 4 * 2**20)
+        monkeypatch.setattr(limits, "MOST_BYTES", 2**19)
     recording = Recording(set())
     quiet = Connection(recording, "quiet")
     flood = [Connection(recording, f"flood-{number % clients}") for number in range(connections)]
@@ -57,6 +57,24 @@ def test_a_flood_costs_little_and_pushes_out_only_itself(monkeypatch, connection
     assert flood[0].lane().forgotten
     assert flood[-1].lane().has_gaps
     assert recording.size == sum(one.size for _, lane in recording.lanes() for one in lane.entries) <= limits.MOST_BYTES
+
+
+def test_a_lasting_flood_is_sampled_thinly_until_it_calms_down():
+    recording = Recording(set())
+    client = Connection(recording, "client")
+
+    def kept(seconds, rate):
+        before = len(client.lane().entries)
+        for _ in range(seconds):
+            recording.tick()
+            client.send(rate)
+        return len(client.lane().entries) - before
+
+    client.send(1000)
+    assert kept(1, 100) == 100
+    assert kept(33, 1000) < 33 * 70
+    kept(10, 100)
+    assert kept(20, 100) == 2000
 
 
 def test_one_client_can_be_recorded_in_full_for_a_time():

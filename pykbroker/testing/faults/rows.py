@@ -75,6 +75,22 @@ def _fields(message: str, struct: str, version: int) -> list[FieldSchema]:
     return [one for one in schemas()[message].structs[struct] if one.is_in(version) and one.attribute not in _ASIDE]
 
 
+class _Layout(NamedTuple):
+    """Of a struct in one version: its lists, its other fields that may name a place, and its error code."""
+
+    lists: list[FieldSchema]
+    names: list[FieldSchema]
+    error_field: str | None
+
+
+@cache
+def _layout(message: str, struct: str, version: int) -> _Layout:
+    fields = _fields(message, struct, version)
+    names = [one for one in fields if not one.array and (role_of(one) or one.attribute in ("key", "resource_name"))]
+    errors = (name for name in ("error_code", "partition_error_code") if any(one.attribute == name for one in fields))
+    return _Layout([one for one in fields if one.array], names, next(errors, None))
+
+
 class Rows:
     """Reads messages of one name and version. `key_type`: of the request, for FindCoordinator."""
 
@@ -86,6 +102,9 @@ class Rows:
 
     def fields(self, struct: Any) -> list[FieldSchema]:
         return _fields(self._message, type(struct).__name__, self._version)
+
+    def _layout(self, struct: Any) -> _Layout:
+        return _layout(self._message, type(struct).__name__, self._version)
 
     def topic_name(self, topic: Any) -> str | None:
         """Of a name or an id."""
@@ -105,13 +124,12 @@ class Rows:
         return place if role is None or value is None else place._replace(**{role: value})
 
     def place(self, struct: Any, above: Place = ANYWHERE) -> Place:
-        for field in self.fields(struct):
-            if not field.array:
-                above = self._with(above, struct, field, getattr(struct, field.attribute))
+        for field in self._layout(struct).names:
+            above = self._with(above, struct, field, getattr(struct, field.attribute))
         return above
 
     def _lists(self, struct: Any) -> list[tuple[FieldSchema, list[Any]]]:
-        return [(one, rows) for one in self.fields(struct) if one.array and (rows := getattr(struct, one.attribute))]
+        return [(one, rows) for one in self._layout(struct).lists if (rows := getattr(struct, one.attribute))]
 
     def children(self, struct: Any) -> list[Any]:
         return [row for field, rows in self._lists(struct) if field.struct for row in rows]
@@ -158,7 +176,7 @@ class Rows:
         return any(field.attribute == attribute for field in self.fields(struct))
 
     def error_field(self, struct: Any) -> str | None:
-        return next((name for name in ("error_code", "partition_error_code") if self.has(struct, name)), None)
+        return self._layout(struct).error_field
 
     def first_error(self, struct: Any) -> int:
         name = self.error_field(struct)

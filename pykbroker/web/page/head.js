@@ -4,7 +4,7 @@ import { keepToken, post } from "./lib/api.js";
 import { h, show } from "./lib/dom.js";
 import { count } from "./lib/format.js";
 import { button, href, toast } from "./lib/parts.js";
-import { isProblem } from "./lib/sentences.js";
+import { getEvents, isProblem } from "./lib/sentences.js";
 
 const TABS = {
   now: "Now",
@@ -35,7 +35,7 @@ export function showHead(view) {
     try {
       const [about, events, faults] = await Promise.all([
         view.get("about"),
-        view.get("events"),
+        getEvents(view),
         view.get("faults"),
         // Every view keeps the recording alive, so that a link to a client finds its conversation.
         post("wire/record", {}, view.signal),

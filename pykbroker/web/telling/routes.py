@@ -68,10 +68,17 @@ def _merged(reports: list[Report]) -> list[Told]:
     return merger.events()
 
 
+def _flag(request: Request, name: str, *, default: bool) -> bool:
+    given = dict(parse_qsl(request.query)).get(name, str(default)).strip().lower()
+    if given not in ("true", "1", "false", "0"):
+        raise Refusal(400, f"{name} must be true or false")
+    return given in ("true", "1")
+
+
 async def _events(source: Source, request: Request) -> Response:
     if STREAM in request.headers.get("accept", ""):
         return await _stream(source, request)
-    return json_response(_merged(await source(Question(sweep=True))))
+    return json_response(_merged(await source(Question(sweep=_flag(request, "fresh", default=True)))))
 
 
 async def _why(source: Source, request: Request) -> Response:
@@ -90,10 +97,7 @@ async def _why(source: Source, request: Request) -> Response:
 
 
 async def _stream(source: Source, request: Request) -> Response:
-    wanted = dict(parse_qsl(request.query)).get("requests", "false").strip().lower()
-    if wanted not in ("true", "1", "false", "0"):
-        raise Refusal(400, "requests must be true or false")
-    question = Question(watcher=os.urandom(8).hex() if wanted in ("true", "1") else None)
+    question = Question(watcher=os.urandom(8).hex() if _flag(request, "requests", default=False) else None)
     return Response(200, _follow(source, question, await source(question._replace(sweep=True))), STREAM)
 
 

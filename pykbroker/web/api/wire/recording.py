@@ -19,8 +19,10 @@ from pykbroker.why.wire.watchers import listen_again
 # While fewer requests than the first number are kept in this second, one lane may keep as many as the second.
 _SHARES = ((300, 300), (1000, 50), (3000, 10))
 _LEAST_SHARE = 3
+# A lane that keeps flooding gets a small share. Each tenth time it gets the whole, to show whether it has calmed down.
+_FLOOD_SHARE, _LASTING, _RETRIED = 20, 2, 10
 _MOST_RESUMED = 10  # flooding lanes that are recorded again after each second
-_RESUMED_CONNECTIONS = 200  # a second, on average
+_RESUMED_CONNECTIONS = 40  # a second, on average
 MOST_BYTES = 24 * 2**20
 OVERHEAD = 1000  # bytes of the objects around one request, with its summary
 MOST_CLIENTS = 2000
@@ -91,6 +93,7 @@ class Recording:
         self._second = self._total = self._resumable = 0
         self._counts: Counter[Lane] = Counter()  # in this second, as _total is
         self._muted: dict[Lane, set[Session]] = {}  # the longest muted first
+        self._floods: Counter[Lane] = Counter()  # how often a lane has been muted in a row
         self._unlimited: str | None = None
         self._unlimited_until = 0
 
@@ -108,7 +111,7 @@ class Recording:
     def wants(self, session: Session, client: str, key: int) -> bool:
         lanes = self._seen(session, client).lanes
         lane = lanes.get(key) or lanes.setdefault(key, Lane())
-        if lane not in self._muted and self._counts[lane] < self._share():
+        if lane not in self._muted and self._counts[lane] < self._share(lane):
             self._counts[lane] += 1
             self._total += 1
             return True
@@ -121,10 +124,11 @@ class Recording:
         self._muted.setdefault(lane, set()).add(session)
         return False
 
-    def _share(self) -> int:
+    def _share(self, lane: Lane) -> int:
+        floods = self._floods.get(lane, 0)
         for total, share in _SHARES:
             if self._total < total:
-                return share
+                return min(share, _FLOOD_SHARE) if floods >= _LASTING and floods % _RETRIED else share
         return _LEAST_SHARE
 
     def asked(self, exchange: Exchange) -> Callable[[], None]:
@@ -160,10 +164,12 @@ class Recording:
     def _resume(self) -> None:
         """Each connection of a resumed lane takes the slow way once, so a lane with hundreds rests for longer."""
         self._muted = {lane: sessions for lane, sessions in self._muted.items() if sessions}
+        self._floods = Counter({lane: self._floods[lane] for lane in self._muted})
         self._resumable = min(self._resumable, 0) + _RESUMED_CONNECTIONS
         for lane in list(islice(self._muted, _MOST_RESUMED)):
             if self._resumable > 0:
                 self._resumable -= len(self._muted[lane])
+                self._floods[lane] += 1
                 listen_again(self._muted.pop(lane))
 
     def _seen(self, session: Session, client: str) -> Conversation:

@@ -7,6 +7,8 @@ import { clientLink, facts, groupLink, topicLink } from "./parts.js";
 const LEVELS = ["error", "warning", "info"];
 const rank = (event) => (event.ended ? LEVELS.length : LEVELS.indexOf(event.level));
 
+// A fresh answer would make the broker run all its rules for each question of the page.
+export const getEvents = (view) => view.get("events", { fresh: false });
 export const isProblem = (event) => !event.ended && event.level !== "info";
 
 // What is still open comes first, the worst at the top.

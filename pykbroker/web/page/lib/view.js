@@ -39,12 +39,13 @@ export class View {
   }
 
   // Runs `work` now, after each pause and at each refresh(), never twice at once. A hidden tab asks nothing.
+  // `seconds` is a number, or a function that gives the next pause.
   async every(seconds, work) {
     while (!this.signal.aborted) {
       let wake;
       const woken = new Promise((resolve) => this.#wakers.add((wake = resolve)));
       if (!document.hidden) await this.#attempt(work);
-      const timer = setTimeout(wake, seconds * 1000);
+      const timer = setTimeout(wake, 1000 * (typeof seconds === "function" ? seconds() : seconds));
       await woken;
       clearTimeout(timer);
       this.#wakers.delete(wake);

@@ -2,11 +2,11 @@
 
 import { h } from "../lib/dom.js";
 import { choice, empty, filter } from "../lib/parts.js";
-import { sentences } from "../lib/sentences.js";
+import { getEvents, sentences } from "../lib/sentences.js";
 
 export default function (view) {
   view.every(2, async () => {
-    const all = await view.get("events");
+    const all = await getEvents(view);
     const { match = "", state } = view.query;
     const words = (event) => [event.text, event.group, event.topic, event.client].join(" ").toLowerCase();
     const events = all.filter((event) => words(event).includes(match.trim().toLowerCase()) && !(state && event.ended));

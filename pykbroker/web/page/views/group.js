@@ -3,7 +3,7 @@
 import { h } from "../lib/dom.js";
 import { number } from "../lib/format.js";
 import { button, clientLink, commas, empty, facts, pager, table, topicLink } from "../lib/parts.js";
-import { sentences } from "../lib/sentences.js";
+import { getEvents, sentences } from "../lib/sentences.js";
 import { deleteGroup, setOffsets } from "./group/changes.js";
 import { chart } from "./group/chart.js";
 import { members, sentence, status } from "./group/words.js";
@@ -14,7 +14,7 @@ export default function (view) {
   if (!name) return location.replace("#groups");
   view.every(1.5, async () => {
     try {
-      const asked = [view.get("groups/detail", { name, skip: view.query.skip }), view.get("events")];
+      const asked = [view.get("groups/detail", { name, skip: view.query.skip }), getEvents(view)];
       view.show(h("h1", name), content(view, ...(await Promise.all(asked))));
     } catch (error) {
       if (error.status !== 409) throw error;

@@ -3,7 +3,7 @@
 import { h, show } from "../lib/dom.js";
 import { count, number, rate } from "../lib/format.js";
 import { clientLink, groupLink, topicLink } from "../lib/parts.js";
-import { sentences } from "../lib/sentences.js";
+import { getEvents, sentences } from "../lib/sentences.js";
 import { isFailing, members, progress, ruleWords, status } from "./group/words.js";
 import { arrange, linksOf, paths } from "./now_drawing.js";
 
@@ -28,7 +28,7 @@ export default function (view) {
     tell();
   });
   view.every(2, async () => {
-    events = await view.get("events");
+    events = await getEvents(view);
     tell();
   });
 }

@@ -3,7 +3,7 @@
 import { h } from "../lib/dom.js";
 import { bytes, count, duration, number, rate } from "../lib/format.js";
 import { button, clientLink, commas, empty, facts, groupLink, href, pager, table, topicLink } from "../lib/parts.js";
-import { sentences } from "../lib/sentences.js";
+import { getEvents, sentences } from "../lib/sentences.js";
 import { Finder } from "./topic/finder.js";
 import { createTopic, deleteTopic, produce, produceFile, some } from "./topic/manage.js";
 import { records } from "./topic/records.js";
@@ -52,7 +52,7 @@ export default function (view) {
     ({ topic, near } = await view.get("topics/describe", { name, skip: view.query.skip }));
     finder.follow(topic?.id);
     draw();
-    events = (await view.get("events")).filter((event) => event.topic === name && !event.ended);
+    events = (await getEvents(view)).filter((event) => event.topic === name && !event.ended);
     draw();
   });
 }

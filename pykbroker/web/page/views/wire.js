@@ -15,12 +15,13 @@ export default function (view) {
   view.element.addEventListener("focusin", ({ target }) => {
     if (!wire.isPaused && target.matches("tbody :focus-visible")) wire.pause();
   });
-  view.every(1.5, () => wire.loadRequests());
+  // A flood replaces all rows each time, which costs the broker most and is hard to read.
+  view.every(() => (wire.found?.requests.some((row) => row.is_before_gap) ? 3 : 1.5), () => wire.loadRequests());
   view.every(3, () => wire.loadClients());
 }
 
 class Wire {
-  clients = { total: 0, clients: [] };
+  clients = { total: null, clients: [] };
   found = null;
   asked = null; // the question that `found` answers
   filters = null; // other filters lead back to the first page

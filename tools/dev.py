@@ -47,6 +47,13 @@ ALONE = ("-n", "0")
 # codecs, and Avro.
 OWN_DEPENDENCIES = ("tests/record", "tests/network", "tests/web/records/test_avro.py")
 EVERY_CODEC = "compat_tests/confluent/test_confluent.py::test_every_codec_round_trips"
+# The commands use private names of kafka-python, of which users get the newest.
+PRIVATE_NAMES = (
+    "compat_tests/commands/test_connecting.py",
+    "compat_tests/commands/test_records.py",
+    "-k",
+    "not memory",
+)
 # What tests the modules that can be compiled.
 COMPILED = ("tests/handlers", "tests/log", "tests/network", "tests/protocol", "tests/record", "tests/replica")
 
@@ -207,7 +214,7 @@ def newest() -> None:
     with environment.newest() as folder:
         if folder is None:
             print("NOTE: `pip install .` fails today: see pip's message above", flush=True)
-        elif with_packages(folder).failed:
+        elif (with_packages(folder) & pytest(*PRIVATE_NAMES, *TWO, packages=folder)).failed:
             names = sorted(path.stem for path in folder.glob("*.dist-info"))
             print(f"NOTE: tests fail, see above, with today's newest versions: {', '.join(names)}", flush=True)
 

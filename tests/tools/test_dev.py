@@ -143,7 +143,7 @@ def test_the_lowest_versions_count_and_the_newest_are_told(
     assert ran == [dev.environment.LOWEST] * 2
     assert not capsys.readouterr().out
     dev.newest()
-    assert ran[2:] == [tmp_path] * 2
+    assert ran[2:] == [tmp_path] * 3
     assert "with today's newest versions: trio-9.1\n" in capsys.readouterr().out
 
 

@@ -12,6 +12,7 @@ from typing import Any, NamedTuple
 
 from pykbroker.testing.record import NewRecord, as_bytes
 
+SUFFIXES = (".csv", ".tsv", ".json", ".jsonl", ".ndjson")
 _DELIMITERS = ",;\t|"
 _SAMPLE = 100  # rows by which the delimiter and the header are found
 MAX_PIECE = 100_000_000  # characters of a line or a JSON document, which are held in memory

@@ -14,8 +14,6 @@ from pykbroker.cli.daily.writer import Writer
 from pykbroker.testing import saved_topic, tables
 from pykbroker.testing.record import NewRecord
 
-_TABLES = (".csv", ".tsv", ".json", ".jsonl", ".ndjson")
-
 
 def run(kafka: Kafka, options: Namespace) -> None:
     if source.can_be_read_twice(options.file):
@@ -31,7 +29,7 @@ def run(kafka: Kafka, options: Namespace) -> None:
             for one in _read(file, options)
         )
     writer.report(options)
-    if options.key and options.file.lower().endswith(_TABLES):
+    if options.key and options.file.lower().endswith(tables.SUFFIXES):
         remark(f"All records have the key {os.fsdecode(options.key)!r}; --key FIELD takes each from a field.")
 
 
@@ -41,7 +39,7 @@ def _read(file: source.File, options: Namespace) -> Iterator[NewRecord]:
     if not options.input and head.startswith(f'{{"format": "{saved_topic.FORMAT}"'.encode()):
         raise ValueError("it is a saved topic, which `pykbroker load` brings back")
     suffix = f".{options.input}" if options.input else os.path.splitext(options.file)[1].lower()
-    if options.separator or not (options.field or suffix in _TABLES):
+    if options.separator or not (options.field or suffix in tables.SUFFIXES):
         yield from _lines(file, options)
         return
     if options.file == "-" and not options.input and head.partition(b"\n")[0].rstrip().endswith(b"}"):
@@ -49,7 +47,7 @@ def _read(file: source.File, options: Namespace) -> Iterator[NewRecord]:
     record = None
     for record in tables.records_of(tables.text_lines(file), suffix, options.field):
         yield record
-    if record is None and suffix not in _TABLES and head.strip():
+    if record is None and suffix not in tables.SUFFIXES and head.strip():
         raise ValueError("--key names a field of JSON or CSV, and there is no row; -k gives the key itself")
 
 

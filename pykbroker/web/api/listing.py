@@ -9,16 +9,22 @@ R = TypeVar("R", bound=tuple[Any, ...])
 MOST_ROWS = 1000
 
 
+def page_of(skip: int, limit: int) -> slice:
+    """Raises ValueError."""
+    if skip < 0:
+        raise ValueError(f"skip must be 0 or more, not {skip}")
+    if not 0 <= limit <= MOST_ROWS:
+        raise ValueError(f"limit must be from 0 to {MOST_ROWS}, not {limit}")
+    return slice(skip, skip + limit)
+
+
 class Listing(NamedTuple):
     match: str = ""
     skip: int = 0
     limit: int = 100
 
     def checked(self) -> "Listing":
-        if self.skip < 0:
-            raise ValueError(f"skip must be 0 or more, not {self.skip}")
-        if not 1 <= self.limit <= MOST_ROWS:
-            raise ValueError(f"limit must be from 1 to {MOST_ROWS}, not {self.limit}")
+        page_of(self.skip, self.limit)
         return self
 
     def fits(self, *fields: object) -> bool:
@@ -29,7 +35,7 @@ class Listing(NamedTuple):
         return all(word in text for word in self.match.casefold().split())
 
     def cut(self, rows: list[R]) -> list[R]:
-        return rows[self.skip : self.skip + self.limit]
+        return rows[page_of(self.skip, self.limit)]
 
     async def page(self, rows: Iterable[R]) -> tuple[int, list[R]]:
         """How many rows fit, and the wanted ones in order. Takes turns, so `rows` must not change meanwhile."""

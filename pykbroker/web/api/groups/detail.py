@@ -8,7 +8,8 @@ from pykbroker.web.api.endpoint import Site, endpoint
 from pykbroker.web.api.flow.group import HISTORY, Group
 from pykbroker.web.api.flow.group_state import Member, Subtopology
 from pykbroker.web.api.flow.sampling import Flow
-from pykbroker.web.api.groups.listing import GroupSummary, page, summary_of
+from pykbroker.web.api.groups.listing import GroupSummary, summary_of
+from pykbroker.web.api.listing import page_of
 
 _MOST_LINES = 12
 _MOST_POINTS = 180
@@ -86,7 +87,7 @@ def _history(group: Group, keys: list[tuple[str, int]]) -> tuple[int, list[LagLi
 async def group_detail(site: Site, name: str, skip: int = 0, limit: int = 100) -> GroupDetail:
     """A group's members, offsets and lag over time. `skip` and `limit` choose among its partitions."""
     group = await find(site, name)
-    state, keys = group.state, list(group.positions)[page(skip, limit)]
+    state, keys = group.state, list(group.positions)[page_of(skip, limit)]
     members = sorted(state.members, key=lambda one: (bool(one.partitions), one.client, one.id))[:_MOST_MEMBERS]
     return GroupDetail(
         summary_of(group),

@@ -7,9 +7,9 @@ from typing import NamedTuple
 from pykbroker.web.api.endpoint import Site, endpoint
 from pykbroker.web.api.flow.group import Group, Health
 from pykbroker.web.api.flow.sampling import Flow
+from pykbroker.web.api.listing import page_of
 
 _MOST_TOPICS = 20
-_MOST_ROWS = 500
 
 
 class GroupSummary(NamedTuple):
@@ -48,16 +48,10 @@ def summary_of(group: Group, only: Container[str] | None = None) -> GroupSummary
     return GroupSummary(group.name, state.type, state.state, *figures, group.health, group.rules, group.is_troubled)
 
 
-def page(skip: int, limit: int) -> slice:
-    if skip < 0 or not 0 <= limit <= _MOST_ROWS:
-        raise ValueError(f"skip must be 0 or more, and limit between 0 and {_MOST_ROWS}")
-    return slice(skip, skip + limit)
-
-
 @endpoint("GET", "/api/groups")
 async def groups(site: Site, match: str = "", kind: str = "", skip: int = 0, limit: int = 100) -> GroupList:
     """The groups whose name contains `match`, by name. `kind`: only classic, consumer, share or streams groups."""
-    rows, word = page(skip, limit), match.strip().lower()
+    rows, word = page_of(skip, limit), match.strip().lower()
     known = (await site.part(Flow).picture()).groups
     names = sorted(name for name, one in known.items() if word in name.lower() and kind in ("", one.state.type))
     return GroupList(len(names), [summary_of(known[name]) for name in names[rows]])

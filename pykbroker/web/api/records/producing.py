@@ -18,7 +18,6 @@ from pykbroker.web.probing.probe import Absent, Inside, probe
 
 _LARGEST_FILE, _MOST_RECORDS = 10_000_000, 200_000
 _BATCH_BYTES = 200_000
-_TABLES = (".csv", ".tsv", ".json", ".jsonl", ".ndjson")
 
 
 class Written(NamedTuple):
@@ -116,7 +115,7 @@ def _records_in(name: str, content: bytes, key: str, partitions: int) -> Iterato
             raise ValueError("a saved topic has its own keys: name no field for the key")
         saved, records = saved_topic.stream(lines)
         return records if saved.partitions == partitions else (one._replace(partition=None) for one in records)
-    if key or suffix in _TABLES:
+    if key or suffix in tables.SUFFIXES:
         return tables.records_of(lines, suffix, key or None)
     return (NewRecord(line.removesuffix("\n").encode()) for line in lines if line.strip())
 

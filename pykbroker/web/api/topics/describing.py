@@ -9,7 +9,8 @@ from pykbroker.pending import in_thread, pause_after
 from pykbroker.protocol.messages.describe_configs import DescribeConfigsRequest, DescribeConfigsResource
 from pykbroker.web.api.endpoint import Site, endpoint
 from pykbroker.web.api.flow.sampling import Flow
-from pykbroker.web.api.topics.listing import names_at, page_of
+from pykbroker.web.api.listing import page_of
+from pykbroker.web.api.topics.listing import names_at
 from pykbroker.web.probing.probe import Inside, probe
 
 _TOPIC_RESOURCE = 2

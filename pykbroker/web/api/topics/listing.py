@@ -10,8 +10,9 @@ from pykbroker.web.api.endpoint import Site, endpoint
 from pykbroker.web.api.flow.picture import Rates
 from pykbroker.web.api.flow.sampling import Flow
 from pykbroker.web.api.flow.topic import Topic
+from pykbroker.web.api.listing import page_of
 
-_MOST_ROWS, _MOST_NAMES = 1000, 20
+_MOST_NAMES = 20
 
 
 class Order(StrEnum):
@@ -66,12 +67,6 @@ async def list_topics(
 
     found = await compute(chosen, len(topics))
     return TopicList(len(found), [listed(one) for one in found[page]])
-
-
-def page_of(skip: int, limit: int) -> slice:
-    if skip < 0 or not 0 <= limit <= _MOST_ROWS:
-        raise ValueError(f"skip must be 0 or more, and limit from 0 to {_MOST_ROWS}")
-    return slice(skip, skip + limit)
 
 
 def names_at(rates: Rates, topic: str) -> list[str]:

@@ -10,11 +10,11 @@ from pykbroker.errors import MalformedFrame
 from pykbroker.pending import Turn
 from pykbroker.protocol.messages.api_versions import ApiVersionsRequest
 from pykbroker.web.api.endpoint import Site, endpoint
+from pykbroker.web.api.listing import page_of
 from pykbroker.web.api.wire.recorder import Recorder
 from pykbroker.web.api.wire.recording import Lane, client_of
 from pykbroker.web.probing.probe import Inside, probe
 
-_MOST_LISTED = 1000
 _MOST_NAMES = 10  # of software, users and hosts, for one client id
 
 
@@ -100,11 +100,10 @@ async def clients(site: Site, match: str = "", skip: int = 0, limit: int = 100) 
 
     While requests are recorded (POST /api/wire/record), a client that has left is listed for ten more minutes.
     """
-    if skip < 0 or not 0 <= limit <= _MOST_LISTED:
-        raise ValueError(f"skip must not be negative, and limit must be between 0 and {_MOST_LISTED}")
+    page = page_of(skip, limit)
     by_name: dict[str, Client] = {}
     for found in (await site.brokers.ask_all(clients_here, match.strip().casefold())).values():
         for one in found:
             by_name[one.name] = _joined(by_name[one.name], one) if one.name in by_name else one
     ordered = sorted(by_name.values(), key=lambda one: (not one.connections, one.name.casefold(), one.name))
-    return Clients(len(ordered), ordered[skip : skip + limit])
+    return Clients(len(ordered), ordered[page])

@@ -1,6 +1,6 @@
 """While others send garbage, bombs and floods, a well-behaved producer and consumer lose nothing.
 
-Issue 4, section 4; scenarios.md number 32: one handler fails, all other connections go on (Nisshi FINDINGS.md).
+If one handler fails, all other connections continue. In Nisshi, such a failure poisoned a shared lock.
 """
 
 import random

@@ -40,7 +40,7 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LocalCluster]:
 def test_all_of_a_transaction_or_nothing(
     seed: int, cluster: LocalCluster, topic: str, unique: Callable[[str], str]
 ) -> None:
-    """Its coordinator dies between the first partitions and the last (scenario 15), and is away when it ends."""
+    """Its coordinator dies between the first partitions and the last, and is away when it ends."""
     create(cluster.bootstrap, topic)
     wanted, random = [], Random(seed)
     ids = one_of_each(cluster.bootstrap, CoordinatorType.TRANSACTION, unique("tx"))

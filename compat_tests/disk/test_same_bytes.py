@@ -1,6 +1,6 @@
 """Killed and damaged, one directory is recovered by us and a copy of it by the real Kafka: both serve the same.
 
-Scenario 33. `python -m compat_tests.disk.test_same_bytes [SEED ...]` does it with the seeds told.
+`python -m compat_tests.disk.test_same_bytes [SEED ...]` does it with the seeds told.
 """
 
 import shutil

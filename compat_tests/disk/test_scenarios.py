@@ -1,4 +1,4 @@
-"""What restarts, retention and the clock must not do to clients: rows of scenarios.md, section 1, named in each test.
+"""What restarts, retention and the clock must not do to clients: defects that other brokers have had.
 
 With --oracle the real Kafka is asked the same.
 """
@@ -70,7 +70,7 @@ def trim(asker: SocketAsker, topic: Topic, offset: int) -> None:
 @pytest.mark.timeout(120)
 @pytest.mark.parametrize("how", RESTARTS)
 def test_a_retry_is_answered_although_its_segment_was_deleted(broker: Restartable, how: str) -> None:
-    """Scenario 9, redpanda#5356: the original offset, not UNKNOWN_SERVER_ERROR, and no second copy."""
+    """redpanda#5356: the original offset, not UNKNOWN_SERVER_ERROR, and no second copy."""
     with asking(broker.bootstrap) as asker:
         topic = asker.create(1, "gone", **(SMALL_SEGMENTS | {"internal_segment_bytes": "300"}))
         for sequence in range(0, 12, 2):
@@ -90,7 +90,7 @@ def test_a_retry_is_answered_although_its_segment_was_deleted(broker: Restartabl
 
 @pytest.mark.parametrize("broker", [{"producer.id.expiration.ms": "500"}], indirect=True)
 def test_an_idle_producer_that_was_forgotten_goes_on(broker: Restartable) -> None:
-    """Scenario 10, redpanda#22670: whatever its sequence, no error that a client cannot get over, no second copy."""
+    """redpanda#22670: whatever its sequence, no error that a client cannot get over, no second copy."""
     with asking(broker.bootstrap) as asker:
         topic = asker.create(1, "idle")
         assert send(asker, topic, 0) == (0, 0)
@@ -103,7 +103,7 @@ def test_an_idle_producer_that_was_forgotten_goes_on(broker: Restartable) -> Non
 @pytest.mark.timeout(120)
 @pytest.mark.parametrize("how", RESTARTS)
 def test_read_committed_goes_on_where_it_was(broker: Restartable, how: str) -> None:
-    """Scenario 30, redpanda#17966: no OFFSET_OUT_OF_RANGE at the last known offset, and the end is reached."""
+    """redpanda#17966: no OFFSET_OUT_OF_RANGE at the last known offset, and the end is reached."""
     with asking(broker.bootstrap) as asker:
         topic = asker.create(1, "committed", **SMALL_SEGMENTS)
         producer = begun(asker, "writer")
@@ -162,7 +162,7 @@ def read_on(broker: Restartable, topic: Topic, offset: int) -> tuple[list[int], 
 @pytest.mark.timeout(120)
 @pytest.mark.parametrize("how", RESTARTS)
 def test_a_topic_created_again_inherits_nothing(broker: Restartable, how: str) -> None:
-    """Scenario 31, kfake 3825bbc1, 20a5749a: neither records nor producers, and the old id is unknown."""
+    """kfake 3825bbc1, 20a5749a: neither records nor producers, and the old id is unknown."""
     with asking(broker.bootstrap) as asker:
         old = asker.create(1, "again", **SMALL_SEGMENTS)
         assert send(asker, old, 0) == (0, 0)

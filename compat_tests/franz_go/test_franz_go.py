@@ -27,7 +27,7 @@ def test_three_chained_groups_rebalance_at_once(
 ) -> None:
     """No living member is unknown, and no record comes twice, be the members dynamic or static (chain.go, link.go).
 
-    Scenario 29: Nisshi failed TestGroupETL of franz-go with UNKNOWN_MEMBER_ID and a duplicate offset.
+    Nisshi failed TestGroupETL of franz-go with UNKNOWN_MEMBER_ID and a duplicate offset.
     """
     command = [program, bootstrap, unique("chain"), protocol]
     done = subprocess.run(command, capture_output=True, text=True, timeout=120, check=False)

@@ -21,7 +21,7 @@ def look_at(one: Run) -> None:
 
 @pytest.mark.timeout(180)
 def test_without_faults(bootstrap: str) -> None:
-    """Scenario 34, Jepsen on Bufstream: a long run without any fault is a test too."""
+    """Jepsen on Bufstream: a long run without any fault is a test too."""
     seed = time.time_ns() % 1_000_000
     print(f"seed {seed}")
     look_at(run(bootstrap, str(seed), str(seed), SECONDS, None, at_least=WORTH_IT))

@@ -86,7 +86,7 @@ def move_coordinators(cluster: MixedCluster, number: int) -> None:
 
 @under(OURS)
 def test_no_duplicates_while_an_idempotent_producers_partitions_are_reassigned(cluster: MixedCluster) -> None:
-    """Scenario 11 (AutoMQ/automq#437, librdkafka#4953): to the other kind, and back, in use all the while."""
+    """AutoMQ/automq#437, librdkafka#4953: to the other kind, and back, in use all the while."""
     one = history(cluster, "moved", copies=1)
     one.add(Feeder, "feeder-a")
     one.add(Feeder, "feeder-b")

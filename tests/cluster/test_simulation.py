@@ -27,7 +27,7 @@ def named(block: range) -> str:
 
 @pytest.mark.parametrize("block", blocks(420), ids=named)
 def test_nothing_committed_is_lost(block: range) -> None:
-    """Scenarios 1 to 8, 11 and 33 in any order: what may be lost is told in ledger.py."""
+    """Crashes, elections, retries, reassignments and disk faults in any order; ledger.py defines what may be lost."""
     for seed in block:
         run(seed)
 
@@ -39,7 +39,7 @@ def test_after_unclean_elections_all_replicas_agree(block: range) -> None:
 
 
 class NoFault(Simulation):
-    """Scenario 34: a cluster that nothing happens to."""
+    """A cluster that nothing happens to."""
 
     TROUBLE_MAKERS = 1
     FAULTS: ClassVar[dict[str, int]] = {"flush": 1, "checkpoint": 1}
@@ -53,14 +53,14 @@ def test_a_healthy_cluster_loses_nothing() -> None:
 
 
 class Reassignments(Simulation):
-    """Scenario 11: partitions move all the time under idempotent producers."""
+    """Partitions move all the time under idempotent producers."""
 
     TROUBLE_MAKERS = 20
     FAULTS: ClassVar[dict[str, int]] = {"reassign": 4, "elect_preferred": 1, "lose_packets": 1}
 
 
 def test_reassignments_under_an_idempotent_producer() -> None:
-    """Scenario 11 (AutoMQ/automq#437, librdkafka#4953): nothing is written twice, nothing is lost."""
+    """AutoMQ/automq#437, librdkafka#4953: nothing is written twice, nothing is lost."""
     for seed in seeds(8)[:8]:
         simulation = run(seed, Reassignments)
         assert simulation.ledger.losses == 0

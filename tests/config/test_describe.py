@@ -42,6 +42,7 @@ def test_a_synonym_alone_does_not_count() -> None:
 
 
 def test_secrets_are_never_told() -> None:
+    """In Kafka Connect, a response contained secrets (CVE-2019-12399)."""
     config = BrokerConfig({"ssl.keystore.password": "hunter2", "made.up": "hunter3"})
     entries = describe.describe_broker(config, BrokerLevels({}, {}, config.texts))
     password = entry(entries, "ssl.keystore.password")

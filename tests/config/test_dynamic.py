@@ -45,6 +45,7 @@ def test_the_broker_wins_over_the_cluster_and_the_cluster_over_the_file() -> Non
 
 
 def test_a_value_that_came_over_the_wire_never_reads_this_machine(monkeypatch: pytest.MonkeyPatch) -> None:
+    """In Kafka, a config value could read files and environment variables (CVE-2024-31141)."""
     monkeypatch.setenv("SECRET", "hunter2")
     provider = "org.apache.kafka.common.config.provider.EnvVarConfigProvider"
     node = Follower(config_providers="env", config_providers_env_class=provider)

@@ -1,6 +1,6 @@
 """A whole broker is killed under load: every acknowledged record is there, in order, once; no commit goes back.
 
-Scenario 33 (Kafka's log_dir_failure and Kibosh tests). `python -m tests.crash.broker_kills` does it as often as told.
+Modelled on Kafka's log_dir_failure and Kibosh tests. `python -m tests.crash.broker_kills` does it as often as told.
 """
 
 import time

@@ -1,6 +1,6 @@
 """A healthy broker, no fault at all: nothing acknowledged is missing, and offsets are what they were said to be.
 
-Scenario 34, Jepsen on Bufstream: an acknowledged write lost, offset 0 answered for a real one, without any fault.
+Jepsen on Bufstream: an acknowledged write lost, offset 0 answered for a real one, without any fault.
 `python -m tests.crash.test_no_fault SECONDS` runs as long as told.
 """
 

@@ -18,7 +18,7 @@ def produce_start(size: int) -> bytes:
 
 
 def test_announcements_cost_nothing(broker: WatchedBroker) -> None:
-    """32 connections announce 100 MiB each and send 1 kB: real Kafka dies of 16 (scenarios.md; CVE-2022-34917)."""
+    """32 connections announce 100 MiB each and send 1 kB: real Kafka dies of 16 (CVE-2022-34917)."""
     before = broker.memory()
     with contextlib.ExitStack() as stack:
         for _ in range(32):

@@ -42,7 +42,7 @@ async def is_closed(stream: trio.SocketStream) -> bool:
 async def test_who_says_half_and_no_more_is_closed(
     start: bytes, tmp_path: Path, mock_clock: trio.testing.MockClock
 ) -> None:
-    """scenarios.md section 3, connections: idle close (slowloris)."""
+    """An incomplete request does not keep an idle connection open (slowloris)."""
     settings = {"listeners": "PLAINTEXT://127.0.0.1:0", "log.dirs": str(tmp_path / "data")}
     broker = Broker(BrokerConfig(settings), VirtualClock(mock_clock))
     addresses: list[tuple[str, int]] = []

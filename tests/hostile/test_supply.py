@@ -1,4 +1,7 @@
-"""Nothing that comes over the wire or lies on disk becomes code (scenarios.md sections 2 and 3)."""
+"""Nothing that comes over the wire or lies on disk becomes code.
+
+Kafka had such defects: CVE-2023-25194, CVE-2025-27817, CVE-2025-27818 and CVE-2025-27819.
+"""
 
 import ast
 from collections.abc import Iterator

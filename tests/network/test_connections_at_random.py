@@ -229,6 +229,7 @@ async def test_everybody_is_answered(
     autojump_clock: trio.testing.MockClock,
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
+    """In Kafka's producer, a buffer was reused while it was still in use (CVE-2026-35554)."""
     monkeypatch.setattr("trio._core._run._r", Random(seed))  # which of two tasks is first
     random, clock = Random(seed), LoopClock()
     shared = SharedState(clock, MemoryBudget(random.choice((300_000, 1 << 30))), max_frame=1 << 20)

@@ -223,7 +223,6 @@ def test_a_free_port_is_told() -> None:
     [("127.0.0.1", False), ("127.9.9.9", False), ("localhost", False), ("", True), ("0.0.0.0", True)],
 )
 def test_who_may_be_reached_from_elsewhere(host: str, exposed: bool) -> None:
-    """scenarios.md section 3, default exposure."""
     bound = BoundListener(ENDPOINT._replace(host=host), BrokerConfig({}))
     assert bound.is_exposed is exposed
     bound.close()

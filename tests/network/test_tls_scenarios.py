@@ -1,5 +1,4 @@
-"""What clients of a TLS listener have done to servers, or could: hang, flood, half-close, renew keys (scenarios.md,
-section 3, connections and memory)."""
+"""What clients of a TLS listener have done to servers, or could: hang, flood, half-close, renew keys."""
 
 import ctypes
 import os

@@ -205,7 +205,7 @@ async def test_both_versions_of_tls(version):
 
 @pytest.mark.filterwarnings("ignore::DeprecationWarning")
 async def test_older_versions_are_refused(caplog):
-    """scenarios.md section 3, TLS."""
+    """The minimum is TLS 1.2."""
     context = client_context()
     context.set_ciphers("ALL:@SECLEVEL=0")
     context.minimum_version, context.maximum_version = ssl.TLSVersion.TLSv1, ssl.TLSVersion.TLSv1_1

@@ -432,7 +432,7 @@ async def test_damaged_metadata_is_one_clear_line(tmp_path: Path) -> None:
 async def test_who_opens_it_to_the_network_is_warned(
     host: str, warned: bool, tmp_path: Path, loop_clock: LoopClock, caplog: pytest.LogCaptureFixture
 ) -> None:
-    """scenarios.md section 3, default exposure: PLAINTEXT without authentication on a public address."""
+    """The broker warns about PLAINTEXT without authentication on a public address."""
     async with running(tmp_path, listeners=f"PLAINTEXT://{host}:0"):
         pass
     assert ("is open to other machines without authentication" in caplog.text) is warned

@@ -1,4 +1,4 @@
-"""Fetch of the metadata log by observers, as KafkaRaftClient answers: section 3 of the facts about KRaft."""
+"""Fetch of the metadata log by observers, as KafkaRaftClient answers."""
 
 from pathlib import Path
 from typing import Any

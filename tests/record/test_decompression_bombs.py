@@ -28,6 +28,7 @@ def refused() -> dict[str, dict[str, Any]]:
 
 @pytest.mark.parametrize("name", NAMES)
 def test_a_bomb_is_refused_before_it_is_allocated(name: str, refused: dict[str, dict[str, Any]]) -> None:
+    """In Kafka, a compressed batch exhausted the broker's memory (CVE-2023-34455)."""
     found = refused[name]
     assert found["error"] == ("Undecompressable" if name in LIES else "TooLargeDecompressed")
     assert found["grown_kib"] < MOST_KIB

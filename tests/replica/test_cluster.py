@@ -1,4 +1,4 @@
-"""Three brokers and one partition through elections, crashes and late news: what scenarios.md section 1 asks."""
+"""Three brokers and one partition through elections, crashes and late news."""
 
 from collections.abc import Iterator
 from contextlib import suppress
@@ -155,11 +155,11 @@ def test_the_controller_refuses_one_that_it_has_fenced_meanwhile(cluster: Cluste
     assert cluster.state.isr == (1, 2, 3)
 
 
-# scenarios.md, section 1
+# Replication defects that Kafka and other brokers have had
 
 
 def test_a_follower_restarts_and_leads_before_it_fetched_again(cluster: Cluster) -> None:
-    """Row 1, KIP-101: it has the record, and does not know that it is committed. Truncating to its high watermark would
+    """KIP-101: it has the record, and does not know that it is committed. Truncating to its high watermark would
     lose what was acknowledged."""
     replicated(cluster, "a")
     cluster.produce("b")
@@ -180,7 +180,7 @@ def test_a_follower_restarts_and_leads_before_it_fetched_again(cluster: Cluster)
 
 
 def test_two_failovers_in_a_row_and_an_epoch_that_the_follower_does_not_know(cluster: Cluster) -> None:
-    """Row 2, KAFKA-6361, KIP-279: each leader appended what no other has; only prefixes that are the same stay."""
+    """KAFKA-6361, KIP-279: each leader appended what no other has; only prefixes that are the same stay."""
     replicated(cluster, "a", "b")
     cluster.produce("1-only", acks=1)
     cluster.elect(2, isr=(2, 3))
@@ -197,7 +197,7 @@ def test_two_failovers_in_a_row_and_an_epoch_that_the_follower_does_not_know(clu
 
 
 def test_elections_without_data_leave_no_epochs_that_loop(cluster: Cluster) -> None:
-    """Row 3, KAFKA-10706: an epoch begun at the log end and never used must not be asked for again and again."""
+    """KAFKA-10706: an epoch begun at the log end and never used must not be asked for again and again."""
     replicated(cluster, "a")
     for leader in (2, 1, 2, 1, 3):
         cluster.elect(leader)
@@ -224,7 +224,7 @@ def test_the_high_watermark_is_told_after_a_truncation(cluster: Cluster) -> None
 
 
 def test_a_missed_epoch_of_the_same_leader(cluster: Cluster) -> None:
-    """Row 4, KAFKA-7164: the leader is who it was, and its log is not: every epoch is compared."""
+    """KAFKA-7164: the leader is who it was, and its log is not: every epoch is compared."""
     replicated(cluster, "a")
     cluster.produce("lost", acks=1)
     cluster.fetch(3)
@@ -240,7 +240,7 @@ def test_a_missed_epoch_of_the_same_leader(cluster: Cluster) -> None:
 
 
 def test_an_unclean_election_cuts_the_longer_log_of_the_leader_before(cluster: Cluster) -> None:
-    """Row 5, KAFKA-10751: consumers who ask by epoch are told where the logs part (KIP-320)."""
+    """KAFKA-10751: consumers who ask by epoch are told where the logs part (KIP-320)."""
     replicated(cluster, "a")
     cluster.decide(isr=(1,))
     cluster.publish(1)
@@ -260,7 +260,7 @@ def test_an_unclean_election_cuts_the_longer_log_of_the_leader_before(cluster: C
 
 
 def test_a_new_leader_tells_no_latest_offset_before_its_epoch_is_committed(cluster: Cluster) -> None:
-    """Row 6, KIP-207: its high watermark may lag behind what the one before had committed."""
+    """KIP-207: its high watermark may lag behind what the one before had committed."""
     replicated(cluster, "a")
     cluster.produce("b")
     cluster.fetch(2, 3, rounds=1)
@@ -279,7 +279,7 @@ def test_a_new_leader_tells_no_latest_offset_before_its_epoch_is_committed(clust
 
 
 def test_what_a_consumer_has_seen_stays(cluster: Cluster) -> None:
-    """Row 7: acks=1 may lose records, but none that anybody has read."""
+    """acks=1 may lose records, but none that anybody has read."""
     replicated(cluster, "a")
     cluster.produce("b", acks=1)
     cluster.fetch(2, rounds=2)
@@ -299,7 +299,7 @@ def numbered(value: str, sequence: int) -> bytearray:
 
 
 def test_a_retry_at_the_next_leader_is_answered_with_the_first_offset(cluster: Cluster) -> None:
-    """Row 8: the leader is killed with the answers in its hands; its successor has the batches, and knows whose."""
+    """The leader is killed with the answers in its hands; its successor has the batches, and knows whose."""
     replicated(cluster, "a")
     for sequence, value in enumerate(("b", "c")):
         cluster.partition(1).append(numbered(value, sequence), ACKS_ALL, 0)
@@ -316,7 +316,7 @@ def test_a_retry_at_the_next_leader_is_answered_with_the_first_offset(cluster: C
 
 
 def test_a_retry_of_what_only_the_leader_before_had_is_written(cluster: Cluster) -> None:
-    """Row 8, the other half: no copy is left of the first attempt, and the second one makes exactly one."""
+    """No copy is left of the first attempt, and the second one makes exactly one."""
     replicated(cluster, "a")
     cluster.partition(1).append(numbered("b", 0), ACKS_ALL, 0)
     cluster.crash(1)

@@ -140,7 +140,7 @@ def test_consumers_read_from_a_follower_when_they_may(stand: Stand) -> None:
 
 
 def test_the_topic_id_of_the_log_counts(stand: Stand) -> None:
-    """Scenario 31: a session remembers the name; the topic was created again."""
+    """A session remembers the name; the topic was created again."""
     old = stand.create("t")
     row = FetchRow(old, 0, -1, 0, -1, 100)
     params = FetchParams(-1, UNCOMMITTED, 1, 100, True)

@@ -153,6 +153,7 @@ def naive(acls, everyone, principal, host, operation, kind, name):
 
 @pytest.mark.parametrize("seed", range(20))
 def test_random_rules_as_a_naive_evaluation(seed):
+    """In Kafka, a DENY rule was ignored after another rule was removed (CVE-2024-27309)."""
     rng = random.Random(seed)
     names = ["a", "ab", "abc", "abd", "b", "ba", "bca"]
     principals, hosts = ["User:alice", "User:bob", "User:*"], ["10.0.0.1", "10.0.0.2", "*"]

@@ -155,7 +155,7 @@ class GroupPlay(Playbook):
         return self
 
     def check_log(self) -> None:
-        """Memory is what the log says (scenario 24)."""
+        """Memory is what the log says."""
         if self.context.state == "active":
             again = replayed(self.log, TP, self.new_shard)
             unwritten = {

@@ -1,8 +1,8 @@
 """What simulated runs of groups share: clients that ask one thing at a time, a log that lags, refuses, loses what was
 not committed and moves away, and what must hold whatever happens.
 
-Memory equals the replayed log (scenario 24); no partition has two owners, neither by the coordinator's word nor by what
-the living members believe (scenarios 26, 27); no acknowledged commit goes back.
+Memory equals the replayed log; no partition has two owners, neither by the coordinator's word nor by what
+the living members believe; no acknowledged commit goes back.
 """
 
 from abc import ABC, abstractmethod

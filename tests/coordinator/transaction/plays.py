@@ -143,7 +143,7 @@ class TransactionPlay(Playbook):
         return self
 
     def check_log(self) -> None:
-        """Memory is what the log says (scenario 24)."""
+        """Memory is what the log says."""
         if self.service.runtime.is_active(0):
             mine = {key: self.logged(metadata) for key, metadata in self.shard.table.items()}
             assert mine == {key: self.logged(metadata) for key, metadata in self.replayed().table.items()}

@@ -223,7 +223,7 @@ def test_open_transactions_do_not_expire() -> None:
 
 
 def test_half_done_ends_go_on_after_a_reload() -> None:
-    """redpanda#6018 (scenario 15): all or nothing, whoever coordinates."""
+    """redpanda#6018: all or nothing, whoever coordinates."""
     play = begun()
     play << add("p", A, B) >> done("p")
     play << partition_answers(B, E.NOT_LEADER_OR_FOLLOWER)

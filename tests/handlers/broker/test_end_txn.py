@@ -1,4 +1,4 @@
-"""EndTxn, as the real Kafka answers it. Scenarios 12, 13, 16, 17."""
+"""EndTxn, as the real Kafka answers it."""
 
 import pytest
 
@@ -11,7 +11,7 @@ OLD, NEW = 4, 5
 
 @pytest.mark.parametrize("commit", [True, False])
 def test_a_transaction_ends_as_decided(coordinated: Asker, commit: bool) -> None:
-    """redpanda#13364 (scenario 17): a marker takes exactly one offset."""
+    """redpanda#13364: a marker takes exactly one offset."""
     topic = coordinated.create(1)
     producer = begun(coordinated)
     producer_id = producer.identity[0]
@@ -35,7 +35,7 @@ def test_old_clients_keep_their_epoch(coordinated: Asker, version: int) -> None:
 
 
 def test_a_retry_of_new_clients_is_told_the_same(coordinated: Asker) -> None:
-    """franz-go#928 (scenario 16): the answer was lost, the epoch is bumped already."""
+    """franz-go#928: the answer was lost, the epoch is bumped already."""
     topic = coordinated.create(1)
     producer = begun(coordinated)
     before = producer.identity
@@ -51,7 +51,7 @@ def test_a_retry_of_new_clients_is_told_the_same(coordinated: Asker) -> None:
 
 
 def test_a_delayed_end_does_not_end_the_next_transaction(coordinated: Asker) -> None:
-    """Jepsen on Bufstream, KIP-890 (scenario 13)."""
+    """Jepsen on Bufstream, KIP-890."""
     topic = coordinated.create(1)
     producer = begun(coordinated)
     before = producer.identity
@@ -66,7 +66,7 @@ def test_a_delayed_end_does_not_end_the_next_transaction(coordinated: Asker) -> 
 
 
 def test_a_delayed_end_of_an_old_client_does(coordinated: Asker) -> None:
-    """What KIP-890 is for: without an epoch for each transaction nobody can tell (scenario 13)."""
+    """What KIP-890 is for: without an epoch for each transaction nobody can tell."""
     topic = coordinated.create(1)
     producer = begun(coordinated)
     assert producer.add(topic) == 0

@@ -106,7 +106,6 @@ def test_negative_limits(asker: Asker) -> None:
 
 
 def test_an_offset_inside_a_batch_gives_the_whole_batch(asker: Asker) -> None:
-    """Scenario 28."""
     topic = filled(asker)
     for offset, first in ((1, 0), (9, 8), (8, 8)):
         records = only_row(fetch(asker, (topic, [wants(0, offset)]))).records
@@ -115,7 +114,7 @@ def test_an_offset_inside_a_batch_gives_the_whole_batch(asker: Asker) -> None:
 
 @pytest.mark.parametrize("codec", range(5))
 def test_from_any_offset_on_nothing_is_missing_to_the_end(asker: Asker, codec: int) -> None:
-    """Scenario 28 (Nisshi, compat/franz-go/FINDINGS.md): the last offset of the last batch too; no gap, no hang."""
+    """Also at the last offset of the last batch: no gap and no hang. Nisshi had this defect."""
     topic = asker.create()
     for _ in range(3):
         assert codes(produce(asker, topic, [(0, batch(3, codec=codec))])) == {0: 0}

@@ -140,7 +140,7 @@ def test_an_error_is_told_until_it_is_over(client: Dialogue) -> None:
 
 
 def test_a_topic_that_comes_back_is_another(client: Dialogue) -> None:
-    """Scenario 31."""
+    """A topic that is deleted and created again has a new id and inherits no state."""
     topic, other = client.asker.create(), client.asker.create()
     client.fetch((topic, [wants(0, 0)]), (other, [wants(0, 0)]))
     client.asker.delete(topic)

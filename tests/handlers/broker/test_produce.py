@@ -169,7 +169,7 @@ def test_exactly_one_batch_per_partition(asker: Asker) -> None:
 
 
 def test_a_repeated_batch_is_answered_with_its_first_offset(asker: Asker) -> None:
-    """Scenario 8: the response was lost, the idempotent producer sends again: one copy."""
+    """The response was lost, the idempotent producer sends again: one copy."""
     topic = asker.create()
     first = [batch(2, producer_id=4000, producer_epoch=0, base_sequence=sequence) for sequence in (0, 2, 4)]
     assert [produce(asker, topic, [(0, one)])[0].base_offset for one in first] == [0, 2, 4]
@@ -195,7 +195,7 @@ def test_sequences_and_epochs_of_producers(asker: Asker) -> None:
 
 
 def test_an_unknown_producer_may_begin_anywhere(asker: Asker) -> None:
-    """Scenario 10: what is known of it may have expired."""
+    """What is known of it may have expired."""
     topic = asker.create()
     records = batch(1, producer_id=4002, producer_epoch=0, base_sequence=77)
     assert codes(produce(asker, topic, [(0, records)])) == {0: 0}

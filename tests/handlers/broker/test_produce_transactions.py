@@ -1,4 +1,4 @@
-"""Produce with a transactional id, as the real Kafka answers it. KIP-890; scenarios 13, 14."""
+"""Produce with a transactional id, as the real Kafka answers it. KIP-890."""
 
 import pytest
 
@@ -11,7 +11,7 @@ OLD = 4
 
 @pytest.mark.parametrize("version", [9, 10, 11])
 def test_old_clients_must_add_the_partition_before(coordinated: Asker, version: int) -> None:
-    """A late Produce after the abort would begin a transaction that nobody ends (scenario 14, KAFKA-14904)."""
+    """A late Produce after the abort would begin a transaction that nobody ends (KAFKA-14904)."""
     topic = coordinated.create(1)
     producer = begun(coordinated)
     refused = ErrorCode.TRANSACTION_ABORTABLE if version >= 11 else ErrorCode.INVALID_TXN_STATE
@@ -48,7 +48,7 @@ def test_for_new_clients_the_broker_adds_it(coordinated: Asker, version: int) ->
 
 @pytest.mark.parametrize("version", [11, 12])
 def test_compressed_batches(coordinated: Asker, version: int) -> None:
-    """KAFKA-15653 (scenario 14): verified and compressed."""
+    """KAFKA-15653: verified and compressed."""
     topic = coordinated.create(1, compression_type="lz4")
     producer = begun(coordinated)
     assert producer.add(topic) == 0

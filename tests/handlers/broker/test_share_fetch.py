@@ -88,7 +88,7 @@ def test_results_move_the_start_offset(shared: Shared) -> None:
 
 
 def test_a_topic_created_again_inherits_no_state(shared: Shared) -> None:
-    """Scenario 31, kfake 1ef0614b: neither the start offset nor what was locked."""
+    """kfake 1ef0614b: neither the start offset nor what was locked."""
     fill(shared, 4)
     ann = shared.member()
     assert ann.take() == [(0, 3, 1)]

@@ -1,4 +1,4 @@
-"""WriteTxnMarkers, as the real Kafka answers it. KIP-664, KIP-1228; scenario 12."""
+"""WriteTxnMarkers, as the real Kafka answers it. KIP-664, KIP-1228."""
 
 from typing import Any
 
@@ -59,7 +59,7 @@ def test_many_producers_at_once(coordinated: Asker) -> None:
 
 
 def test_a_late_marker_touches_only_its_epoch(coordinated: Asker) -> None:
-    """redpanda#3232 (scenario 12)."""
+    """redpanda#3232."""
     topic = coordinated.create(1)
     producer = begun(coordinated)
     producer_id, epoch = producer.identity

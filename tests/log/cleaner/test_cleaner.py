@@ -1,4 +1,4 @@
-"""What is left of a log's segments, row by row of the scenarios, and damage, sizes, gaps."""
+"""What is left of a log's segments, with defects that other brokers have had, and damage, sizes, gaps."""
 
 import os
 from pathlib import Path
@@ -150,7 +150,7 @@ class TestTransactions:
         assert [header.producer_id for header in controls(log)] == [9]
 
     def test_a_transaction_that_spans_the_groups(self, log: UnifiedLog) -> None:
-        """Scenario 19, KAFKA-8351: the marker stays while data of another group stays."""
+        """KAFKA-8351: the marker stays while data of another group stays."""
         put_transactional(log, 1, (b"a", b"1"))
         seal(log)
         put_transactional(log, 1, (b"b", b"1"), sequence=1)
@@ -175,7 +175,7 @@ class TestTransactions:
         assert len(log.active.transaction_index.entries) == 1
 
     def test_an_open_transaction_is_not_touched(self, log: UnifiedLog) -> None:
-        """Scenario 22: nothing at or behind the last stable offset is cleaned."""
+        """Nothing at or behind the last stable offset is cleaned."""
         put(log, (b"a", b"1"))
         seal(log)
         put_transactional(log, 1, (b"a", b"2"))
@@ -191,7 +191,7 @@ class TestTransactions:
         assert [offset for offset, _, _ in found(log)] == [2]
 
     def test_no_marker_is_dropped_for_having_the_key_of_another(self, log: UnifiedLog) -> None:
-        """Scenario 21, Crabka#528: control records have keys, which are all the same."""
+        """Crabka#528: control records have keys, which are all the same."""
         for producer in (1, 2, 3):
             put_transactional(log, producer, (b"k%d" % producer, b"1"))
             end_transaction(log, producer, commit=True)
@@ -202,7 +202,7 @@ class TestTransactions:
 
 class TestASmallMap:
     def test_it_fills_within_a_segment(self, log: UnifiedLog) -> None:
-        """Scenario 18, KAFKA-13727: what it does not cover stays, aborted data excepted, and is cleaned next time."""
+        """KAFKA-13727: what it does not cover stays, aborted data excepted, and is cleaned next time."""
         put(log, (b"a", b"1"), (b"b", b"1"))
         put_transactional(log, 1, (b"c", b"aborted"))
         put(log, (b"a", b"2"), (b"c", b"2"), (b"b", b"3"))
@@ -358,7 +358,7 @@ def test_a_file_that_ends_early(log: UnifiedLog) -> None:
 
 
 def test_output_larger_than_a_segment_can_be_becomes_two(log: UnifiedLog) -> None:
-    """Scenario 20, KAFKA-20036: recompression may make it larger; each batch is filtered once, so no state changes."""
+    """KAFKA-20036: recompression may make it larger; each batch is filtered once, so no state changes."""
     put_transactional(log, 1, (b"a", b"1" * 50))
     put_transactional(log, 1, (b"b", b"1" * 50), sequence=1)
     end_transaction(log, 1, commit=False)

@@ -193,7 +193,7 @@ async def test_the_log_goes_meanwhile(stand: Stand, how: str, caplog: pytest.Log
 
 
 async def test_a_deleted_topic_that_comes_back_is_dirty(stand: Stand) -> None:
-    """Scenario 31: nothing of the old log's state is inherited."""
+    """Nothing of the old log's state is inherited."""
     fill(stand)
     cleaner = CleanerLoop(stand.manager, CleanerSettings)
     await clean_once(cleaner)

@@ -26,7 +26,7 @@ def crashed(tmp_path: Path, *, twice: bool = False, **config: Any) -> UnifiedLog
 @pytest.mark.parametrize("twice", [False, True])
 @pytest.mark.parametrize("segment_bytes", [10_000, 400])
 def test_the_last_five_are_answered_with_their_offsets(tmp_path: Path, twice: bool, segment_bytes: int) -> None:
-    """Scenario 8, redpanda#3039: SIGKILL, and the client sends again what it had under way."""
+    """redpanda#3039: SIGKILL, and the client sends again what it had under way."""
     config = {**ONE, "segment_bytes": segment_bytes}
     log = open_log(tmp_path / "t-0", **config)
     for sequence in range(0, 14, 2):

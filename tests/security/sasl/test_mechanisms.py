@@ -120,7 +120,7 @@ def test_a_wrong_password():
 )
 @pytest.mark.parametrize("password", ["", "secret"])
 def test_strangers_are_told_what_users_are(first, reason, password):
-    """scenarios.md section 3: who is known is learnt by no error, and by no salt that changes."""
+    """Neither an error nor a changing salt reveals whether a user exists."""
     salts = set()
     for _ in range(2):
         mechanism, server = scram(alice="secret")

@@ -16,7 +16,7 @@ MIB = 512  # that a target may grow by
 
 @pytest.mark.parametrize("target", INPUTS)
 def test_nothing_is_found(target: str) -> None:
-    """scenarios.md section 4: found elsewhere by fuzzing: apache/kafka#12399, redpanda#8513, redpanda#30160."""
+    """Fuzzing found defects in other brokers: apache/kafka#12399, redpanda#8513, redpanda#30160."""
     command = [sys.executable, "-m", "tools.fuzz", target, f"--seed={SEED}", f"--inputs={INPUTS[target]}"]
     run = subprocess.run([*command, f"--memory={MIB}"], cwd=ROOT, capture_output=True, text=True, timeout=110)
     assert run.returncode == 0, f"{run.stdout[-3000:]}\n{run.stderr[-3000:]}"

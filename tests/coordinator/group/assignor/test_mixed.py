@@ -41,7 +41,7 @@ def test_a_partition_that_is_gone() -> None:
 
 @given(st.lists(st.tuples(st.sampled_from(["t", "u", "tu"]), st.sets(st.integers(0, 5))), min_size=1, max_size=5))
 def test_whatever_the_members_claim(members: list[tuple[str, set[int]]]) -> None:
-    """Scenario 27: one partition claimed by many, or by one that does not want it any more, or gone."""
+    """One partition claimed by many, or by one that does not want it any more, or gone."""
     specs = {f"m{i}": member(topics, t=claim, u=claim) for i, (topics, claim) in enumerate(members)}
     sizes = dict.fromkeys(frozenset().union(*(row.topics for row in specs.values())), 4)
     assignment = assign_mixed(GroupSpec(specs, sizes))

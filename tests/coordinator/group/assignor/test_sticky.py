@@ -71,7 +71,7 @@ def test_everything_once_evenly_and_no_active_task_moves_without_need() -> None:
 
 
 def test_whatever_the_members_claim() -> None:
-    """Scenario 27: one task claimed by many, active and standby, or gone; each has one owner, and one replica."""
+    """One task claimed by many, active and standby, or gone; each has one owner, and one replica."""
     for seed in range(200):
         random = Random(seed)
         subtopologies = {str(n): subtopology(random.randint(1, 5), stateful=True) for n in range(random.randint(1, 3))}

@@ -45,14 +45,14 @@ def test_nothing_subscribed_to() -> None:
 
 
 def test_two_members_that_had_the_same() -> None:
-    """Scenario 27."""
+    """Two members may claim one partition (KAFKA-14639)."""
     assignment = assign_uniform(spec({T: 4}, {"a": {T: {0, 1, 2}}, "b": {T: {1, 2, 3}}}))
     assert assignment == {"a": {T: {0, 1}}, "b": {T: {2, 3}}}
 
 
 @given(st.integers(1, 9), st.integers(0, 5), st.lists(st.sets(st.integers(0, 13)), min_size=1, max_size=5))
 def test_whatever_the_members_claim(t: int, u: int, claims: list[set[int]]) -> None:
-    """Scenario 27, KAFKA-12984: one partition claimed by many, or gone; each gets one owner, and loads are even."""
+    """KAFKA-12984: one partition claimed by many, or gone; each gets one owner, and loads are even."""
     targets = {
         f"m{i}": {T: {p for p in claim if p < 9}, U: {p - 9 for p in claim if p >= 9}} for i, claim in enumerate(claims)
     }

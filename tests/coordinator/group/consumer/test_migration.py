@@ -95,7 +95,7 @@ def test_what_stays_classic(settings: dict[str, Any], fields: dict[str, Any]) ->
 
 
 def test_a_partition_given_to_two_classic_members_stays_a_matter_of_theirs() -> None:
-    """Scenario 27; the dialogue two_classic_members_claim_one_partition is Kafka's word on it."""
+    """The dialogue two_classic_members_claim_one_partition shows that Kafka does the same."""
     play = ConsumerPlay()
     play << join("c", version=3, protocols={"range": subscription()})
     play << join("d", version=3, protocols={"range": subscription()}) << after(3) << after(3)

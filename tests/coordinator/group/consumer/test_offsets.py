@@ -127,7 +127,7 @@ def test_offsets_of_what_nobody_subscribes_to_expire() -> None:
 
 
 def test_nothing_expires_in_a_reconciliation() -> None:
-    """Scenario 23: what is subscribed to stays, whoever has the partition; without subscribers its age counts."""
+    """What is subscribed to stays, whoever has the partition; without subscribers its age counts."""
     play = ConsumerPlay({"t": 2}, group_consumer_session_timeout_ms=30 * DAY * 1000)
     play << joins("a", rebalance_timeout_ms=20 * DAY * 1000) >> hears("a", 2, {"t": [0, 1]})
     play << member_commit(2, 5) >> commit_answered("a") << joins("b") << beat("a", 2, {"t": [0, 1]})
@@ -136,7 +136,7 @@ def test_nothing_expires_in_a_reconciliation() -> None:
 
 
 def test_a_reload_keeps_offsets_and_their_age() -> None:
-    """Scenario 25."""
+    """KAFKA-8069: a reload must not reset the expiry of offsets."""
     play = ConsumerPlay({"t": 1, "u": 1}, group_consumer_session_timeout_ms=30 * DAY * 1000)
     play << joins("a", "u") >> hears("a", 2, {"u": [0]}) << member_commit(2, 5) >> commit_answered("a")
     play << after(6 * DAY) << reload >> stored(5) << after(0.9 * DAY) << reload >> stored(5)

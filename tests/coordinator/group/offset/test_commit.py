@@ -1,4 +1,4 @@
-"""What is written about offsets: commits, deletions, expiry. Scenarios 23, 24, 25, 31."""
+"""What is written about offsets: commits, deletions, expiry."""
 
 import pytest
 
@@ -139,7 +139,7 @@ def test_offsets_of_a_simple_group_expire_by_their_age() -> None:
 
 
 def test_replayed_offsets_keep_their_age() -> None:
-    """Scenario 25 (KAFKA-8069): a reload neither loses offsets nor starts their retention anew."""
+    """KAFKA-8069: a reload neither loses offsets nor starts their retention anew."""
     play = GroupPlay()
     play << commit("x", 1) >> commit_answered("x") << after(6 * DAY) << reload >> committed(1)
     play << after(0.9 * DAY) >> committed(1) << after(0.2 * DAY) >> committed(None)
@@ -153,7 +153,7 @@ def test_nothing_expires_while_consumed() -> None:
 
 
 def test_nothing_expires_in_a_rebalance() -> None:
-    """Scenario 23 (KAFKA-13636): old offsets of a group that rebalances stay, also of topics it does not read."""
+    """KAFKA-13636: old offsets of a group that rebalances stay, also of topics it does not read."""
     play = GroupPlay()
     play << consumers_of_t("a") << commit("a", 2, topic="u") >> commit_answered("a")
     play << keeps_its_session("a", 6.5)
@@ -222,7 +222,7 @@ def _simple_commit(commit_offsets: object, group_id: str) -> object:
 
 
 def test_offsets_go_with_their_topic() -> None:
-    """Scenario 31: the next topic of the same name inherits nothing."""
+    """The next topic of the same name inherits nothing."""
     play = GroupPlay()
     play << commit("x", 1) << commit("x", 2, topic="u") << commit("x", 3, partition=1, topic_id=OTHER_TOPIC)
     play.inbox.clear()

@@ -55,7 +55,7 @@ def test_an_aborted_transaction_leaves_nothing(table: GroupOffsetTable) -> None:
 
 
 def test_a_later_plain_commit_wins_over_an_earlier_transactional_one(table: GroupOffsetTable) -> None:
-    """Scenario 24: by the order of the commits, not of the marker."""
+    """By the order of the commits, not of the marker."""
     table.commit("g", T0, at(1), 7)
     table.commit("g", T0, at(2), -1)
     table.end_transaction(7, committed=True)

@@ -188,7 +188,7 @@ def test_a_marker_waits_for_its_commit() -> None:
 
 
 def test_what_an_open_transaction_commits_does_not_expire() -> None:
-    """Scenario 24, redpanda#31483: a tombstone of the old offset would take along the one that becomes visible."""
+    """redpanda#31483: a tombstone of the old offset would take along the one that becomes visible."""
     play = GroupPlay()
     play << commit("x", 1) >> commit_answered("x") << after(6.9 * DAY) << txn_commit("t", 2) >> txn_answered("t")
     play << after(0.2 * DAY) >> committed(1) << reload << after(0.2 * DAY) >> committed(1)

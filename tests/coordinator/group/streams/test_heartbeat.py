@@ -331,7 +331,7 @@ def committed_and_kept(play: StreamsPlay) -> None:
 
 
 def test_offsets_stay_while_the_topology_reads_the_topic() -> None:
-    """Scenarios 23 and 25: over a rebalance that stands still and over a reload; without members their age counts."""
+    """KAFKA-13636, KAFKA-8069: over a stalled rebalance and a reload; without members their age counts."""
     play = StreamsPlay(group_streams_session_timeout_ms=30 * DAY * 1000)
     play << joins("a", rebalance_timeout_ms=20 * DAY * 1000) >> hears("a", 2, {"0": [0, 1, 2, 3]})
     for topic in ("t", "u"):

@@ -83,7 +83,7 @@ class Breaking(Face):
         """Answers with these fields and serves nothing; with `after`, sets them in the broker's real answer."""
         return Fault(self, self._call(operations.answer, spelled(api), body, after=after, **rule))
 
-    def cut_off(self, client_id: str, *, broker: int | None = None) -> Fault:
+    def cut_off(self, client_id: str, broker: int | None = None) -> Fault:
         """Until the fault is lifted, no request of the client reaches a broker and no answer reaches the client."""
         return Fault(self, self._call(operations.cut_off, client_id, broker=broker))
 

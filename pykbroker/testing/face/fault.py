@@ -35,7 +35,7 @@ class Fault:
         if self._owner._link is self._link:
             self._state = self._owner._call(registry.lift, self._state.id)
 
-    def wait_until_fired(self, times: int = 1, *, timeout: float = 10.0) -> None:
+    def wait_until_fired(self, times: int = 1, timeout: float = 10.0) -> None:
         """Waits until the fault has fired so many times in all. Raises TimeoutError."""
         __tracebackhide__ = True
         self._running_owner()._wait(registry.wait_until_fired, self._state.id, times, timeout)

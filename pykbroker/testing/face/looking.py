@@ -20,7 +20,6 @@ class Looking(Face):
     def create_topic(
         self,
         name: str | None = None,
-        *,
         partitions: int = 1,
         replicas: int = 1,
         settings: Mapping[str, object] | None = None,
@@ -51,7 +50,7 @@ class Looking(Face):
         raw = [(name, as_bytes(content)) for name, content in pairs]
         return self._call(writer.produce, topic, as_bytes(value), as_bytes(key), raw, partition, timestamp)
 
-    def fill(self, topic: str, file: str | PathLike[str], *, key: str | None = None) -> int:
+    def fill(self, topic: str, file: str | PathLike[str], key: str | None = None) -> int:
         """Writes a record for each row of a file of JSON lines or CSV, and returns their number.
 
         `key`: the field that is the key. Raises OSError, KafkaError; ValueError before anything is written."""
@@ -67,12 +66,12 @@ class Looking(Face):
         saved_topic.write(Path(file), saved_topic.SavedTopic(topic, about.partitions, about.settings, records))
         return len(records)
 
-    def load(self, file: str | PathLike[str], *, topic: str | None = None) -> int:
+    def load(self, file: str | PathLike[str], topic: str | None = None) -> int:
         """Brings back what save() wrote, into the topic of that name or `topic`; the number of records."""
         saved = saved_topic.read(Path(file))
         return self._call(writer.load, topic or saved.name, saved.records, saved.partitions, saved.settings)
 
-    def records(self, topic: str, *, partition: int | None = None, committed: bool = True) -> list[Record]:
+    def records(self, topic: str, partition: int | None = None, committed: bool = True) -> list[Record]:
         """The topic's records in the order of their arrival. `committed`: without open and aborted transactions."""
         return self._call(reader.records, topic, partition, committed)
 

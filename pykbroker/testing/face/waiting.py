@@ -14,7 +14,7 @@ __tracebackhide__ = True
 
 class Waiting(Face):
     def wait_for_records(
-        self, topic: str, count: int = 1, *, where: Callable[[Record], object] | None = None, timeout: float = 10.0
+        self, topic: str, count: int = 1, where: Callable[[Record], object] | None = None, *, timeout: float = 10.0
     ) -> list[Record]:
         """The topic's records since the start or clear() that fit `where`, as soon as there are at least `count`."""
         if where is None:
@@ -36,7 +36,7 @@ class Waiting(Face):
                 missing = f"{topic} has {len(found)} of {count} records that fit `where`, among {seen}"
                 raise TimeoutError("\n".join([f"not within {timeout:g} s: {missing}", *self._call(events.reasons)]))
 
-    def wait_until_consumed(self, group: str, *, topic: str | None = None, timeout: float = 10.0) -> None:
+    def wait_until_consumed(self, group: str, topic: str | None = None, *, timeout: float = 10.0) -> None:
         """Until the group has committed all records that it can read, of `topic` or of all that it reads."""
         self._wait(waits.wait_until_consumed, group, topic, timeout)
 

@@ -11,5 +11,10 @@ guard        token, Host, Origin, content type
 kit_routes   the test kit's operations
 fresh_kits   kits that callers make and end
 openapi      the description of the routes
+statuses     the HTTP status of each exception
+page_routes  serves the files of the page
+page/        those files: HTML, CSS and JavaScript
+api/         the JSON that the page uses, metrics and health checks
+probing/     runs functions for api/ inside the brokers, in this process or in others
 telling/     what the rules have found, also on a private port for `pykbroker why`
 """

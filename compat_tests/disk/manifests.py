@@ -19,10 +19,9 @@ AFTER_THE_ABORT = [11, 12, 13, 14, 15]
 EPOCHS_OF_A_START = 2
 
 
-def expected(topic: str, manifest_row: dict[str, Any], expiration_ms: int) -> dict[str, Any]:
-    """The manifest's row as it must be today, with the transaction that timed out aborted."""
+def expected(topic: str, manifest_row: dict[str, Any], oldest: int) -> dict[str, Any]:
+    """Returns the manifest's row with the open transaction aborted, and without producers idle since `oldest`."""
     row = {name: value for name, value in manifest_row.items() if name != "leader_epoch"}
-    oldest = time.time_ns() // 1_000_000 - expiration_ms
     row["active_producers"] = [each for each in row["active_producers"] if each["last_timestamp"] > oldest]
     if topic == OPEN:
         row["high_watermark"] = row["last_stable_offset"] = 17
@@ -31,8 +30,9 @@ def expected(topic: str, manifest_row: dict[str, Any], expiration_ms: int) -> di
 
 
 def check_logs(asker: SocketAsker, manifest: dict[str, Any], rounds: int) -> None:
-    """`rounds`: starts since the manifest."""
-    expiration_ms = int(manifest["settings"]["producer.id.expiration.ms"])
+    """`rounds`: starts since the manifest. If the test sets the broker's clock, the manifest has it as `now_ms`."""
+    now_ms = manifest.get("now_ms", time.time_ns() // 1_000_000)
+    oldest = now_ms - int(manifest["settings"]["producer.id.expiration.ms"])
     found = served.topics(asker)
     assert found.keys() == manifest["served"]["topics"].keys()
     for name, described in manifest["served"]["topics"].items():
@@ -48,19 +48,19 @@ def check_logs(asker: SocketAsker, manifest: dict[str, Any], rounds: int) -> Non
                 assert got["log_start_offset"] == row["log_start_offset"]
                 assert got["high_watermark"] == got["last_stable_offset"] >= row["high_watermark"]
                 continue
-            wanted = expected(name, row, expiration_ms)
+            wanted = expected(name, row, oldest)
             if name == OPEN:
-                check_abort(got)
+                check_abort(got, manifest["served"]["transactions"][TIMED_OUT]["producer_id"])
                 for field in ("max_timestamp", "active_producers"):
                     got[field] = wanted[field]
             for field, value in wanted.items():
                 assert got[field] == value, (name, number, field)
 
 
-def check_abort(got: dict[str, Any]) -> None:
+def check_abort(got: dict[str, Any], producer_id: int) -> None:
     """Of the transaction that nobody ended: its marker is the newest record, its producer's epoch a new one."""
     assert got["max_timestamp"]["offset"] == 16
-    (producer,) = [each for each in got["active_producers"] if each["producer_id"] == 17]
+    (producer,) = [each for each in got["active_producers"] if each["producer_id"] == producer_id]
     assert producer["producer_epoch"] == 2
     assert (producer["last_sequence"], producer["current_txn_start_offset"]) == (-1, -1)
 

@@ -2,14 +2,17 @@
 
 import gzip
 import json
+import os
 import tarfile
+import time
 from pathlib import Path
 from typing import Any
 
 import pytest
 
 from compat_tests.disk.handover import asking, data_of, ours_on
-from compat_tests.disk.manifests import check
+from compat_tests.disk.manifests import OPEN, check
+from compat_tests.disk.served import partition, topics
 from compat_tests.wire.conftest import SocketAsker
 from pykbroker.protocol.messages.update_features import FeatureUpdateKey, UpdateFeaturesRequest
 from tests.golden_data import golden_path
@@ -36,6 +39,15 @@ SETTINGS = {
 
 # What version 1 could not be asked for, and had none of.
 NO_SECURITY = {"acls": [], "scram_credentials": {}, "client_quotas": []}
+DAY_MS = 86_400_000
+# Python imports sitecustomize at startup. This one shifts the wall clock of the broker's process.
+SHIFTED_CLOCK = """
+import time
+
+real_time_ns = time.time_ns
+time.time_ns = lambda: real_time_ns() + {shift_ns}
+time.time = lambda: time.time_ns() / 1e9
+"""
 
 
 def released(version: str, folder: Path) -> dict[str, Any]:
@@ -48,6 +60,19 @@ def released(version: str, folder: Path) -> dict[str, Any]:
     return NO_SECURITY | found
 
 
+def set_broker_clock(now_ms: int, folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Makes the wall clock of brokers that start later continue from `now_ms`."""
+    folder.mkdir()
+    (folder / "sitecustomize.py").write_text(SHIFTED_CLOCK.format(shift_ns=now_ms * 1_000_000 - time.time_ns()))
+    monkeypatch.setenv("PYTHONPATH", str(folder), prepend=os.pathsep)
+
+
+def abort_timestamp(asker: SocketAsker) -> int:
+    """Returns the timestamp of the marker that aborted the open transaction."""
+    topic, _ = topics(asker)[OPEN]
+    return int(partition(asker, topic, 0, [])["max_timestamp"]["timestamp"])
+
+
 def raise_levels(asker: SocketAsker) -> None:
     """As kafka-features upgrade does it; until then a directory keeps the levels that it was written with."""
     updates = [FeatureUpdateKey(feature=name, max_version_level=level) for name, level in FRESH_LEVELS.items()]
@@ -56,13 +81,19 @@ def raise_levels(asker: SocketAsker) -> None:
 
 
 @pytest.mark.timeout(120)
-@pytest.mark.parametrize("version", ["1"])
-def test_everything_is_served_as_before(version: str, tmp_path: Path) -> None:
-    manifest = {"settings": SETTINGS, "served": released(version, tmp_path)}
+@pytest.mark.parametrize("version", ["1", "2"])
+def test_everything_is_served_as_before(version: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The broker runs one day after the writing: the open transaction has timed out, and no offset has expired."""
+    served = released(version, tmp_path)
+    assert all(served[kind] for kind in NO_SECURITY) or version == "1"
+    now_ms = served["topics"][OPEN]["partitions"]["0"]["max_timestamp"]["timestamp"] + DAY_MS
+    set_broker_clock(now_ms, tmp_path / "clock", monkeypatch)
+    manifest: dict[str, Any] = {"settings": SETTINGS, "served": served, "now_ms": now_ms}
     with ours_on(tmp_path, SETTINGS) as broker:
         for rounds in (1, 2, 3):
             with asking(broker.bootstrap) as asker:
                 check(asker, manifest, rounds)
+                assert now_ms <= abort_timestamp(asker) < now_ms + DAY_MS, "the broker uses the clock that was set"
                 if rounds == 2:
                     raise_levels(asker)
                     manifest["served"]["features"] = FRESH_LEVELS

@@ -1,5 +1,25 @@
-"""For all tests: invariants are checked (pykbroker.verify), in this process and in those it starts."""
+"""Settings for all unit tests."""
 
 import os
 
+import pytest
+from hypothesis import HealthCheck, settings
+
+# Invariants are checked (pykbroker.verify), in this process and in the processes that it starts.
 os.environ.setdefault("PYKBROKER_VERIFY", "1")
+
+
+def pytest_addoption(pluginmanager: pytest.PytestPluginManager) -> None:
+    pluginmanager.import_plugin("tools.testrun.plugin")
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    """Makes Hypothesis draw the same examples in every run, unless --hypothesis-seed is given."""
+    settings.register_profile(
+        "pykbroker",
+        derandomize=config.getoption("--hypothesis-seed") is None,
+        database=None,
+        deadline=None,
+        suppress_health_check=[HealthCheck.too_slow],
+    )
+    settings.load_profile("pykbroker")

@@ -149,7 +149,7 @@ def test_a_damaged_file_is_told(tmp_path: Path) -> None:
         cache_of(tmp_path)
 
 
-@settings(max_examples=100, deadline=None, derandomize=True, database=None)
+@settings(max_examples=100)
 @given(st.lists(st.tuples(st.integers(0, 10), st.integers(0, 20))))
 def test_epochs_and_offsets_always_ascend(assigned: Entries) -> None:
     cache = LeaderEpochFileCache(Nowhere(), "")

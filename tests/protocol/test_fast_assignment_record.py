@@ -55,7 +55,7 @@ def framed(frame: Any, told: Any) -> object:
         return str(error)
 
 
-@settings(max_examples=200, deadline=None)
+@settings(max_examples=200)
 @given(rows, rows, st.none() | tags)
 def test_random_records_are_framed_alike(assigned: Any, revoking: Any, unknown: Any) -> None:
     told = value(*assigned, partitions_pending_revocation=revoking, unknown_tags=unknown)

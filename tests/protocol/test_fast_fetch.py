@@ -105,7 +105,7 @@ def test_encodes_all_golden_responses() -> None:
     assert compared >= len(VERSIONS)
 
 
-@settings(max_examples=300, deadline=None)
+@settings(max_examples=300)
 @given(st.data(), st.sampled_from(VERSIONS))
 def test_encodes_random_responses(data: st.DataObject, version: int) -> None:
     flexible = version >= 12

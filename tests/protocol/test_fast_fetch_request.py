@@ -68,7 +68,7 @@ def test_refuses_every_strict_prefix() -> None:
                 decode_fetch_request(memoryview(raw[:size]), line["version"])
 
 
-@settings(max_examples=300, deadline=None)
+@settings(max_examples=300)
 @given(st.data(), st.sampled_from(VERSIONS))
 def test_decodes_random_requests(data: st.DataObject, version: int) -> None:
     some_tags = tags if version >= 12 else st.none()

@@ -92,7 +92,7 @@ def test_golden_requests_are_read_alike() -> None:
 
 
 @pytest.mark.parametrize("version", [8, 9, 10])
-@settings(max_examples=100, deadline=None)
+@settings(max_examples=100)
 @given(request=requests)
 def test_random_requests_are_read_alike(version: int, request: OffsetCommitRequest) -> None:
     assert_reads_alike(bytes(request.encode(version)), version)

@@ -44,7 +44,7 @@ def test_every_version_and_tombstones_are_framed_alike(version: int) -> None:
     assert_framed_alike(GroupMetadataKey("g"), GroupMetadataValue(protocol_type="consumer"), min(version, 3))
 
 
-@settings(max_examples=200, deadline=None)
+@settings(max_examples=200)
 @given(st.data())
 def test_random_records_are_framed_alike(data: st.DataObject) -> None:
     wide, ids = int64 | st.just(1 << 63), names | st.just("x" * 40_000) | st.just("\ud800")

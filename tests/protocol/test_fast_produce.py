@@ -98,7 +98,7 @@ def rows_of(response: ProduceResponse, version: int) -> list[tuple[TopicKey, lis
     ]
 
 
-@settings(max_examples=200, deadline=None)
+@settings(max_examples=200)
 @given(st.data(), st.sampled_from(VERSIONS))
 def test_decodes_random_requests(data: st.DataObject, version: int) -> None:
     partitions = st.builds(
@@ -127,7 +127,7 @@ def test_decodes_random_requests(data: st.DataObject, version: int) -> None:
     assert_decodes_alike(bytes(request.encode(version)), version)
 
 
-@settings(max_examples=200, deadline=None)
+@settings(max_examples=200)
 @given(st.data(), st.sampled_from(VERSIONS))
 def test_encodes_random_responses(data: st.DataObject, version: int) -> None:
     rows = st.builds(

@@ -18,7 +18,7 @@ DATA = b"".join(f"line {number} of {number * 7919 % 1000}\n".encode() for number
 
 
 @pytest.mark.parametrize("codec", list(Codec))
-@settings(max_examples=30, deadline=None, derandomize=True, database=None)
+@settings(max_examples=30)
 @given(data=st.binary(max_size=300), repeated=st.integers(1, 400))
 def test_what_is_compressed_comes_out_again(codec: Codec, data: bytes, repeated: int) -> None:
     whole = data * repeated

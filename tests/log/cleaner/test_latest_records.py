@@ -7,7 +7,7 @@ from pykbroker.log.cleaner.latest_records import LatestRecords
 from pykbroker.log.cleaner.offset_map import OffsetMap
 
 
-@settings(max_examples=100, deadline=None, derandomize=True, database=None)
+@settings(max_examples=100)
 @given(
     st.lists(st.integers(0, 60).map(lambda number: b"%d" % number), max_size=12),
     st.integers(0, 5),

@@ -41,7 +41,7 @@ def test_truncation_keeps_what_is_below(tmp_path: Path) -> None:
         assert len(index) == kept, offset
 
 
-@settings(max_examples=50, deadline=None, derandomize=True, database=None)
+@settings(max_examples=50)
 @given(st.sets(st.integers(1, 300)), st.integers(0, 310))
 def test_truncation_and_lookup_as_a_list_would(offsets: set[int], cut: int) -> None:
     index = OffsetIndex(Unwritten(), "", BASE, 8000)

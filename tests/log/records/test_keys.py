@@ -27,7 +27,7 @@ def keys_are_those_of_the_spans(payload: bytes, count: int) -> bool:
     return found is not None
 
 
-@settings(max_examples=100, deadline=None, derandomize=True, database=None)
+@settings(max_examples=100)
 @given(KEYED, st.integers(0, 10_000), st.integers(0, 255))
 def test_keys_of_any_length(records: Rows, position: int, value: int) -> None:
     payload = bytearray(build_batch(records)[HEADER_SIZE:])
@@ -45,7 +45,7 @@ def test_gives_up_without_a_key_and_sees_gaps() -> None:
     assert walk_keys(bytes(with_gaps[HEADER_SIZE:]), 2) == Keys([b"a", b"b"], is_consecutive=False, has_tombstone=True)
 
 
-@settings(max_examples=200, deadline=None, derandomize=True, database=None)
+@settings(max_examples=200)
 @given(
     st.integers(1, 150),
     st.sampled_from([0, 3, 63, 64]),

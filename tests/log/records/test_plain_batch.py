@@ -66,7 +66,7 @@ producers = st.sampled_from(
 )
 
 
-@settings(max_examples=300, deadline=None)
+@settings(max_examples=300)
 @given(records, producers, st.sampled_from(BUILT))
 def test_agrees_on_good_batches(rows: list[Any], fields: dict[str, Any], config: TopicConfig) -> None:
     raw = bytes(build_batch(rows, **fields))
@@ -76,7 +76,7 @@ def test_agrees_on_good_batches(rows: list[Any], fields: dict[str, Any], config:
         pytest.fail(f"the validator refuses what the short way takes: {error}")
 
 
-@settings(max_examples=500, deadline=None)
+@settings(max_examples=500)
 @given(records, st.integers(0, 500), st.integers(0, 255), st.booleans(), st.sampled_from(BUILT))
 def test_agrees_on_damaged_batches(
     rows: list[Any], position: int, value: int, mends_checksum: bool, config: TopicConfig

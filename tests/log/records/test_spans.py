@@ -21,7 +21,7 @@ RECORDS = st.lists(
 )
 
 
-@settings(max_examples=100, deadline=None, derandomize=True, database=None)
+@settings(max_examples=100)
 @given(RECORDS)
 def test_as_decoded(records: list[tuple[bytes | None, bytes | None, list[tuple[str, bytes | None]], int]]) -> None:
     data = build_batch(records)
@@ -34,7 +34,7 @@ def test_as_decoded(records: list[tuple[bytes | None, bytes | None, list[tuple[s
     assert [span[START] for span in spans] == [0, *[span[END] for span in spans[:-1]]]
 
 
-@settings(max_examples=50, deadline=None, derandomize=True, database=None)
+@settings(max_examples=50)
 @given(RECORDS, st.data())
 def test_only_the_wanted(
     records: list[tuple[bytes | None, bytes | None, list[tuple[str, bytes | None]], int]], data: st.DataObject
@@ -44,7 +44,7 @@ def test_only_the_wanted(
     assert record_spans(payload, count, wanted) == list(compress(record_spans(payload, count), wanted))
 
 
-@settings(max_examples=300, deadline=None, derandomize=True, database=None)
+@settings(max_examples=300)
 @given(st.integers(0, 60), st.integers(0, 255), st.integers(-1, 4))
 def test_damage_never_becomes_anything_else(position: int, value: int, count: int) -> None:
     """What is refused by the one may be too subtle for the other, which does not look at values and headers."""

@@ -46,13 +46,13 @@ def assert_agrees(data: bytes, count: int) -> bool:
     return True
 
 
-@settings(max_examples=300, deadline=None)
+@settings(max_examples=300)
 @given(records)
 def test_takes_all_that_is_built(rows: list[Any]) -> None:
     assert assert_agrees(payload(rows), len(rows))
 
 
-@settings(max_examples=1000, deadline=None)
+@settings(max_examples=1000)
 @given(
     records,
     st.integers(0, 2000),

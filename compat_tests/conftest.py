@@ -1,21 +1,22 @@
-"""Every test here speaks to a broker by its address alone: it runs against pykbroker and the real Kafka alike."""
+"""Tests with real brokers. Those not marked `own_broker` need only an address, so they run on Apache Kafka too."""
 
 import gc
 import socket
 import uuid
 from collections.abc import Callable, Iterator
+from functools import cache
 
 import pytest
 
 from compat_tests.brokers import oracle, pykbroker
-from compat_tests.cluster.namespaces import lack
+from compat_tests.cluster import namespaces
 from compat_tests.disk import small_disk
 from compat_tests.sentences import sentences_below
 from tools.oracle.jars import VERSION
-from tools.windows import wine
 
 
-def pytest_addoption(parser: pytest.Parser) -> None:
+def pytest_addoption(parser: pytest.Parser, pluginmanager: pytest.PytestPluginManager) -> None:
+    pluginmanager.import_plugin("tools.testrun.plugin")
     parser.addoption("--bootstrap", help="HOST:PORT of a running broker; else pykbroker is started")
     parser.addoption("--oracle", action="store_true", help="start the real Apache Kafka and test against it")
     parser.addoption("--every-suite", action="store_true", help="run all of Apache Kafka's own tests that are known")
@@ -26,9 +27,7 @@ def pytest_configure(config: pytest.Config) -> None:
     # kafka-python leaves a socket behind, never connected, whenever a connection is refused.
     config.addinivalue_line("filterwarnings", r"ignore:unclosed <socket.*laddr=\('0\.0\.0\.0'.*\)>:ResourceWarning")
     config.addinivalue_line("markers", "own_broker: runs pykbroker itself; left out where a broker is given")
-    config.addinivalue_line("markers", "network: loses packets; left out where the machine lets nobody make networks")
-    config.addinivalue_line("markers", "small_disk: fills a disk; left out where the machine lets nobody mount one")
-    config.addinivalue_line("markers", "windows: runs under Wine; left out where the test bed has not been made")
+    config.addinivalue_line("markers", "quick: runs in `tools/dev.py test`; all other tests here count as slow")
 
 
 def pytest_sessionfinish() -> None:
@@ -43,12 +42,22 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
         leave_out("own_broker", config, items)
     if VERSION == "4.3.1":
         leave_out("since_4_4", config, items)
-    if any(item.get_closest_marker("network") for item in items) and lack():
-        leave_out("network", config, items)
-    if any(item.get_closest_marker("small_disk") for item in items) and small_disk.lack():
-        leave_out("small_disk", config, items)
-    if not wine.is_there():
-        leave_out("windows", config, items)
+
+
+def pytest_itemcollected(item: pytest.Item) -> None:
+    if not item.get_closest_marker("quick"):
+        item.add_marker(pytest.mark.slow)
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_setup(item: pytest.Item) -> None:
+    if item.get_closest_marker("root") and (reason := why_not_root()):
+        pytest.skip(f"root: {reason}")
+
+
+@cache
+def why_not_root() -> str | None:
+    return namespaces.lack() or small_disk.lack()
 
 
 def leave_out(marker: str, config: pytest.Config, items: list[pytest.Item]) -> None:
@@ -61,12 +70,6 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
     if told := list(sentences_below(terminalreporter.config._tmp_path_factory.getbasetemp())):
         terminalreporter.section("what the brokers found wrong")
         terminalreporter.write_line("\n".join(told))
-    if why := lack():
-        terminalreporter.write_line(f"Left out: the tests on networks that lose packets; {why}")
-    if why := small_disk.lack():
-        terminalreporter.write_line(f"Left out: the tests that fill a disk; {why}")
-    if not wine.is_there():
-        terminalreporter.write_line("Left out: the tests on Windows; `python3 tools/dev.py windows` makes their bed")
 
 
 @pytest.fixture(scope="session")

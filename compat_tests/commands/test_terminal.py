@@ -85,7 +85,7 @@ def completions(cli, tmp_path, monkeypatch):
     }
 
 
-@pytest.mark.parametrize("shell", SHELLS)
+@pytest.mark.parametrize("shell", [pytest.param(shell, marks=pytest.mark.program(shell)) for shell in SHELLS])
 def test_tab(shell, completions):
     command, setup = SHELLS[shell]
     with on_terminal(command.split(), TERM="dumb", PS1="ready> ") as terminal:
@@ -98,6 +98,7 @@ def test_tab(shell, completions):
             assert terminal.until("42done").split()[-1] == word
 
 
+@pytest.mark.program("fish")
 def test_tab_in_fish(completions):
     def offered(*lines):
         script = "pykbroker completion fish | source; for line in $argv; complete -C $line; end"

@@ -11,7 +11,7 @@ from compat_tests.brokers import PykbrokerProcess, Served
 from compat_tests.confluent.reading import read_all
 from compat_tests.disk.small_disk import SmallDisk, small_disk
 
-pytestmark = [pytest.mark.own_broker, pytest.mark.small_disk]
+pytestmark = [pytest.mark.own_broker, pytest.mark.root]
 SECONDS = 30
 MEGABYTE = 1 << 20
 

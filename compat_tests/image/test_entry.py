@@ -12,7 +12,7 @@ from compat_tests.image.clients import advertised, consume, http_status, metadat
 from compat_tests.image.engine import RUNNING, Container, Image, inside
 from tests.security.tls.authority import authority, server
 
-pytestmark = [pytest.mark.own_broker, pytest.mark.network]
+pytestmark = [pytest.mark.own_broker, pytest.mark.root]
 MOUNTED = "/mnt/shared/config/server.properties"
 
 

@@ -13,7 +13,7 @@ from compat_tests.image.engine import FOLDER, Container, inside, instructions
 pytestmark = pytest.mark.own_broker
 
 
-@pytest.mark.network
+@pytest.mark.root
 def test_the_compose_example(container: Container, other: Container, network: Network) -> None:
     services = yaml.safe_load((FOLDER / "compose.yaml").read_text().replace("${PYKBROKER_HTTP_TOKEN:-}", "sesame"))
     kafka, topics = services["services"].values()
@@ -31,7 +31,7 @@ def test_the_compose_example(container: Container, other: Container, network: Ne
         assert http_status(container.address, "/ready") == 200
 
 
-@pytest.mark.network
+@pytest.mark.root
 def test_the_command_of_the_systemd_unit(container: Container) -> None:
     unit = ConfigParser()
     unit.read(FOLDER / "pykbroker.service")

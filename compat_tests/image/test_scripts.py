@@ -7,7 +7,7 @@ import pytest
 from compat_tests.image.clients import metadata
 from compat_tests.image.engine import Container
 
-pytestmark = [pytest.mark.own_broker, pytest.mark.network]
+pytestmark = [pytest.mark.own_broker, pytest.mark.root]
 SERVER = "--bootstrap-server localhost:9092"
 TOPICS = f"/opt/kafka/bin/kafka-topics.sh {SERVER}"
 

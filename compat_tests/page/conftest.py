@@ -1,13 +1,11 @@
 """A real browser on the page of a real pykbroker."""
 
-import os
-import shutil
-
 import pytest
 from playwright.sync_api import expect, sync_playwright
 
 from compat_tests.page.load import loaded
 from tests.web.served import served
+from tools.testrun import programs
 
 QUIET = ("gpu", "quic", "background-networking", "component-update", "sync")
 expect.set_options(timeout=30_000)
@@ -16,10 +14,7 @@ expect.set_options(timeout=30_000)
 @pytest.fixture(scope="module")
 def browser():
     """Not for longer than a module: Playwright keeps an asyncio loop running in this thread."""
-    names = (os.environ.get("PYKBROKER_CHROMIUM", "chromium"), "chromium-browser", "google-chrome")
-    program = next(filter(None, map(shutil.which, names)), None)
-    if program is None:
-        pytest.skip("no chromium on PATH or in PYKBROKER_CHROMIUM")
+    program = programs.browser()
     with sync_playwright() as playwright:
         yield playwright.chromium.launch(executable_path=program, args=[f"--disable-{one}" for one in QUIET])
 

@@ -30,8 +30,6 @@ def example(tmp_path):
 
 
 def run(folder, program, *arguments):
-    if shutil.which(program) is None:
-        pytest.skip(f"there is no {program} here")
     done = subprocess.run([program, *arguments], cwd=folder, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
     return done.stdout

@@ -1,0 +1,113 @@
+"""tools/testrun: real pytest runs of small test files."""
+
+import os
+import subprocess
+import sys
+from textwrap import dedent
+
+import pytest
+
+from tools.environment import ROOT
+from tools.testrun import runner
+
+pytestmark = pytest.mark.slow
+
+FAILS_AFTER_NEIGHBOUR = """
+    state = []
+
+    def test_neighbour():
+        state.append(1)
+
+    {marker}
+    def test_victim():
+        assert not state
+"""
+
+
+@pytest.fixture
+def run(tmp_path, monkeypatch):
+    def python(*arguments, packages):
+        variables = {"PYTHONPATH": str(ROOT), "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
+        return subprocess.call([sys.executable, *arguments], cwd=tmp_path, env=os.environ | variables)
+
+    def run(source, *options):
+        (tmp_path / "test_sample.py").write_text("import pytest\n" + dedent(source))
+        return runner.pytest(["test_sample.py"], ["-p", "xdist.plugin", "-p", "tools.testrun.plugin", *options])
+
+    monkeypatch.setattr(runner, "python", python)
+    return run
+
+
+def test_a_failed_test_gets_no_second_run(run):
+    summary = run(FAILS_AFTER_NEIGHBOUR.format(marker=""))
+    assert summary.lines()[-2:] == ["FAILED test_sample.py::test_victim", "1 passed, 1 failed, 0 skipped"]
+
+
+@pytest.mark.parametrize("workers", ["0", "1"])
+def test_a_flaky_test_runs_again_and_is_counted(run, workers):
+    summary = run(FAILS_AFTER_NEIGHBOUR.format(marker="@pytest.mark.flaky('a race in librdkafka')"), "-n", workers)
+    assert summary.lines() == [
+        "Flaky tests that ran a second time: 1",
+        "  test_sample.py::test_victim: a race in librdkafka",
+        "2 passed, 0 failed, 0 skipped",
+    ]
+
+
+def test_a_flaky_test_that_fails_twice_has_failed(run):
+    summary = run("@pytest.mark.flaky(reason='a race in aiokafka')\ndef test_broken(): assert False")
+    assert (summary.passed, summary.failed, len(summary.flaky)) == (0, ["test_sample.py::test_broken"], 1)
+
+
+@pytest.mark.parametrize("marker", ["@pytest.mark.flaky", "@pytest.mark.flaky('it fails now and then')"])
+def test_flaky_must_name_a_client(run, marker):
+    summary = run(FAILS_AFTER_NEIGHBOUR.format(marker=marker))
+    assert (summary.failed, summary.flaky) == (["test_sample.py::test_victim"], {})
+
+
+@pytest.mark.parametrize(
+    "source",
+    [
+        "def test_crash(): import os; os._exit(0)",
+        "def test_exit(): pytest.exit('enough')",
+        "import no_such_module",
+        "@pytest.fixture\ndef bad():\n    yield\n    raise OSError\ndef test_teardown(bad): pass",
+    ],
+    ids=["crash", "exit", "collection", "teardown"],
+)
+def test_an_error_outside_assertions_is_a_failure(run, source):
+    summary = run(source)
+    assert summary.failed
+    assert summary.passed == 0
+
+
+@pytest.mark.parametrize("workers", ["0", "2"])
+def test_the_parts_divide_the_tests_and_count_what_they_leave_out(run, monkeypatch, workers):
+    monkeypatch.setenv("PATH", "")
+    source = """
+        def test_quick(): pass
+        @pytest.mark.slow
+        def test_slow(): pass
+        @pytest.mark.go
+        def test_go(): assert False
+        @pytest.mark.program("kcat")
+        def test_kcat(): assert False
+    """
+    quick, slow = (run(source, f"--part={part}", "-n", workers) for part in ("quick", "slow"))
+    assert (quick.passed, quick.failed, quick.skipped) == (1, [], {})
+    assert quick.left_for_full == {"slow": 1, "go": 1, "program": 1}
+    assert (slow.passed, slow.failed) == (1, [])
+    assert slow.skipped == {"go: no go on PATH": 1, "program: no kcat on PATH": 1}
+
+
+def test_a_toolchain_is_blocked_without_its_marker(run, monkeypatch, tmp_path):
+    (tmp_path / "go").write_text("#!/bin/sh\n")
+    (tmp_path / "go").chmod(0o755)
+    monkeypatch.setenv("PATH", str(tmp_path))
+    source = """
+        import subprocess
+        def test_unmarked(): subprocess.run("go", check=True)
+        @pytest.mark.go
+        def test_marked(): subprocess.run("go", check=True)
+    """
+    summary = run(source)
+    assert (summary.passed, summary.failed) == (1, ["test_sample.py::test_unmarked"])

@@ -1,0 +1,117 @@
+"""The pytest plugin of this repository: it selects the quick or the slow tests, skips by marker, and counts."""
+
+import os
+import re
+import tempfile
+from collections import Counter
+from collections.abc import Generator
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from tools.testrun import programs
+from tools.testrun.summary import Summary
+
+# The reason of a `flaky` marker must name one of these third-party clients.
+CLIENTS = ("kafka-python", "confluent-kafka", "librdkafka", "aiokafka", "franz-go", "KafkaJS", "Java client")
+_BLOCKERS = pytest.StashKey[Path]()
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption(
+        "--part", choices=("quick", "slow"), help="run the tests that are fast and need only Python, or all others"
+    )
+    parser.addoption("--summary-file", type=Path, help="write the counts to this file, as JSON")
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    config.pluginmanager.register(Recorder(config), "recorder")
+    folder = tempfile.TemporaryDirectory(prefix="pykbroker-blockers-")
+    config.add_cleanup(folder.cleanup)
+    config.stash[_BLOCKERS] = Path(folder.name)
+    programs.write_blockers(Path(folder.name))
+
+
+def pytest_itemcollected(item: pytest.Item) -> None:
+    for marker in item.iter_markers():
+        if marker.name in programs.MARKERS and (reason := programs.missing(marker.name, *marker.args)):
+            item.add_marker(pytest.mark.skip(reason=reason))
+            break
+
+
+def pytest_runtest_setup(item: pytest.Item) -> None:
+    if marker := item.get_closest_marker("flaky"):
+        reason = str(marker.args[0] if marker.args else marker.kwargs.get("reason", ""))
+        if not any(client in reason for client in CLIENTS):
+            clients = ", ".join(CLIENTS)
+            pytest.fail(f"flaky(reason) must name the client that has the race: {clients}", pytrace=False)
+        item.user_properties.append(("flaky", reason))
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object]:
+    """Blocks the toolchains that the test does not declare, so that a missing marker fails on every machine."""
+    allowed = {marker.name for marker in item.iter_markers()}
+    if item.config.getoption("--oracle", default=False):
+        allowed.add("java")
+    blockers = [str(item.config.stash[_BLOCKERS] / name) for name in programs.TOOLCHAINS if name not in allowed]
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv("PATH", os.pathsep.join([*blockers, os.environ.get("PATH", "")]))
+        return (yield)
+
+
+def why_not_quick(item: pytest.Item) -> str | None:
+    """Returns the marker that keeps a test out of the quick part, or None."""
+    return next((name for name in (*programs.MARKERS, "slow") if item.get_closest_marker(name)), None)
+
+
+class Recorder:
+    """Selects the tests of `--part` and counts the results. With xdist, workers select and the controller counts."""
+
+    def __init__(self, config: pytest.Config) -> None:
+        self._config = config
+        self._summary = Summary()
+        self._passed: set[str] = set()
+
+    @pytest.hookimpl(trylast=True)
+    def pytest_collection_modifyitems(self, items: list[pytest.Item]) -> None:
+        part = self._config.getoption("--part")
+        if part is None:
+            return
+        reasons = {item: why_not_quick(item) for item in items}
+        quick = [item for item in items if reasons[item] is None]
+        slow = [item for item in items if reasons[item] is not None]
+        items[:], others = (quick, slow) if part == "quick" else (slow, quick)
+        self._config.hook.pytest_deselected(items=others)
+        if part == "quick":
+            self._summary.left_for_full = Counter(filter(None, reasons.values()))
+
+    @pytest.hookimpl(optionalhook=True)
+    def pytest_testnodedown(self, node: Any) -> None:
+        if hasattr(node, "workeroutput"):  # a worker that crashed has none
+            self._summary.left_for_full = Counter(node.workeroutput.get("left_for_full"))
+
+    def pytest_collectreport(self, report: pytest.CollectReport) -> None:
+        self._count_unless_passed(report)
+
+    def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
+        self._count_unless_passed(report)
+        if report.passed and report.when == "call":
+            self._passed.add(report.nodeid)
+        if report.failed and (reason := dict(report.user_properties).get("flaky")):
+            self._summary.flaky[report.nodeid] = str(reason)
+
+    def _count_unless_passed(self, report: pytest.CollectReport | pytest.TestReport) -> None:
+        if report.failed and report.nodeid not in self._summary.failed:
+            self._summary.failed.append(report.nodeid)
+        elif report.skipped:
+            reason = report.longrepr[2] if isinstance(report.longrepr, tuple) else "expected to fail"
+            self._summary.skipped[re.sub("^Skipped: ", "", reason)] += 1
+
+    def pytest_sessionfinish(self) -> None:
+        if hasattr(self._config, "workeroutput"):
+            self._config.workeroutput["left_for_full"] = dict(self._summary.left_for_full)
+        elif path := self._config.getoption("--summary-file"):
+            self._summary.passed = len(self._passed.difference(self._summary.failed))  # a teardown may fail
+            self._summary.write(path)

@@ -1,0 +1,41 @@
+"""The programs that tests need besides Python, by marker."""
+
+import os
+import shutil
+from pathlib import Path
+
+from tools.windows import wine
+
+BROWSERS = ("chromium", "chromium-browser", "google-chrome")
+# The marker `program(*names)` names all others.
+TOOLCHAINS = {"java": ("java", "javac", "keytool", "mvn"), "go": ("go",), "node": ("node", "npm")}
+MARKERS = (*TOOLCHAINS, "browser", "root", "windows", "program")
+# CI installs the package if the program is missing.
+DEBIAN_PACKAGES = {"chromium": "chromium", "zsh": "zsh", "fish": "fish", "kcat": "kcat", "ip": "iproute2"}
+
+
+def browser() -> str | None:
+    """Returns the path of Chromium, or None if it is not installed."""
+    chosen = os.environ.get("PYKBROKER_CHROMIUM")
+    return next(filter(None, map(shutil.which, [chosen] if chosen else BROWSERS)), None)
+
+
+def missing(marker: str, *names: str) -> str | None:
+    """Returns why a test with this marker cannot run here, or None. compat_tests/conftest.py checks `root`."""
+    if marker == "browser":
+        return None if browser() else "browser: no Chromium on PATH or in PYKBROKER_CHROMIUM"
+    if marker == "windows":
+        is_ready = wine.is_there() and shutil.which("wine")
+        return None if is_ready else "windows: no Wine environment; `python3 tools/dev.py windows` creates it"
+    absent = [name for name in TOOLCHAINS.get(marker, names) if not shutil.which(name)]
+    return f"{marker}: no {', '.join(absent)} on PATH" if absent else None
+
+
+def write_blockers(folder: Path) -> None:
+    """Writes `folder/MARKER/PROGRAM` for each toolchain: a script that fails and names the missing marker."""
+    for marker, names in TOOLCHAINS.items():
+        (folder / marker).mkdir()
+        for name in names:
+            script = folder / marker / name
+            script.write_text(f"#!/bin/sh\necho 'A test that runs {name} needs pytest.mark.{marker}' >&2\nexit 127\n")
+            script.chmod(0o755)

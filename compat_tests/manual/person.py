@@ -1,7 +1,10 @@
 """A person at a fresh machine who does what a page says; each server has a terminal of its own."""
 
+import errno
 import os
+import pty
 import re
+import selectors
 import shlex
 import signal
 import socket
@@ -12,12 +15,18 @@ from pathlib import Path
 from typing import NamedTuple, Self
 
 from compat_tests.brokers import READY, ROOT
-from compat_tests.manual.page import STOP, Block, commands, expected
+from compat_tests.manual.page import STOP, Block, commands, dialogue, expected, transcript
 from tools.oracle.jars import java
 
 SECONDS = 120
 # Ports of the pages, which on the machine of a test may be taken.
 PORTS = range(9092, 9100)
+# What the person types when a command on a terminal prints the key, and the exit code that then follows.
+REPLIES = {"[y/N] ": ("y\n", 0), "demo> ": ("quit\n", 0), "Ctrl-C ends it.": ("\x03", 130)}
+# Commands that the pages show in a situation where they do not exit with 0.
+EXIT_CODES = {"pykbroker why": 1}
+# Makes standard input the controlling terminal. A test run in the background ignores SIGINT; its children must not.
+_LOGIN = "import os, signal as s, sys; os.login_tty(0); s.signal(2, s.SIG_DFL); os.execvp(sys.argv[1], sys.argv[1:])"
 KAFKA_TOOLS = {
     "kafka-acls.sh": "org.apache.kafka.tools.AclCommand",
     "kafka-client-metrics.sh": "org.apache.kafka.tools.ClientMetricsCommand",
@@ -65,6 +74,7 @@ class Person:
             "HOME": str(home),
             "PYKBROKER_RUNTIME_DIR": str(home / "running"),
             "LANG": "C.UTF-8",
+            "TERM": "dumb",
             "PATH": f"{home / 'bin'}:{os.environ['PATH']}",
             "PYTHONPATH": str(ROOT),
             "PYTHONWARNINGS": "ignore",  # of the clients, about themselves
@@ -122,9 +132,17 @@ class Person:
             assert expected(content).search(self.printed), (
                 f"the page shows\n{content}\nand this was printed\n{self.printed}"
             )
-        else:
+        elif block.kind == "sh":
             for command in commands(content):
                 self.type(command)
+        elif block.kind == "console":
+            for command, shown in dialogue(content):
+                self.run_on_terminal(command)
+                assert not shown or transcript(shown).fullmatch(self.printed.strip()), (
+                    f"the page shows\n$ {command}\n{shown}\nand this was printed\n{self.printed}"
+                )
+        else:
+            raise AssertionError(f"a block of kind {block.kind!r} cannot be run; add it to NOT_RUN:\n{content}")
 
     def type(self, command: str) -> None:
         if command.startswith(STOP):
@@ -140,6 +158,7 @@ class Person:
 
     def here(self, text: str) -> str:
         """Ports, addresses and directories of a page are elsewhere on the machine of a test."""
+        text = text.replace("staging:9092", "localhost:9093")
         text = re.sub(r"\b9080\b", str(PORTS[-1]), text)  # the HTTP port
         text = re.sub(r"\b909[2-9]\b", lambda port: str(self.first_port + int(port[0]) - PORTS[0]), text)
         text = re.sub(r"\b10\.0\.0\.(\d)\b", r"127.0.0.\1", text)
@@ -159,6 +178,27 @@ class Person:
         )
         self.printed = done.stdout
         assert done.returncode == 0, f"{command[-1]}\nended with {done.returncode}: {done.stdout[-4000:]}"
+
+    def run_on_terminal(self, command: str) -> None:
+        """Runs the command with a terminal as its input and output, and replies to its prompts."""
+        code, screen, replies = EXIT_CODES.get(command, 0), b"", dict(REPLIES)
+        ours, theirs = pty.openpty()
+        login = [sys.executable, "-S", "-c", _LOGIN, "bash", "-o", "pipefail", "-c", command]
+        with subprocess.Popen(login, cwd=self.home, env=self.environment, stdin=theirs) as process:
+            os.close(theirs)
+            try:
+                while more := _read(ours, f"{command}\nis stuck after: {screen[-4000:]!r}"):
+                    screen += more
+                    for prompt in [prompt for prompt in replies if prompt.encode() in screen]:
+                        reply, code = replies.pop(prompt)
+                        os.write(ours, reply.encode())
+                process.wait(SECONDS)
+            finally:
+                if process.poll() is None:
+                    os.killpg(process.pid, signal.SIGKILL)
+                os.close(ours)
+        self.printed = screen.decode().replace("\r\n", "\n")
+        assert process.returncode == code, f"{command}\nended with {process.returncode}: {self.printed[-4000:]}"
 
     def serve(self, command: str) -> None:
         """Starts it, in the place of what serves at its address, and waits until it is ready."""
@@ -190,6 +230,19 @@ class Person:
             assert time.monotonic() < deadline, f"{command}\nis not ready: {output.read_text()[-4000:]}"
             time.sleep(0.05)
         self.printed = output.read_text()
+
+
+def _read(terminal: int, complaint: str) -> bytes:
+    """Returns the next output, or nothing once all programs have closed the terminal."""
+    with selectors.DefaultSelector() as selector:
+        selector.register(terminal, selectors.EVENT_READ)
+        assert selector.select(SECONDS), complaint
+    try:
+        return os.read(terminal, 65536)
+    except OSError as error:
+        if error.errno != errno.EIO:  # how Linux reports the end
+            raise
+        return b""
 
 
 def _answers(address: tuple[str, int]) -> bool:

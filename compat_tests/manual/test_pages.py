@@ -1,5 +1,6 @@
 """Every page is followed from its first command to its last, on a machine that has nothing else."""
 
+import re
 import shutil
 import socket
 import subprocess
@@ -9,14 +10,16 @@ from pathlib import Path
 import pytest
 
 from compat_tests.brokers import ROOT
-from compat_tests.manual.page import PAGES, Block, blocks
-from compat_tests.manual.person import Person
+from compat_tests.manual.checks import CHECKS
+from compat_tests.manual.not_run import NOT_RUN, NotRun
+from compat_tests.manual.page import PAGES, Block, blocks, does_something
+from compat_tests.manual.person import KAFKA_TOOLS, Person
+from compat_tests.manual.scenes import SCENES
 from tools.oracle.cluster import HOST, free_ports
-from tools.oracle.jars import OracleError
 
 pytestmark = [pytest.mark.own_broker, pytest.mark.timeout(600)]
-# What runs this test.
-THE_TESTS = "python3 tools/dev.py test"
+# Programs that pages use and that a machine may lack.
+PROGRAMS = ("curl", "kcat")
 
 
 def in_a_row(count: int) -> int:
@@ -43,20 +46,109 @@ def clone(folder: Path) -> None:
             shutil.copy(ROOT / name, folder / name)
 
 
-@pytest.mark.parametrize("page", PAGES, ids=lambda page: page.stem)
-def test_page(page: Path, tmp_path: Path) -> None:
-    steps = list(blocks(page))
-    with Person(tmp_path, in_a_row(8)) as person:
-        if any("kafka-" in step.content and ".sh" in step.content for step in steps):
-            try:
-                person.install_kafka()
-            except OracleError as error:
-                pytest.skip(str(error))
+def steps_of(page: Path) -> list[Block]:
+    return [block for block in blocks(page) if not any(entry.matches(page.stem, block) for entry in NOT_RUN)]
+
+
+def uses(page: Path, *programs: str) -> bool:
+    typed = "\n".join(step.content for step in steps_of(page) if step.kind in ("sh", "console"))
+    return not set(programs).isdisjoint(typed.split())
+
+
+def with_marks(page: Path) -> object:
+    marks = [pytest.mark.program(name) for name in PROGRAMS if uses(page, name)]
+    if uses(page, *KAFKA_TOOLS):
+        marks.append(pytest.mark.java)
+    return pytest.param(page, marks=marks, id=page.stem)
+
+
+def follow(page: Path, home: Path) -> None:
+    steps, check = steps_of(page), CHECKS.get(page.stem)
+    assert check or any(map(does_something, steps)), f"{page.name} has nothing to run: add a check to checks.py"
+    with Person(home, in_a_row(8)) as person:
+        if uses(page, *KAFKA_TOOLS):
+            person.install_kafka()
         if any("pip install ." in step.content for step in steps):
-            clone(tmp_path)
+            clone(home)
         for step in steps:
-            person.follow(Block(step.kind, without_the_tests(step.content), step.name))
+            with ExitStack() as stack:
+                for (name, start), scene in SCENES.items():
+                    if name == page.stem and step.content.startswith(start):
+                        stack.enter_context(scene(person))
+                person.follow(step)
+        if check:
+            check(page.read_text("utf-8"), person)
 
 
-def without_the_tests(content: str) -> str:
-    return "\n".join(line for line in content.split("\n") if not line.startswith(THE_TESTS))
+@pytest.mark.parametrize("page", [with_marks(page) for page in PAGES])
+def test_page(page: Path, tmp_path: Path) -> None:
+    follow(page, tmp_path)
+
+
+def blocks_of(name: str) -> list[Block]:
+    [page] = [page for page in PAGES if page.stem == name]
+    return list(blocks(page))
+
+
+@pytest.mark.parametrize(
+    ("shell", "script"),
+    [
+        pytest.param("bash", "{}\ncomplete -p pykbroker", id="bash"),
+        pytest.param(
+            "zsh",
+            "autoload compinit; compinit -u -D\n{}\nprint ${{(k)_comps[pykbroker]}}",
+            marks=pytest.mark.program("zsh"),
+            id="zsh",
+        ),
+        pytest.param("fish", "{}\ncomplete -c pykbroker", marks=pytest.mark.program("fish"), id="fish"),
+    ],
+)
+def test_a_completion_line_registers_the_command(shell: str, script: str, tmp_path: Path) -> None:
+    lines = [line for block in blocks_of("commands") for line in block.content.splitlines()]
+    [line] = [line for line in lines if f"completion {shell}" in line]
+    with Person(tmp_path, in_a_row(8)) as person:
+        person.run([shell, "-c", script.format(line)])
+    assert re.fullmatch(r"(complete .*)?pykbroker( .*)?", person.printed.strip())
+
+
+@pytest.mark.parametrize("entry", NOT_RUN, ids=lambda entry: f"{entry.page}: {entry.reason}")
+def test_a_block_that_is_not_run_exists_and_so_does_its_test(entry: NotRun) -> None:
+    assert sum(entry.matches(entry.page, block) for block in blocks_of(entry.page)) == 1
+    file, _, function = entry.covered_by.partition("::")
+    assert re.search(rf"^def {function}\(", (ROOT / file).read_text("utf-8"), re.MULTILINE)
+
+
+def test_each_scene_and_check_has_its_place() -> None:
+    assert [key for key in SCENES if sum(block.content.startswith(key[1]) for block in blocks_of(key[0])) != 1] == []
+    assert set(CHECKS) <= {page.stem for page in PAGES}
+
+
+@pytest.mark.parametrize(
+    ("text", "complaint"),
+    [
+        ("Only prose.\n", "nothing to run"),
+        ("```sh\npython3 tools/dev.py test\n```\n", "nothing to run"),
+        ("```sh\ntrue\n```\n```ruby\nputs 1\n```\n", "kind 'ruby' cannot be run"),
+        ("```sh\ntrue\n```\n```\nno kind\n```\n", "kind '' cannot be run"),
+        ("```console\necho no prompt\n```\n", "must begin with"),
+        ("```console\n$ false\n```\n", "ended with 1"),
+        ("```console\n$ echo 3 records\n4 records\n```\n", "the page shows"),
+        ("```console\n$ echo 3 kB\n3 MB\n```\n", "the page shows"),
+        ("```console\n$ echo one; echo two\none\n```\n", "the page shows"),
+    ],
+    ids=[
+        "prose",
+        "only the tests",
+        "unknown kind",
+        "no kind",
+        "no prompt",
+        "exit code",
+        "number",
+        "unit",
+        "more output",
+    ],
+)
+def test_a_wrong_page_fails(text: str, complaint: str, tmp_path: Path) -> None:
+    (page := tmp_path / "wrong.md").write_text(text)
+    with pytest.raises(AssertionError, match=complaint):
+        follow(page, tmp_path)

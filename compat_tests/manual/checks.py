@@ -1,0 +1,111 @@
+"""Checks for the pages that have no block to run. Each takes statements from its page and tries them."""
+
+import asyncio
+import re
+import tomllib
+from collections.abc import Callable
+from contextlib import closing
+
+from aiokafka import AIOKafkaProducer
+from confluent_kafka import Producer
+from kafka import KafkaProducer
+
+from compat_tests.brokers import READY, ROOT
+from compat_tests.manual.person import SECONDS, Person
+from pykbroker.testing import KafkaBroker
+from tools.bench.__main__ import ALL as BENCHMARKS
+
+
+def containers(text: str, person: Person) -> None:
+    """The page agrees with the files that its commands use."""
+    files = set(re.findall(r"tools/image/[\w.]+\w", text))
+    assert files
+    assert [name for name in files if not (ROOT / name).is_file()] == []
+    unit = (ROOT / "tools/image/pykbroker.service").read_text()
+    dockerfile = (ROOT / "tools/image/Dockerfile").read_text()
+    environment, data, settings = (
+        _find(pattern, text) for pattern in (r"-m venv (\S+)", "keeps its data in `(.+?)`", "lines from `(.+?)`")
+    )
+    assert f"ExecStart={environment}/bin/pykbroker --data-dir {data}\n" in unit
+    assert f"EnvironmentFile=-{settings}\n" in unit
+    assert f"FROM {_find('the base image `(.+?)`', text)}\n" in dockerfile
+    command, user, port = re.findall(r"\| command, user, port \| `(.+?)`, `(.+?)` \(\d+\), (\d+) \|", text)[0]
+    assert {f'CMD ["{command}"]', f"USER {user}", f"EXPOSE {port}"} <= set(dockerfile.splitlines())
+
+
+def limits(text: str, person: Person) -> None:
+    """The broker does not start with what the page calls refused."""
+    refused = re.findall(r"`([a-z.]+\.class|[a-z.]+=true)`[^|]* refused", text)
+    assert refused
+    for setting in refused:
+        name, _, value = setting.partition("=")
+        assert name in _refusal(person, f"--set {name}={value or 'com.example.Plugin'}")
+    most = int(_find(r"1 to (\d+) brokers", text))
+    assert str(most) in _refusal(person, f"--brokers {most + 1}")
+
+
+def _refusal(person: Person, options: str) -> str:
+    """Returns the message of a broker that must exit with 2. One that starts exits with 0 at the end of its input."""
+    person.run(["bash", "-c", f"true | pykbroker --ephemeral --port 0 --stop-with-stdin {options}; test $? = 2"])
+    return person.printed
+
+
+def speed(text: str, person: Person) -> None:
+    """The benchmarks that the figures come from exist, and so does the switch for machine code."""
+    named = " ".join(re.findall(r"(?:tools/dev\.py |tools\.)bench ([a-z ]+) --rounds", text)).split()
+    assert named
+    assert [name for name in named if name not in BENCHMARKS] == []
+    hook = _find(r"HATCH_BUILD_HOOK_ENABLE_(\w+)=1 ", text).lower()
+    wheel = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["tool"]["hatch"]["build"]["targets"]["wheel"]
+    assert wheel["hooks"][hook]["enable-by-default"] is False
+
+
+def windows(text: str, person: Person) -> None:
+    """The way to stop a broker from a program works; it is the same on every system."""
+    option = _find("start it with `(.+?)` and close its standard input", text)
+    program = f"""
+from subprocess import PIPE, Popen
+with Popen(["pykbroker", "--ephemeral", "--port", "0", {option!r}], stdin=PIPE, stdout=PIPE, text=True) as broker:
+    try:
+        assert broker.stdout.readline().startswith({READY!r})
+        broker.communicate(timeout=60)
+    finally:
+        broker.kill()
+assert broker.returncode == 0
+"""
+    person.run(["python3", "-c", program])
+
+
+def works_with(text: str, person: Person) -> None:
+    """Each Python client of the page writes over TLS with a password, so neither is listed as not working."""
+    assert not re.search("TLS|password|ACL|quota", text.split("## What doesn't")[1])
+    clients = re.findall(r"^\| (confluent-kafka|kafka-python|aiokafka)\b", text, re.MULTILINE)
+    with KafkaBroker(tls=True, users={"alice": "secret"}) as kafka:
+        kafka.create_topic("clients")
+        confluent = Producer(kafka.client_config())
+        confluent.produce("clients", b"confluent-kafka")
+        assert confluent.flush(SECONDS) == 0
+        with closing(KafkaProducer(**kafka.client_kwargs())) as producer:
+            producer.send("clients", b"kafka-python").get(SECONDS)
+        asyncio.run(_send_with_aiokafka(kafka))
+        assert sorted(record.text for record in kafka.records("clients")) == sorted(clients)
+
+
+async def _send_with_aiokafka(kafka: KafkaBroker) -> None:
+    async with AIOKafkaProducer(**kafka.client_kwargs()) as producer:
+        await producer.send_and_wait("clients", b"aiokafka")
+
+
+def _find(pattern: str, text: str) -> str:
+    match = re.search(pattern, text)
+    assert match, f"the page no longer says {pattern!r}"
+    return match[1]
+
+
+CHECKS: dict[str, Callable[[str, Person], None]] = {
+    "containers": containers,
+    "limits": limits,
+    "speed": speed,
+    "windows": windows,
+    "works-with": works_with,
+}

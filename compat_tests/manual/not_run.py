@@ -1,0 +1,77 @@
+"""The blocks that test_page does not run, each with the reason and the test that covers it instead."""
+
+from typing import NamedTuple
+
+from compat_tests.manual.page import Block
+
+
+class NotRun(NamedTuple):
+    page: str
+    start: str  # how the block's content begins
+    reason: str
+    covered_by: str  # FILE::FUNCTION
+
+    def matches(self, page: str, block: Block) -> bool:
+        return page == self.page and block.content.lstrip().startswith(self.start)
+
+
+_EXAMPLES = "compat_tests/testing/test_http_examples.py"
+NOT_RUN = (
+    NotRun(
+        "commands",
+        'eval "$(pykbroker completion bash)"',
+        "each line is for another shell",
+        "compat_tests/manual/test_pages.py::test_a_completion_line_registers_the_command",
+    ),
+    NotRun(
+        "containers",
+        "$ docker build",
+        "needs Docker and a registry",
+        "compat_tests/image/test_entry.py::test_without_settings_it_is_kafkas_default_node",
+    ),
+    NotRun(
+        "containers",
+        "$ docker run -p 127.0.0.1:9092:9092 -p",
+        "needs Docker",
+        "compat_tests/image/test_examples.py::test_the_compose_example",
+    ),
+    NotRun(
+        "containers",
+        "$ sudo python3 -m venv",
+        "needs systemd, and changes the machine",
+        "compat_tests/image/test_examples.py::test_the_command_of_the_systemd_unit",
+    ),
+    NotRun(
+        "demo",
+        "┌──► billing",
+        "a diagram",
+        "compat_tests/page/test_demo.py::test_shipping_falls_behind_and_catches_up",
+    ),
+    NotRun("http", "import static org.junit.jupiter.", "needs JUnit", f"{_EXAMPLES}::test_java"),
+    NotRun("http", "package orders", "needs Go's test runner", f"{_EXAMPLES}::test_go"),
+    NotRun("http", 'import assert from "node:assert/', "needs Node's test runner", f"{_EXAMPLES}::test_node"),
+    NotRun(
+        "metrics",
+        "scrape_configs:",
+        "needs Prometheus",
+        "tests/web/metrics/test_scrape.py::test_only_the_checks_need_no_token",
+    ),
+    NotRun(
+        "security",
+        "listener.name.secure.sasl.enabled.mechanisms=OAUTHBEARER",
+        "part of a file; needs the keys of an identity provider",
+        "tests/security/sasl/test_signed_tokens.py::test_a_good_token",
+    ),
+    NotRun(
+        "speed",
+        "HATCH_BUILD_HOOK_ENABLE_MYPYC=1",
+        "needs a C compiler and takes minutes; `tools/dev.py dist` builds with the same switch",
+        "tools/dist.py::build_compiled_wheel",
+    ),
+    NotRun(
+        "windows",
+        "py -m venv",
+        "needs PowerShell or cmd; under Wine the broker is tested, but not these lines",
+        "compat_tests/windows/test_windows.py::test_ctrl_c_stops_the_broker_in_order",
+    ),
+)

@@ -1,0 +1,170 @@
+"""The situations that blocks of the manual assume: a running broker, topics, groups and files."""
+
+import json
+import socket
+import ssl
+import time
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import AbstractContextManager, closing, contextmanager
+from http.client import HTTPConnection
+from threading import Event
+from typing import Any
+
+import pytest
+from confluent_kafka import Consumer, Producer
+from kafka import KafkaAdminClient, OffsetAndMetadata, TopicPartition
+
+from compat_tests.manual.person import SECONDS, Person
+from pykbroker.testing import KafkaBroker
+from tests.security.tls.authority import server
+
+HOUR_MS = 3_600_000
+
+
+def start_broker(person: Person) -> None:
+    heartbeats = "--set group.consumer.min.heartbeat.interval.ms=200 --set group.consumer.heartbeat.interval.ms=200"
+    person.type(person.here(f"pykbroker --ephemeral --port 9092 --http-port 9080 {heartbeats}"))
+
+
+def call(person: Person, operation: str, **arguments: object) -> Any:
+    """Calls an operation of the test kit on the broker of start_broker()."""
+    with closing(HTTPConnection(person.here("localhost:9080"), timeout=SECONDS)) as connection:
+        connection.request("POST", f"/api/{operation}", json.dumps(arguments), {"Content-Type": "application/json"})
+        response = connection.getresponse()
+        result = json.load(response)
+    assert response.status == 200, result
+    return result
+
+
+def write(person: Person, topic: str, partitions: int, each: int, age_ms: int = 0) -> None:
+    """Creates the topic if necessary, and writes `each` records of 100 bytes to every partition."""
+    call(person, "create_topic", name=topic, partitions=partitions)
+    producer = Producer({"bootstrap.servers": person.here("localhost:9092")})
+    timestamp = time.time_ns() // 1_000_000 - age_ms
+    for number in range(partitions * each):
+        producer.produce(topic, b"x" * 100, partition=number % partitions, timestamp=timestamp)
+    assert producer.flush(SECONDS) == 0
+
+
+def commit(person: Person, group: str, partitions: int, offset: int) -> None:
+    offsets = {TopicPartition("orders", number): OffsetAndMetadata(offset, "", -1) for number in range(partitions)}
+    with closing(KafkaAdminClient(bootstrap_servers=person.here("localhost:9092"))) as admin:
+        admin.alter_group_offsets(group, offsets)
+
+
+@contextmanager
+def member(person: Person, group: str, topic: str) -> Iterator[None]:
+    """Keeps a consumer in the group. It commits nothing and creates no topic."""
+    settings = {"group.id": group, "group.protocol": "consumer", "enable.auto.commit": False}
+    done = Event()
+
+    def consume() -> None:
+        with closing(Consumer({"bootstrap.servers": person.here("localhost:9092"), **settings})) as consumer:
+            consumer.subscribe([topic])
+            while not done.is_set():
+                consumer.poll(0.1)
+
+    with ThreadPoolExecutor(1) as thread:
+        consuming = thread.submit(consume)
+        try:
+            yield
+        finally:
+            done.set()
+            consuming.result()
+
+
+@contextmanager
+def a_shop(person: Person) -> Iterator[None]:
+    # In this time zone it is between 15:00 and 16:00, so 14:00 lies between the older and the newer orders.
+    person.environment["TZ"] = f"SHOP{time.gmtime().tm_hour - 15:+}"
+    start_broker(person)
+    write(person, "clicks", 4, 3000)
+    write(person, "orders", 3, 400, age_ms=3 * HOUR_MS)
+    write(person, "orders", 3, 200)
+    commit(person, "billing", 3, 600)
+    commit(person, "shipping", 3, 500)
+    (person.home / "orders.csv").write_text("id,item\nc-7,tea\nc-7,cup\nc-7,pot\n")
+    yield
+
+
+@contextmanager
+def running_groups(person: Person) -> Iterator[None]:
+    person.type("pykbroker groups reset billing orders --to end --yes")
+    with member(person, "billing", "orders"), member(person, "billing", "orders"), member(person, "mailer", "order"):
+        call(person, "wait_until_assigned", group="billing", members=2, timeout=60)
+        # This member gets no partition. Its third heartbeat follows the response to its acknowledgement.
+        call(person, "wait_for_request", api="ConsumerGroupHeartbeat", count=3, group="mailer", timeout=60)
+        yield
+
+
+@contextmanager
+def a_staging_cluster(person: Person) -> Iterator[None]:
+    with KafkaBroker(port=int(person.here("staging:9092").partition(":")[2])) as staging:
+        staging.produce("orders", "from staging")
+        yield
+    assert "from staging" in [record["value"] for record in call(person, "records", topic="orders")]
+
+
+@contextmanager
+def a_lag_of_three(person: Person) -> Iterator[None]:
+    start_broker(person)
+    write(person, "orders", 1, 5)
+    commit(person, "billing", 1, 2)
+    yield
+
+
+@contextmanager
+def a_group_that_starts_at_the_end(person: Person) -> Iterator[None]:
+    start_broker(person)
+    write(person, "orders", 1, 120)
+    with member(person, "billing", "orders"):
+        call(person, "wait_for_event", rule="starts_at_end", timeout=60)
+        yield
+
+
+@contextmanager
+def the_log_of_two_failed_connections(person: Person) -> Iterator[None]:
+    identity = server()
+    (person.home / "broker.pem").write_text(identity.key_pem + identity.pem)
+    settings = """\
+listeners=PLAINTEXT://localhost:9092,SECURE://localhost:9094
+listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SECURE:SASL_SSL
+sasl.enabled.mechanisms=SCRAM-SHA-512
+listener.name.secure.scram-sha-512.sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required;
+ssl.keystore.type=PEM
+ssl.keystore.location=broker.pem
+"""
+    (person.home / "tls.properties").write_text(person.here(settings))
+    person.type("pykbroker --ephemeral --config tls.properties")
+    address = ("127.0.0.1", int(person.here("9094")))
+
+    trusting = ssl.create_default_context()
+    trusting.check_hostname, trusting.verify_mode = False, ssl.CERT_NONE
+    handshake = b"\0\x11\0\1\0\0\0\1\0\0" + b"\0\5PLAIN"  # SaslHandshake v1 with an empty client id
+    with trusting.wrap_socket(socket.create_connection(address, SECONDS)) as connection:
+        connection.sendall(len(handshake).to_bytes(4) + handshake)
+        _until_closed(connection)
+
+    with socket.create_connection(address, SECONDS) as connection:
+        with pytest.raises(ssl.SSLCertVerificationError):
+            ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).wrap_socket(connection.dup(), server_hostname="localhost")
+        _until_closed(connection)
+    person.end_all()
+    yield
+
+
+def _until_closed(connection: socket.socket) -> None:
+    while connection.recv(65536):
+        pass
+
+
+# By page and by how the block begins. A scene lasts until the end of that block; its broker until the end of the page.
+SCENES: dict[tuple[str, str], Callable[[Person], AbstractContextManager[None]]] = {
+    ("commands", "$ pykbroker topics\n"): a_shop,
+    ("commands", "$ pykbroker groups\n"): running_groups,
+    ("commands", "$ pykbroker save "): a_staging_cluster,
+    ("metrics", "$ curl "): a_lag_of_three,
+    ("security", "Refused connection "): the_log_of_two_failed_connections,
+    ("why", "$ pykbroker why\n"): a_group_that_starts_at_the_end,
+}

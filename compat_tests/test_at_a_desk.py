@@ -4,7 +4,6 @@ import os
 import pty
 import re
 import shlex
-import shutil
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -43,7 +42,7 @@ def shown(*arguments: str) -> Iterator[dict[str, str]]:
             os.close(screen)
 
 
-@pytest.mark.parametrize(
+each_start = pytest.mark.parametrize(
     "arguments",
     [
         ["--tls", "--user", ALICE],
@@ -53,15 +52,36 @@ def shown(*arguments: str) -> Iterator[dict[str, str]]:
     ],
     ids=["TLS and a login", "a login", "TLS", "three brokers"],
 )
+
+
+@each_start
 def test_the_lines_for_python_work_as_they_stand(arguments: list[str]) -> None:
     with shown("--ephemeral", "--port", "0", *arguments) as lines:
         assert set(lines) == {"kafka-python", "confluent-kafka", "kcat", "Java"}
         for client, proof in PROOFS.items():
             subprocess.run([sys.executable, "-c", f"{lines[client]}; {proof}"], check=True, timeout=SECONDS)
-        if shutil.which("kcat"):
-            subprocess.run(lines["kcat"], shell=True, check=True, timeout=SECONDS)
 
 
+def librdkafka_of_kcat() -> tuple[int, ...]:
+    [version] = re.findall(r"librdkafka (\d+)\.(\d+)\.(\d+)", subprocess.check_output(["kcat", "-V"], text=True))
+    return tuple(map(int, version))
+
+
+@pytest.mark.program("kcat")
+@each_start
+def test_the_line_for_kcat_lists_the_brokers(arguments: list[str]) -> None:
+    with shown("--ephemeral", "--port", "0", *arguments) as lines:
+        line = lines["kcat"]
+        if "--tls" not in arguments and librdkafka_of_kcat() < (2, 6, 1):
+            # These versions repeat their SCRAM nonce, which Apache Kafka 4.4 rejects too. The manual gives the remedy.
+            failed = subprocess.run(line, shell=True, capture_output=True, text=True, timeout=SECONDS, check=False)
+            assert "invalid credentials with SASL mechanism SCRAM-SHA-256" in failed.stderr
+            line += " -X sasl.mechanism=PLAIN"
+        listed = subprocess.check_output(line, shell=True, text=True, timeout=SECONDS)
+    assert f" {3 if '--brokers' in arguments else 1} brokers:" in listed
+
+
+@pytest.mark.java
 def test_the_line_for_java_works_too(tmp_path: Path) -> None:
     with shown("--data-dir", str(tmp_path / "my data"), "--port", "0", "--tls", "--user", ALICE) as lines:
         program, *arguments = shlex.split(lines["Java"])

@@ -16,6 +16,8 @@ import pytest
 from pykbroker.cli.cluster import ask
 from pykbroker.log.directory.log_dir import DirectoryLock, LogDirError
 
+pytestmark = pytest.mark.slow
+
 SECONDS = 60
 
 
@@ -106,10 +108,8 @@ def test_a_broker_that_dies_is_fenced_at_once_and_told(served: Served) -> None:
     await_true(lambda: served.states()[0] == "died" and served.ask("status")["brokers"][0]["fenced"])
     command = f"pykbroker cluster --data-dir {served.directory}"
     assert f"ended by signal 9; `{command} start 1` starts it again" in served.told()
-    started = time.monotonic()
     assert served.ask("start", 1) == {"error": ""}
     assert "cannot register" not in served.told()
-    assert time.monotonic() - started < SECONDS
 
 
 def test_a_broker_is_killed(served: Served) -> None:

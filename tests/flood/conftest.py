@@ -1,17 +1,12 @@
-import gc
-from collections.abc import Iterator
-
 import pytest
 
-from pykbroker.cli.run_broker import spare_the_garbage_collector
+from pykbroker.clock import SystemClock
+from tests.flood.loop_meter import LoopMeter
 
 
-@pytest.fixture(autouse=True)
-def collector() -> Iterator[None]:
-    """As a broker that runs has it."""
-    thresholds = gc.get_threshold()
-    gc.collect()
-    spare_the_garbage_collector()
-    yield
-    gc.set_threshold(*thresholds)
-    gc.unfreeze()
+@pytest.fixture
+def meter(monkeypatch: pytest.MonkeyPatch) -> LoopMeter:
+    """pytest-trio installs a test's argument as the clock and as an instrument of the loop, if it is one."""
+    meter = LoopMeter()
+    monkeypatch.setattr(SystemClock, "monotonic", staticmethod(meter.current_time))
+    return meter

@@ -1,8 +1,7 @@
 """A cluster with many users, each with rules, quotas, credentials and settings: who administers it, or is one of them,
 holds up nobody either. Measured as in test_flood, by requests that change or tell as much as one may."""
 
-from collections.abc import Callable, Iterator
-from functools import partial
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
@@ -34,14 +33,20 @@ from pykbroker.protocol.messages import (
     metadata,
     produce,
 )
+from tests.flood.frames import framed
+from tests.flood.loop_meter import LoopMeter
 from tests.flood.requests import BATCH
-from tests.flood.test_flood import IS_FULL, framed, longest_allowed, waits_of_neighbour
+from tests.flood.test_flood import IS_FULL, longest_pass, too_long
 from tests.node.test_broker import running
+
+pytestmark = pytest.mark.slow
 
 MANY = MAX_RECORDS_PER_USER_OP if IS_FULL else 2000  # changed by one request
 ROUNDS = 2 if IS_FULL else 1
 ANYBODY = "User:ANONYMOUS"  # who asks here, and has half of the rules
 SCRAM_SHA_256 = 1
+# A Fetch of up to pending.MANY (2,000) partitions is authorized and read without a pause, in about 460,000 lines.
+MAX_FETCH_LINES = 750_000
 BY_NAME = 12  # the last version of Fetch and Produce whose topics have names
 
 
@@ -57,35 +62,34 @@ def acl(name: str, principal: str) -> create_acls.AclCreation:
     )
 
 
-def requests() -> Iterator[Callable[[int], Message]]:
-    """In their order; each makes a message, which is another one each time."""
+def requests() -> Iterator[Message]:
     for part in range(ROUNDS):
-        yield lambda n, part=part: create_acls.CreateAclsRequest(
-            [acl(f"t{part}-{n}-{i}", f"User:u{i}" if i % 2 else ANYBODY) for i in range(MANY)]
+        yield create_acls.CreateAclsRequest(
+            [acl(f"t{part}-{i}", f"User:u{i}" if i % 2 else ANYBODY) for i in range(MANY)]
         )
-        yield lambda n, part=part: alter_client_quotas.AlterClientQuotasRequest(
+        yield alter_client_quotas.AlterClientQuotasRequest(
             [
                 alter_client_quotas.EntryData(
-                    [alter_client_quotas.EntityData("user", f"u{part}-{n}-{i}")],
+                    [alter_client_quotas.EntityData("user", f"u{part}-{i}")],
                     [alter_client_quotas.OpData("producer_byte_rate", 1e9, False)],
                 )
                 for i in range(MANY)
             ]
         )
-        yield lambda n, part=part: alter_user_scram_credentials.AlterUserScramCredentialsRequest(
+        yield alter_user_scram_credentials.AlterUserScramCredentialsRequest(
             [],
             [
                 alter_user_scram_credentials.ScramCredentialUpsertion(
-                    f"u{part}-{n}-{i}", SCRAM_SHA_256, 4096, b"salt" * 4, b"x" * 32
+                    f"u{part}-{i}", SCRAM_SHA_256, 4096, b"salt" * 4, b"x" * 32
                 )
                 for i in range(MANY)
             ],
         )
-        yield lambda n, part=part: incremental_alter_configs.IncrementalAlterConfigsRequest(
+        yield incremental_alter_configs.IncrementalAlterConfigsRequest(
             [
                 incremental_alter_configs.AlterConfigsResource(
                     ConfigResourceType.GROUP,
-                    f"g{part}-{n}-{i}",
+                    f"g{part}-{i}",
                     [
                         incremental_alter_configs.AlterableConfig(
                             "consumer.session.timeout.ms", AlterConfigOp.SET, "50000"
@@ -96,28 +100,28 @@ def requests() -> Iterator[Callable[[int], Message]]:
             ]
         )
     # One more is as cheap as the first.
-    yield lambda n: create_acls.CreateAclsRequest([acl(f"one-{n}", ANYBODY)])
-    yield lambda n: alter_client_quotas.AlterClientQuotasRequest(
+    yield create_acls.CreateAclsRequest([acl("one", ANYBODY)])
+    yield alter_client_quotas.AlterClientQuotasRequest(
         [
             alter_client_quotas.EntryData(
-                [alter_client_quotas.EntityData("user", f"one-{n}")],
+                [alter_client_quotas.EntityData("user", "one")],
                 [alter_client_quotas.OpData("producer_byte_rate", 1e9, False)],
             )
         ]
     )
-    yield lambda n: alter_user_scram_credentials.AlterUserScramCredentialsRequest(
-        [], [alter_user_scram_credentials.ScramCredentialUpsertion(f"one-{n}", 1, 4096, b"salt" * 4, b"x" * 32)]
+    yield alter_user_scram_credentials.AlterUserScramCredentialsRequest(
+        [], [alter_user_scram_credentials.ScramCredentialUpsertion("one", 1, 4096, b"salt" * 4, b"x" * 32)]
     )
-    yield lambda n: incremental_alter_configs.IncrementalAlterConfigsRequest(
+    yield incremental_alter_configs.IncrementalAlterConfigsRequest(
         [
             incremental_alter_configs.AlterConfigsResource(
                 ConfigResourceType.GROUP,
-                f"one-{n}",
+                "one",
                 [incremental_alter_configs.AlterableConfig("consumer.session.timeout.ms", AlterConfigOp.SET, "50000")],
             )
         ]
     )
-    yield lambda n: describe_acls.DescribeAclsRequest(
+    yield describe_acls.DescribeAclsRequest(
         resource_type_filter=ResourceType.ANY,
         resource_name_filter=None,
         pattern_type_filter=PatternType.ANY,
@@ -126,30 +130,30 @@ def requests() -> Iterator[Callable[[int], Message]]:
         operation=AclOperation.ANY,
         permission_type=AclPermissionType.ANY,
     )
-    yield lambda n: describe_client_quotas.DescribeClientQuotasRequest([], strict=False)
-    yield lambda n: describe_user_scram_credentials.DescribeUserScramCredentialsRequest(None)
-    yield lambda n: list_config_resources.ListConfigResourcesRequest([])
-    yield lambda n: init_producer_id.InitProducerIdRequest(None, 1000)
-    yield lambda n: metadata.MetadataRequest(topics=None)
+    yield describe_client_quotas.DescribeClientQuotasRequest([], strict=False)
+    yield describe_user_scram_credentials.DescribeUserScramCredentialsRequest(None)
+    yield list_config_resources.ListConfigResourcesRequest([])
+    yield init_producer_id.InitProducerIdRequest(None, 1000)
+    yield metadata.MetadataRequest(topics=None)
     # By names, for which each of many rules is looked up.
-    yield lambda n: metadata.MetadataRequest(
-        [metadata.MetadataRequestTopic(name=f"t0-0-{i}") for i in range(MANY)], allow_auto_topic_creation=False
+    yield metadata.MetadataRequest(
+        [metadata.MetadataRequestTopic(name=f"t0-{i}") for i in range(MANY)], allow_auto_topic_creation=False
     )
-    yield lambda n: fetch.FetchRequest(
-        max_wait_ms=0, topics=[fetch.FetchTopic(f"t0-0-{i}", partitions=[fetch.FetchPartition()]) for i in range(MANY)]
+    yield fetch.FetchRequest(
+        max_wait_ms=0, topics=[fetch.FetchTopic(f"t0-{i}", partitions=[fetch.FetchPartition()]) for i in range(MANY)]
     )
-    yield lambda n: produce.ProduceRequest(
+    yield produce.ProduceRequest(
         acks=1,
         topic_data=[
-            produce.TopicProduceData(f"t0-0-{i}", partition_data=[produce.PartitionProduceData(records=BATCH)])
+            produce.TopicProduceData(f"t0-{i}", partition_data=[produce.PartitionProduceData(records=BATCH)])
             for i in range(MANY)
         ],
     )
-    yield lambda n: delete_acls.DeleteAclsRequest(
+    yield delete_acls.DeleteAclsRequest(
         [
             delete_acls.DeleteAclsFilter(
                 ResourceType.TOPIC,
-                f"t0-{n}-{i}",
+                f"t0-{i}",
                 PatternType.LITERAL,
                 f"User:u{i}" if i % 2 else ANYBODY,
                 "*",
@@ -161,14 +165,9 @@ def requests() -> Iterator[Callable[[int], Message]]:
     )
 
 
-def _frame(make: Callable[[int], Message], version: int, attempt: int) -> bytes:
-    return framed(make(attempt), version)
-
-
 @pytest.mark.timeout(7200 if IS_FULL else 300)
-async def test_nobody_waits_for_who_administers_many_users(tmp_path: Path) -> None:
-    longest = longest_allowed()
-    too_long = {}
+async def test_nobody_waits_for_who_administers_many_users(tmp_path: Path, meter: LoopMeter) -> None:
+    passes = {}
     secured = {
         "authorizer_class_name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
         "allow_everyone_if_no_acl_found": "true",
@@ -180,14 +179,12 @@ async def test_nobody_waits_for_who_administers_many_users(tmp_path: Path) -> No
         small = create_topics.CreatableTopic(name="small", num_partitions=1, replication_factor=1)
         await client.ask(create_topics.CreateTopicsRequest(topics=[small], timeout_ms=30_000), 7)
         address = client.stream.socket.getpeername()
-        for index, make in enumerate(requests()):
-            api = API_TABLE[make(0).API_KEY]
+        for index, request in enumerate(requests()):
+            api = API_TABLE[request.API_KEY]
             version = BY_NAME if api.name in ("Fetch", "Produce") else api.max_version
-            size, waits = await waits_of_neighbour(address, partial(_frame, make, version), longest)
+            passes[f"{index} {api.name}"] = await longest_pass(meter, address, framed(request, version))
             image = broker.image
             most = max(most, min(map(len, (image.acls, image.client_quotas, image.scram, image.configs.resources))))
-            print(f"{index} {api.name}: {size >> 10} kB, {min(waits) * 1000:.0f} ms")
-            if min(waits) > longest:
-                too_long[index, api.name] = [round(wait * 1000) for wait in waits]
     assert most >= ROUNDS * MANY
-    assert not too_long, f"milliseconds; {longest * 1000:.0f} are allowed"
+    fetches = {name: passes.pop(name) for name in list(passes) if name.endswith(" Fetch")}
+    assert too_long(fetches, MAX_FETCH_LINES) | too_long(passes) == {}

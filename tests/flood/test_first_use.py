@@ -23,10 +23,12 @@ from pykbroker.protocol.messages.join_group import JoinGroupRequest, JoinGroupRe
 from pykbroker.protocol.messages.produce import PartitionProduceData, ProduceRequest, TopicProduceData
 from pykbroker.protocol.messages.share_fetch import FetchPartition, FetchTopic, ShareFetchRequest
 from pykbroker.served import SERVED, TELEMETRY
+from tests.flood.frames import LEFT_OUT, framed
 from tests.flood.requests import BATCH, Shape, World, large_request
-from tests.flood.test_flood import LEFT_OUT, framed
 from tests.handlers import group_requests as requests
 from tests.handlers.broker.asker import Topic
+
+pytestmark = pytest.mark.slow
 
 MOST = 50_000  # bytes of source
 SERVER = """

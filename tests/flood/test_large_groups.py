@@ -3,10 +3,8 @@
 PYKBROKER_FLOOD=full, and -s, as in test_flood.py.
 """
 
-import gc
 import socket
 import struct
-import time
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -26,14 +24,12 @@ from pykbroker.protocol.messages.create_topics import CreatableTopic, CreateTopi
 from pykbroker.protocol.messages.find_coordinator import FindCoordinatorRequest
 from pykbroker.protocol.messages.join_group import JoinGroupRequest, JoinGroupRequestProtocol
 from pykbroker.protocol.messages.sync_group import SyncGroupRequest, SyncGroupRequestAssignment
-from tests.flood.test_flood import (
-    IS_FULL,
-    TOPICS,
-    framed,
-    longest_allowed,
-    neighbour_of,
-)
+from tests.flood.frames import framed
+from tests.flood.loop_meter import LoopMeter
+from tests.flood.test_flood import IS_FULL, TOPICS, neighbour_of, too_long
 from tests.node.test_broker import running
+
+pytestmark = pytest.mark.slow
 
 MEMBERS = 200 if IS_FULL else 4
 ROUNDS = 4
@@ -174,7 +170,7 @@ def classic_members(member: Member, group_id: str, names: list[str], topics: lis
 @pytest.mark.timeout(1800 if IS_FULL else 120)
 @pytest.mark.parametrize("group", [consumers, consumers_with_a_pattern, sharers, streamers, classic_members])
 async def test_nobody_waits_for_a_large_group(
-    tmp_path: Path, group: Callable[[Member, str, list[str], list[str]], None]
+    tmp_path: Path, meter: LoopMeter, group: Callable[[Member, str, list[str], list[str]], None]
 ) -> None:
     settings = {
         "offsets_topic_num_partitions": "4",
@@ -193,14 +189,8 @@ async def test_nobody_waits_for_a_large_group(
         assert not found.coordinators[0].error_code
         with socket.create_connection(address, 60) as connection:  # what only such groups need is loaded
             await trio.to_thread.run_sync(group, Member(connection), "small", ["m"], topics[:1])
-        gc.collect()
-        longest = longest_allowed()
-        async with neighbour_of(address, "small") as neighbour:
-            began = time.monotonic()
-            with socket.create_connection(address, 60) as connection:
-                await trio.to_thread.run_sync(
-                    group, Member(connection), "large", [f"m{number}" for number in range(MEMBERS)], topics
-                )
-        wait = neighbour.longest
-        print(f"{group.__name__}: {wait * 1000:.0f} ms, {time.monotonic() - began:.1f} s")
-    assert wait <= longest, f"{wait * 1000:.0f} ms; {longest * 1000:.0f} are allowed"
+        members = [f"m{number}" for number in range(MEMBERS)]
+        with meter.measuring(), socket.create_connection(address, 60) as connection:
+            async with neighbour_of(address):
+                await trio.to_thread.run_sync(group, Member(connection), "large", members, topics)
+    assert too_long({group.__name__: meter.longest_pass}) == {}

@@ -14,6 +14,7 @@ from tools.bench import (
     clusters,
     commands,
     compaction,
+    flood,
     kit,
     page,
     partitions,
@@ -26,7 +27,7 @@ from tools.bench.processes import Broker, Kafka, Pykbroker, compile_pykbroker
 
 Makers = dict[str, Callable[[], Broker]]
 Starters = dict[str, Callable[[Path], Broker]]  # on a folder, new or old
-ALONE = (kit.NAME, page.NAME, commands.NAME)  # each has a table of its own
+ALONE = (kit.NAME, page.NAME, commands.NAME, flood.NAME)  # each has a table of its own
 ALL = (*suites.NAMES, compaction.NAME, restarts.NAME, partitions.NAME, cluster.NAME, secured.NAME, *ALONE)
 CLUSTERS: dict[str, Callable[[Path], clusters.Brokers]] = {"pykbroker": clusters.Ours, "kafka": clusters.Real}
 
@@ -163,6 +164,20 @@ def commands_table(rounds: int, only: str | None) -> str:
     return report.table(noted.results, {})
 
 
+def flood_table(rounds: int, is_full: bool) -> str:
+    """Measures pykbroker alone, with a fresh broker for each round."""
+    print(flood.NAME, flush=True)
+    noted = Rounds(["pykbroker"])
+    for number in range(1, rounds + 1):
+        with tempfile.TemporaryDirectory(prefix="pykbroker-bench-") as folder:
+            broker = Pykbroker(Path(folder))
+            try:
+                noted.note("pykbroker", number, flood.round_of(broker.address, is_full))
+            finally:
+                broker.stop()
+    return report.table(noted.results, dict.fromkeys(noted.results["pykbroker"], flood.TARGET))
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(prog="tools/dev.py bench", description=__doc__)
     parser.add_argument("suites", nargs="*", metavar="SUITE", help=f"{', '.join(ALL)} (up to {suites.NAMES[-1]})")
@@ -172,6 +187,7 @@ def main() -> int:
     parser.add_argument("--partitions", type=int, default=1000, help=f"in the suite {restarts.NAME} (1000)")
     parser.add_argument("--megabytes", type=int, default=200, help=f"in {compaction.NAME} and {restarts.NAME} (200)")
     parser.add_argument("--connections", type=int, default=50, help=f"in the suite {page.NAME} (50)")
+    parser.add_argument("--largest", action="store_true", help=f"send the largest possible requests in {flood.NAME}")
     arguments = parser.parse_args()
     if unknown := set(arguments.suites) - set(ALL):
         parser.error(f"no suite {', '.join(sorted(unknown))}; there are {', '.join(ALL)}")
@@ -183,6 +199,8 @@ def main() -> int:
         print("\n" + page_table(arguments.rounds, arguments.connections))
     if commands.NAME in arguments.suites:
         print("\n" + commands_table(arguments.rounds, arguments.only))
+    if flood.NAME in arguments.suites:
+        print("\n" + flood_table(arguments.rounds, arguments.largest))
     if arguments.suites and set(arguments.suites) <= set(ALONE):
         return 0
     with tempfile.TemporaryDirectory(prefix="pykbroker-bench-", ignore_cleanup_errors=True) as folder:

@@ -3,7 +3,6 @@
 import gzip
 import json
 import re
-import time
 from pathlib import Path
 
 import pytest
@@ -13,6 +12,7 @@ from hypothesis import strategies as st
 from pykbroker.coordinator.regex import matcher
 from pykbroker.coordinator.regex.matcher import compile_pattern
 from pykbroker.coordinator.regex.syntax import InvalidPattern
+from tests.work_meter import WorkMeter
 
 TEXTS = ["", "a", "b", "ab", "ba", "aab", "abab", "a.b", "A", "aB", "1", "a1_", "a b", "a-b", "a\nb", "xx", "xxx", "é"]
 
@@ -20,6 +20,7 @@ TEXTS = ["", "a", "b", "ab", "ba", "aab", "abab", "a.b", "A", "aB", "1", "a1_", 
 RE2J = json.loads(gzip.decompress(Path(__file__).with_name("re2j_answers.json.gz").read_bytes()))
 
 
+@pytest.mark.slow
 def test_as_kafka_has_it() -> None:
     assert len(RE2J["patterns"]) > 1500
     for pattern, answer in RE2J["patterns"].items():
@@ -83,17 +84,20 @@ def test_what_is_none(pattern: str) -> None:
 
 @pytest.mark.parametrize("pattern", ["(a+)+$", "(a|aa)+$", "(.*a){12}", "(a?){50}a{50}", "([a-zA-Z]+)*!"])
 def test_no_pattern_takes_long(pattern: str) -> None:
-    start = time.process_time()
-    assert not compile_pattern(pattern)("a" * 30 + "!?")
-    assert time.process_time() - start < 1
+    """A matcher that backtracks needs millions of steps for these."""
+    meter = WorkMeter()
+    with meter.counting():
+        assert not compile_pattern(pattern)("a" * 30 + "!?")
+    assert meter.lines < 100_000
 
 
 def test_long_lists_of_names_are_no_hard_pattern() -> None:
     names = [f"team-{number % 17}.service-{number}.orders.v1" for number in range(300)]
     matches = compile_pattern("|".join(names[:250]))
-    start = time.process_time()
-    assert [name for name in names if matches(name)] == names[:250]
-    assert time.process_time() - start < 1
+    meter = WorkMeter()
+    with meter.counting():
+        assert [name for name in names if matches(name)] == names[:250]
+    assert meter.lines < 1_000_000
 
 
 def test_size_is_bounded() -> None:
@@ -102,6 +106,7 @@ def test_size_is_bounded() -> None:
             compile_pattern(pattern)
 
 
+@pytest.mark.slow
 def test_what_is_remembered_is_forgotten_when_it_grows(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(matcher, "_MAX_REMEMBERED", 500)
     matches = compile_pattern("(?:[a-z]?[0-9]?){80}x")
@@ -110,6 +115,7 @@ def test_what_is_remembered_is_forgotten_when_it_grows(monkeypatch: pytest.Monke
             assert matches(text) == (text in ("a1" * 80 + "x", "b" * 80 + "x", "1" * 80 + "x")), text
 
 
+@pytest.mark.slow
 @given(st.text(alphabet="ab.*+?|()[]^-{}12,\\dQE:i", max_size=12), st.text(alphabet="ab.-12", max_size=8))
 def test_any_text_is_a_pattern_or_refused(pattern: str, text: str) -> None:
     try:

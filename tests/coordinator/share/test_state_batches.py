@@ -1,11 +1,11 @@
 """The combiner against answers of Kafka's PersisterStateBatchCombiner (combined_batches.txt), and its few own rules."""
 
 from pathlib import Path
-from time import process_time
 
 import pytest
 
 from pykbroker.coordinator.share.state_batches import Batches, PersisterStateBatch, combine
+from tests.work_meter import WorkMeter
 
 # One case a line: start offset|batches so far|new batches|Kafka's answer; a batch is first,last,state,count.
 CASES = (Path(__file__).parent / "combined_batches.txt").read_text().splitlines()
@@ -37,8 +37,9 @@ def test_batches_that_end_before_they_begin_say_nothing() -> None:
     assert combine(parse("5,10,0,1"), parse("7,2,2,2 8,9,2,1"), -1) == parse("5,7,0,1 8,9,2,1 10,10,0,1")
 
 
-def test_many_batches_take_little_time() -> None:
-    so_far = tuple(PersisterStateBatch(at, at, 1 + at % 2, 2) for at in range(20_000))
-    began = process_time()
-    assert len(combine(so_far, (PersisterStateBatch(20_000, 20_005, 1, 0),), 10_000)) == 10_001
-    assert process_time() - began < 1
+def test_the_work_per_batch_is_bounded() -> None:
+    so_far = tuple(PersisterStateBatch(at, at, 1 + at % 2, 2) for at in range(2000))
+    meter = WorkMeter()
+    with meter.counting():
+        assert len(combine(so_far, (PersisterStateBatch(2000, 2005, 1, 0),), 1000)) == 1001
+    assert meter.lines < 50 * len(so_far)

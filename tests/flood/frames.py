@@ -1,0 +1,107 @@
+"""Large request frames of every API, in the order in which the flood's test and its benchmark send them."""
+
+import struct
+from collections.abc import Callable, Iterator
+
+from pykbroker.dispatch import LARGEST_CONTROL_REQUEST
+from pykbroker.protocol.apis import API_TABLE
+from pykbroker.protocol.damage import MAX_ELEMENTS
+from pykbroker.protocol.enums import CoordinatorType
+from pykbroker.protocol.headers import encode_request_header
+from pykbroker.protocol.message import Message
+from pykbroker.protocol.messages.create_topics import CreatableTopic, CreateTopicsRequest, CreateTopicsResponse
+from pykbroker.protocol.messages.find_coordinator import FindCoordinatorRequest
+from pykbroker.served import SERVED, TELEMETRY
+from tests.flood.requests import Shape, World, large_request
+
+TOPICS, FULL_TOPICS = 300, 3000
+MOST_CREATED = 4900  # topics: each takes two records of the 10,000 that a decision may have
+ROWS = 5000
+NEIGHBOURS_TOPIC = "small"
+# These change what the broker is, and have no arrays.
+LEFT_OUT = {"AddRaftVoter", "RemoveRaftVoter", "UnregisterBroker", "UnregisterController"}
+# Of these no more rows are sent than one array may have: a Produce may not have more, and where a coordinator decides
+# about each row by itself a million take minutes.
+ROW_BY_ROW = {
+    "Produce",
+    "AlterShareGroupOffsets",
+    "DeleteShareGroupState",
+    "DescribeShareGroupOffsets",
+    "InitializeShareGroupState",
+    "ReadShareGroupState",
+    "ReadShareGroupStateSummary",
+    "WriteShareGroupState",
+}
+# What the others ask about goes last.
+LAST = ["DeleteRecords", "OffsetDelete", "DeleteGroups", "DeleteTopics"]
+# Many things with one part each, one with many, many with many, and many that nobody knows.
+SHAPES: list[Callable[[int], Shape]] = [
+    Shape,
+    lambda rows: Shape(1, rows),
+    lambda rows: Shape(max(rows // 100, 1), 100),
+    lambda rows: Shape(rows, new="nobody"),
+]
+
+
+def framed(request: Message, version: int) -> bytes:
+    out = bytearray(4)
+    encode_request_header(out, request.API_KEY, version, 1, "flood")
+    request.encode_into(out, version)
+    struct.pack_into(">i", out, 0, len(out) - 4)
+    return bytes(out)
+
+
+def apis() -> dict[str, int]:
+    """Returns the highest version of each API, by name."""
+    versions = {API_TABLE[key].name: API_TABLE[key].max_version for key in (*SERVED, *TELEMETRY)}
+    names = [name for name in versions if name not in LEFT_OUT and name not in LAST] + LAST
+    return {name: versions[name] for name in names}
+
+
+def topics_request(topics: int) -> CreateTopicsRequest:
+    """Creates the neighbour's topic, `topics` topics of one partition, and one topic of `topics` partitions."""
+    names = [NEIGHBOURS_TOPIC, "t0", "wide", *(f"t{number}" for number in range(1, topics))]
+    wanted = [
+        CreatableTopic(name=name, num_partitions=topics if name == "wide" else 1, replication_factor=1)
+        for name in names
+    ]
+    return CreateTopicsRequest(topics=wanted, timeout_ms=30_000)
+
+
+def coordinator_requests() -> list[FindCoordinatorRequest]:
+    """Each creates the internal topic of one kind of coordinator."""
+    return [
+        FindCoordinatorRequest(key_type=kind, coordinator_keys=["t:AAAAAAAAAAAAAAAAAAAAAA:0"])
+        for kind in CoordinatorType
+    ]
+
+
+def world_of(created: CreateTopicsResponse) -> World:
+    topics = {row.name: row.topic_id for row in created.topics if row.name != NEIGHBOURS_TOPIC}
+    return World(topics, [f"g{number}" for number in range(ROWS)])
+
+
+def frames(api: str, version: int, world: World, is_full: bool) -> Iterator[bytes]:
+    """Yields requests of ROWS rows or, if `is_full`, of the largest size that the broker accepts."""
+    if api == "CreateTopics":
+        yield framed(large_request(api, version, world, Shape(MOST_CREATED if is_full else TOPICS, new="new")), version)
+    if api == "DeleteTopics":  # each topic once
+        yield framed(large_request(api, version, world, Shape(len(world.topics))), version)
+    if api != "CreateTopics" or is_full:
+        for shape in SHAPES:
+            yield _large_frame(api, version, world, shape, is_full)
+
+
+def _large_frame(api: str, version: int, world: World, shape: Callable[[int], Shape], is_full: bool) -> bytes:
+    def frame(rows: int) -> bytes:
+        return framed(large_request(api, version, world, shape(rows)), version)
+
+    if not is_full:
+        return frame(ROWS)
+    few, more = len(frame(1000)), len(frame(2000))
+    fitting = int(0.97 * 1000 * (LARGEST_CONTROL_REQUEST - few) / max(more - few, 1))
+    most = MAX_ELEMENTS - 1 if api in ROW_BY_ROW or shape is not SHAPES[2] else 100 * (MAX_ELEMENTS - 1)
+    rows = min(fitting, most)
+    while len(data := frame(rows)) > LARGEST_CONTROL_REQUEST:  # later names are longer
+        rows = int(0.97 * rows * LARGEST_CONTROL_REQUEST / len(data))
+    return data

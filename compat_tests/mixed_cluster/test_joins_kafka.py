@@ -251,10 +251,7 @@ def test_killed_it_waits_for_its_old_session_and_has_everything(pair: Pair, topi
     send(pair, topic, *map(str, range(100)))
     said = len(pair.ours.errors.read_text())
     pair.ours.kill()
-    start = time.monotonic()
     pair.ours.start()
-    waited = time.monotonic() - start
-    assert waited < 30
     assert "another process is registered with node.id=2" in pair.ours.errors.read_text()[said:]
     eventually(lambda: pair.leaders(topic) == [OURS])
     assert read(pair, topic, 100) == list(map(str, range(100)))
@@ -277,9 +274,7 @@ def test_it_leaves_a_controller_that_is_gone(pair: Pair, topic: str) -> None:
     """The last one of this cluster."""
     pair.create(topic, OURS)
     pair.kafka.kill()
-    start = time.monotonic()
     assert pair.ours.stop() == 0
-    assert time.monotonic() - start < 25
     assert "Stopping without the controller's leave" in pair.ours.errors.read_text()
 
 

@@ -42,9 +42,12 @@ def password(user: str, secret: str | None = None) -> str:
     return f"\0{user}\0{secret or f'{user}-secret'}"
 
 
-def talk(address: str, steps: list[Step], late: float) -> list[str]:
+def talk(address: str, steps: list[Step], late: float, expects_end: bool) -> list[str]:
     """The error code and message of each answer; `frame` for a naked one, `end` when the connection is closed instead
-    or behind the last answer. What takes more than `late` seconds is late."""
+    or behind the last answer. What takes more than `late` seconds is late.
+
+    If `expects_end` is true, waits for the close until the socket times out, because a busy broker may close late.
+    """
     lines: list[str] = []
     with RawClient(address) as client:
         for step in steps:
@@ -56,7 +59,8 @@ def talk(address: str, steps: list[Step], late: float) -> list[str]:
             lines.append(line + LATE if time.monotonic() - begun >= late else line)
             if line == "end":
                 return lines
-        client.socket.settimeout(late / 2)
+        if not expects_end:
+            client.socket.settimeout(late / 2)
         try:
             lines.extend([] if client.socket.recv(1) else ["end"])
         except TimeoutError:

@@ -163,12 +163,12 @@ LISTENERS = {"sasl": SASL, "short": SHORT, "signed": SIGNED, "plaintext": PLAINT
 def heard(server: Server) -> Mapping[str, list[str]]:
     """All at once, for many are late."""
     steps = {
-        name: (getattr(server, listener), said)
+        name: (getattr(server, listener), said, FAILURE_DELAY, lines[-1].startswith("end"))
         for listener, dialogues in LISTENERS.items()
-        for name, (said, _) in dialogues.items()
+        for name, (said, lines) in dialogues.items()
     }
     with ThreadPoolExecutor(4) as pool:
-        answers = pool.map(lambda one: talk(*one, late=FAILURE_DELAY), steps.values())
+        answers = pool.map(lambda one: talk(*one), steps.values())
         return dict(zip(steps, answers, strict=True))
 
 
@@ -188,4 +188,4 @@ def test_what_a_client_hears(heard: Mapping[str, list[str]], name: str, expected
 def test_who_is_unknown_to_scram(server: Server, first: str) -> None:
     """Kafka refuses the first message of a stranger; pykbroker the second, as that of who has a wrong password."""
     steps = [handshake("SCRAM-SHA-256"), authenticate(first), authenticate("c=biws,r=abc,p=AAAA")]
-    assert talk(server.sasl, steps, late=FAILURE_DELAY)[-2:] == [HIDDEN.format("SCRAM-SHA-256"), "end"]
+    assert talk(server.sasl, steps, FAILURE_DELAY, expects_end=True)[-2:] == [HIDDEN.format("SCRAM-SHA-256"), "end"]

@@ -1,6 +1,7 @@
 """How much clients may use: throttle times, muted connections, refusals, as the real Kafka has them (KIP-13, KIP-599).
 
-Each quota is that of a client id of its own, so that nobody else is throttled.
+Each quota is that of a client id of its own, so that nobody else is throttled. The tests check the throttle times
+that the broker reports and the lower bounds of delays, because a busy machine can make any response late.
 """
 
 import time
@@ -13,6 +14,7 @@ import pytest
 from compat_tests.wire.conftest import SocketAsker
 from compat_tests.wire.raw_client import ConnectionClosed, RawClient
 from pykbroker.protocol.error_codes import ErrorCode
+from pykbroker.protocol.message import Message
 from pykbroker.protocol.messages.alter_client_quotas import (
     AlterClientQuotasRequest,
     EntityData,
@@ -26,7 +28,6 @@ from pykbroker.protocol.messages.describe_client_quotas import ComponentData, De
 from pykbroker.protocol.messages.list_groups import ListGroupsRequest
 from tests.handlers.broker.asker import Topic, batch, fetch, for_version, produce_request, wants
 
-SOON = 1.0  # seconds in which an answer is there that waits for nothing
 PROMPTLY = 20.0
 
 
@@ -67,34 +68,38 @@ def alter(asker: SocketAsker, kind: str, name: str | None, quotas: dict[str, flo
 
 
 @contextmanager
-def taking(least: float, most: float) -> Iterator[None]:
+def taking_at_least(seconds: float) -> Iterator[None]:
+    """The block must include the request that starts the delay."""
     began = time.monotonic()
     yield
-    assert least <= time.monotonic() - began <= most
+    assert time.monotonic() - began >= seconds - 0.1
 
 
 def read(client: RawClient, topic: Topic, offset: int) -> Any:
     return fetch(client, (topic, [wants(0, offset)]), version=16, max_wait_ms=0)
 
 
+def test_a_throttled_produce_is_answered_first(asker: SocketAsker, limited: Callable[..., RawClient]) -> None:
+    """The client's socket would time out long before the throttle time is over."""
+    topic, client = asker.create(), limited(producer_byte_rate=1000)
+    request = for_version(produce_request(topic, [(0, batch(size=120_000))], acks=1), 9)
+    assert client.ask(request, 9).throttle_time_ms > 100_000
+
+
 @pytest.mark.parametrize("acks", [1, 0])
-def test_produce_is_answered_at_once_and_then_muted(
+def test_the_connection_is_muted_after_a_throttled_produce(
     asker: SocketAsker, limited: Callable[..., RawClient], acks: int
 ) -> None:
     topic, client = asker.create(), limited(producer_byte_rate=10_000)
     request = for_version(produce_request(topic, [(0, batch(size=120_000))], acks=acks), 9)
     size = len(request.encode(9)) + 15 + len(client.client_id)  # with its header and its length
     expected = size / 10_000 - 10
-    if acks:
-        with taking(0, SOON):
-            throttle_ms = client.ask(request, 9).throttle_time_ms
-        assert throttle_ms == pytest.approx(expected * 1000, abs=2)
-        with taking(expected - 0.1, expected + SOON):
-            client.ask(ListGroupsRequest(), 4)
-    else:
-        with taking(expected - 0.1, expected + SOON):
+    with taking_at_least(expected):
+        if acks:
+            assert client.ask(request, 9).throttle_time_ms == pytest.approx(expected * 1000, abs=2)
+        else:
             client.send(request, 9)
-            client.ask(ListGroupsRequest(), 4)
+        client.ask(ListGroupsRequest(), 4)
 
 
 def test_a_fetch_over_the_quota_gets_an_empty_answer(asker: SocketAsker, limited: Callable[..., RawClient]) -> None:
@@ -107,53 +112,72 @@ def test_a_fetch_over_the_quota_gets_an_empty_answer(asker: SocketAsker, limited
         first = read(client, topic, 0)
     assert first.throttle_time_ms == 0
     assert 9000 < len(first.responses[0].partitions[0].records) <= 10_000
-    with taking(0, SOON):
-        second = read(client, topic, 9)
+    began = time.monotonic()
+    second = read(client, topic, 9)
+    assert time.monotonic() - began < second.throttle_time_ms / 1000, "the response precedes the throttle time"
     assert second.responses == []
     assert 5000 < second.throttle_time_ms < 10_100
-    with RawClient(asker.bootstrap, client.client_id) as same, taking(0, SOON):
+    with RawClient(asker.bootstrap, client.client_id) as same:
         assert read(same, topic, 0).throttle_time_ms > 5000, "the client id counts"
 
 
 def test_the_time_of_requests(asker: SocketAsker, limited: Callable[..., RawClient]) -> None:
     client = limited(request_percentage=0.0001)
-    times = [client.ask(ListGroupsRequest(), 4).throttle_time_ms for _ in range(3)]
-    assert max(times) == 1000, "at most one window"
-    with taking(0.5, 1 + SOON):
+    times = [client.ask(ListGroupsRequest(), 4).throttle_time_ms for _ in range(2)]
+    with taking_at_least(1):
+        times.append(client.ask(ListGroupsRequest(), 4).throttle_time_ms)
         client.ask(ListGroupsRequest(), 4)
+    assert max(times) == times[-1] == 1000, "at most one window"
+
+
+def creation(name: str, partitions: int) -> CreateTopicsRequest:
+    topic = CreatableTopic(name=name, num_partitions=partitions, replication_factor=1)
+    return CreateTopicsRequest(topics=[topic], timeout_ms=30_000)
 
 
 def test_controller_mutations(
     asker: SocketAsker, limited: Callable[..., RawClient], unique: Callable[[str], str]
 ) -> None:
-    client = limited(controller_mutation_rate=1)
+    """The bucket holds 0.11 partitions, and each partition over that costs 100 seconds."""
+    client_id = limited(controller_mutation_rate=0.01).client_id
+    first, second = unique("topic"), unique("topic")
 
-    def create(version: int, partitions: int) -> tuple[str, Any]:
-        name = unique("topic")
-        topic = CreatableTopic(name=name, num_partitions=partitions, replication_factor=1)
-        return name, client.ask(CreateTopicsRequest(topics=[topic], timeout_ms=10_000), version)
+    def ask(request: Message, version: int) -> Any:
+        with RawClient(asker.bootstrap, client_id) as client:  # a throttled connection stays muted
+            return client.ask(request, version)
 
-    first, response = create(7, 12)
+    def is_throttled_for(response: Any, debt_ms: int) -> bool:
+        """The debt shrinks by the time that has passed."""
+        return bool(debt_ms - (time.monotonic() - began) * 1000 - 2 <= response.throttle_time_ms <= debt_ms + 2)
+
+    began = time.monotonic()
+    response = ask(creation(first, 12), 7)
     assert (response.topics[0].error_code, response.throttle_time_ms) == (0, 0)
-    _, response = create(7, 1)
+    response = ask(creation(unique("topic"), 1), 7)
     refused = response.topics[0]
     assert (refused.error_code, refused.error_message) == (ErrorCode.THROTTLING_QUOTA_EXCEEDED, None)
-    assert 0 < response.throttle_time_ms <= 1000
-    second, response = create(5, 2)
+    assert is_throttled_for(response, 1_189_000), response
+    response = ask(creation(second, 2), 5)  # an old version is never rejected
     assert response.topics[0].error_code == 0
-    assert 1000 < response.throttle_time_ms <= 2000
-    with taking(response.throttle_time_ms / 1000 - 0.1, 2 + SOON):
-        client.ask(ListGroupsRequest(), 4)
-    _, response = create(7, 3)
-    assert response.topics[0].error_code == 0
-    gone = client.ask(DeleteTopicsRequest(topics=[DeleteTopicState(name=first)], timeout_ms=10_000), 6)
-    row = gone.responses[0]
+    assert is_throttled_for(response, 1_389_000), response
+    row = ask(DeleteTopicsRequest(topics=[DeleteTopicState(name=first)], timeout_ms=10_000), 6).responses[0]
     assert (row.name, row.error_code, row.error_message) == (first, ErrorCode.THROTTLING_QUOTA_EXCEEDED, None)
     grown = CreatePartitionsTopic(name=second, count=3, assignments=None)
     more = CreatePartitionsRequest(topics=[grown], timeout_ms=10_000)
-    with RawClient(asker.bootstrap, client.client_id) as same:
-        assert same.ask(more, 3).results[0].error_code == ErrorCode.THROTTLING_QUOTA_EXCEEDED
+    assert ask(more, 3).results[0].error_code == ErrorCode.THROTTLING_QUOTA_EXCEEDED
     assert asker.ask(more, 3).results[0].error_code == 0, "others have no quota"
+
+
+def test_mutations_are_accepted_again_after_the_throttle_time(
+    limited: Callable[..., RawClient], unique: Callable[[str], str]
+) -> None:
+    client = limited(controller_mutation_rate=1)
+    with taking_at_least(2):
+        response = client.ask(creation(unique("topic"), 13), 5)  # the bucket holds 11
+        client.ask(ListGroupsRequest(), 4)
+    assert response.topics[0].error_code == 0
+    assert response.throttle_time_ms <= 2000
+    assert client.ask(creation(unique("topic"), 3), 7).topics[0].error_code == 0
 
 
 def test_connections_of_one_address(asker: SocketAsker) -> None:

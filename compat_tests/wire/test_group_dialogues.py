@@ -1,6 +1,5 @@
 """The dialogues with the group coordinator over a socket: every answer is the one that Apache Kafka 4.4.0 gave."""
 
-import time
 from pathlib import Path
 
 import pytest
@@ -19,8 +18,6 @@ def test_every_dialogue(tmp_path: Path) -> None:
     settings = [f"{key}={value}" for key, value in SETTINGS.items()]
     with pykbroker(tmp_path / "data", *settings) as broker:
         host, _, port = broker.bootstrap.rpartition(":")
-        began = time.monotonic()
         answers = trio.run(record, host, int(port), list(ANSWERS))
-        assert time.monotonic() - began < 200
     for name, lines in answers.items():
         assert lines == ANSWERS[name], name

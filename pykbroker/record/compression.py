@@ -36,6 +36,14 @@ _ZSTD_SKIPPABLE_MAGIC = 0x184D2A50
 _ZSTD_RLE = 1
 _LZ4_MAGIC = (0x184D2204).to_bytes(4, "little")
 _LZ4_INDEPENDENT, _LZ4_BLOCK_CHECKSUM, _LZ4_CONTENT_SIZE, _LZ4_CONTENT_CHECKSUM = 0x20, 0x10, 0x08, 0x04
+_LZ4_STORED = 0x80000000  # in a block's size: the block is not compressed
+_LZ4_END = bytes(4)
+_LZ4_BLOCK = 65_536
+# As Kafka's Lz4BlockOutputStream: independent 64 KiB blocks, no checksums, no content size.
+_LZ4_HEADER = _LZ4_MAGIC + b"\x60\x40\x82"
+# With block checksums, for blocks of up to 64 KiB and of up to 4 MiB.
+_LZ4_CHECKED_HEADER, _LZ4_LARGE_CHECKED_HEADER = _LZ4_MAGIC + b"\x70\x40\xad", _LZ4_MAGIC + b"\x70\x70\x72"
+_LZ4_LOWEST_HIGH_LEVEL = 3
 # Java's reads of compressed and of decompressed bytes: damage takes what was made in the same read with it.
 _GZIP_PIECE = 8192
 _GZIP_CHUNK = 16_384
@@ -194,50 +202,54 @@ def _snappy_block(block: memoryview, limit: int) -> bytes:
 
 
 def _lz4(data: Buffer, level: int | None) -> bytes:
-    from lz4 import frame
+    """Writes the frame here, because cramjam's frames have checksums, which Kafka's do not."""
+    from cramjam import lz4
 
-    # As Kafka's Lz4BlockOutputStream: independent 64 KiB blocks, no checksums, no content size.
-    compressed: bytes = frame.compress(
-        data,
-        compression_level=0 if level is None or level < 3 else level,
-        block_size=frame.BLOCKSIZE_MAX64KB,
-        block_linked=False,
-        content_checksum=False,
-        block_checksum=False,
-        store_size=False,
-    )
-    return compressed
+    view = memoryview(data)
+    parts: list[Buffer] = [_LZ4_HEADER]
+    for start in range(0, len(view), _LZ4_BLOCK):
+        plain = view[start : start + _LZ4_BLOCK]
+        if level is None or level < _LZ4_LOWEST_HIGH_LEVEL:
+            block = lz4.compress_block(plain, store_size=False)
+        else:
+            block = lz4.compress_block(plain, mode="high_compression", compression=level, store_size=False)
+        if len(block) < len(plain):
+            parts += len(block).to_bytes(4, "little"), memoryview(block)
+        else:
+            parts += (len(plain) | _LZ4_STORED).to_bytes(4, "little"), plain
+    parts.append(_LZ4_END)
+    return b"".join(parts)
 
 
 def _unlz4(data: Buffer, limit: int) -> bytes:
     """Block by block as Kafka's Lz4BlockInputStream: one frame of independent blocks, what follows is ignored."""
-    from lz4.block import LZ4BlockError
-    from lz4.block import decompress as decompress_block
+    from cramjam import DecompressionError, lz4
 
     view = memoryview(data)
     pos, flags, block_limit = _lz4_header(view)
-    if flags & _LZ4_BLOCK_CHECKSUM:  # none of Kafka's clients writes it, and the library knows the hash
-        return _unlz4_frame(view, limit)
+    checksum_size = 4 if flags & _LZ4_BLOCK_CHECKSUM else 0
     out = bytearray()
     while True:
         word = int.from_bytes(view[pos : pos + 4], "little")
-        size = word & 0x7FFFFFFF
+        size = word & ~_LZ4_STORED
         if len(view) < pos + 4 or size > min(block_limit, len(view) - pos - 4):
             raise Undecompressable("lz4: a block is longer than the data or than blocks may be", bytes(out))
         if size == 0:
             if flags & _LZ4_CONTENT_CHECKSUM and len(view) < pos + 8:  # Kafka does not verify it
                 raise Undecompressable("lz4: the data ends too early", bytes(out))
             return bytes(out)
-        block = view[pos + 4 : pos + 4 + size]
-        pos += 4 + size
-        try:
-            if word == size:
-                # A byte makes at most 255: nothing is allocated for what a small block cannot be.
-                piece: Buffer = decompress_block(block, uncompressed_size=min(block_limit, 255 * size))
-            else:
-                piece = block
-        except LZ4BlockError as error:
-            raise Undecompressable(f"lz4: {error}", bytes(out)) from None
+        piece = block = view[pos + 4 : pos + 4 + size]
+        pos += 4 + size + checksum_size
+        if checksum_size and not _has_lz4_checksum(block, view[pos - 4 : pos]):
+            raise Undecompressable("lz4: a block's checksum is wrong or missing", bytes(out))
+        if word == size:
+            # cramjam reads the bound from a prefix. One byte expands to at most 255, so a small block gets a small
+            # bound. After a failure cramjam tries the prefix as the start of a block: no multiple of 256 is one.
+            bound = min(block_limit, 256 * size)
+            try:
+                piece = memoryview(lz4.decompress_block(bound.to_bytes(4, "little") + block))
+            except DecompressionError as error:
+                raise Undecompressable(f"lz4: {error}", bytes(out)) from None
         if len(out) + len(piece) > limit:
             raise TooLargeDecompressed(limit)
         out += piece
@@ -256,24 +268,23 @@ def _lz4_header(view: memoryview) -> tuple[int, int, int]:
     return end + 1, flags, 1 << 2 * (block >> 4) + 8
 
 
-def _unlz4_frame(view: memoryview, limit: int) -> bytes:
-    from lz4.frame import LZ4FrameDecompressor
+def _has_lz4_checksum(block: memoryview, checksum: memoryview) -> bool:
+    """Returns whether `checksum` is the block's XXH32.
 
-    stream = LZ4FrameDecompressor()
-    out = bytearray()
-    rest = bytes(view)
+    Python is too slow for that hash, and cramjam computes it only for frames. So the block is wrapped in a frame, as
+    uncompressed data, which also bounds the output.
+    """
+    from cramjam import DecompressionError, lz4
+
+    if len(checksum) < 4:
+        return False
+    size = (len(block) | _LZ4_STORED).to_bytes(4, "little")
+    header = _LZ4_CHECKED_HEADER if len(block) <= _LZ4_BLOCK else _LZ4_LARGE_CHECKED_HEADER
     try:
-        while not stream.eof:
-            piece = stream.decompress(rest, min(limit - len(out) + 1, 1 << 20))
-            rest = b""
-            out += piece
-            if len(out) > limit:
-                raise TooLargeDecompressed(limit)
-            if not piece and stream.needs_input:
-                raise Undecompressable("lz4: the data ends too early", bytes(out))
-    except (RuntimeError, EOFError, ValueError) as error:
-        raise Undecompressable(f"lz4: {error}", bytes(out)) from None
-    return bytes(out)
+        lz4.decompress(b"".join((header, size, block, checksum, _LZ4_END)))
+    except DecompressionError:
+        return False
+    return True
 
 
 def _zstd(data: Buffer, level: int | None) -> bytes:

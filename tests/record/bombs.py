@@ -10,11 +10,9 @@ import resource
 import zlib
 from collections.abc import Callable, Iterator
 from pathlib import Path
-from typing import Any
 
 import zstandard
-from cramjam import snappy
-from lz4 import block, frame
+from cramjam import lz4, snappy
 
 from pykbroker.errors import KafkaError
 from pykbroker.record.compression import Codec, decompress
@@ -71,7 +69,7 @@ def xerial_blocks() -> bytes:
 
 def lz4_frame(flags: int, size: bytes, checksum: bytes) -> bytes:
     descriptor = bytes([flags, 0x70]) + size  # blocks of 4 MiB
-    piece: bytes = block.compress(bytes(4 * MIB), store_size=False)
+    piece = bytes(lz4.compress_block(bytes(4 * MIB), store_size=False))
     header = (0x184D2204).to_bytes(4, "little") + descriptor + bytes([xxh32(descriptor) >> 8 & 0xFF])
     return header + (len(piece).to_bytes(4, "little") + piece + checksum) * 256
 
@@ -85,8 +83,11 @@ def lz4_announced() -> bytes:
 
 
 def lz4_with_block_checksums() -> bytes:
-    options: dict[str, Any] = {"block_size": frame.BLOCKSIZE_MAX4MB, "block_linked": False, "block_checksum": True}
-    data: bytes = frame.compress(bytes(64 * MIB), **options)
+    compressor = lz4.Compressor(level=0, block_linked=False)
+    for _ in range(64):
+        compressor.compress(bytes(MIB))
+    data = bytes(compressor.finish())
+    assert data[4] & 0x10, "cramjam no longer writes block checksums"
     return data
 
 

@@ -1,20 +1,22 @@
 """The codecs: what is compressed comes out again, in every framing that clients send; damage and limits are told."""
 
 import gzip
+import random
 import zlib
+from types import ModuleType
 
 import pytest
 import zstandard
-from cramjam import snappy
+from cramjam import lz4, snappy
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from lz4 import frame
 
 from pykbroker.record.compression import CODEC_NAMES, Codec, compress, decompress
 from pykbroker.record.damage import TooLargeDecompressed, Undecompressable
 
 CODECS = [codec for codec in Codec if codec]
 DATA = b"".join(f"line {number} of {number * 7919 % 1000}\n".encode() for number in range(5000))
+NOISE = random.Random(0).randbytes(100_000)
 
 
 @pytest.mark.parametrize("codec", list(Codec))
@@ -123,10 +125,45 @@ class TestSnappy:
             decompress(Codec.SNAPPY, framed)
 
 
+@pytest.fixture
+def frame() -> ModuleType:
+    """Returns the frame codec of the package lz4, which pykbroker does not use."""
+    module: ModuleType = pytest.importorskip("lz4.frame", reason="lz4 has no wheel for this Python")
+    return module
+
+
 class TestLz4:
-    @pytest.mark.parametrize("size", [frame.BLOCKSIZE_MAX64KB, frame.BLOCKSIZE_MAX256KB, frame.BLOCKSIZE_MAX4MB])
+    @pytest.mark.parametrize("level", [None, 1, 3, 9, 17])
+    @pytest.mark.parametrize("data", [b"", b"x", DATA, NOISE, DATA[:65_536]], ids=len)
+    def test_frames_have_kafkas_header_and_another_library_reads_them(
+        self, frame: ModuleType, data: bytes, level: int | None
+    ) -> None:
+        compressed = compress(Codec.LZ4, data, level)
+        assert compressed[:7].hex() == "04224d18604082"
+        assert frame.decompress(compressed, return_bytes_read=True) == (data, len(compressed))
+
+    @pytest.mark.parametrize("size", [4, 7], ids=["64 KiB", "4 MiB"])
+    def test_checksums_of_blocks_that_are_not_compressed(self, frame: ModuleType, size: int) -> None:
+        compressed = bytearray(frame.compress(NOISE, block_size=size, block_linked=False, block_checksum=True))
+        assert decompress(Codec.LZ4, compressed) == NOISE
+        for length in range(len(compressed) - 8, len(compressed)):
+            with pytest.raises(Undecompressable):
+                decompress(Codec.LZ4, compressed[:length])
+        compressed[-5] ^= 1
+        with pytest.raises(Undecompressable, match="checksum is wrong") as raised:
+            decompress(Codec.LZ4, compressed)
+        assert raised.value.partial == (NOISE[:65_536] if size == 4 else b"")
+
+    @pytest.mark.parametrize(("length", "store_size"), [(65_537, False), (1000, True)], ids=["too long", "size prefix"])
+    def test_blocks_that_cramjam_accepts_and_kafka_rejects(self, length: int, store_size: bool) -> None:
+        block = bytes(lz4.compress_block(DATA[:length], store_size=store_size))
+        compressed = compress(Codec.LZ4, b"")[:7] + len(block).to_bytes(4, "little") + block + bytes(4)
+        with pytest.raises(Undecompressable, match="lz4"):
+            decompress(Codec.LZ4, compressed)
+
+    @pytest.mark.parametrize("size", [4, 5, 7], ids=["64 KiB", "256 KiB", "4 MiB"])
     @pytest.mark.parametrize("checksums", [False, True])
-    def test_frames_of_other_writers(self, size: int, checksums: bool) -> None:
+    def test_frames_of_other_writers(self, frame: ModuleType, size: int, checksums: bool) -> None:
         compressed = frame.compress(
             DATA, block_size=size, block_linked=False, content_checksum=checksums, block_checksum=checksums
         )
@@ -136,7 +173,7 @@ class TestLz4:
         noise = zlib.compress(DATA, 9)
         assert decompress(Codec.LZ4, compress(Codec.LZ4, noise)) == noise
 
-    def test_linked_blocks_are_refused_as_kafka_does(self) -> None:
+    def test_linked_blocks_are_refused_as_kafka_does(self, frame: ModuleType) -> None:
         with pytest.raises(Undecompressable, match="flags"):
             decompress(Codec.LZ4, frame.compress(DATA, block_linked=True))
 
@@ -155,7 +192,7 @@ class TestLz4:
         with pytest.raises(Undecompressable, match="lz4"):
             decompress(Codec.LZ4, damaged)
 
-    def test_damage_under_a_block_checksum(self) -> None:
+    def test_damage_under_a_block_checksum(self, frame: ModuleType) -> None:
         damaged = bytearray(frame.compress(DATA, block_linked=False, block_checksum=True, content_checksum=False))
         damaged[100] ^= 1
         with pytest.raises(Undecompressable, match="lz4"):

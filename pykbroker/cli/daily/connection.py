@@ -56,6 +56,7 @@ def connected(options: Namespace) -> Iterator[Kafka]:
         "reconnect_backoff_max_ms": 1000,
     }
     gaps.add_snappy()
+    gaps.add_lz4()
     with _admin(arguments) as admin:
         try:
             yield Kafka(admin, arguments, settings, options.timeout)

@@ -1,5 +1,6 @@
 """What kafka-python 3.0 lacks, added on its own connections so that TLS and logins still apply."""
 
+import sys
 from contextlib import suppress
 from types import SimpleNamespace
 from typing import Any, Self
@@ -9,10 +10,11 @@ from kafka.net.compat import KafkaNetClient
 from kafka.protocol.api_header import RequestHeader, ResponseHeader
 from kafka.protocol.metadata import MetadataRequest
 from kafka.protocol.producer import ProduceRequest
-from kafka.record import MemoryRecordsBuilder
+from kafka.record import MemoryRecordsBuilder, default_records, legacy_records
 
 from pykbroker.protocol.messages import consumer_group_describe as consumer
 from pykbroker.protocol.messages import share_group_describe as share
+from pykbroker.record.compression import Codec, compress, decompress
 from pykbroker.testing.record import NewRecord
 
 # By the type of group: API key, version, request, response.
@@ -31,6 +33,17 @@ def add_snappy() -> None:
             compress=lambda data: bytes(cramjam.snappy.compress_raw(data)),
             decompress=lambda data: bytes(cramjam.snappy.decompress_raw(data)),
         )
+
+
+def add_lz4() -> None:
+    """Gives kafka-python the broker's LZ4 codec if the package lz4 is not installed."""
+    if not codec.has_lz4():
+        codec.lz4 = SimpleNamespace(
+            compress=lambda data: compress(Codec.LZ4, data),
+            decompress=lambda data: decompress(Codec.LZ4, data, sys.maxsize),
+        )
+        for module in (codec, default_records, legacy_records):  # each has bound these names at its import
+            module.lz4_encode, module.lz4_decode = codec.lz4.compress, codec.lz4.decompress
 
 
 def network_client(**config: Any) -> Any:

@@ -18,6 +18,8 @@ tables, saved_topic     files that fill a topic
 All of it is imported when it is first used: pytest loads the plugin in every run.
 """
 
+import sys
+from importlib.util import find_spec
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
@@ -28,7 +30,10 @@ if TYPE_CHECKING:
     from pykbroker.testing.plugin import kafka_fixture
     from pykbroker.testing.record import Record
 
-__all__ = ["Fault", "KafkaBroker", "KafkaError", "Record", "Request", "kafka_fixture"]
+__all__ = ["Fault", "KafkaBroker", "KafkaError", "Record", "Request"]
+# kafka_fixture needs pytest, and `import *` must work without it.
+if sys.modules.get("pytest") or find_spec("pytest"):
+    __all__ += ["kafka_fixture"]
 _PLACES = {
     "Fault": "testing.face.fault",
     "KafkaBroker": "testing.kafka_broker",

@@ -1,11 +1,10 @@
 """Where the tests run: .venv, with everything that their verdict hangs on in exact versions.
 
 pyproject.toml names the tools and clients, tools/requirements.txt also what comes along with them. pykbroker's own
-dependencies are ranges; their lowest versions lie in a folder of .venv, their newest are fetched for each run.
+dependencies are ranges; compat_tests/install tests their lowest versions, and newest() fetches their newest.
 """
 
 import os
-import shutil
 import subprocess
 import sys
 import tempfile
@@ -19,14 +18,14 @@ ROOT = Path(__file__).resolve().parent.parent
 VENV = Path(os.environ.get("PYKBROKER_VENV") or ROOT / ".venv")
 PROGRAMS = "Scripts" if os.name == "nt" else "bin"
 PYTHON = VENV / PROGRAMS / "python"
-LOWEST = VENV / "lowest"
 SETTINGS = ROOT / "pyproject.toml"
 PINS = ROOT / "tools" / "requirements.txt"
+RELEASE_PINS = ROOT / "tools" / "requirements-release.txt"
 OLDEST_PYTHON = "3.11"
-# Whoever sets it has pip compile what pyproject.toml names for mypyc.
-COMPILE = "HATCH_BUILD_HOOK_ENABLE_MYPYC"
 # What builds pykbroker, and a client's own tests from its source: else pip fetches today's for each build.
-BUILD_TOOLS = ("pip", "hatchling", "hatch-mypyc", "editables", "setuptools")
+BUILD_TOOLS = ("pip", "hatchling", "hatch-fancy-pypi-readme", "hatch-mypyc", "editables", "setuptools")
+# Only tools/dist.py installs these.
+RELEASE_TOOLS = ("twine", "auditwheel; sys_platform == 'linux'", "patchelf; sys_platform == 'linux'")
 PIP_INSTALL = ("-m", "pip", "install", "--quiet", "--disable-pip-version-check")
 
 
@@ -71,19 +70,13 @@ def install() -> None:
     # Without an index: what the exact versions lack is an error, and not fetched in today's version.
     if pip_install("--no-index", "--no-build-isolation", "-e", ".[test]"):
         sys.exit("pyproject.toml and tools/requirements.txt differ: python tools/dev.py pin")
-    if has_lowest() and pip_install("--no-deps", "--upgrade", "--target", LOWEST, *lowest_versions()):
-        sys.exit("the lowest versions of pykbroker's dependencies cannot be installed: see pip's message above")
     stamp.write_text(wanted, encoding="utf-8")
 
 
-def has_lowest() -> bool:
-    """The lowest versions go with the oldest Python: for newer ones they were never built."""
-    return "{}.{}".format(*sys.version_info) == OLDEST_PYTHON
-
-
 def dependencies() -> list[str]:
-    """pykbroker's own, each written as `name>=version`."""
-    return list(tomllib.loads(SETTINGS.read_text(encoding="utf-8"))["project"]["dependencies"])
+    """Returns pykbroker's dependencies, each as `name>=version`, without the limits for single platforms."""
+    requirements = tomllib.loads(SETTINGS.read_text(encoding="utf-8"))["project"]["dependencies"]
+    return [requirement for requirement in requirements if ";" not in requirement]
 
 
 def lowest_versions() -> list[str]:
@@ -97,31 +90,18 @@ def newest() -> Iterator[Path | None]:
         yield None if pip_install("--target", folder, ".") else Path(folder)
 
 
-@contextmanager
-def compiled() -> Iterator[Path | None]:
-    """A copy of the project whose hot modules are machine code; None when that fails.
-
-    The build leaves them beside their sources, where Python prefers them: not in the project itself.
-    """
-    with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as folder:
-        copy = Path(folder) / "pykbroker"
-        left_out = shutil.ignore_patterns(".venv*", ".git", ".*_cache", "__pycache__", "node_modules", "*.so")
-        shutil.copytree(ROOT, copy, ignore=left_out)
-        options = ("--no-deps", "--no-build-isolation", "--target", Path(folder) / "installed")
-        failed = run(PYTHON, *PIP_INSTALL, *options, copy, variables={COMPILE: "1"})
-        yield None if failed else copy
-
-
 def pin() -> int:
-    """Writes the exact versions: pyproject.toml's, and the newest of what comes along, for every Python and system."""
+    """Writes the exact versions of the test environment and of the release tools, for every Python and system."""
     with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as name:
         folder = Path(name)
         venv.create(folder, with_pip=True)  # .venv may lack what pyproject.toml asks for
         if run(folder / PROGRAMS / "python", "-m", "pip", "install", "--quiet", "uv"):
             return 1
-        build_tools = folder / "build.in"
+        build_tools, release_tools = folder / "build.in", folder / "release.in"
         build_tools.write_text("\n".join(BUILD_TOOLS), encoding="utf-8")
-        options = ["--universal", "--python-version", OLDEST_PYTHON, "--only-binary", ":all:", "--extra", "test"]
-        options += ["--upgrade", "--quiet", "--no-annotate", "--custom-compile-command", "python tools/dev.py pin"]
-        options += ["--output-file", str(PINS)]
-        return run(folder / PROGRAMS / "uv", "pip", "compile", *options, "pyproject.toml", build_tools)
+        release_tools.write_text("\n".join(RELEASE_TOOLS), encoding="utf-8")
+        resolve: list[str | Path] = [folder / PROGRAMS / "uv", "pip", "compile", "--upgrade", "--quiet"]
+        resolve += ["--universal", "--python-version", OLDEST_PYTHON, "--only-binary", ":all:"]
+        resolve += ["--no-annotate", "--custom-compile-command", "python tools/dev.py pin"]
+        failed = run(*resolve, "--output-file", PINS, "--extra", "test", "pyproject.toml", build_tools)
+        return failed or run(*resolve, "--output-file", RELEASE_PINS, release_tools)

@@ -13,15 +13,23 @@ PINS = dict(re.findall(r"^([\w-]+)==([^ \n]+)", environment.PINS.read_text(), re
 
 
 def test_the_exact_versions_are_those_of_the_project() -> None:
-    named = dict(line.split("==") for line in PROJECT["optional-dependencies"]["test"])
+    named = dict(line.partition(";")[0].split("==") for line in PROJECT["optional-dependencies"]["test"])
     assert named.items() <= PINS.items()
     own = {re.split("[<>=~!]", line)[0] for line in PROJECT["dependencies"]}
     assert own | set(environment.BUILD_TOOLS) <= PINS.keys()
 
 
+def test_the_release_tools_are_pinned_outside_the_test_environment() -> None:
+    names = {line.partition(";")[0] for line in environment.RELEASE_TOOLS}
+    assert names <= set(re.findall(r"^([\w-]+)==", environment.RELEASE_PINS.read_text(), re.MULTILINE))
+    assert not names & PINS.keys()
+
+
 def test_the_lowest_versions_are_those_that_the_project_allows() -> None:
     lowest = environment.lowest_versions()
-    assert [line.replace("==", ">=") for line in lowest] == PROJECT["dependencies"]
+    unconditional = [line for line in PROJECT["dependencies"] if ";" not in line]
+    assert [line.replace("==", ">=") for line in lowest] == unconditional
+    assert all("==" in line for line in lowest)
     assert f">={environment.OLDEST_PYTHON}" == PROJECT["requires-python"]
 
 

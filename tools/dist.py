@@ -1,0 +1,109 @@
+"""Builds the files that a release uploads: the sdist, the pure wheel and this platform's compiled wheel.
+
+Usage: python -m tools.dist [--out FOLDER] [--no-compiled]. Nothing is uploaded.
+"""
+
+import argparse
+import os
+import shutil
+import sys
+import tempfile
+import venv
+from pathlib import Path
+
+from tools import environment
+from tools.environment import PROGRAMS, PYTHON, RELEASE_PINS, ROOT
+
+# If this variable is 1, the build compiles the modules that pyproject.toml lists for mypyc.
+COMPILE = "HATCH_BUILD_HOOK_ENABLE_MYPYC"
+RELEASE_VENV = environment.VENV / "release"
+
+
+class BuildError(Exception):
+    """A step failed. Its own output has been printed."""
+
+
+def _run(step: str, *command: str | Path, variables: dict[str, str] | None = None) -> None:
+    if environment.run(*command, variables=variables):
+        raise BuildError(f"{step} failed: see the output above")
+
+
+def install_release_tools(folder: Path = RELEASE_VENV) -> Path:
+    """Installs twine and auditwheel in their own virtual environment, unless it is current. Returns its Python."""
+    python, stamp = folder / PROGRAMS / "python", folder / ".installed"
+    pins = RELEASE_PINS.read_text(encoding="utf-8")
+    if not stamp.exists() or stamp.read_text(encoding="utf-8") != pins:
+        venv.create(folder, clear=True, symlinks=os.name != "nt")
+        install = ("install", "--quiet", "--no-deps", "--no-compile", "--prefer-binary", "-r", RELEASE_PINS)
+        _run("installing the release tools", PYTHON, "-m", "pip", "--python", folder, *install)
+        stamp.write_text(pins, encoding="utf-8")
+    return python
+
+
+def build_sdist(out: Path) -> Path:
+    with tempfile.TemporaryDirectory() as scratch:
+        _run("building the sdist", PYTHON, "-m", "hatchling", "build", "--target", "sdist", "--directory", scratch)
+        return _move_only_file(Path(scratch), out)
+
+
+def build_pure_wheel(sdist: Path, out: Path) -> Path:
+    with tempfile.TemporaryDirectory() as scratch:
+        _build_wheel(sdist, Path(scratch), is_compiled=False)
+        return _move_only_file(Path(scratch), out)
+
+
+def build_compiled_wheel(sdist: Path, out: Path, release_python: Path) -> Path:
+    """Builds the wheel with mypyc. On Linux, auditwheel replaces the tag `linux_*`, which PyPI rejects."""
+    with tempfile.TemporaryDirectory() as scratch:
+        built, tagged = Path(scratch, "built"), Path(scratch, "tagged")
+        _build_wheel(sdist, built, is_compiled=True)
+        if sys.platform == "linux":
+            path = {"PATH": f"{release_python.parent}{os.pathsep}{os.environ['PATH']}"}  # for patchelf
+            repair = ("-m", "auditwheel", "repair", "--wheel-dir", tagged, *built.iterdir())
+            _run("tagging the compiled wheel", release_python, *repair, variables=path)
+        return _move_only_file(tagged if sys.platform == "linux" else built, out)
+
+
+def _build_wheel(sdist: Path, out: Path, *, is_compiled: bool) -> None:
+    """Builds from the sdist, which shows that the sdist is complete and keeps machine code out of the checkout."""
+    options = ("--quiet", "--no-deps", "--no-index", "--no-build-isolation", "--no-cache-dir", "--wheel-dir", out)
+    variables = {COMPILE: str(int(is_compiled))}
+    _run("building a wheel", PYTHON, "-m", "pip", "wheel", *options, sdist, variables=variables)
+
+
+def _move_only_file(folder: Path, out: Path) -> Path:
+    (file,) = folder.iterdir()
+    out.mkdir(parents=True, exist_ok=True)
+    return Path(shutil.move(file, out / file.name))
+
+
+def check(release_python: Path, *files: Path) -> None:
+    """Raises BuildError if twine finds a problem in the metadata of a file."""
+    _run("twine check", release_python, "-m", "twine", "check", "--strict", *files)
+
+
+def build(out: Path, *, with_compiled: bool) -> list[Path]:
+    """Builds and checks all files, and returns their paths. Other files in `out` are kept."""
+    release_python = install_release_tools()
+    sdist = build_sdist(out)
+    files = [sdist, build_pure_wheel(sdist, out)]
+    if with_compiled:
+        files.append(build_compiled_wheel(sdist, out, release_python))
+    check(release_python, *files)
+    return files
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(prog="tools/dev.py dist", description=(__doc__ or "").splitlines()[0])
+    parser.add_argument("--out", type=Path, default=ROOT / "dist", help="write the files to OUT (default: dist)")
+    parser.add_argument("--no-compiled", action="store_true", help="skip the compiled wheel, which needs a C compiler")
+    arguments = parser.parse_args()
+    try:
+        files = build(arguments.out.resolve(), with_compiled=not arguments.no_compiled)
+    except BuildError as error:
+        sys.exit(str(error))
+    print(*files, sep="\n")
+
+
+if __name__ == "__main__":
+    main()

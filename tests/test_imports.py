@@ -66,6 +66,7 @@ def below(names: set[str], package: str) -> set[str]:
     return {name for name in inside if not any(other.startswith(name + ".") for other in inside)}
 
 
+@pytest.mark.slow
 def test_nothing_of_the_standard_library_that_is_not_needed(loaded: set[str]) -> None:
     more = {name.split(".")[0] for name in loaded - modules_of(TRIO)}
     assert more & set(sys.stdlib_module_names) <= STANDARD_LIBRARY

@@ -7,6 +7,8 @@ from functools import cache
 from graphlib import CycleError, TopologicalSorter
 from pathlib import Path
 
+import pytest
+
 PACKAGE = Path(__file__).resolve().parent.parent / "pykbroker"
 GENERATED = {"protocol/messages", "protocol/persisted", "protocol/embedded"}
 GENERATED_FILES = {
@@ -97,6 +99,7 @@ def _imports(path: Path) -> Iterator[tuple[str, bool]]:
             yield node.module or "", id(node) in for_types
 
 
+@pytest.mark.slow
 def test_imports_follow_the_layers() -> None:
     found = []
     for path in sources():

@@ -44,6 +44,7 @@ def verdicts(client: RawClient) -> dict[str, int]:
         return {row.name: row.error_code for row in client.ask(MetadataRequest(topics=topics), 9).topics}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("version", ["4.4.0", "4.3.1"])
 async def test_users_acls_and_quotas_are_served(tmp_path: Path, version: str) -> None:
     _, manifest = golden_directory("clean", tmp_path, version)

@@ -7,6 +7,7 @@ import json
 from collections import defaultdict
 from pathlib import Path
 
+import pytest
 import trio
 
 from pykbroker.protocol.apis import API_TABLE
@@ -43,6 +44,7 @@ def test_of_every_api_something_is_refused_and_something_not() -> None:
     assert {api for (api, _), answers in shown.items() if len(answers) > 1} >= HIDING
 
 
+@pytest.mark.slow
 async def test_users_are_refused_and_shown_what_kafka_refuses_and_shows(tmp_path: Path) -> None:
     async with running(tmp_path, **settings(0)) as (_, client):
         host, port = client.stream.socket.getpeername()

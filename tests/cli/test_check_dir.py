@@ -42,6 +42,7 @@ def test_sound(run: Run, tmp_path: Path) -> None:
     assert lines == ["sound: 26 logs with 113450 bytes"]
 
 
+@pytest.mark.slow
 def test_a_killed_broker_needs_nothing_but_a_start(run: Run, tmp_path: Path) -> None:
     code, lines, _ = run(golden("killed", tmp_path))
     assert code == 0
@@ -50,6 +51,7 @@ def test_a_killed_broker_needs_nothing_but_a_start(run: Run, tmp_path: Path) -> 
     assert lines[0].endswith("finds nothing lost")
 
 
+@pytest.mark.slow
 def test_torn_logs_are_told_and_are_no_defects(run: Run, tmp_path: Path) -> None:
     path = golden("torn", tmp_path)
     code, lines, _ = run(path)
@@ -89,6 +91,7 @@ def test_json_lines(run: Run, tmp_path: Path) -> None:
     assert (summary["defects"], summary["logs"], summary["clean_shutdown"]) == (1, 26, True)
 
 
+@pytest.mark.slow
 def test_nothing_is_changed(run: Run, tmp_path: Path) -> None:
     path = golden("torn", tmp_path)
 
@@ -119,6 +122,7 @@ def test_other_directories_are_refused(run: Run, tmp_path: Path) -> None:
     assert errors == f"pykbroker check-dir: {tmp_path}/gone: No such file or directory\n"
 
 
+@pytest.mark.slow
 async def test_our_own_directory_stopped_and_as_a_kill_would_leave_it(tmp_path: Path, run: Run) -> None:
     for _ in range(2):
         async with running(tmp_path) as (_, client):
@@ -139,6 +143,7 @@ async def make_group_topic(client: Client) -> None:
     await client.ask(MetadataRequest(topics=names, allow_auto_topic_creation=True), 8)
 
 
+@pytest.mark.slow
 def test_as_a_program(tmp_path: Path) -> None:
     path = golden("clean", tmp_path)
     command = [sys.executable, "-m", "pykbroker", "check-dir", str(path)]

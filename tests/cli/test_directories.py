@@ -55,6 +55,7 @@ def test_the_command_wipes_the_data(home: Path, data: Path) -> None:
     assert not data.exists()
 
 
+@pytest.mark.slow
 def test_what_a_broker_leaves_is_its_own(tmp_path: Path) -> None:
     folder = tmp_path / "data"
     command = [sys.executable, "-m", "pykbroker", "--host", "127.0.0.1", "--port", "0", "--data-dir", str(folder)]

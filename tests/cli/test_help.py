@@ -173,6 +173,7 @@ def wheel(tmp_path_factory: pytest.TempPathFactory) -> zipfile.ZipFile:
     return zipfile.ZipFile(io.BytesIO(path.read_bytes()))
 
 
+@pytest.mark.slow
 def test_the_pages_are_shipped(wheel: zipfile.ZipFile) -> None:
     names = {name for name in wheel.namelist() if name.startswith("pykbroker/manual/")}
     assert names == {f"pykbroker/manual/{page.name}.md" for page in read_pages()}

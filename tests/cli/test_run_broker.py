@@ -43,6 +43,7 @@ def serving(*arguments: str, stdin: int | None = None) -> Iterator[Process]:
             process.kill()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
 def test_a_signal_stops_it_in_order(number: signal.Signals, tmp_path: Path) -> None:
     with serving("--data-dir", str(tmp_path)) as process:
@@ -72,6 +73,7 @@ def serving_at_a_terminal(*arguments: str) -> Iterator[tuple[subprocess.Popen[by
             process.kill()
 
 
+@pytest.mark.slow
 def test_a_closed_terminal_stops_it_in_order(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     monkeypatch.setenv("TMPDIR", str(tmp_path))
     with serving_at_a_terminal("--ephemeral") as (process, screen):
@@ -82,6 +84,7 @@ def test_a_closed_terminal_stops_it_in_order(monkeypatch: pytest.MonkeyPatch, tm
     assert list(tmp_path.iterdir()) == []
 
 
+@pytest.mark.slow
 def test_a_terminal_stopped_by_ctrl_s_holds_up_nothing(tmp_path: Path) -> None:
     with serving_at_a_terminal("--data-dir", str(tmp_path)) as (process, screen):
         os.write(screen, b"\x13")
@@ -91,6 +94,7 @@ def test_a_terminal_stopped_by_ctrl_s_holds_up_nothing(tmp_path: Path) -> None:
     assert (tmp_path / ".kafka_cleanshutdown").exists()
 
 
+@pytest.mark.slow
 def test_nohup_goes_on_without_its_terminal(tmp_path: Path) -> None:
     handler = signal.signal(signal.SIGHUP, signal.SIG_IGN)  # children inherit it, as those of nohup do
     try:
@@ -105,6 +109,7 @@ def test_nohup_goes_on_without_its_terminal(tmp_path: Path) -> None:
     assert "SIGHUP" not in errors
 
 
+@pytest.mark.slow
 def test_a_log_that_nobody_reads_holds_up_nothing(tmp_path: Path) -> None:
     """As in many test fixtures: stderr=PIPE."""
     with serving("--data-dir", str(tmp_path), "--log-level", "debug") as process:
@@ -120,6 +125,7 @@ def test_a_log_that_nobody_reads_holds_up_nothing(tmp_path: Path) -> None:
     assert "SIGTERM: stopping in order" in errors
 
 
+@pytest.mark.slow
 def test_the_end_of_standard_input_stops_it_in_order(tmp_path: Path) -> None:
     with serving("--data-dir", str(tmp_path), "--stop-with-stdin", stdin=PIPE) as process:
         assert process.poll() is None
@@ -129,6 +135,7 @@ def test_the_end_of_standard_input_stops_it_in_order(tmp_path: Path) -> None:
     assert (tmp_path / ".kafka_cleanshutdown").exists()
 
 
+@pytest.mark.slow
 def test_who_ends_it_may_close_its_pipes_first(tmp_path: Path) -> None:
     with serving("--data-dir", str(tmp_path), "--stop-with-stdin", stdin=PIPE) as process:
         assert process.stdin is not None
@@ -171,6 +178,7 @@ async def test_who_closes_its_pipes_and_waits_gives_it_time(
     assert everything.cancel_called is not is_told_to_stop
 
 
+@pytest.mark.slow
 def test_standard_input_that_is_no_pipe_tells_nothing(tmp_path: Path) -> None:
     command = [sys.executable, "-m", "pykbroker", "--port", "0", "--data-dir", str(tmp_path), "--stop-with-stdin"]
     done = subprocess.run(
@@ -180,6 +188,7 @@ def test_standard_input_that_is_no_pipe_tells_nothing(tmp_path: Path) -> None:
     assert done.stderr == "pykbroker: --stop-with-stdin: standard input must be a pipe, a socket or a terminal\n"
 
 
+@pytest.mark.slow
 def test_ephemeral_data_goes_with_it(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     monkeypatch.setenv("TMPDIR", str(tmp_path))
     with serving("--ephemeral") as process:
@@ -194,6 +203,7 @@ def test_ephemeral_data_goes_with_it(monkeypatch: pytest.MonkeyPatch, tmp_path: 
 CLUSTER = "5L6g3nShT-eMCtK--X86sw"
 
 
+@pytest.mark.slow
 def test_cluster_id_is_that_of_the_environment(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     monkeypatch.setenv("CLUSTER_ID", CLUSTER)
     for _ in range(2):
@@ -204,6 +214,7 @@ def test_cluster_id_is_that_of_the_environment(monkeypatch: pytest.MonkeyPatch, 
         assert f"cluster.id={CLUSTER}\n" in (tmp_path / "meta.properties").read_text()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("value", "message"),
     [
@@ -228,6 +239,7 @@ def test_another_cluster_id_is_refused(
     assert message.format(tmp_path) in line
 
 
+@pytest.mark.slow
 def test_a_directory_in_use_is_one_line_and_exit_code_2(tmp_path: Path) -> None:
     with serving("--data-dir", str(tmp_path)) as first:
         second = subprocess.run(
@@ -244,6 +256,7 @@ def test_a_directory_in_use_is_one_line_and_exit_code_2(tmp_path: Path) -> None:
     assert f"{tmp_path} is in use by another broker" in line
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("options", [(), ("--brokers", "2")])
 def test_a_file_in_the_place_of_the_data_is_one_line(options: tuple[str, ...], tmp_path: Path) -> None:
     (tmp_path / "file").touch()

@@ -221,6 +221,7 @@ def refused(*arguments: str) -> str:
     return line
 
 
+@pytest.mark.slow
 def test_a_port_in_use_is_one_line() -> None:
     with socket.create_server(("127.0.0.1", 0)) as other:
         port = other.getsockname()[1]
@@ -228,6 +229,7 @@ def test_a_port_in_use_is_one_line() -> None:
     assert line.startswith(f"pykbroker: 127.0.0.1:{port} is in use by another program")
 
 
+@pytest.mark.slow
 def test_a_port_taken_on_ipv6_alone_is_refused_for_localhost() -> None:
     """Half of the clients got through to the other program."""
     try:
@@ -240,6 +242,7 @@ def test_a_port_taken_on_ipv6_alone_is_refused_for_localhost() -> None:
     assert line.startswith(f"pykbroker: [::1]:{port} is in use by another program")
 
 
+@pytest.mark.slow
 def test_a_second_pykbroker_is_told_of_the_first(tmp_path: Path) -> None:
     with subprocess.Popen(
         command("--port", "0", "--data-dir", str(tmp_path)), stdout=subprocess.PIPE, text=True
@@ -254,6 +257,7 @@ def test_a_second_pykbroker_is_told_of_the_first(tmp_path: Path) -> None:
     )
 
 
+@pytest.mark.slow
 def test_a_bad_setting_is_one_line() -> None:
     line = refused("--ephemeral", "--port", "0", "--set", "log.segment.bites=1")
     assert line.startswith("pykbroker: --set: unknown setting log.segment.bites=1")

@@ -29,6 +29,7 @@ def one(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], com
     return found
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("command", ["decode", "encode"])
 def test_all_golden_lines(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], command: str) -> None:
     """What is asked for is taken away first, so that it must be made again; nothing else may change."""
@@ -40,6 +41,7 @@ def test_all_golden_lines(monkeypatch: pytest.MonkeyPatch, capsys: pytest.Captur
     assert found == wanted
 
 
+@pytest.mark.slow
 def test_as_a_program() -> None:
     """In a real process, line by line, through a pipe."""
     lines = [json.dumps(line, ensure_ascii=False) for line in list(all_lines())[::40]]

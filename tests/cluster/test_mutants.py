@@ -17,6 +17,7 @@ SOON_FOUND = [
 ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", SOON_FOUND)
 def test_it_is_found(name: str) -> None:
     assert name in MUTANTS

@@ -11,6 +11,8 @@ import pytest
 from tests.cluster.simulation import Simulation, UncleanSimulation, run
 from tests.coordinator.simulation import seeds
 
+pytestmark = pytest.mark.slow
+
 # So many seeds are some seconds, and far from the time limit of a test where many run at once.
 BLOCK = 20
 

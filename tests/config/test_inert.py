@@ -5,6 +5,8 @@ from collections.abc import Iterator
 from functools import cache
 from pathlib import Path
 
+import pytest
+
 from pykbroker.config.definitions import BROKER, BROKER_SYNONYMS, GROUP, GROUP_SYNONYMS, TOPIC, TOPIC_SYNONYMS, Row
 from pykbroker.config.documentation import DOCUMENTATION, WITHOUT_EFFECT
 from pykbroker.config.types import INERT
@@ -81,6 +83,7 @@ def wrong(table: dict[str, Row]) -> list[str]:
     return found
 
 
+@pytest.mark.slow
 def test_broker_configs() -> None:
     assert wrong(BROKER) == []
 

@@ -19,6 +19,7 @@ def why_not(settings: dict[str, str]) -> str:
     return ""
 
 
+@pytest.mark.slow
 def test_as_the_real_kafka_decides() -> None:
     others = [
         f"{settings}: Kafka {'accepts' if accepted else 'refuses'} them; here: {reason or 'accepted'}"

@@ -66,6 +66,7 @@ def run(check: Callable[[Processes], Awaitable[None]]) -> None:
         trio.run(checked, channel)
 
 
+@pytest.mark.slow
 def test_lines_and_exit_code() -> None:
     async def check(processes: Processes) -> None:
         one, two = Watched(), Watched()

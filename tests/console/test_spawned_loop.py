@@ -18,6 +18,7 @@ def spawning(monkeypatch):
     monkeypatch.setenv("PYKBROKER_SPAWN", "1")
 
 
+@pytest.mark.slow
 def test_brokers_are_stopped_started_killed_and_end_with_the_console(tmp_path):
     data = tmp_path / "data ж"
     with serving(data, 2) as served:
@@ -37,6 +38,7 @@ def test_brokers_are_stopped_started_killed_and_end_with_the_console(tmp_path):
     assert (data / "broker-1" / ".kafka_cleanshutdown").exists()
 
 
+@pytest.mark.slow
 def test_other_users_get_neither_command_nor_password(tmp_path):
     file = tmp_path / "data" / "console.sock"
     with serving(file.parent, 1, "--user", "alice:wonderland") as served:

@@ -112,6 +112,7 @@ def test_standard_input_ends_with_whoever_holds_its_other_end(channel: socket.so
     assert first.errors() == second.errors() == ""
 
 
+@pytest.mark.slow
 def test_the_spawner_ends_with_its_socket() -> None:
     made = spawner.start(program, ())
     child = Child(made, "wait")

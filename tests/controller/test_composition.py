@@ -139,6 +139,7 @@ async def test_topics_survive_a_snapshot(tmp_path):
     assert len(list((tmp_path / "__cluster_metadata-0").glob("*.checkpoint"))) > 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("state", ["clean", "killed", "torn"])
 async def test_a_directory_of_the_real_kafka_goes_on(tmp_path, state):
     data, manifest = golden_directory(state, tmp_path)

@@ -226,6 +226,7 @@ def test_with_elr_it_is_one_value_for_the_cluster() -> None:
     assert error(control(stored).legacy_alter({CLUSTER: {}}), CLUSTER) == removed
 
 
+@pytest.mark.slow
 def test_one_request_may_not_write_without_end() -> None:
     names = {(GROUP_RESOURCE, f"g{index}"): {"share.isolation.level": "read_committed"} for index in range(10_001)}
     with pytest.raises(KafkaError) as caught:

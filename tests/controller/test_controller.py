@@ -235,6 +235,7 @@ def test_a_full_disk_is_told_to_the_client(tmp_path):
 # Crashes
 
 
+@pytest.mark.slow
 @settings(max_examples=25, suppress_health_check=[HealthCheck.function_scoped_fixture, HealthCheck.too_slow])
 @given(steps=st.lists(st.sampled_from(["create", "sync", "snapshot", "cut power", "kill"]), max_size=25))
 def test_what_was_answered_outlives_a_power_cut(tmp_path_factory, steps):

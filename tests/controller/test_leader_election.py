@@ -221,6 +221,7 @@ def situations(draw):
     return before, rules, gone, unclean, draw(subsets)
 
 
+@pytest.mark.slow
 @settings(CALM, max_examples=100)
 @given(situations())
 def test_every_change_keeps_what_must_hold(situation):
@@ -255,6 +256,7 @@ def test_every_change_keeps_what_must_hold(situation):
         assert set(before.isr) - set(unclean) <= set(after.elr)
 
 
+@pytest.mark.slow
 @settings(CALM, max_examples=100)
 @given(situations())
 def test_changes_come_to_rest(situation):

@@ -117,6 +117,7 @@ def test_more_than_a_batch_holds(topics: list[CreatePartitionsTopic]) -> None:
     assert caught.value.code == ErrorCode.POLICY_VIOLATION
 
 
+@pytest.mark.slow
 def test_as_many_as_a_batch_holds() -> None:
     shrinking, unknown = wants("two", -(2**31)), wants("unknown", 2**31 - 1)
     result = grow(shrinking, unknown, wants("one", MAX_RECORDS_PER_USER_OP + 1))

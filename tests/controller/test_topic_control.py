@@ -137,6 +137,7 @@ def test_no_broker_is_active() -> None:
     )
 
 
+@pytest.mark.slow
 def test_one_batch_holds_all_or_nothing() -> None:
     room = MAX_RECORDS_PER_USER_OP - 1
     assert len(create(topic(partitions=room)).records) == MAX_RECORDS_PER_USER_OP

@@ -116,6 +116,7 @@ def test_whoever_stops_leading_has_promised_nothing() -> None:
     play << commit("x", 5) << reload >> commit_answered("x", E.NOT_LEADER_OR_FOLLOWER) >> committed(None)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", seeds(3))
 def test_groups_live_with_it_in_bad_times(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
     for name in ("_open", "check_log"):

@@ -1,5 +1,6 @@
 """Two views of one dict: written and committed."""
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -79,6 +80,7 @@ def test_the_high_watermark_never_goes_back() -> None:
     assert timeline.committed == 5
 
 
+@pytest.mark.slow
 @given(st.lists(st.tuples(st.sampled_from("abc"), st.one_of(st.none(), st.integers())), max_size=30), st.data())
 def test_equals_a_history_of_copies(writes: list[tuple[str, int | None]], data: st.DataObject) -> None:
     """`copies[n]`: the dict after n writes, which is what is committed at offset n."""

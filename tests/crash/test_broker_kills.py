@@ -13,6 +13,7 @@ from tests.crash.broker_kills import run
 KILLS = 5
 
 
+@pytest.mark.slow
 @pytest.mark.timeout(120)
 def test_nothing_acknowledged_is_lost_or_doubled(tmp_path: Path) -> None:
     seed = time.time_ns() % 1_000_000

@@ -62,6 +62,7 @@ def restart(broker: PykbrokerProcess, shared: DeadLetters) -> Member:
     return shared.member()
 
 
+@pytest.mark.slow
 @pytest.mark.timeout(120)
 def test_each_rejected_record_gets_its_letter(tmp_path: Path) -> None:
     seed = time.time_ns() % 1_000_000

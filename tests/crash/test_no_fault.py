@@ -9,6 +9,8 @@ import tempfile
 import time
 from pathlib import Path
 
+import pytest
+
 from compat_tests.brokers import pykbroker
 from tests.crash.load import Load
 
@@ -33,6 +35,7 @@ def run(seconds: float, folder: Path) -> Load:
     return loads[0]
 
 
+@pytest.mark.slow
 def test_nothing_is_lost_or_numbered_wrongly(tmp_path: Path) -> None:
     load = run(SECONDS, tmp_path)
     assert load.acknowledged.total() > 200

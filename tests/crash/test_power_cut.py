@@ -18,6 +18,7 @@ CONFIG: dict[str, Any] = {"segment_bytes": 600, "index_interval_bytes": 150, "re
 OPERATIONS = st.sampled_from(["append", "append", "append", "flush", "flush sealed", "epoch", "roll"])
 
 
+@pytest.mark.slow
 @settings(max_examples=80)
 @given(st.lists(OPERATIONS, min_size=5, max_size=40))
 def test_what_was_flushed_is_there(operations: list[str]) -> None:

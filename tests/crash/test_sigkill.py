@@ -5,6 +5,8 @@ import sys
 from pathlib import Path
 from random import Random
 
+import pytest
+
 from pykbroker.log.unified_log import UnifiedLog
 from pykbroker.record.reader import iterate_records
 from tests.crash.appender import CONFIG, PRODUCER_ID
@@ -31,6 +33,7 @@ def values(log: UnifiedLog) -> list[int]:
     return [int(record.value or b"") for _, data in read_all(log) for record in iterate_records(data)]
 
 
+@pytest.mark.slow
 def test_every_acknowledged_record_survives_sigkill(tmp_path: Path) -> None:
     random = Random(20)
     directory = tmp_path / "t-0"

@@ -19,6 +19,8 @@ from pykbroker.protocol.messages.share_group_heartbeat import ShareGroupHeartbea
 from pykbroker.protocol.messages.streams_group_heartbeat import StreamsGroupHeartbeatRequest, Subtopology, Topology
 from tests.hostile.broker_process import MIB, WatchedBroker
 
+pytestmark = pytest.mark.slow
+
 COUNT = 1000
 AT_ONCE = 100
 MOST_EACH = 10_000  # bytes of a group without members, its records in the log's page cache apart

@@ -44,6 +44,7 @@ def hello(context: ssl.SSLContext) -> bytes:
     return outgoing.read()
 
 
+@pytest.mark.slow
 def test_thousands_that_hang_in_a_handshake(secured: tuple[WatchedBroker, int]) -> None:
     broker, port = secured
     context = ssl.create_default_context(cadata=authority().pem)

@@ -35,6 +35,7 @@ MOST = 100_000  # elements of an array
 NAMES = [f"nobody-{number}" for number in range(MOST)]
 
 
+@pytest.mark.slow
 def test_a_fetch_of_a_hundred_thousand_partitions(broker: WatchedBroker) -> None:
     broker.allowance = 100 * MIB  # question and answer are four and five megabytes
     rows = [FetchPartition(partition=index, partition_max_bytes=1) for index in range(MOST)]
@@ -45,6 +46,7 @@ def test_a_fetch_of_a_hundred_thousand_partitions(broker: WatchedBroker) -> None
     assert len(topic.partitions) == MOST
 
 
+@pytest.mark.slow
 def test_find_coordinator_of_a_hundred_thousand_groups(broker: WatchedBroker) -> None:
     assert len(broker.ask(FindCoordinatorRequest(coordinator_keys=NAMES), 4).coordinators) == MOST
 
@@ -59,6 +61,7 @@ LONG: list[tuple[Message, int]] = [
 ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("request_", "version"), LONG, ids=lambda value: type(value).__name__)
 def test_others_are_served_before_a_long_answer(request_: Message, version: int, broker: WatchedBroker) -> None:
     """Who asks one question after the other meanwhile is answered often: counted, not timed."""
@@ -93,6 +96,7 @@ def test_more_is_refused_before_it_is_read(request_: Message, version: int, brok
     assert f"elements are more than {MOST}" in line
 
 
+@pytest.mark.slow
 def test_one_broker_described_again_and_again(broker: WatchedBroker) -> None:
     """Three hundred configs for six bytes."""
     broker.allowance = 64 * MIB  # the most configs that are answered: 54 MiB in a broker that has done nothing before

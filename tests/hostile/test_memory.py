@@ -4,6 +4,8 @@ import contextlib
 import socket
 import struct
 
+import pytest
+
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.messages.metadata import MetadataRequest, MetadataRequestTopic
 from tests.hostile.broker_process import MIB, WatchedBroker, framed, header
@@ -68,6 +70,7 @@ def come_and_go(broker: WatchedBroker) -> None:
     assert broker.is_serving()
 
 
+@pytest.mark.slow
 def test_thousands_come_and_go(broker: WatchedBroker) -> None:
     """Half of them politely, half of them by a reset, a few in the middle of a frame."""
     descriptors = broker.descriptors()

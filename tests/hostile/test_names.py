@@ -147,6 +147,7 @@ def test_offset_metadata_that_is_too_large(topic: str, broker: WatchedBroker) ->
         assert answer.topics[0].partitions[0].error_code == code
 
 
+@pytest.mark.slow
 def test_thousands_of_groups(topic: str, broker: WatchedBroker) -> None:
     """Each costs about what it says."""
     row = OffsetCommitRequestPartition(partition_index=0, committed_offset=1, committed_metadata="")

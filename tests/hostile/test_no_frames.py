@@ -47,6 +47,7 @@ def test_it_is_told_what_it_was(data: bytes, said: str, broker: WatchedBroker) -
     assert said in line
 
 
+@pytest.mark.slow
 def test_common_mistakes_are_told_by_a_rule_instead(broker: WatchedBroker) -> None:
     """HTTP and TLS alerts read as frames of 352,518,912 bytes: KIP-498 (KAFKA-4090), segmentio/kafka-go#1439."""
     expected = []

@@ -7,6 +7,8 @@ import ast
 from collections.abc import Iterator
 from pathlib import Path
 
+import pytest
+
 PACKAGE = Path(__file__).resolve().parents[2] / "pykbroker"
 MODULES = {"pickle", "marshal", "shelve", "yaml", "dill", "urllib", "http", "requests", "xml"}
 CALLS = {"eval", "exec", "compile", "__import__"}
@@ -19,6 +21,7 @@ ALLOWED |= {"web/telling/client.py": {"http"}}
 HARMLESS = ("urllib.parse.", "http.HTTPStatus")
 
 
+@pytest.mark.slow
 def test_no_code_from_data_and_no_urls() -> None:
     """Code loading by AlterConfigs: CVE-2023-25194, 2025-27818, 2025-27819; files and URLs from configs:
     CVE-2024-31141, CVE-2025-27817."""

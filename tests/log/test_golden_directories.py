@@ -170,6 +170,7 @@ def test_a_clean_directory_is_left_as_it_was(tmp_path: Path) -> None:
             assert after[name] == content, name
 
 
+@pytest.mark.slow
 def test_recovery_rebuilds_the_indexes_that_kafka_wrote(tmp_path: Path) -> None:
     """killed, without any index: those of sealed segments come back byte for byte.
 

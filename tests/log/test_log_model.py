@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
+import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -171,6 +172,7 @@ def plain(record: Any) -> tuple[int, int, bytes]:
     return record.offset, record.timestamp, record.value
 
 
+@pytest.mark.slow
 @settings(max_examples=200)
 @given(st.lists(st.tuples(OPERATIONS, FRACTION), min_size=3, max_size=25))
 def test_the_log_is_the_list(operations: list[tuple[tuple[Any, ...], float]]) -> None:

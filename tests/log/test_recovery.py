@@ -14,6 +14,7 @@ from tests.crash.faulty_files import FaultyFiles
 from tests.log.logs import append, batch, golden_directory, open_log
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("state", ["killed", "torn"])
 def test_logs_are_recovered_to_what_kafka_recovers(state: str, tmp_path: Path) -> None:
     data, manifest = golden_directory(state, tmp_path)
@@ -23,6 +24,7 @@ def test_logs_are_recovered_to_what_kafka_recovers(state: str, tmp_path: Path) -
         assert (data / file).stat().st_size == expected["bytes"], file
 
 
+@pytest.mark.slow
 def test_transaction_indexes_are_rebuilt(tmp_path: Path) -> None:
     data, manifest = golden_directory("killed", tmp_path)
     open_log(data / "txn-0", clean=False)
@@ -33,6 +35,7 @@ def test_transaction_indexes_are_rebuilt(tmp_path: Path) -> None:
             assert found == [[entry[field] for field in fields] for entry in expected["aborted"]], file
 
 
+@pytest.mark.slow
 def test_an_index_that_was_lost_with_a_transaction_open_before_it_is_rebuilt(tmp_path: Path) -> None:
     """torn: the last segment's indexes and snapshot are gone; its aborts end transactions begun one segment before."""
     data, _ = golden_directory("torn", tmp_path)

@@ -62,6 +62,7 @@ def answer(line: dict[str, Any]) -> tuple[int, list[int], ValidationResult | Non
         return error.code, [], None
 
 
+@pytest.mark.slow
 def test_answers_and_stores_as_kafka_does() -> None:
     count = 0
     for line in mutated():
@@ -187,6 +188,7 @@ def test_a_bomb_is_refused_before_it_is_in_memory(codec: int) -> None:
     assert peak < len(bomb) * 3 + (40 << 20)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("policy", ["delete", "compact"])
 def test_many_tiny_records_do_not_become_objects(policy: str) -> None:
     count = 20_000

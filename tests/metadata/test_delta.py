@@ -47,6 +47,7 @@ def deep(image):
     )
 
 
+@pytest.mark.slow
 @CALM
 @given(histories(), st.randoms(use_true_random=False))
 def test_one_delta_or_many_make_the_same_image_and_touch_no_older_one(batches, random):
@@ -63,6 +64,7 @@ def test_one_delta_or_many_make_the_same_image_and_touch_no_older_one(batches, r
         assert deep(before) == copied
 
 
+@pytest.mark.slow
 @CALM
 @given(histories(), st.randoms(use_true_random=False), st.booleans())
 def test_an_aborted_transaction_leaves_nothing_and_an_ended_one_all(batches, random, is_aborted):
@@ -83,6 +85,7 @@ def test_an_aborted_transaction_leaves_nothing_and_an_ended_one_all(batches, ran
         assert replay(EMPTY, [*records, *after]) == replay(EMPTY, flat(batches))
 
 
+@pytest.mark.slow
 @CALM
 @given(histories(), histories())
 def test_a_delta_names_everything_that_differs(first, second):

@@ -1,3 +1,4 @@
+import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -17,6 +18,7 @@ def through_the_log(records, level):
     return [parse_record(frame_record(record, record_version(record, level)))[0] for record in records]
 
 
+@pytest.mark.slow
 @settings(CALM, max_examples=40)
 @given(histories(max_steps=40))
 def test_an_image_written_and_replayed_is_the_same(batches):
@@ -25,6 +27,7 @@ def test_an_image_written_and_replayed_is_the_same(batches):
     assert replay(EMPTY, through_the_log(records, 30), offset=5) == image
 
 
+@pytest.mark.slow
 @settings(CALM, max_examples=15)
 @given(histories(max_steps=40))
 def test_the_log_carries_every_record_whole(batches):
@@ -32,6 +35,7 @@ def test_the_log_carries_every_record_whole(batches):
     assert replay(EMPTY, through_the_log(records, 30)) == replay(EMPTY, records)
 
 
+@pytest.mark.slow
 @settings(CALM, max_examples=30)
 @given(histories(), st.integers(7, 31))
 def test_an_older_version_takes_what_it_can_say(batches, level):

@@ -291,6 +291,7 @@ async def test_who_has_not_logged_in_leaves_half_of_the_memory(monkeypatch: pyte
                 assert await known.receive() == body
 
 
+@pytest.mark.slow
 async def test_answers_that_nobody_reads_are_bounded_together(caplog: pytest.LogCaptureFixture) -> None:
     """A hundred who ask for much and read nothing must not hold a hundred times much."""
     caplog.set_level(logging.INFO)

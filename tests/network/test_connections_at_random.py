@@ -218,6 +218,7 @@ def contexts() -> tuple[ssl.SSLContext, ssl.SSLContext]:
     return server_context(ListenerConfig(BrokerConfig(texts), "TEST")), theirs
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("speaks_tls", [False, True], ids=["plain", "tls"])
 @pytest.mark.parametrize("has_turn_loop", [pytest.param(True, marks=needs_epoll), False])
 @pytest.mark.parametrize("seed", range(20))

@@ -28,6 +28,7 @@ def test_a_client_does_not_hold_the_port_that_it_uses() -> None:
         assert port_holder(client.getsockname()[1]) is None
 
 
+@pytest.mark.slow
 def test_another_pykbroker_is_told_with_its_data(tmp_path: Path) -> None:
     command = [sys.executable, "-m", "pykbroker", "--host", "127.0.0.1", "--port", "0", "--data-dir", str(tmp_path)]
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as process:

@@ -109,6 +109,7 @@ async def test_a_handshake_that_hangs_ends(size):
         await gone(one)
 
 
+@pytest.mark.slow
 async def test_hundreds_of_handshakes_leave_room_for_others(monkeypatch):
     """A step of a handshake takes a millisecond: between two of them everything else goes on."""
     turns, now = Counter(), 0
@@ -236,6 +237,7 @@ async def test_keys_are_renewed(kind):
             assert await client.receive(9) == framed(b"hello")
 
 
+@pytest.mark.slow
 async def test_keys_are_not_renewed_without_end():
     """27 bytes for a tenth of a millisecond of work, of which OpenSSL sees no end by itself."""
     async with secured() as one:
@@ -266,6 +268,7 @@ async def test_who_comes_again_by_a_ticket_is_the_same(tmp_path):
             assert not client.tls.session_reused
 
 
+@pytest.mark.slow
 async def test_a_slow_reader_holds_up_only_itself(tmp_path):
     segment = (tmp_path / "segment").open("w+b", buffering=0)
     content = os.urandom(8_000_000)

@@ -451,6 +451,7 @@ async def test_a_client_that_unregisters_the_broker_does_not_stop_it(tmp_path: P
         assert await produce(client, "topic", b"next") == 1
 
 
+@pytest.mark.slow
 async def test_many_partitions_hold_up_nobody(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, loop_clock: LoopClock
 ) -> None:

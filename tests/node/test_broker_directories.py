@@ -190,6 +190,7 @@ async def test_a_directory_that_fails_has_no_leaders_until_it_is_back(tmp_path: 
         assert b"kept" in await fetched(client, "t")
 
 
+@pytest.mark.slow
 async def test_a_disk_that_fills_during_an_orderly_stop_ends_the_broker(tmp_path: Path, loop_clock: LoopClock) -> None:
     """The controller cannot write the broker's leave down, and the broker must not wait a session for it."""
     disk = FailingDisk(tmp_path)

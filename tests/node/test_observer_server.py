@@ -261,6 +261,7 @@ async def test_metadata_that_are_lost_while_it_runs_end_it(
             await broker.run(lambda *_: lost.set())
 
 
+@pytest.mark.slow
 async def test_metadata_that_is_lost_while_it_starts_ends_it(tmp_path: Path) -> None:
     """The controller keeps it fenced, and answers nothing more that an observer can follow."""
     other = EpochEndOffset(epoch=1, end_offset=0)
@@ -281,6 +282,7 @@ async def test_metadata_that_is_lost_while_it_starts_ends_it(tmp_path: Path) -> 
         await broker.run(lambda *_: None)
 
 
+@pytest.mark.slow
 async def test_metadata_from_before_its_registration_make_it_nothing(tmp_path: Path) -> None:
     """They said that it leads what a crash had taken from it."""
     topic = uuid(1)

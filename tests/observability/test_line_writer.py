@@ -32,6 +32,7 @@ def read_until(end: int, text: bytes) -> bytes:
     return data
 
 
+@pytest.mark.slow
 def test_whoever_reads_again_gets_whole_lines_in_order_and_the_count_of_the_others(
     pipe: tuple[int, int], monkeypatch: pytest.MonkeyPatch
 ) -> None:

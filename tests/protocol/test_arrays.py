@@ -47,6 +47,7 @@ def test_counts_that_do_not_fit(kind: str, count: int) -> None:
         PAIRS[kind][2](b"\xff\xff", 0, count)
 
 
+@pytest.mark.slow
 @given(st.lists(TEXT | st.sampled_from(["x" * 126, "x" * 127, "x" * 300]), min_size=17, max_size=20))
 def test_many_compact_strings_are_written_as_one_by_one(values: list[str]) -> None:
     out, expected = bytearray(), bytearray()
@@ -66,6 +67,7 @@ def test_many_ascii_strings() -> None:
 TAGS = st.lists(st.tuples(st.integers(0, INT32_MAX), st.binary(max_size=10)), max_size=5, unique_by=lambda tag: tag[0])
 
 
+@pytest.mark.slow
 @given(known=TAGS, unknown=TAGS)
 def test_tags_are_written_in_ascending_order(known: list[tuple[int, bytes]], unknown: list[tuple[int, bytes]]) -> None:
     out = bytearray()

@@ -55,6 +55,7 @@ def framed(frame: Any, told: Any) -> object:
         return str(error)
 
 
+@pytest.mark.slow
 @settings(max_examples=200)
 @given(rows, rows, st.none() | tags)
 def test_random_records_are_framed_alike(assigned: Any, revoking: Any, unknown: Any) -> None:

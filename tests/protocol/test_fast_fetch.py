@@ -2,6 +2,7 @@
 
 from typing import Any, NamedTuple
 
+import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -105,6 +106,7 @@ def test_encodes_all_golden_responses() -> None:
     assert compared >= len(VERSIONS)
 
 
+@pytest.mark.slow
 @settings(max_examples=300)
 @given(st.data(), st.sampled_from(VERSIONS))
 def test_encodes_random_responses(data: st.DataObject, version: int) -> None:

@@ -60,6 +60,7 @@ def test_decodes_all_golden_requests() -> None:
         assert_decodes_alike(bytes.fromhex(line["hex"]), line["version"])
 
 
+@pytest.mark.slow
 def test_refuses_every_strict_prefix() -> None:
     for line in LINES:
         raw = bytes.fromhex(line["hex"])
@@ -68,6 +69,7 @@ def test_refuses_every_strict_prefix() -> None:
                 decode_fetch_request(memoryview(raw[:size]), line["version"])
 
 
+@pytest.mark.slow
 @settings(max_examples=300)
 @given(st.data(), st.sampled_from(VERSIONS))
 def test_decodes_random_requests(data: st.DataObject, version: int) -> None:

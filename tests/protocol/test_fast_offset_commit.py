@@ -91,6 +91,7 @@ def test_golden_requests_are_read_alike() -> None:
         assert_reads_alike(bytes.fromhex(line["hex"]), line["version"])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("version", [8, 9, 10])
 @settings(max_examples=100)
 @given(request=requests)

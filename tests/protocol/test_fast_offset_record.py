@@ -44,6 +44,7 @@ def test_every_version_and_tombstones_are_framed_alike(version: int) -> None:
     assert_framed_alike(GroupMetadataKey("g"), GroupMetadataValue(protocol_type="consumer"), min(version, 3))
 
 
+@pytest.mark.slow
 @settings(max_examples=200)
 @given(st.data())
 def test_random_records_are_framed_alike(data: st.DataObject) -> None:

@@ -51,6 +51,7 @@ def test_decodes_all_golden_requests() -> None:
         assert_decodes_alike(bytes.fromhex(line["hex"]), line["version"])
 
 
+@pytest.mark.slow
 def test_refuses_every_strict_prefix() -> None:
     for line in LINES:
         if line["kind"] != "request":
@@ -98,6 +99,7 @@ def rows_of(response: ProduceResponse, version: int) -> list[tuple[TopicKey, lis
     ]
 
 
+@pytest.mark.slow
 @settings(max_examples=200)
 @given(st.data(), st.sampled_from(VERSIONS))
 def test_decodes_random_requests(data: st.DataObject, version: int) -> None:
@@ -127,6 +129,7 @@ def test_decodes_random_requests(data: st.DataObject, version: int) -> None:
     assert_decodes_alike(bytes(request.encode(version)), version)
 
 
+@pytest.mark.slow
 @settings(max_examples=200)
 @given(st.data(), st.sampled_from(VERSIONS))
 def test_encodes_random_responses(data: st.DataObject, version: int) -> None:

@@ -44,6 +44,7 @@ def test_json_form(name: str) -> None:
         assert built == message, label(line)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", files())
 def test_every_strict_prefix_is_refused(name: str) -> None:
     """All 839,755 of them: nothing but MalformedFrame comes out, with a position inside the prefix."""

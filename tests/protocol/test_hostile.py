@@ -9,6 +9,8 @@ from pykbroker.errors import MalformedFrame
 from pykbroker.protocol.message import Message
 from tests.protocol.vectors import all_lines, class_of, label
 
+pytestmark = pytest.mark.slow
+
 # What every length could be replaced by: int32 and varint maxima, -1, a large int16, a string over Kafka's limit.
 LIES = [bytes.fromhex(text) for text in ("7fffffff", "ffffffff07", "ffffffff", "7fff", "ffff7f")]
 # A message of this size costs less than this per byte once decoded, whatever its counts say.

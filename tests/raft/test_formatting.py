@@ -69,6 +69,7 @@ def test_what_is_formatted_is_read_again(tmp_path: Path) -> None:
     assert [str(path.relative_to(tmp_path)) for path in tmp_path.rglob("*.*")] == [BOOTSTRAP]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("kafka", "metadata_version", "share_version"), [("4.4.0", 33, 2), ("4.3.1", 30, 1)])
 def test_kafkas_own_is_read(tmp_path: Path, kafka: str, metadata_version: int, share_version: int) -> None:
     """4.3.1 kept it in bootstrap.checkpoint."""

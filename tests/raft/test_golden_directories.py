@@ -72,6 +72,7 @@ def image_of(batches: list[LoadedBatch]) -> MetadataImage:
     return delta.apply(batches[-1].last_offset, batches[-1].epoch)
 
 
+@pytest.mark.slow
 def test_snapshot_and_log_are_read_as_kafka_reads_them(golden):
     log = open_log(golden.data)
     newest = golden.snapshots[-1]
@@ -85,6 +86,7 @@ def test_snapshot_and_log_are_read_as_kafka_reads_them(golden):
     assert log.end_offset == golden.files[f"{PARTITION}/00000000000000000000.log"]["batches"][-1]["last_offset"] + 1
 
 
+@pytest.mark.slow
 def test_every_record_is_written_in_the_version_of_kafka(golden):
     for row in golden.records("00000000000000000000.log"):
         record, version = parse_record(_framed(row))
@@ -95,6 +97,7 @@ def _framed(row: dict[str, Any]) -> bytes:
     return frame_record(from_json(row["type"], row["version"], row["data"]), row["version"])
 
 
+@pytest.mark.slow
 def test_the_image_is_what_the_broker_served(golden):
     image = image_of(list(open_log(golden.data).load()))
     served = golden.served

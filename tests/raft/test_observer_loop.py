@@ -155,6 +155,7 @@ async def test_another_cluster_ends_it(tmp_path: Path, autojump_clock: trio.test
         await Stand(tmp_path, script).loop.run()
 
 
+@pytest.mark.slow
 async def test_a_snapshot_is_written_beside_the_fetches(
     tmp_path: Path, nursery: trio.Nursery, autojump_clock: trio.testing.MockClock
 ) -> None:

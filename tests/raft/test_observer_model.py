@@ -172,6 +172,7 @@ def test_what_is_published_was_committed_and_all_of_it_comes(tmp_path: Path, see
     Run(tmp_path, seed).go()
 
 
+@pytest.mark.slow
 def test_the_model_sees_everything(tmp_path: Path) -> None:
     """Snapshots, cuts and answers of all kinds happen in these runs: else they would prove little."""
     seen: set[str] = set()

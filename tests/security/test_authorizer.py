@@ -78,6 +78,7 @@ def test_a_new_rule_counts_at_once():
     assert not rules.authorize(ask(), READ, TOPIC, "a")
 
 
+@pytest.mark.slow
 def test_many_changes_are_learned_in_steps_and_none_is_lost():
     """Those that the metadata publisher no longer takes, too."""
     old, other = ({Uuid.random(): acl(f"{kind}{number}") for number in range(2500)} for kind in "ab")

@@ -31,6 +31,7 @@ sys.exit(main(["--port", "0", "--log-format", "json"]))
 PIPES = dict.fromkeys(("stdin", "stdout", "stderr"), subprocess.PIPE)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("event", ["Ctrl-Break" if ON_WINDOWS else "Ctrl-C", "close"])
 def test_the_terminal_stops_a_broker_in_order_whose_data_lie_in_the_usual_place(tmp_path, event):
     environment = {**os.environ, "LOCALAPPDATA" if ON_WINDOWS else "XDG_DATA_HOME": str(tmp_path)}

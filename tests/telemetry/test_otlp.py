@@ -130,6 +130,7 @@ WHOLE = payload(
 )
 
 
+@pytest.mark.slow
 @given(st.data())
 def test_damaged_payloads_are_read_or_refused(data):
     damaged = bytearray(WHOLE)
@@ -159,6 +160,7 @@ def check(data):
         hash(row)
 
 
+@pytest.mark.slow
 def test_small_payloads_cannot_become_large():
     """Many rows of one metric, with the attributes of one client."""
     resource = [attribute(1, f"{n}", "x" * 5_000) for n in range(100)]

@@ -135,6 +135,7 @@ def test_a_partition_stays_below_min_isr_when_a_follower_restarts():
         assert kafka.produce("orders").offset == 0
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("brokers", [1, 2])
 def test_a_broker_does_not_start_on_a_full_disk(brokers):
     with KafkaBroker(brokers=brokers) as kafka:

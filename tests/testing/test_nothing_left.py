@@ -41,6 +41,7 @@ async def broker_of(kit):
     return kit.nodes.any().broker
 
 
+@pytest.mark.slow
 def test_close_frees_files_at_once_and_memory_with_the_garbage():
     before = descriptors()
     with KafkaBroker() as kafka, connect(kafka) as client:
@@ -57,6 +58,7 @@ def test_close_frees_files_at_once_and_memory_with_the_garbage():
     assert broker() is None
 
 
+@pytest.mark.slow
 def test_many_kits_at_once_leave_the_process_as_it_was():
     settings, files, threads = settings_of_the_process(), descriptors(), set(threading.enumerate())
     with ThreadPoolExecutor(4) as pool:
@@ -152,6 +154,7 @@ assert os.listdir(os.environ["TMPDIR"])
 """
 
 
+@pytest.mark.slow
 def test_a_forgotten_kit_ends_with_its_process_and_not_with_a_forked_child(tmp_path):
     subprocess.run(
         [sys.executable, "-c", FORGETFUL], env={**os.environ, "TMPDIR": str(tmp_path)}, check=True, timeout=60

@@ -29,6 +29,7 @@ def test_every_operation_has_a_form_in_json_and_a_name_of_its_own():
     assert sorted(re.findall(r"^@operation\nasync def (\w+)", source, re.MULTILINE)) == list(catalog())
 
 
+@pytest.mark.slow
 def test_results_and_errors_are_those_of_a_thread():
     def story(link):
         with closing(link), ThreadPoolExecutor() as pool:
@@ -45,11 +46,13 @@ def test_results_and_errors_are_those_of_a_thread():
     assert list(map(repr, story(ProcessLink(Options())))) == list(map(repr, story(ThreadLink(Options()))))
 
 
+@pytest.mark.slow
 def test_a_wrong_setting():
     with pytest.raises(ConfigError, match=r"num\.partitions"):
         ProcessLink(Options({"num.partitions": "many"}))
 
 
+@pytest.mark.slow
 def test_the_death_of_the_process_ends_calls(tmp_path, monkeypatch):
     monkeypatch.setenv("TMPDIR", str(tmp_path))
     with closing(ProcessLink(Options())) as link:
@@ -58,6 +61,7 @@ def test_the_death_of_the_process_ends_calls(tmp_path, monkeypatch):
             call(link, "wait_for_records", "a", timeout=600)
 
 
+@pytest.mark.slow
 def test_the_process_ends_with_its_parent(tmp_path):
     program = "from pykbroker.testing.process_link import *; ProcessLink(Options()); os._exit(7)"
     environment = os.environ | {"TMPDIR": str(tmp_path)}

@@ -16,6 +16,7 @@ def api():
         yield one
 
 
+@pytest.mark.slow
 def test_bytes_as_text_json_and_base64(api):
     topic = api.call("create_topic", settings={"retention.ms": 10**9})
     for value in ("größe", {"id": 1}, {"base64": "/wA="}, None):
@@ -52,6 +53,7 @@ def test_errors_name_their_cause(api, name, body, status, text):
     assert (got, text in error["message"]) == (status, True), error
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("headers", "status"),
     [
@@ -75,6 +77,7 @@ def test_openapi_has_every_operation(api):
     assert (schema["required"], schema["properties"]["count"]) == (["topic"], {"type": "integer", "default": 1})
 
 
+@pytest.mark.slow
 def test_winding_the_clock_closes_no_connection(api):
     with api.connect() as connection:
         for _ in range(2):
@@ -83,6 +86,7 @@ def test_winding_the_clock_closes_no_connection(api):
             api.call("advance_clock", seconds=120)
 
 
+@pytest.mark.slow
 def test_fresh_kits_are_apart_and_bounded(api):
     kits = [api.call("kits", brokers=3), *(api.call("kits") for _ in range(MAX_KITS - 1))]
     assert api.ask("/api/kits")[0] == 429
@@ -96,6 +100,7 @@ def test_fresh_kits_are_apart_and_bounded(api):
         assert waiting.getresponse().status == 404
 
 
+@pytest.mark.slow
 def test_the_process_outlives_its_broker_and_leaves_nothing(tmp_path):
     with served(env=os.environ | {"TMPDIR": str(tmp_path)}) as api:
         api.call("produce", topic=api.call("create_topic", name="kept"), value="a")
@@ -109,6 +114,7 @@ def test_the_process_outlives_its_broker_and_leaves_nothing(tmp_path):
     assert not list(tmp_path.iterdir())
 
 
+@pytest.mark.slow
 def test_nothing_is_loaded_without_a_request(tmp_path):
     with (tmp_path / "log").open("w") as log, served(env=os.environ | {"PYTHONPROFILEIMPORTTIME": "1"}, stderr=log):
         pass
@@ -116,6 +122,7 @@ def test_nothing_is_loaded_without_a_request(tmp_path):
     assert loaded & {"pykbroker.web.port", "h11", "pykbroker.testing"} == {"pykbroker.web.port"}
 
 
+@pytest.mark.slow
 def test_a_token_from_a_file(tmp_path):
     (tmp_path / "token").write_text("s3cret\r\n", "utf-16")
     with served("--user", "alice:a", env=os.environ | {"PYKBROKER_HTTP_TOKEN": f"@{tmp_path / 'token'}"}) as api:
@@ -125,6 +132,7 @@ def test_a_token_from_a_file(tmp_path):
         assert config["sasl.username"] == "alice"
 
 
+@pytest.mark.slow
 def test_a_console_serves_what_it_can_and_ends_with_its_input():
     with served("--brokers", "2") as api:
         assert api.call("bootstrap_servers") == api.bootstrap

@@ -56,6 +56,7 @@ def test_a_mistake_is_named_and_changes_nothing(api, path, body, status, words):
     assert fresh(api, "planned")["lag"] == 12
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["classic", "consumer"])
 def test_a_group_is_changed_only_while_it_has_no_members(api, kind):
     stopped_group(api, kind, 10)
@@ -72,6 +73,7 @@ def test_a_group_is_changed_only_while_it_has_no_members(api, kind):
     assert api.get("groups", match=kind) == {"total": 0, "groups": []}
 
 
+@pytest.mark.slow
 def test_a_share_group_gets_records_again(api):
     create(api, "jobs", partitions=1)
     fill(api, "jobs", 1)
@@ -88,6 +90,7 @@ def test_a_share_group_gets_records_again(api):
         assert fresh(api, "workers")["partitions"][0]["clients"] == ["workers-1"]
 
 
+@pytest.mark.slow
 def test_of_many_topics_the_flow_shows_the_troubled_and_the_used():
     with served() as api:
         create(api, *(f"quiet-{number}" for number in range(300)), "used", partitions=1)
@@ -105,6 +108,7 @@ def test_of_many_topics_the_flow_shows_the_troubled_and_the_used():
         until(lambda: "used" not in [one["name"] for one in api.get("flow")["topics"]])
 
 
+@pytest.mark.slow
 def test_offsets_are_set_after_the_coordinator_was_killed():
     with served("--brokers", "3") as api:
         stopped_group(api, "orphan", 5, 5, 5)

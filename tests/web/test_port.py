@@ -38,6 +38,7 @@ def test_the_usual_port_unless_something_else_wants_it(monkeypatch):
     assert port_for("--port", usual - 1, "--brokers", 2) != usual
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("arguments", ["", "--brokers 2", "--http-port OFF"])
 def test_the_log_tells_the_page_and_standard_output_has_only_the_ready_line(arguments):
     command = [sys.executable, "-m", "pykbroker", "--ephemeral", "--port", "0", "--stop-with-stdin", *arguments.split()]
@@ -55,6 +56,7 @@ def test_the_log_tells_the_page_and_standard_output_has_only_the_ready_line(argu
         assert len(told) == 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "arguments",
     [
@@ -75,6 +77,7 @@ def test_a_broker_that_restricts_clients_makes_a_token(arguments, capfd):
     assert token not in capfd.readouterr().err
 
 
+@pytest.mark.slow
 def test_other_machines_need_a_chosen_token():
     environment = os.environ | {"PYKBROKER_HTTP_TOKEN": ""}
     command = [*COMMAND, "--http-host", "0.0.0.0"]

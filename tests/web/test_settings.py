@@ -30,6 +30,7 @@ def test_what_was_set_comes_first_with_the_source_that_wins():
     assert {row.source for row in rows[4:]} == {"default"}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "reason"),
     [

@@ -1,3 +1,5 @@
+import pytest
+
 from pykbroker.testing import KafkaBroker
 from pykbroker.web.telling import tail
 from tests.testing.faults.wire import Wire, produce
@@ -11,6 +13,7 @@ async def watchers(kit):
     return kit.nodes.any().broker.why.sampler.watchers
 
 
+@pytest.mark.slow
 def test_the_queue_is_bounded_and_a_watcher_that_stays_away_is_dropped(monkeypatch):
     with KafkaBroker() as kafka, Wire(kafka) as wire:
         kafka._call(take)

@@ -48,6 +48,7 @@ def refusal(cluster, path, **body):
     return answer["message"]
 
 
+@pytest.mark.slow
 def test_a_topic_from_creation_to_deletion(cluster):
     cluster.call("topics/create", name=" life-b ", partitions=3, replicas=2, configs={"cleanup.policy": "compact"})
     cluster.call("records/produce", topic="life-b", key="k", value="v", partition=2)
@@ -67,6 +68,7 @@ def test_a_topic_from_creation_to_deletion(cluster):
     assert "no topic" in refusal(cluster, "records/produce", topic="life-b", value="v")
 
 
+@pytest.mark.slow
 def test_refusals_name_their_cause(cluster, topic):
     assert "exists" in refusal(cluster, "topics/create", name=topic)
     assert "characters" in refusal(cluster, "topics/create", name="two words")
@@ -89,6 +91,7 @@ def test_refusals_name_their_cause(cluster, topic):
     assert not find(cluster, topic)
 
 
+@pytest.mark.slow
 def test_records_by_time_offset_and_key(cluster, topic):
     producer, now = Producer({"bootstrap.servers": cluster.bootstrap, "partitioner": "murmur2"}), time.time()
     for hours in range(9, 0, -1):
@@ -105,6 +108,7 @@ def test_records_by_time_offset_and_key(cluster, topic):
         assert values(cluster, topic, key=key) == [None, record["value"]["data"]]
 
 
+@pytest.mark.slow
 def test_where_groups_stand(cluster, topic):
     with closing(Consumer({"bootstrap.servers": cluster.bootstrap, "group.id": "audit"})) as consumer:
         consumer.committed([TopicPartition(topic, 1)], 60)  # waits for the coordinator
@@ -137,6 +141,7 @@ def save(cluster, path, **question):
     return saved_topic.read(path)
 
 
+@pytest.mark.slow
 def test_what_was_saved_can_be_produced_again(cluster, topic, tmp_path):
     lines = "".join(f"keep {number}\ndrop\n" for number in range(700))
     cluster.call("records/produce_file", topic=topic, name="a.txt", content=lines)
@@ -151,6 +156,7 @@ def test_what_was_saved_can_be_produced_again(cluster, topic, tmp_path):
     assert sorted(save(cluster, tmp_path / "b", topic="copy-3").records) == sorted(saved.records)
 
 
+@pytest.mark.slow
 def test_framed_avro_finds_its_schema(cluster, topic):
     cluster.call("records/produce", topic=topic, value=binary(b"\0\0\0\0\2" + encoded(ORDER, DATUM)))
     assert "the id 2" in find(cluster, topic)[0]["value"]["problem"]
@@ -164,6 +170,7 @@ def test_framed_avro_finds_its_schema(cluster, topic):
     assert find(cluster, topic)[0]["value"]["avro"] == f'{{"order": {SHOWN}}}'
 
 
+@pytest.mark.slow
 def test_a_killed_broker_hides_only_its_own_partition(cluster, topic):
     for number in range(3):
         cluster.call("records/produce", topic=topic, value=str(number), partition=number)

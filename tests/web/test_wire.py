@@ -67,6 +67,7 @@ def until(look):
     return found
 
 
+@pytest.mark.slow
 def test_a_conversation_is_complete_decoded_and_can_be_filtered(kafka):
     with connect(kafka, "shop") as wire:
         create(wire, "orders")
@@ -163,6 +164,7 @@ def test_a_wrong_question_gets_a_reason(kafka, path, told):
     assert told in answer["message"]
 
 
+@pytest.mark.slow
 def test_logins_and_faults_show_as_the_client_has_seen_them():
     module = "org.apache.kafka.common.security.plain.PlainLoginModule"
     settings = [
@@ -227,6 +229,7 @@ def shown(api, version, setting):
     return text
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("setting", ["ssl.key.password", "listener.name.a.plain.sasl.jaas.config", "a.plugins.pin"])
 def test_every_api_is_decoded_in_every_version_and_keeps_its_secrets(setting):
     telling = set()

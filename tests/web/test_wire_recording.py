@@ -38,6 +38,7 @@ class Connection:
         return self.recording.conversations[self.client_id].lanes[key]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("connections", "clients"), [(4, 1), (4, 4), (500, 1), (500, 500)])
 def test_a_flood_costs_little_and_pushes_out_only_itself(monkeypatch, connections, clients):
     if clients < 500:  # fewer would take minutes to fill the room

@@ -2,6 +2,8 @@
 
 import re
 
+import pytest
+
 from pykbroker.coordinator.group.group_shard import random_id
 from pykbroker.coordinator.shard import CoordinatorRecord, Shard
 from pykbroker.protocol.error_codes import ErrorCode as E
@@ -67,6 +69,7 @@ def test_describing_by_version() -> None:
     assert new.error_message == "Group x not found."
 
 
+@pytest.mark.slow
 def test_thousands_of_groups_stay_small() -> None:
     play = GroupPlay()
     from tests.coordinator.group.plays import join

@@ -142,6 +142,7 @@ async def test_session_timeouts_have_bounds(session: int) -> None:
     assert answer.error_code == E.INVALID_SESSION_TIMEOUT
 
 
+@pytest.mark.slow
 async def test_the_empty_group_id() -> None:
     service = make()
     assert (await service.join_group(CTX, JoinGroupRequest())).error_code == E.INVALID_GROUP_ID

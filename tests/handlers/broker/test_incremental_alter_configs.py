@@ -155,6 +155,7 @@ def test_one_bad_value_keeps_the_others_out(cluster: Asker) -> None:
     assert entries(cluster, TOPIC, topic, "retention.ms")["retention.ms"][1] == DEFAULT
 
 
+@pytest.mark.slow
 def test_a_value_may_not_grow_without_end(cluster: Asker) -> None:
     topic, key = cluster.create().name, "leader.replication.throttled.replicas"
     first = ",".join(f"{i}:1" for i in range(4500))

@@ -113,6 +113,7 @@ def test_what_there_is_not(coordinated: Asker) -> None:
     assert told(share.of_unknown_topic().write()) == refused
 
 
+@pytest.mark.slow
 def test_many_updates_make_a_snapshot(coordinated: Asker) -> None:
     """After share.coordinator.snapshot.update.records.per.snapshot of them; the state is the same."""
     share = ShareState(coordinated)

@@ -150,6 +150,7 @@ def test_a_request_that_comes_late(cluster: Asker, validate_only: bool) -> None:
     assert grow(cluster, twice, twice, timeout_ms=0) == {topic.name: REPEATED}
 
 
+@pytest.mark.slow
 def test_a_whole_batch_of_records(cluster: Asker) -> None:
     topic = cluster.create()
     assert grow(cluster, (topic.name, 10_001, None), validate_only=True) == {topic.name: OK}

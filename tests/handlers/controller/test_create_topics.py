@@ -261,6 +261,7 @@ def test_a_request_that_comes_late(cluster: Asker, version: int) -> None:
     assert {row.error_code for row in metadata(cluster, names).topics} == {ErrorCode.UNKNOWN_TOPIC_OR_PARTITION}
 
 
+@pytest.mark.slow
 def test_more_than_one_batch_of_records(cluster: Asker) -> None:
     too_many = (ErrorCode.POLICY_VIOLATION, "Excessively large number of partitions per request.")
     too_long = (ErrorCode.POLICY_VIOLATION, "Unable to perform excessively large batch operation.")

@@ -4,6 +4,7 @@ import tempfile
 from pathlib import Path
 from typing import Any
 
+import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -134,6 +135,7 @@ def table(found: list[Any]) -> dict[bytes, bytes]:
     return result
 
 
+@pytest.mark.slow
 @settings(max_examples=60)
 @given(st.lists(OPERATIONS, min_size=40, max_size=80), st.sampled_from([300, 400, 900]))
 def test_the_table_stays(operations: list[tuple[Any, ...]], segment_bytes: int) -> None:

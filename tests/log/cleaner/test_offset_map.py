@@ -10,6 +10,7 @@ KEYS = st.lists(st.integers(0, 60).map(lambda number: b"%d" % number), max_size=
 LARGE = 1 << 20
 
 
+@pytest.mark.slow
 @settings(max_examples=200)
 @given(
     st.lists(st.one_of(st.tuples(st.just("all"), KEYS), st.tuples(st.just("one"), KEYS)), max_size=20),

@@ -62,6 +62,7 @@ def contents(log: UnifiedLog) -> list[tuple[int, bytes | None]]:
     return [(record.offset, record.value) for record in committed(log)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("largest_segment", [2**31 - 1, 300])
 def test_interrupted_after_every_operation(tmp_path: Path, largest_segment: int) -> None:
     source = tmp_path / "source" / "t-0"
@@ -103,6 +104,7 @@ def test_interrupted_after_every_operation(tmp_path: Path, largest_segment: int)
     assert {len(before), len(after)} <= seen
 
 
+@pytest.mark.slow
 def test_power_cuts_after_every_operation(tmp_path: Path) -> None:
     """Names and contents that nobody synced are lost: of the old and the new segments one is always whole."""
     whole = reopen(fill_flushed(tmp_path / "whole" / "t-0"))

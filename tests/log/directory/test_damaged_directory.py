@@ -66,6 +66,7 @@ def test_no_record_is_lost(name: str, seed: int, whole: Logs, tmp_path: Path) ->
         assert found[tp][len(found[tp]) - len(batches) :] == batches, tp  # deleted records may be back, before them
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(SEEDS - 1))
 def test_all_at_once_after_a_kill(seed: int, tmp_path: Path) -> None:
     whole = logs_of(GoldenDirectory("killed", tmp_path / "whole"))

@@ -85,6 +85,7 @@ def test_a_sane_index(tmp_path: Path) -> None:
     index.sanity_check()
 
 
+@pytest.mark.slow
 @settings(max_examples=100)
 @given(
     st.lists(st.tuples(st.integers(0, 60), st.integers(1, 5)), max_size=30), st.integers(0, 160), st.integers(-1, 61)

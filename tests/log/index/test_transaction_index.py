@@ -106,6 +106,7 @@ def test_damage_is_told(tmp_path: Path) -> None:
         _ = index_of(tmp_path, base_offset=11).entries
 
 
+@pytest.mark.slow
 @settings(max_examples=100)
 @given(st.lists(st.tuples(st.integers(0, 20), st.integers(1, 9)), max_size=20), st.integers(0, 120), st.data())
 def test_as_a_list_would(steps: list[tuple[int, int]], cut: int, data: st.DataObject) -> None:

@@ -2,12 +2,15 @@
 
 from pathlib import Path
 
+import pytest
+
 from pykbroker.log.inspection.report import Severity
 from tests.log.inspection.checking import Inspected
 
 HEX = 32 * "0"
 
 
+@pytest.mark.slow
 def test_other_names_are_told(clean: Inspected) -> None:
     for name in (f"plain-9.{HEX}-delete", f"plain-8.{HEX}-stray", "what"):
         (clean.path / name).mkdir()

@@ -63,6 +63,7 @@ def test_an_old_message_that_overruns_itself(tmp_path: Path) -> None:
     assert [(row["row"], row["position"]) for row in dump(path)] == [("damage", 0)]
 
 
+@pytest.mark.slow
 def test_batches_of_the_real_kafka_of_all_magics_and_codecs(tmp_path: Path) -> None:
     path = tmp_path / "s.log"
     for line in golden_lines("records/batches.jsonl.gz"):

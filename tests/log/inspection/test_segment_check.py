@@ -17,6 +17,7 @@ def written(tmp_path_factory: pytest.TempPathFactory) -> Written:
     return written
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("suffix", [".log", ".index", ".timeindex", ".txnindex", ".snapshot"])
 def test_flipped_bits(written: Written, suffix: str) -> None:
     path = segments(written.path, suffix)[1]

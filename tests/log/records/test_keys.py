@@ -1,5 +1,6 @@
 """Keys found fast are those of the spans, whatever the records look like."""
 
+import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -27,6 +28,7 @@ def keys_are_those_of_the_spans(payload: bytes, count: int) -> bool:
     return found is not None
 
 
+@pytest.mark.slow
 @settings(max_examples=100)
 @given(KEYED, st.integers(0, 10_000), st.integers(0, 255))
 def test_keys_of_any_length(records: Rows, position: int, value: int) -> None:
@@ -45,6 +47,7 @@ def test_gives_up_without_a_key_and_sees_gaps() -> None:
     assert walk_keys(bytes(with_gaps[HEADER_SIZE:]), 2) == Keys([b"a", b"b"], is_consecutive=False, has_tombstone=True)
 
 
+@pytest.mark.slow
 @settings(max_examples=200)
 @given(
     st.integers(1, 150),

@@ -66,6 +66,7 @@ producers = st.sampled_from(
 )
 
 
+@pytest.mark.slow
 @settings(max_examples=300)
 @given(records, producers, st.sampled_from(BUILT))
 def test_agrees_on_good_batches(rows: list[Any], fields: dict[str, Any], config: TopicConfig) -> None:
@@ -76,6 +77,7 @@ def test_agrees_on_good_batches(rows: list[Any], fields: dict[str, Any], config:
         pytest.fail(f"the validator refuses what the short way takes: {error}")
 
 
+@pytest.mark.slow
 @settings(max_examples=500)
 @given(records, st.integers(0, 500), st.integers(0, 255), st.booleans(), st.sampled_from(BUILT))
 def test_agrees_on_damaged_batches(

@@ -21,6 +21,7 @@ RECORDS = st.lists(
 )
 
 
+@pytest.mark.slow
 @settings(max_examples=100)
 @given(RECORDS)
 def test_as_decoded(records: list[tuple[bytes | None, bytes | None, list[tuple[str, bytes | None]], int]]) -> None:
@@ -44,6 +45,7 @@ def test_only_the_wanted(
     assert record_spans(payload, count, wanted) == list(compress(record_spans(payload, count), wanted))
 
 
+@pytest.mark.slow
 @settings(max_examples=300)
 @given(st.integers(0, 60), st.integers(0, 255), st.integers(-1, 4))
 def test_damage_never_becomes_anything_else(position: int, value: int, count: int) -> None:

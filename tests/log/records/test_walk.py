@@ -46,12 +46,14 @@ def assert_agrees(data: bytes, count: int) -> bool:
     return True
 
 
+@pytest.mark.slow
 @settings(max_examples=300)
 @given(records)
 def test_takes_all_that_is_built(rows: list[Any]) -> None:
     assert assert_agrees(payload(rows), len(rows))
 
 
+@pytest.mark.slow
 @settings(max_examples=1000)
 @given(
     records,

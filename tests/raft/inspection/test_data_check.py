@@ -47,16 +47,19 @@ DAMAGED = [
 ]
 
 
+@pytest.mark.slow
 def test_a_clean_directory_is_sound(clean: Inspected) -> None:
     assert clean.check(is_deep=True) == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("state", "version"), [("killed", "4.3.1"), ("clean", "4.4.0"), ("killed", "4.4.0")])
 def test_there_is_nothing_to_tell(tmp_path: Path, state: str, version: str) -> None:
     """4.4.0 leaves the indexes of the metadata log as long as they may become, after an orderly stop too."""
     assert Inspected(golden_directory(state, tmp_path, version)[0]).check(is_deep=True) == []
 
 
+@pytest.mark.slow
 def test_torn_logs_need_recovery(torn: Inspected) -> None:
     """Exactly the files that were damaged; a snapshot that is gone is made again without a word."""
     findings = torn.check(is_deep=True)
@@ -64,6 +67,7 @@ def test_torn_logs_need_recovery(torn: Inspected) -> None:
     assert {str(Path(finding.path).relative_to(torn.path)) for finding in findings} == TORN
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", DAMAGED)
 def test_flipped_bits_and_truncations(clean: Inspected, name: str) -> None:
     dice = random.Random(name)

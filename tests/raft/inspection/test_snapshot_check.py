@@ -43,6 +43,7 @@ def test_the_image(path: Path) -> None:
     assert check(path, None) == []
 
 
+@pytest.mark.slow
 def test_every_flipped_bit(path: Path) -> None:
     for position in range(path.stat().st_size):
         bit = 1 << position % 8
@@ -51,6 +52,7 @@ def test_every_flipped_bit(path: Path) -> None:
         flip(path, position, bit)
 
 
+@pytest.mark.slow
 def test_every_truncation(path: Path) -> None:
     whole = path.read_bytes()
     for size in range(len(whole)):

@@ -181,6 +181,7 @@ def test_keys_over_http(provider):
     assert log_in(listener(provider.url), signed(now=NOW)) is not None
 
 
+@pytest.mark.slow
 def test_a_key_that_is_not_known_is_looked_for(provider):
     keys = HttpKeySet(provider.url, 3600, 0.1, 1)
     assert provider.asked.acquire(timeout=10)

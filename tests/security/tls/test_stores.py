@@ -54,6 +54,7 @@ def test_a_locked_key_in_a_file(tmp_path):
         key_store(listener(**settings, ssl_key_password="wrong"))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("file", ["keystore.jks", "two-passwords.jks", "keystore.p12"])
 @pytest.mark.parametrize("told", ["JKS", "PKCS12"])
 def test_stores_of_java(file, told):

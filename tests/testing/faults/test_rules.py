@@ -196,6 +196,7 @@ def test_the_async_handle(kafka, wire):
     assert errors(wire.receive()) == {("a", 0): 0}
 
 
+@pytest.mark.slow
 def test_in_another_process():
     with KafkaBroker(process=True) as kafka, Wire(kafka) as wire:
         kafka.create_topic("a")

@@ -15,6 +15,7 @@ def values(kafka, topic):
     return [record.value for record in kafka.records(topic)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("stamps", ["CreateTime", "LogAppendTime"])
 @pytest.mark.parametrize("end", [None, "stop", "kill"])
 def test_retention_counts_from_arrival(kafka, stamps, end):
@@ -31,6 +32,7 @@ def test_retention_counts_from_arrival(kafka, stamps, end):
     assert values(kafka, topic) == []
 
 
+@pytest.mark.slow
 def test_a_backdated_record_keeps_its_age(kafka):
     topic = kafka.create_topic(settings={"retention.ms": 3 * HOUR})
     kafka.clock.advance(days=8)

@@ -12,6 +12,7 @@ from pykbroker.testing.timing.clock import ProcessClock, WoundClock
 from tests.testing.timing.client import Client
 
 
+@pytest.mark.slow
 def test_old_records_go_and_new_ones_stay() -> None:
     with KafkaBroker() as kafka:
         topic = kafka.create_topic(settings={"retention.ms": 7 * 24 * 3600 * 1000})
@@ -73,6 +74,7 @@ def test_a_throttle_ends(kafka):
         assert client.write(topic, b"").throttle_time_ms == 0
 
 
+@pytest.mark.slow
 @pytest.mark.kafka(brokers=3, settings={"broker.session.timeout.ms": 60_000, "replica.lag.time.max.ms": 30_000})
 def test_a_cluster_notices_nothing(kafka, caplog):
     async def partitions(kit):

@@ -14,6 +14,7 @@ INPUTS = {"decoders": 40_000, "records": 20_000, "broker": 8_000, "disk": 60}
 MIB = 512  # that a target may grow by
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("target", INPUTS)
 def test_nothing_is_found(target: str) -> None:
     """Fuzzing found defects in other brokers: apache/kafka#12399, redpanda#8513, redpanda#30160."""

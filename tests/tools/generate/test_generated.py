@@ -19,6 +19,7 @@ ROOT = Path(__file__).resolve().parents[3]
 GENERATORS = [messages, apis, errors, enums, features, record_types, schemas]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("generator", GENERATORS, ids=lambda module: module.__name__.rpartition(".")[2])
 def test_the_tree_is_what_the_specs_say(generator: ModuleType) -> None:
     files: dict[str, str] = generator.generate(ROOT / "protocol_specs")

@@ -43,6 +43,7 @@ def single():
         yield port
 
 
+@pytest.mark.slow
 def test_names_and_labels_are_those_of_the_exporters(single):
     def shapes(samples):
         return {(one.name, frozenset(one.labels) - {"broker"}) for one in samples if "pykbroker" not in one.name}
@@ -82,6 +83,7 @@ def test_an_unknown_broker_is_named(single):
     assert (code, answer["message"]) == (400, "there is no broker '7' here: give 1 or none")
 
 
+@pytest.mark.slow
 def test_a_stopped_broker_is_alive_but_not_ready():
     with served() as port:
         port.call("stop")
@@ -92,6 +94,7 @@ def test_a_stopped_broker_is_alive_but_not_ready():
         assert scrape(port).values("pykbroker_broker_up") == [1]
 
 
+@pytest.mark.slow
 def test_three_brokers_of_which_one_is_killed():
     def when(name, values, **labels):
         return eventually(lambda: scrape(port), lambda samples: samples.values(name, **labels) == values)

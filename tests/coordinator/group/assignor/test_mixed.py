@@ -1,5 +1,6 @@
 """Members with different subscriptions: nobody gets what it does not want, loads are as even as that allows."""
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -39,6 +40,7 @@ def test_a_partition_that_is_gone() -> None:
     assert assign_mixed(spec) == {"a": {T: {0}}, "b": {U: {0}}}
 
 
+@pytest.mark.slow
 @given(st.lists(st.tuples(st.sampled_from(["t", "u", "tu"]), st.sets(st.integers(0, 5))), min_size=1, max_size=5))
 def test_whatever_the_members_claim(members: list[tuple[str, set[int]]]) -> None:
     """One partition claimed by many, or by one that does not want it any more, or gone."""
@@ -50,6 +52,7 @@ def test_whatever_the_members_claim(members: list[tuple[str, set[int]]]) -> None
     assert all(set(rows) <= specs[name].topics for name, rows in assignment.items())
 
 
+@pytest.mark.slow
 @given(st.data())
 def test_any_subscriptions(data: st.DataObject) -> None:
     sizes = {T: data.draw(st.integers(0, 6)), U: data.draw(st.integers(0, 6)), V: data.draw(st.integers(1, 3))}

@@ -10,6 +10,8 @@ from pathlib import Path
 from random import Random
 from typing import Any
 
+import pytest
+
 from pykbroker.coordinator.group.assignor.sticky import StreamsSpecMember, assign_sticky
 from pykbroker.coordinator.group.streams.configured_topology import ConfiguredInternalTopic, ConfiguredSubtopology
 from pykbroker.coordinator.group.streams.tasks import Tasks, TaskSet
@@ -45,6 +47,7 @@ def ours(row: dict[str, Any]) -> dict[str, list[dict[str, list[int]]]]:
     return {name: [lists(tasks.active), lists(tasks.standby)] for name, tasks in answer.items()}
 
 
+@pytest.mark.slow
 def test_the_answers_of_kafka() -> None:
     assert len(ANSWERS) == 360
     for row in ANSWERS:

@@ -1,5 +1,6 @@
 """Even loads, and as few moves as they allow."""
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -50,6 +51,7 @@ def test_two_members_that_had_the_same() -> None:
     assert assignment == {"a": {T: {0, 1}}, "b": {T: {2, 3}}}
 
 
+@pytest.mark.slow
 @given(st.integers(1, 9), st.integers(0, 5), st.lists(st.sets(st.integers(0, 13)), min_size=1, max_size=5))
 def test_whatever_the_members_claim(t: int, u: int, claims: list[set[int]]) -> None:
     """KAFKA-12984: one partition claimed by many, or gone; each gets one owner, and loads are even."""
@@ -62,6 +64,7 @@ def test_whatever_the_members_claim(t: int, u: int, claims: list[set[int]]) -> N
     assert max(loads) - min(loads) <= 1
 
 
+@pytest.mark.slow
 @given(st.integers(1, 12), st.integers(0, 9), st.lists(st.integers(0, 5), min_size=21, max_size=21))
 def test_balance_then_stickiness(t: int, u: int, owners: list[int]) -> None:
     names = ["a", "b", "c", "d"]

@@ -180,6 +180,7 @@ def bookkeeping(group: ClassicGroup) -> None:
         assert not any(member.awaiting_sync for member in members)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", seeds(150))
 def test_run(seed: int) -> None:
     Run(seed).run()

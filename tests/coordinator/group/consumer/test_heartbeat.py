@@ -1,5 +1,7 @@
 """Plays of consumer groups: each step of a rebalance, each way to go, each deadline."""
 
+import pytest
+
 from pykbroker.coordinator.group.modern.member import MemberState
 from pykbroker.errors import KafkaError
 from pykbroker.protocol.error_codes import ErrorCode as E
@@ -141,6 +143,7 @@ def test_topics_that_change() -> None:
     assert play.consumers.epochs.metadata_hash == 0
 
 
+@pytest.mark.slow
 def test_static_members_come_back() -> None:
     play = ConsumerPlay()
     play << joins("a", instance_id="i") >> hears("a", 2, {"t": [0, 1, 2, 3]})

@@ -210,6 +210,7 @@ class Run(GroupRun):
         assert isinstance(self.play.group, ConsumerGroup) == (kinds != {OldClient})
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", seeds(10))
 def test_run(seed: int) -> None:
     Run(seed).run()

@@ -161,6 +161,7 @@ class Run(GroupRun):
             assert max(loads) - min(loads) <= 1, loads
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", seeds(10))
 def test_run(seed: int) -> None:
     Run(seed).run()

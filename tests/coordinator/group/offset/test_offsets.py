@@ -135,6 +135,7 @@ EVENTS = st.lists(
 )
 
 
+@pytest.mark.slow
 @example([("commit", "g", 0, 7), ("commit", "g", 0, -1), ("marker", True, 0, 7)], 2)
 @given(EVENTS, st.integers(0, 25))
 def test_equals_a_naive_model_and_reverts_to_it(events: list[tuple[str, object, int, int]], keep: int) -> None:

@@ -275,6 +275,7 @@ class Run(GroupRun):
             assert max(loads) - min(loads) <= 1, loads
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", seeds(12))
 def test_run(seed: int) -> None:
     Run(seed).run()

@@ -233,6 +233,7 @@ def tasks_of(member: StreamsMember) -> Iterator[tuple[str, tuple[str, int]]]:
             yield from ((kind, (key, partition)) for key, partitions in rows.items() for partition in partitions)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", seeds(15))
 def test_run(seed: int) -> None:
     Run(seed).run()

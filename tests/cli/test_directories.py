@@ -48,6 +48,7 @@ def test_a_path_that_no_terminal_shows_is_one_line_without_a_command(home: Path)
     assert wiping([f"{home}/a\nb"]) is None
 
 
+@pytest.mark.program("rm")
 def test_the_command_wipes_the_data(home: Path, data: Path) -> None:
     command = wiping([str(data), f"{data}/"])
     assert command == "rm -r ~/'my data'"

@@ -64,6 +64,7 @@ def test_a_filter_takes_a_byte_order_mark_and_ends_quietly_without_a_reader():
     assert wire.returncode == 1
 
 
+@pytest.mark.program("rm")
 def test_the_shell_removes_the_directory_that_is_meant(tmp_path):
     for name in ("my", "my data"):
         (tmp_path / name / "orders-0").mkdir(parents=True)

@@ -31,6 +31,7 @@ class PlayedBroker(Broker):
         self.tell("kill")
 
 
+@pytest.mark.program("cp", "rm", "sync")
 def test_rounds_do_not_change_what_they_recover(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     awaited = []
     monkeypatch.setattr(restarts, "SETTLE", 0)

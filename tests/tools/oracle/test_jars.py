@@ -11,6 +11,7 @@ from tools.oracle.jars import OracleError, jars, java
 MAVEN = """#!/bin/sh
 echo "run $@" >> "{home}/runs"
 {body}
+PATH=/bin:/usr/bin
 mkdir jars && touch jars/kafka.jar
 """
 

@@ -23,7 +23,7 @@ from tests.handlers.broker.test_list_offsets import EARLIEST, LATEST, list_offse
 from tests.handlers.cluster_asker import eventually
 from tests.handlers.share_state_dialogue import ShareState, state, summed, told
 
-pytestmark = pytest.mark.own_broker
+pytestmark = [pytest.mark.java, pytest.mark.own_broker]
 
 FEW: Mapping[str, str] = {
     **SETTINGS,

@@ -65,6 +65,7 @@ def commit_offset(producer: TransactionalProducer, group: str, topic: Topic, off
     assert eventually(lambda: producer.commit_offset(group, topic, offset), lambda code: code not in LATER) == 0
 
 
+@pytest.mark.java
 @pytest.mark.timeout(THREE_STARTS)
 def test_each_continues_what_the_other_began(tmp_path: Path) -> None:
     (tmp_path / "n1").mkdir()

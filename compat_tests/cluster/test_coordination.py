@@ -141,6 +141,7 @@ def test_groups_of_all_coordinators(protocol: str, servers: str, topic: str, uni
         assert sorted(found) == sorted(values)
 
 
+@pytest.mark.java
 def test_a_share_group_whose_states_all_brokers_keep(servers: str, topic: str, group: str) -> None:
     fill(servers, create(servers, topic), 600)
     from_the_beginning(servers, group)
@@ -156,6 +157,7 @@ def test_a_share_group_whose_states_all_brokers_keep(servers: str, topic: str, g
     assert lags == {str(partition): "0" for partition in range(PARTITIONS)}, described
 
 
+@pytest.mark.java
 @pytest.mark.since_4_4
 def test_dead_letters_of_all_brokers(servers: str, topic: str, group: str) -> None:
     """The queue has one partition, and so one leader."""

@@ -113,6 +113,7 @@ def committed(reader: Consumer, topic: str) -> list[int]:
     return [max(row.offset, 0) for row in rows]
 
 
+@pytest.mark.java
 def test_a_share_group_gets_everything(cluster: LocalCluster, topic: str, group: str) -> None:
     """States of share partitions move to other brokers, and so do the share partitions themselves."""
     records = 1200

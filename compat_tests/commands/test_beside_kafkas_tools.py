@@ -72,6 +72,7 @@ def rows_of(text, group):
     return sorted(line.split()[1:] for line in text.splitlines() if line.startswith(group))
 
 
+@pytest.mark.java
 def test_topics(cli, java, topic):
     theirs = f"{topic}-java"
     java(TOPICS, f"--create --topic {theirs} --partitions 3 --config retention.ms=86400000")
@@ -95,6 +96,7 @@ def test_topics(cli, java, topic):
     assert f"did you mean {theirs}?" in cli(f"topics {topic}", 1)
 
 
+@pytest.mark.java
 def test_produce_and_consume(cli, java, filled):
     ours = cli(rf"consume {filled} -e -f 'CreateTime:%T\tPartition:%p\t%h\t%k\t%v\n'")
     assert sorted(ours.replace("=", ":").splitlines()) == read_by_java(java, filled, 30)
@@ -108,6 +110,7 @@ def test_produce_and_consume(cli, java, filled):
     assert about["bytes"] > len(LINES)
 
 
+@pytest.mark.java
 def test_groups(cli, java, filled, group):
     first = cli(f"consume {filled} -g {group} -o start -n 7")
     assert f"{group}\t{filled}\t23 behind\tno members" in cli("groups")
@@ -134,6 +137,7 @@ def test_groups(cli, java, filled, group):
     assert group not in java(GROUPS, "--list")
 
 
+@pytest.mark.java
 @pytest.mark.parametrize("protocol", ["classic", "consumer"])
 def test_a_group_with_a_member(cli, java, filled, group, protocol):
     settings = {"group.id": group, "group.protocol": protocol, "client.id": "desk", "auto.offset.reset": "earliest"}
@@ -154,6 +158,7 @@ def test_a_group_with_a_member(cli, java, filled, group, protocol):
     assert cli.json(f"groups {group}")["lag"] == 30
 
 
+@pytest.mark.java
 def test_save_and_load(cli, java, filled):
     producer = Producer({"bootstrap.servers": cli.address})
     producer.produce(filled, None, None)

@@ -11,7 +11,7 @@ from compat_tests.brokers import READY, ROOT
 from pykbroker.record.batch import iterate_batches
 from tools.oracle.cluster import CLUSTER_ID, Node, format_storage, free_ports
 
-pytestmark = pytest.mark.own_broker
+pytestmark = [pytest.mark.java, pytest.mark.own_broker]
 SECONDS = 60
 DIRECTORY = "JEXY6aqzQY-32P5TStzaFg"
 STATIC, DYNAMIC = "controller.quorum.voters=1@127.0.0.1:{1}", "controller.quorum.bootstrap.servers=127.0.0.1:{1}"

@@ -38,6 +38,7 @@ def test_served_as_kafka_served_it(state: str, version: str, tmp_path: Path) -> 
                 broker.start()
 
 
+@pytest.mark.java
 @pytest.mark.timeout(120)
 def test_kafka_takes_its_own_back(tmp_path: Path) -> None:
     """Damaged as it was, recovered by us, and killed again."""

@@ -14,7 +14,7 @@ from compat_tests.disk.workload import await_compaction, create_everything, ever
 from compat_tests.wire.conftest import SocketAsker
 from tools.bench.loads import new_topic
 
-pytestmark = pytest.mark.own_broker
+pytestmark = [pytest.mark.java, pytest.mark.own_broker]
 
 
 def check_same(asker: SocketAsker, before: dict[str, Any]) -> None:

@@ -27,7 +27,7 @@ from tests.handlers.cluster_asker import eventually
 from tests.handlers.config_dialogue import DONE, SET, TOPIC, incremental
 from tests.handlers.transaction_dialogue import TransactionalProducer
 
-pytestmark = pytest.mark.own_broker
+pytestmark = [pytest.mark.java, pytest.mark.own_broker]
 OFFSETS, TRANSACTIONS = "__consumer_offsets", "__transaction_state"
 ONE_OF_EACH = {
     **SETTINGS,

@@ -7,7 +7,7 @@ import pytest
 
 from compat_tests.disk.alternate_kills import run
 
-pytestmark = pytest.mark.own_broker
+pytestmark = [pytest.mark.java, pytest.mark.own_broker]
 KILLS = 2  # of each
 
 

@@ -16,7 +16,7 @@ from compat_tests.disk.damage import damage
 from compat_tests.disk.handover import asking, data_of, kafka_on, ours_on
 from compat_tests.disk.workload import create_everything, everything, write_round
 
-pytestmark = pytest.mark.own_broker
+pytestmark = [pytest.mark.java, pytest.mark.own_broker]
 
 
 def run(seed: int, folder: Path) -> list[str]:

@@ -8,6 +8,8 @@ import pytest
 
 from compat_tests.franz_go.programs import build
 
+pytestmark = pytest.mark.go
+
 
 @pytest.fixture(scope="module")
 def program(tmp_path_factory: pytest.TempPathFactory) -> Path:

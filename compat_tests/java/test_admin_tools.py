@@ -11,6 +11,8 @@ import pytest
 from compat_tests.java.tools import ToolShell
 from tests.handlers.cluster_asker import eventually
 
+pytestmark = pytest.mark.java
+
 TOPICS = "org.apache.kafka.tools.TopicCommand"
 QUORUM = "org.apache.kafka.tools.MetadataQuorumCommand"
 FEATURES = "org.apache.kafka.tools.FeatureCommand"

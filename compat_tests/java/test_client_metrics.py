@@ -12,6 +12,7 @@ CLIENT_METRICS = "org.apache.kafka.tools.ClientMetricsCommand"
 PRODUCER = "org.apache.kafka.tools.ProducerPerformance"
 
 
+@pytest.mark.java
 @pytest.mark.own_broker
 def test_a_subscription_and_a_producer(tmp_path: Path) -> None:
     with pykbroker(tmp_path / "data") as broker, ToolShell() as tools:

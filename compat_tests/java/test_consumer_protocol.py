@@ -9,6 +9,8 @@ import pytest
 from compat_tests.java.test_java_tools import CONSUMER, GROUPS, PRODUCER, topics
 from compat_tests.java.tools import command, run
 
+pytestmark = pytest.mark.java
+
 VERIFIABLE = "org.apache.kafka.tools.VerifiableConsumer"
 
 

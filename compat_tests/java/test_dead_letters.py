@@ -23,7 +23,7 @@ DELIVERIES = 7  # what is released comes again
 REJECTED = "Offset rejected by client."
 TOO_OFTEN = "Offset delivery count exceeded the threshold."
 
-pytestmark = [pytest.mark.since_4_4, pytest.mark.timeout(240)]  # each tool is a JVM that starts
+pytestmark = [pytest.mark.java, pytest.mark.since_4_4, pytest.mark.timeout(240)]  # each tool is a JVM that starts
 
 
 def set_up(bootstrap: str, group: str, queue: str) -> None:

@@ -10,6 +10,8 @@ import pytest
 from compat_tests.brokers import pykbroker
 from compat_tests.java.tools import CONFIGS, run
 
+pytestmark = pytest.mark.java
+
 TOPICS = "org.apache.kafka.tools.TopicCommand"
 PRODUCER = "org.apache.kafka.tools.ConsoleProducer"
 CONSUMER = "org.apache.kafka.tools.consumer.ConsoleConsumer"

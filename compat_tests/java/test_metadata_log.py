@@ -10,7 +10,7 @@ from pykbroker.clock import ManualClock
 from tests.controller.nodes import ControllerNode, records_of
 from tests.raft.logs import FRESH_LEVELS, NOW, PARTITION
 
-pytestmark = pytest.mark.own_broker
+pytestmark = [pytest.mark.java, pytest.mark.own_broker]
 DUMP = "org.apache.kafka.tools.DumpLogSegments"
 TOPICS = 60
 

@@ -10,6 +10,7 @@ from tests.config.verdicts import NODE, verdicts
 from tools.oracle.jars import jars
 
 
+@pytest.mark.java
 @pytest.mark.since_4_4
 def test_the_verdicts_are_kafkas() -> None:
     cases = list(verdicts())

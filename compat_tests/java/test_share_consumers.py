@@ -22,6 +22,8 @@ from pykbroker.protocol.messages.incremental_alter_configs import (
     IncrementalAlterConfigsRequest,
 )
 
+pytestmark = pytest.mark.java
+
 SHARE_PERFORMANCE = "org.apache.kafka.tools.ShareConsumerPerformance"
 VERIFIABLE = "org.apache.kafka.tools.VerifiableShareConsumer"
 RECORDS = 10_000

@@ -12,6 +12,8 @@ from kafka import KafkaProducer
 from compat_tests.java.tools import ToolShell, command
 from compat_tests.java.tools import run as run_alone
 
+pytestmark = pytest.mark.java
+
 TOOL = "org.apache.kafka.tools.consumer.group.ShareGroupCommand"
 TOPICS = "org.apache.kafka.tools.TopicCommand"
 PRODUCER = "org.apache.kafka.tools.ConsoleProducer"

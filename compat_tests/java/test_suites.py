@@ -58,7 +58,7 @@ EXCEPTIONS: dict[str, dict[str, str]] = {
 }
 
 # The first test waits for all classes; every suite takes an hour on a busy machine.
-pytestmark = [pytest.mark.own_broker, pytest.mark.since_4_4, pytest.mark.timeout(7200)]
+pytestmark = [pytest.mark.java, pytest.mark.own_broker, pytest.mark.since_4_4, pytest.mark.timeout(7200)]
 
 
 def pytest_generate_tests(metafunc):

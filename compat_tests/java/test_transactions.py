@@ -13,6 +13,8 @@ from compat_tests.wire.conftest import SocketAsker
 from tests.handlers.transaction_dialogue import begun, stable_offsets
 from tools.oracle.jars import VERSION
 
+pytestmark = pytest.mark.java
+
 TRANSACTIONS = "org.apache.kafka.tools.TransactionsCommand"
 
 

@@ -14,7 +14,7 @@ from compat_tests.mixed_cluster.test_joins_kafka import OURS, THEIRS, Pair, done
 from tools.oracle.jars import java
 
 LATE = 3
-pytestmark = [pytest.mark.own_broker, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.java, pytest.mark.own_broker, pytest.mark.timeout(300)]
 
 
 @pytest.fixture(scope="module")

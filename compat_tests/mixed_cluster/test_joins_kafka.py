@@ -108,6 +108,7 @@ def pair(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactor
         yield Pair(kafka, ours)
 
 
+@pytest.mark.java
 def test_it_takes_its_place(pair: Pair) -> None:
     assert pair.unfenced() == {THEIRS, OURS}
     assert f"cluster.id={CLUSTER_ID}" in (pair.ours.data_dir / "meta.properties").read_text()
@@ -119,6 +120,7 @@ def test_it_takes_its_place(pair: Pair) -> None:
     assert told.cluster_id == CLUSTER_ID
 
 
+@pytest.mark.java
 def test_its_metadata_log_is_the_controllers(pair: Pair) -> None:
     name = f"__cluster_metadata-0/{0:020}.log"
     theirs = pair.kafka.folder / "data" / name
@@ -133,6 +135,7 @@ def test_its_metadata_log_is_the_controllers(pair: Pair) -> None:
     assert ours.read_bytes()[:size] == theirs.read_bytes()[:size]
 
 
+@pytest.mark.java
 def test_topics_on_it_are_written_and_read(pair: Pair, topic: str) -> None:
     pair.create(topic, OURS, THEIRS)
     for partition in (0, 1):
@@ -140,12 +143,14 @@ def test_topics_on_it_are_written_and_read(pair: Pair, topic: str) -> None:
         assert read(pair, topic, 50, partition) == list(map(str, range(50)))
 
 
+@pytest.mark.java
 def test_an_idempotent_producer_gets_its_id_from_their_controller(pair: Pair, topic: str) -> None:
     pair.create(topic, OURS)
     send(pair, topic, "a", "b", **{"enable.idempotence": True})
     assert read(pair, topic, 2) == ["a", "b"]
 
 
+@pytest.mark.java
 def test_configs_altered_here_are_theirs(pair: Pair, topic: str) -> None:
     pair.create(topic, OURS)
     entry = ConfigEntry("retention.ms", "12345", incremental_operation=AlterConfigOpType.SET)
@@ -159,6 +164,7 @@ def test_configs_altered_here_are_theirs(pair: Pair, topic: str) -> None:
         )
 
 
+@pytest.mark.java
 def test_a_refusal_of_the_controller_reaches_the_client(pair: Pair, topic: str) -> None:
     pair.create(topic, OURS)
     with pytest.raises(KafkaException, match="already exists"):
@@ -167,6 +173,7 @@ def test_a_refusal_of_the_controller_reaches_the_client(pair: Pair, topic: str) 
         done(pair.admin.create_topics([NewTopic(f"{topic}-more", 1, 9)]))
 
 
+@pytest.mark.java
 def test_deleted_topics_go_here_too(pair: Pair, topic: str) -> None:
     pair.create(topic, OURS)
     send(pair, topic, "value")  # brokers, Kafka's too, tell who leads a partition before they have made its log
@@ -175,6 +182,7 @@ def test_deleted_topics_go_here_too(pair: Pair, topic: str) -> None:
     eventually(lambda: not (pair.ours.data_dir / f"{topic}-0").exists())
 
 
+@pytest.mark.java
 def test_groups_are_coordinated_here(pair: Pair, topic: str) -> None:
     pair.create(topic, OURS)
     send(pair, topic, "a", "b", "c")
@@ -194,6 +202,7 @@ def test_groups_are_coordinated_here(pair: Pair, topic: str) -> None:
     consumer.close()
 
 
+@pytest.mark.java
 def test_transactions_are_coordinated_here(pair: Pair, topic: str) -> None:
     pair.create(topic, OURS)
     warm = Producer({"bootstrap.servers": pair.ours.bootstrap, "transactional.id": f"{topic}-first"})
@@ -211,6 +220,7 @@ def test_transactions_are_coordinated_here(pair: Pair, topic: str) -> None:
     assert read(pair, topic, 2) == ["committed", "after"]
 
 
+@pytest.mark.java
 def test_the_quorum_sees_it_as_an_observer(pair: Pair) -> None:
     request = DescribeQuorumRequest(topics=[TopicData("__cluster_metadata", [PartitionData(0)])])
 
@@ -225,6 +235,7 @@ def test_the_quorum_sees_it_as_an_observer(pair: Pair) -> None:
     eventually(lambda: lag() <= 1, 5)
 
 
+@pytest.mark.java
 def test_reassignments_are_forwarded(pair: Pair, topic: str) -> None:
     pair.create(topic, OURS)
     partition = ReassignablePartition(partition_index=0, replicas=[99])
@@ -234,6 +245,7 @@ def test_reassignments_are_forwarded(pair: Pair, topic: str) -> None:
     assert "includes broker 99, but no such broker is registered" in row.partitions[0].error_message
 
 
+@pytest.mark.java
 def test_it_leaves_in_order_and_comes_back(pair: Pair, topic: str) -> None:
     pair.create(topic, OURS)
     send(pair, topic, "before")
@@ -246,6 +258,7 @@ def test_it_leaves_in_order_and_comes_back(pair: Pair, topic: str) -> None:
     assert read(pair, topic, 2) == ["before", "after"]
 
 
+@pytest.mark.java
 def test_killed_it_waits_for_its_old_session_and_has_everything(pair: Pair, topic: str) -> None:
     pair.create(topic, OURS)
     send(pair, topic, *map(str, range(100)))
@@ -257,6 +270,7 @@ def test_killed_it_waits_for_its_old_session_and_has_everything(pair: Pair, topi
     assert read(pair, topic, 100) == list(map(str, range(100)))
 
 
+@pytest.mark.java
 def test_the_controller_restarts_and_nobody_registers_again(pair: Pair, topic: str) -> None:
     pair.create(topic, OURS)
     said = len(pair.ours.errors.read_text())
@@ -270,6 +284,7 @@ def test_the_controller_restarts_and_nobody_registers_again(pair: Pair, topic: s
     assert "registering anew" not in pair.ours.errors.read_text()[said:]
 
 
+@pytest.mark.java
 def test_it_leaves_a_controller_that_is_gone(pair: Pair, topic: str) -> None:
     """The last one of this cluster."""
     pair.create(topic, OURS)

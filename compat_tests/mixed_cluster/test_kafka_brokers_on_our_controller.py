@@ -22,7 +22,7 @@ from compat_tests.cluster.nodes import (
 from tools.oracle.cluster import HOST, free_ports
 from tools.oracle.jars import VERSION
 
-pytestmark = [pytest.mark.own_broker, pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.java, pytest.mark.own_broker, pytest.mark.timeout(600)]
 TOPIC = "replicated"
 
 

@@ -25,7 +25,7 @@ from compat_tests.mixed_cluster.mixed_runs import (
     look_at_copies,
 )
 
-pytestmark = [pytest.mark.own_broker, pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.java, pytest.mark.own_broker, pytest.mark.timeout(600)]
 SECONDS = 60
 
 

@@ -24,7 +24,7 @@ from compat_tests.mixed_cluster.mixed import KAFKA, OURS, REASSIGN, MixedCluster
 from tools.oracle.cluster import CLUSTER_ID, HOST, free_ports
 from tools.oracle.jars import VERSION
 
-pytestmark = [pytest.mark.own_broker, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.java, pytest.mark.own_broker, pytest.mark.timeout(900)]
 CLUSTER = "org.apache.kafka.tools.ClusterTool"
 FEATURES = "org.apache.kafka.tools.FeatureCommand"
 # What the quorum was before it was a dynamic one.

@@ -12,7 +12,7 @@ from compat_tests.mixed_cluster.mixed import CONTROLLER, KAFKA, OURS, MixedClust
 from compat_tests.mixed_cluster.mixed_runs import await_controller, look_at_copies
 from compat_tests.mixed_cluster.tool_calls import finalized
 
-pytestmark = [pytest.mark.own_broker, pytest.mark.since_4_4, pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.java, pytest.mark.own_broker, pytest.mark.since_4_4, pytest.mark.timeout(600)]
 FEATURES = "org.apache.kafka.tools.FeatureCommand"
 OLD, NEW = "4.3.1", "4.4.0"
 

@@ -14,6 +14,7 @@ def program(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return install(tmp_path_factory.mktemp("node"), SOURCE / "program.js")
 
 
+@pytest.mark.node
 def test_a_node_program(program: Path, bootstrap: str, unique: Callable[[str], str]) -> None:
     done = subprocess.run(
         ["node", program, bootstrap, unique("node")], capture_output=True, text=True, timeout=60, check=False

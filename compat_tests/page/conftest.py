@@ -11,6 +11,12 @@ QUIET = ("gpu", "quic", "background-networking", "component-update", "sync")
 expect.set_options(timeout=30_000)
 
 
+@pytest.hookimpl(tryfirst=True)
+def pytest_itemcollected(item):
+    if "browser" in item.fixturenames:
+        item.add_marker(pytest.mark.browser)
+
+
 @pytest.fixture(scope="module")
 def browser():
     """Not for longer than a module: Playwright keeps an asyncio loop running in this thread."""

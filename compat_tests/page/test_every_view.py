@@ -40,6 +40,7 @@ def test_the_page_is_smaller_than_200_kb():
     assert sum(one.stat().st_size for one in FOLDER.rglob("*.*")) < 200_000
 
 
+@pytest.mark.node
 @pytest.mark.parametrize("view", VIEWS)
 def test_a_view_is_accessible_fits_a_phone_and_uses_the_documented_api(page, busy, check, view):
     query, text = VIEWS[view]

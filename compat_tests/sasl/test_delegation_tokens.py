@@ -39,6 +39,7 @@ def client_properties(path: Path, mechanism: str, module: str) -> str:
     return str(path)
 
 
+@pytest.mark.java
 def test_a_token_by_the_tool(tools: ToolShell, server: Server, tmp_path: Path) -> None:
     login = f'{MODULES}.plain.PlainLoginModule required username="carol" password="carol-secret";'
     owner = ("--bootstrap-server", server.sasl, "--command-config")

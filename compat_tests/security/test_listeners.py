@@ -22,7 +22,8 @@ from compat_tests.security.server import Secured
 from compat_tests.security.table import attempts, outcomes
 from tools.oracle.jars import jars
 
-pytestmark = pytest.mark.timeout(400)  # the first build compiles the client of Go as well
+# keytool writes the JKS store of the broker. The first Go build also compiles the client.
+pytestmark = [pytest.mark.java, pytest.mark.timeout(400)]
 HERE = Path(__file__).resolve().parent
 MILLISECONDS = str(SECONDS * 1000)
 
@@ -52,11 +53,13 @@ def test_java(all_attempts: list[Attempt]) -> None:
     assert surprises("java", by_program(command, all_attempts)) == {}
 
 
+@pytest.mark.go
 def test_franz_go(all_attempts: list[Attempt], tmp_path: Path) -> None:
     command = [build(tmp_path, "./logins"), MILLISECONDS]
     assert surprises("franz-go", by_program(command, all_attempts)) == {}
 
 
+@pytest.mark.node
 def test_kafkajs(all_attempts: list[Attempt], tmp_path: Path) -> None:
     command = ["node", install(tmp_path, HERE / "logins.js"), MILLISECONDS]
     assert surprises("kafkajs", by_program(command, all_attempts)) == {}

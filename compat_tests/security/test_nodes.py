@@ -17,8 +17,11 @@ TOPIC, GROUP, PASSWORD = "guarded", "readers", "alice-secret"
 
 @pytest.mark.parametrize(
     "kinds",
-    [{CONTROLLER_ID: KAFKA, 1: OURS}, {CONTROLLER_ID: OURS, 1: KAFKA, 2: OURS}, {1: OURS, 2: OURS, 3: OURS}],
-    ids=["joins a controller of Kafka", "a broker of Kafka joins", "three of ours"],
+    [
+        pytest.param({CONTROLLER_ID: KAFKA, 1: OURS}, id="joins a controller of Kafka", marks=pytest.mark.java),
+        pytest.param({CONTROLLER_ID: OURS, 1: KAFKA, 2: OURS}, id="a broker of Kafka joins", marks=pytest.mark.java),
+        pytest.param({1: OURS, 2: OURS, 3: OURS}, id="three of ours"),
+    ],
 )
 def test_a_cluster_that_trusts_nobody(kinds: Mapping[int, str], tmp_path: Path) -> None:
     with secured_cluster(tmp_path, kinds) as cluster:

@@ -81,6 +81,7 @@ def keys(secured: Secured) -> Iterator[Keys]:
         yield Keys(secured, tools)
 
 
+@pytest.mark.java
 def test_a_key_is_replaced(secured: Secured, keys: Keys) -> None:
     old = Client(secured)
     first = old.serial_number

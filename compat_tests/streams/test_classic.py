@@ -9,6 +9,7 @@ import pytest
 from compat_tests.streams.word_count import Application, Counts, create_topics, running, say
 
 
+@pytest.mark.java
 @pytest.mark.timeout(180)
 def test_two_instances_count_exactly_once(bootstrap: str, group: str, tmp_path: Path) -> None:
     """One ends, the other goes on with its tasks: every count is written once, and in order."""

@@ -23,7 +23,7 @@ from tests.handlers.broker.test_txn_offset_commit import new_group
 from tests.handlers.cluster_asker import eventually
 from tests.handlers.transaction_dialogue import LATER
 
-pytestmark = pytest.mark.own_broker
+pytestmark = [pytest.mark.java, pytest.mark.own_broker]
 
 TASKS = 4
 

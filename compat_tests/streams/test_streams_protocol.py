@@ -16,6 +16,8 @@ from compat_tests.java.tools import run
 from compat_tests.streams.word_count import INPUT, Application, Counts, create_topics, running, say
 from tools.oracle.jars import VERSION
 
+pytestmark = pytest.mark.java
+
 GROUPS = "org.apache.kafka.tools.streams.StreamsGroupCommand"
 SETTINGS = {"group_protocol": "streams", "commit_interval_ms": "100"}
 LINES = [f"all streams lead to kafka number{i % 7}" for i in range(40)]

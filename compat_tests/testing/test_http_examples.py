@@ -35,6 +35,7 @@ def run(folder, program, *arguments):
     return done.stdout
 
 
+@pytest.mark.java
 def test_java(example, tmp_path):
     classpath = f".:{jars(pom=SUITES)}/*"
     run(tmp_path, "javac", "-proc:none", "-cp", classpath, example("OrdersTest.java"))
@@ -42,12 +43,14 @@ def test_java(example, tmp_path):
     assert " 1 tests successful" in said
 
 
+@pytest.mark.go
 def test_go(example, tmp_path):
     for name in ("go.mod", "go.sum"):
         shutil.copy(SOURCE / name, tmp_path)
     assert "--- PASS" in run(tmp_path, "go", "test", "-mod=readonly", "-vet=off", "-v", example("orders_test.go"))
 
 
+@pytest.mark.node
 def test_node(example, tmp_path_factory):
     program = install(tmp_path_factory.mktemp("node"), example("orders.test.js"))
     assert "pass 1" in run(program.parent, "node", "--test", program)

@@ -1,10 +1,12 @@
 """Every page is followed from its first command to its last, on a machine that has nothing else."""
 
+import errno
 import re
 import shutil
 import socket
 import subprocess
-from contextlib import ExitStack
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
 import pytest
@@ -15,24 +17,32 @@ from compat_tests.manual.not_run import NOT_RUN, NotRun
 from compat_tests.manual.page import PAGES, Block, blocks, does_something
 from compat_tests.manual.person import KAFKA_TOOLS, Person
 from compat_tests.manual.scenes import SCENES
-from tools.oracle.cluster import HOST, free_ports
+from tools.oracle.cluster import HOST
 
 pytestmark = [pytest.mark.own_broker, pytest.mark.timeout(600)]
 # Programs that pages use and that a machine may lack.
 PROGRAMS = ("curl", "kcat")
 
 
-def in_a_row(count: int) -> int:
-    """The first of so many ports that are free at the moment."""
-    while True:
-        first = free_ports(1)[0]
-        with ExitStack() as stack:
+@contextmanager
+def in_a_row(count: int) -> Iterator[int]:
+    """Reserves `count` free ports and yields the first. Other tests see the reservation by the open port after them.
+
+    They are below the range from which systems give ports to outgoing connections. One of those could otherwise take
+    the port of a broker that a page has stopped for a moment."""
+    for first in range(14_000, 15_000, 10):
+        with ExitStack() as reservation:
             try:
+                reservation.enter_context(socket.create_server((HOST, first + count)))
                 for port in range(first, first + count):
-                    stack.enter_context(socket.create_server((HOST, port)))
-            except OSError:
+                    socket.create_server((HOST, port)).close()
+            except OSError as error:
+                if error.errno != errno.EADDRINUSE:
+                    raise
                 continue
-            return first
+            yield first
+            return
+    raise AssertionError(f"no {count} ports in a row are free")
 
 
 def clone(folder: Path) -> None:
@@ -65,7 +75,7 @@ def with_marks(page: Path) -> object:
 def follow(page: Path, home: Path) -> None:
     steps, check = steps_of(page), CHECKS.get(page.stem)
     assert check or any(map(does_something, steps)), f"{page.name} has nothing to run: add a check to checks.py"
-    with Person(home, in_a_row(8)) as person:
+    with in_a_row(8) as port, Person(home, port) as person:
         if uses(page, *KAFKA_TOOLS):
             person.install_kafka()
         if any("pip install ." in step.content for step in steps):
@@ -106,7 +116,7 @@ def blocks_of(name: str) -> list[Block]:
 def test_a_completion_line_registers_the_command(shell: str, script: str, tmp_path: Path) -> None:
     lines = [line for block in blocks_of("commands") for line in block.content.splitlines()]
     [line] = [line for line in lines if f"completion {shell}" in line]
-    with Person(tmp_path, in_a_row(8)) as person:
+    with in_a_row(8) as port, Person(tmp_path, port) as person:
         person.run([shell, "-c", script.format(line)])
     assert re.fullmatch(r"(complete .*)?pykbroker( .*)?", person.printed.strip())
 

@@ -16,15 +16,22 @@ class WorkMeter:
         self.lines = 0
 
     @contextmanager
-    def counting(self) -> Iterator[None]:
-        """Counts the lines of all functions that the current thread enters or resumes within the block."""
+    def counting(self, calls_only_in: str | tuple[str, ...] = ()) -> Iterator[None]:
+        """Counts the lines of all functions that the current thread enters or resumes within the block.
+
+        A function whose file's path starts with `calls_only_in` counts as one line, which is faster.
+        """
 
         def trace(frame: FrameType, event: str, argument: object) -> Any:
-            self.lines += 1  # a call or a return counts as a line
+            self.lines += 1  # a return counts as a line
             return trace
 
+        def enter(frame: FrameType, event: str, argument: object) -> Any:
+            self.lines += 1
+            return None if frame.f_code.co_filename.startswith(calls_only_in) else trace
+
         previous = sys.gettrace()
-        sys.settrace(trace)
+        sys.settrace(enter)
         try:
             yield
         finally:

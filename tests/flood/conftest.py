@@ -1,7 +1,21 @@
+import gc
+from collections.abc import Iterator
+
 import pytest
 
+from pykbroker.cli.run_broker import spare_the_garbage_collector
 from pykbroker.clock import SystemClock
 from tests.flood.loop_meter import LoopMeter
+
+
+@pytest.fixture(autouse=True)
+def collector() -> Iterator[None]:
+    """Configures the garbage collector as a running broker does, which saves many collections."""
+    thresholds = gc.get_threshold()
+    spare_the_garbage_collector()
+    yield
+    gc.set_threshold(*thresholds)
+    gc.unfreeze()
 
 
 @pytest.fixture

@@ -9,6 +9,7 @@ import trio
 from tests.work_meter import WorkMeter
 
 SECONDS_PER_LINE = 0.25e-6
+TRIO_FOLDER = trio.__path__[0]
 
 
 class LoopMeter(trio.abc.Clock, trio.abc.Instrument):
@@ -28,7 +29,7 @@ class LoopMeter(trio.abc.Clock, trio.abc.Instrument):
     @contextmanager
     def measuring(self) -> Iterator[None]:
         self._pass_began, self.longest_pass = self._work.lines, 0
-        with self._work.counting():
+        with self._work.counting(calls_only_in=TRIO_FOLDER):
             yield
         self._end_pass()
 

@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from tools import environment
+from tools.windows.make import windows_pins
 
 PROJECT = tomllib.loads(environment.SETTINGS.read_text())["project"]
 PINS = dict(re.findall(r"^([\w-]+)==([^ \n]+)", environment.PINS.read_text(), re.MULTILINE))
@@ -23,6 +24,12 @@ def test_the_release_tools_are_pinned_outside_the_test_environment() -> None:
     names = {line.partition(";")[0] for line in environment.RELEASE_TOOLS}
     assert names <= set(re.findall(r"^([\w-]+)==", environment.RELEASE_PINS.read_text(), re.MULTILINE))
     assert not names & PINS.keys()
+
+
+def test_windows_gets_one_pin_for_each_package() -> None:
+    names = [pin.partition("==")[0] for pin in windows_pins()]
+    assert len(names) == len(set(names))
+    assert {"colorama", "cryptography", "fastavro"} <= set(names)
 
 
 def test_the_lowest_versions_are_those_that_the_project_allows() -> None:

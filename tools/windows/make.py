@@ -10,6 +10,8 @@ import tempfile
 import zipfile
 from pathlib import Path
 
+from packaging.requirements import Requirement
+
 from tools import debian, environment
 from tools.windows import wine
 from tools.windows.wine import PYTHON, BedError
@@ -18,9 +20,16 @@ VERSION = "3.13"
 CPYTHON = f"org.bytedeco:cpython:{VERSION}.5-1.5.12:jar:windows-x86_64"
 LINKER = "x86_64-w64-mingw32-ld"
 DEBIAN = ("wine", "wine64", "binutils-mingw-w64-x86-64")
-FOR_TESTS = ("pytest", "pytest-trio", "pytest-timeout", "pytest-mock", "hypothesis")
+FOR_TESTS = ("pytest", "pytest-trio", "pytest-timeout", "pytest-mock", "hypothesis", "lz4")
 # pip judges markers by the system that it runs on, and would miss these.
 ONLY_ON_WINDOWS = ("cffi", "colorama")
+MARKERS = {
+    "sys_platform": "win32",
+    "os_name": "nt",
+    "platform_machine": "AMD64",
+    "python_version": VERSION,
+    "python_full_version": f"{VERSION}.5",
+}
 PACKAGES = PYTHON / "Lib" / "site-packages"
 
 
@@ -74,10 +83,16 @@ def install_python(scratch: Path) -> None:
     forward("python3.dll", {name: f"python{VERSION.replace('.', '')}.{name}" for name in names}, scratch)
 
 
+def windows_pins() -> list[str]:
+    """Returns the pins that apply on Windows, without their markers, which pip would evaluate for this machine."""
+    lines = environment.PINS.read_text(encoding="utf-8").splitlines()
+    pins = [Requirement(line) for line in lines if not line.startswith("#")]
+    return [f"{pin.name}{pin.specifier}" for pin in pins if pin.marker is None or pin.marker.evaluate(MARKERS)]
+
+
 def install_wheels(scratch: Path) -> None:
     pins = scratch / "pins.txt"
-    lines = environment.PINS.read_text(encoding="utf-8").splitlines()
-    pins.write_text("\n".join(line.partition(";")[0] for line in lines), encoding="utf-8")
+    pins.write_text("\n".join(windows_pins()), encoding="utf-8")
     system = ("--platform=win_amd64", f"--python-version={VERSION}", "--only-binary=:all:", "--no-compile")
     pip = (sys.executable, "-m", "pip", "install", "--quiet", "--disable-pip-version-check")
     run(*pip, *system, "--target", PACKAGES, "-c", pins, *environment.dependencies(), *FOR_TESTS, *ONLY_ON_WINDOWS)

@@ -1,0 +1,29 @@
+"""pykbroker works with the lowest versions of its dependencies that pyproject.toml allows."""
+
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from compat_tests.install.unit_tests import run_pytest
+from tools import environment
+
+pytestmark = [pytest.mark.slow, pytest.mark.own_broker, pytest.mark.timeout(600)]
+
+MODULES = ("trio", "crc32c", "zstandard", "cramjam", "cryptography", "jwt", "h11", "fastavro", "argcomplete", "kafka")
+# Tasks, sockets, TLS, records, Avro, and a broker with every codec.
+UNIT_TESTS = ("-m", "not slow", "tests/record", "tests/network", "tests/web/records/test_avro.py")
+EVERY_CODEC = ("compat_tests/confluent/test_confluent.py::test_every_codec_round_trips",)
+
+
+@pytest.mark.skipif(
+    "{}.{}".format(*sys.version_info) != environment.OLDEST_PYTHON,
+    reason=f"the lowest versions of the dependencies have wheels only for Python {environment.OLDEST_PYTHON}",
+)
+def test_the_lowest_versions_pass_the_tests_that_use_them(tmp_path: Path) -> None:
+    install = (sys.executable, *environment.PIP_INSTALL, "--no-deps", "--target", tmp_path)
+    subprocess.run([*install, *environment.lowest_versions()], check=True)
+    for tests in (UNIT_TESTS, EVERY_CODEC):
+        files = run_pytest(tests, packages=tmp_path, modules=MODULES)
+        assert [file for file in files if not file.is_relative_to(tmp_path)] == []

@@ -20,7 +20,7 @@ VERSION = "3.13"
 CPYTHON = f"org.bytedeco:cpython:{VERSION}.5-1.5.12:jar:windows-x86_64"
 LINKER = "x86_64-w64-mingw32-ld"
 DEBIAN = ("wine", "wine64", "binutils-mingw-w64-x86-64")
-FOR_TESTS = ("pytest", "pytest-trio", "pytest-timeout", "pytest-mock", "hypothesis", "lz4")
+FOR_TESTS = ("pytest", "pytest-trio", "pytest-timeout", "pytest-mock", "hypothesis")
 # pip judges markers by the system that it runs on, and would miss these.
 ONLY_ON_WINDOWS = ("cffi", "colorama")
 MARKERS = {

@@ -19,7 +19,7 @@ def fill(broker: PykbrokerProcess, topic: str, group: str) -> list[tuple[int, by
         admin.create_topics(
             {topic: {"num_partitions": 1, "replication_factor": 1, "configs": {"segment.bytes": "1048576"}}}
         )
-    with KafkaProducer(bootstrap_servers=broker.bootstrap, compression_type="lz4") as producer:
+    with KafkaProducer(bootstrap_servers=broker.bootstrap, compression_type="zstd") as producer:
         sent = [(producer.send(topic, b"%d " % i * 300), b"%d " % i * 300) for i in range(3000)]
         producer.flush()
     consumer = KafkaConsumer(bootstrap_servers=broker.bootstrap, group_id=group, enable_auto_commit=False)

@@ -5,8 +5,10 @@ dependencies are ranges; compat_tests/install tests their lowest versions, and n
 """
 
 import os
+import re
 import subprocess
 import sys
+import sysconfig
 import tempfile
 import tomllib
 import venv
@@ -65,12 +67,25 @@ def install() -> None:
         return
     print(f"installing into {VENV}", flush=True)
     venv.create(VENV, with_pip=True, clear=False)
-    if pip_install("-r", PINS):
+    if install_aiokafka_without_extensions() or pip_install("-r", PINS):
         sys.exit("installing failed: see pip's message above; a package index must be reachable")
     # Without an index: what the exact versions lack is an error, and not fetched in today's version.
     if pip_install("--no-index", "--no-build-isolation", "-e", ".[test]"):
         sys.exit("pyproject.toml and tools/requirements.txt differ: python tools/dev.py pin")
     stamp.write_text(wanted, encoding="utf-8")
+
+
+def install_aiokafka_without_extensions() -> int:
+    """Installs the wheel for an older Python if there is none for this one, and returns pip's exit code.
+
+    Building aiokafka needs a compiler. Python ignores another version's extensions, so aiokafka uses its Python code.
+    """
+    if sys.version_info.minor < 15:
+        return 0
+    (pinned,) = re.findall(r"^aiokafka==\S+", PINS.read_text(encoding="utf-8"), re.MULTILINE)
+    packages = sysconfig.get_path("purelib", "venv", {"base": str(VENV)})
+    options = ("--no-deps", "--only-binary", ":all:", "--python-version", "3.14", "--upgrade", "--target", packages)
+    return pip_install(*options, pinned)
 
 
 def dependencies() -> list[str]:

@@ -15,8 +15,8 @@ pytestmark = [pytest.mark.slow, pytest.mark.own_broker, pytest.mark.timeout(600)
 
 DEPENDENCIES = tomllib.loads(environment.SETTINGS.read_text(encoding="utf-8"))["project"]["dependencies"]
 PINS = [line for line in environment.PINS.read_text(encoding="utf-8").splitlines() if not line.startswith("#")]
-# Only the tests use these. On Python 3.15 pip still has to compile them.
-COMPILED_ON_3_15 = {"aiokafka 0.14.0", "lz4 4.4.5"}
+# tools/environment.py installs the wheel for 3.14 instead.
+NO_WHEEL_FOR_3_15 = {"aiokafka 0.14.0"}
 LAPTOPS = [platform for platform in PLATFORMS if not platform.startswith("musl")]
 
 
@@ -64,4 +64,4 @@ def test_pip_downloads_these_releases_as_wheels(platform: str, python: str, tmp_
 def test_the_test_environment_has_wheels(platform: str, python: str) -> None:
     target = Target(platform, python)
     missing = without_wheel(target, {pin.name: pin.specifier for pin in target.select(PINS)})
-    assert set(missing) <= (COMPILED_ON_3_15 if python == "3.15" else set())
+    assert set(missing) <= (NO_WHEEL_FOR_3_15 if python == "3.15" else set())

@@ -5,7 +5,10 @@ from collections.abc import Callable
 
 import pytest
 from kafka import KafkaAdminClient, KafkaConsumer, KafkaProducer, TopicPartition
+from kafka.codec import has_lz4
 from kafka.errors import MessageSizeTooLargeError, TopicAlreadyExistsError
+
+LZ4 = pytest.param("lz4", marks=pytest.mark.skipif(not has_lz4(), reason="lz4 has no wheel for this Python"))
 
 
 def create(bootstrap: str, topic: str, partitions: int = 1, **configs: str) -> None:
@@ -29,7 +32,7 @@ def read_all(bootstrap: str, topic: str, count: int, **options: object) -> list[
     return records
 
 
-@pytest.mark.parametrize("codec", [None, "gzip", "snappy", "lz4", "zstd"])
+@pytest.mark.parametrize("codec", [None, "gzip", "snappy", LZ4, "zstd"])
 def test_every_codec_round_trips(bootstrap: str, topic: str, codec: str | None) -> None:
     create(bootstrap, topic)
     sent = [(str(i).encode(), b"value %d " % i * 20) for i in range(500)]
@@ -113,7 +116,7 @@ def test_log_append_time_is_the_brokers(bootstrap: str, topic: str) -> None:
     assert (record.timestamp, record.timestamp_type) == (answer.timestamp, 1)
 
 
-@pytest.mark.parametrize("codec", ["gzip", "snappy", "lz4", "zstd", "uncompressed"])
+@pytest.mark.parametrize("codec", ["gzip", "snappy", LZ4, "zstd", "uncompressed"])
 def test_topic_codec_wins_over_the_producers(bootstrap: str, topic: str, codec: str) -> None:
     create(bootstrap, topic, **{"compression.type": codec})
     with KafkaProducer(bootstrap_servers=bootstrap, compression_type="gzip", linger_ms=10) as producer:

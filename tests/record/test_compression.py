@@ -9,7 +9,6 @@ import zstandard
 from cramjam import lz4, snappy
 from hypothesis import given, settings
 from hypothesis import strategies as st
-from lz4 import frame
 
 from pykbroker.record.compression import CODEC_NAMES, Codec, compress, decompress
 from pykbroker.record.damage import TooLargeDecompressed, Undecompressable
@@ -128,13 +127,13 @@ class TestSnappy:
 class TestLz4:
     @pytest.mark.parametrize("level", [None, 1, 3, 9, 17])
     @pytest.mark.parametrize("data", [b"", b"x", DATA, NOISE, DATA[:65_536]], ids=len)
-    def test_frames_have_kafkas_header_and_another_library_reads_them(self, data: bytes, level: int | None) -> None:
+    def test_frames_have_kafkas_header_and_lz4_reads_them(self, data: bytes, level: int | None, frame) -> None:
         compressed = compress(Codec.LZ4, data, level)
         assert compressed[:7].hex() == "04224d18604082"
         assert frame.decompress(compressed, return_bytes_read=True) == (data, len(compressed))
 
     @pytest.mark.parametrize("size", [4, 7], ids=["64 KiB", "4 MiB"])
-    def test_checksums_of_blocks_that_are_not_compressed(self, size: int) -> None:
+    def test_checksums_of_blocks_that_are_not_compressed(self, size: int, frame) -> None:
         compressed = bytearray(frame.compress(NOISE, block_size=size, block_linked=False, block_checksum=True))
         assert decompress(Codec.LZ4, compressed) == NOISE
         for length in range(len(compressed) - 8, len(compressed)):
@@ -154,7 +153,7 @@ class TestLz4:
 
     @pytest.mark.parametrize("size", [4, 5, 7], ids=["64 KiB", "256 KiB", "4 MiB"])
     @pytest.mark.parametrize("checksums", [False, True])
-    def test_frames_of_other_writers(self, size: int, checksums: bool) -> None:
+    def test_frames_of_other_writers(self, size: int, checksums: bool, frame) -> None:
         compressed = frame.compress(
             DATA, block_size=size, block_linked=False, content_checksum=checksums, block_checksum=checksums
         )
@@ -164,7 +163,7 @@ class TestLz4:
         noise = zlib.compress(DATA, 9)
         assert decompress(Codec.LZ4, compress(Codec.LZ4, noise)) == noise
 
-    def test_linked_blocks_are_refused_as_kafka_does(self) -> None:
+    def test_linked_blocks_are_refused_as_kafka_does(self, frame) -> None:
         with pytest.raises(Undecompressable, match="flags"):
             decompress(Codec.LZ4, frame.compress(DATA, block_linked=True))
 
@@ -183,7 +182,7 @@ class TestLz4:
         with pytest.raises(Undecompressable, match="lz4"):
             decompress(Codec.LZ4, damaged)
 
-    def test_damage_under_a_block_checksum(self) -> None:
+    def test_damage_under_a_block_checksum(self, frame) -> None:
         damaged = bytearray(frame.compress(DATA, block_linked=False, block_checksum=True, content_checksum=False))
         damaged[100] ^= 1
         with pytest.raises(Undecompressable, match="lz4"):

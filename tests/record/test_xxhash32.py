@@ -1,7 +1,6 @@
 """XXH32 against values of the reference implementation."""
 
 import pytest
-from lz4 import frame
 
 from pykbroker.record.xxhash32 import LONGEST, xxh32
 
@@ -15,7 +14,7 @@ def test_reference_values(data: bytes, expected: int) -> None:
 
 
 @pytest.mark.parametrize("size", [0, 1, 1000])
-def test_the_checksum_in_frame_headers(size: int) -> None:
+def test_the_checksum_in_frame_headers(size: int, frame) -> None:
     """What the LZ4 library itself puts there: of flags, block size and, where it is known, the content's size."""
     compressed = frame.compress(b"x" * size, store_size=True)
     end = 14 if compressed[4] & 0x08 else 6

@@ -53,7 +53,7 @@ def test_versions_that_do_not_fit_together_are_refused(monkeypatch: pytest.Monke
     monkeypatch.setattr(environment, "pip_install", pip_install)
     with pytest.raises(SystemExit, match=r"dev\.py pin"):
         environment.install()
-    assert asked[0] == ("-r", environment.PINS)
+    assert asked[-2] == ("-r", environment.PINS)
     assert not (tmp_path / ".installed").exists()
 
 

@@ -12,6 +12,7 @@ import weakref
 from collections.abc import Iterator
 from http.client import HTTPException
 from typing import Any, Final, NamedTuple, Protocol
+from urllib.error import HTTPError
 from urllib.parse import unquote, urlsplit
 from urllib.request import urlopen
 
@@ -163,8 +164,12 @@ class HttpKeySet:
         return self._refresh
 
     def _load(self) -> list[Key]:
-        with urlopen(self.url, timeout=_PATIENCE) as answer:
-            return parse_keys(answer.read(_LARGEST))
+        try:
+            with urlopen(self.url, timeout=_PATIENCE) as answer:
+                return parse_keys(answer.read(_LARGEST))
+        except HTTPError as error:
+            error.close()  # it holds the connection
+            raise
 
 
 def _keep_fresh(key_set: "weakref.ref[HttpKeySet]", wake: threading.Event, heard: threading.Event) -> None:

@@ -1,5 +1,6 @@
 """Settings for all unit tests."""
 
+import gc
 import os
 
 import pytest
@@ -23,3 +24,8 @@ def pytest_configure(config: pytest.Config) -> None:
         suppress_health_check=[HealthCheck.too_slow],
     )
     settings.load_profile("pykbroker")
+
+
+def pytest_runtest_teardown() -> None:
+    """Undoes the gc.freeze() of a broker or spawner that ran in this process. Hypothesis fails on frozen objects."""
+    gc.unfreeze()

@@ -140,7 +140,7 @@ def on_terminal(lines: int, **environ: str) -> str:
 
 def test_a_page_that_is_longer_than_the_screen_comes_by_the_pager(tmp_path: Path) -> None:
     pager = tmp_path / "pager"
-    pager.write_text("#!/bin/sh\necho PAGER $1; cat\n")
+    pager.write_text("#!/bin/sh\necho PAGER $1; /bin/cat\n")
     pager.chmod(0o755)
     assert on_terminal(20, PAGER=f"{pager} -x").startswith("PAGER -x\r\nYour data\r\n")
     assert "PAGER" not in on_terminal(500, PAGER=str(pager))

@@ -16,7 +16,7 @@ import pytest
 from pykbroker.cli.cluster import ask
 from pykbroker.log.directory.log_dir import DirectoryLock, LogDirError
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.linux, pytest.mark.slow]
 
 SECONDS = 60
 

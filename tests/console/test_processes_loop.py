@@ -12,6 +12,8 @@ import trio.testing
 from pykbroker.console import spawner
 from pykbroker.console.processes_loop import Process, Processes, SpawnerGone
 
+pytestmark = pytest.mark.linux
+
 SECONDS = 30
 
 

@@ -38,6 +38,7 @@ def test_brokers_are_stopped_started_killed_and_end_with_the_console(tmp_path):
     assert (data / "broker-1" / ".kafka_cleanshutdown").exists()
 
 
+@pytest.mark.linux
 @pytest.mark.slow
 def test_other_users_get_neither_command_nor_password(tmp_path):
     file = tmp_path / "data" / "console.sock"

@@ -13,6 +13,8 @@ import pytest
 
 from pykbroker.console import spawner
 
+pytestmark = pytest.mark.linux
+
 SECONDS = 30
 
 

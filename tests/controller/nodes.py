@@ -25,6 +25,7 @@ from pykbroker.protocol.persisted.metadata.config_record import ConfigRecord
 from pykbroker.protocol.persisted.metadata.partition_record import PartitionRecord
 from pykbroker.protocol.persisted.metadata.topic_record import TopicRecord
 from pykbroker.raft.opening import open_metadata_log
+from tests.descriptors import path_of
 from tests.metadata.history import uuid
 from tests.raft.logs import NOW, SUPPORTED, config
 
@@ -54,7 +55,7 @@ class LosingFiles(Files):
         self.synced: dict[str, int] = {}
 
     def fsync(self, fd: int) -> None:
-        self.synced[os.readlink(f"/proc/self/fd/{fd}")] = os.fstat(fd).st_size
+        self.synced[path_of(fd)] = os.fstat(fd).st_size
 
     def fsync_directory(self, path: str) -> None:
         return

@@ -13,6 +13,7 @@ from random import Random
 from typing import Literal
 
 from pykbroker.log.files import Buffer, Files
+from tests.descriptors import path_of
 
 Kind = Literal["kill", "power", "error"]
 
@@ -194,7 +195,7 @@ class FaultyFiles(Files):
         return super().read_bytes(path)
 
     def pwrite(self, fd: int, data: Buffer, position: int) -> int:
-        is_torn = self._step("pwrite", os.readlink(f"/proc/self/fd/{fd}"))
+        is_torn = self._step("pwrite", path_of(fd))
         if is_torn:
             data = bytes(data)[: self._random.randrange(len(data) or 1)]
         if data:
@@ -205,12 +206,12 @@ class FaultyFiles(Files):
         return len(data)
 
     def truncate(self, fd: int, length: int) -> None:
-        self._step("truncate", os.readlink(f"/proc/self/fd/{fd}"))
+        self._step("truncate", path_of(fd))
         self._open[fd].pending.append(length)
         super().truncate(fd, length)
 
     def fsync(self, fd: int) -> None:
-        self._step("fsync", os.readlink(f"/proc/self/fd/{fd}"))
+        self._step("fsync", path_of(fd))
         self._open[fd].sync()
 
     def fsync_directory(self, path: str) -> None:

@@ -11,6 +11,12 @@ from tests.hostile.broker_process import MOST_GROWTH, WatchedBroker
 OUR_FAULT = ("Traceback", "because of a bug", " failed", "CRITICAL")
 
 
+@pytest.hookimpl(tryfirst=True)
+def pytest_itemcollected(item: pytest.Item) -> None:
+    if "shared_broker" in item.fixturenames:
+        item.add_marker(pytest.mark.linux)  # WatchedBroker reads /proc
+
+
 @pytest.fixture(scope="session")
 def shared_broker(tmp_path_factory: pytest.TempPathFactory) -> Iterator[WatchedBroker]:
     broker = WatchedBroker(tmp_path_factory.mktemp("hostile"))

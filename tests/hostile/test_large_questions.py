@@ -109,7 +109,7 @@ def test_one_broker_described_again_and_again(broker: WatchedBroker) -> None:
 
 
 def test_offsets_of_millions_of_partitions(broker: WatchedBroker) -> None:
-    broker.allowance = 80 * MIB  # a question of eight megabytes
+    broker.allowance = 110 * MIB  # an 8 MB request; its two million numbers take 91 MiB on Python 3.15
     topics = [OffsetFetchRequestTopic(name="t", partition_indexes=list(range(MOST)))] * 19
     answer = broker.ask(OffsetFetchRequest(group_id="g", topics=topics), 5)
     assert answer.error_code == ErrorCode.INVALID_REQUEST

@@ -9,6 +9,7 @@ from pykbroker.clock import ManualClock
 from pykbroker.log.follower_append import append_as_follower
 from pykbroker.log.unified_log import UnifiedLog
 from pykbroker.record.batch import parse_header
+from tests.descriptors import open_descriptors
 from tests.log.logs import NOW, append, batch, open_log
 
 ONE = len(batch())
@@ -59,10 +60,10 @@ class TestRead:
             assert parse_header(data).base_offset == 15
 
     def test_one_sealed_segment_stays_open(self, rolled: UnifiedLog) -> None:
-        before = len(os.listdir("/proc/self/fd"))
+        before = len(open_descriptors())
         for offset in (0, 2, 0, 2, 4):
             rolled.read(offset, 100, upper_bound=5, min_one=True)
-            assert len(os.listdir("/proc/self/fd")) <= before + 1
+            assert len(open_descriptors()) <= before + 1
 
 
 class TestSegments:

@@ -4,6 +4,7 @@ import os
 from pathlib import Path
 
 from pykbroker.log.files import Files
+from tests.descriptors import path_of
 from tests.log.logs import append, batch, open_log, read_all
 
 
@@ -56,7 +57,7 @@ class SparseFiles(Files):
     def truncate(self, fd: int, length: int) -> None:
         if length > self.size(fd):
             assert fd in self.sparse
-            self.lengths[os.readlink(f"/proc/self/fd/{fd}").rpartition(".")[2]] = length
+            self.lengths[path_of(fd).rpartition(".")[2]] = length
         super().truncate(fd, length)
 
 

@@ -1,5 +1,6 @@
 """Opening a log: what Kafka's own killed and torn directories become, and what is derived from the batches."""
 
+import gc
 import os
 import shutil
 from pathlib import Path
@@ -11,6 +12,7 @@ from pykbroker.log.directory.checkpoints import CorruptCheckpoint
 from pykbroker.log.files import Files
 from pykbroker.log.index.transaction_index import TransactionIndex
 from tests.crash.faulty_files import FaultyFiles
+from tests.descriptors import open_descriptors
 from tests.log.logs import append, batch, golden_directory, open_log
 
 
@@ -164,9 +166,10 @@ def test_opening_keeps_no_files_open(tmp_path: Path) -> None:
         append(log, batch())
         log.close()
     del log
-    before = len(os.listdir("/proc/self/fd"))
+    gc.collect()  # closes the files that earlier tests left
+    before = len(open_descriptors())
     logs = [open_log(tmp_path / f"t-{partition}") for partition in range(20)]
-    assert len(os.listdir("/proc/self/fd")) == before
+    assert len(open_descriptors()) == before
     assert [log.log_end_offset for log in logs] == [1] * 20
 
 

@@ -1,5 +1,6 @@
 """One segment: when it is full, where its index entries lie, what is found in it."""
 
+import gc
 import os
 from pathlib import Path
 from typing import Any
@@ -11,6 +12,7 @@ from pykbroker.log.index.sparse_index import CorruptIndex
 from pykbroker.log.segment import INT32_MAX, LogSegment
 from pykbroker.record.batch import iterate_batches, stamp
 from pykbroker.record.damage import CorruptBatch
+from tests.descriptors import open_descriptors
 from tests.golden_data import golden_lines
 from tests.log.logs import NOW, batch, topic_config
 
@@ -286,9 +288,10 @@ class TestEnding:
         segment = segment_in(tmp_path, index_interval_bytes=1)
         for offset in range(100, 104):
             add(segment, offset, 1000 - offset if offset > 100 else 5000)
-        before = len(os.listdir("/proc/self/fd"))
+        gc.collect()  # closes the files that earlier tests left
+        before = len(open_descriptors())
         segment.become_inactive()
-        assert len(os.listdir("/proc/self/fd")) == before - 1
+        assert len(open_descriptors()) == before - 1
         assert os.path.getsize(segment.path(".index")) == 3 * 8
         assert os.path.getsize(segment.path(".timeindex")) == 12
         assert reopened(segment).largest_timestamp() == 5000

@@ -13,6 +13,7 @@ from pykbroker.log.unified_log import UnifiedLog
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.record.control import end_transaction_batch
 from pykbroker.record.reader import iterate_records
+from tests.descriptors import path_of
 from tests.log.logs import NOW, FailingFiles, append, batch, open_log, read_all
 
 ONE = len(batch())
@@ -267,7 +268,7 @@ class RecordingFiles(Files):
         self.synced: list[str] = []
 
     def fsync(self, fd: int) -> None:
-        self.synced.append(os.readlink(f"/proc/self/fd/{fd}"))
+        self.synced.append(path_of(fd))
 
     def fsync_directory(self, path: str) -> None:
         self.synced.append(path)

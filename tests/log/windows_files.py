@@ -17,6 +17,7 @@ import pytest
 
 from pykbroker import system
 from pykbroker.log import files, held_files
+from tests.descriptors import open_paths
 
 
 class Windows:
@@ -65,8 +66,7 @@ class Windows:
                 raise PermissionError(errno.EACCES, "Held by a foreign program", path)
 
     def _check_closed(self, directory: str) -> None:
-        links = (f"/proc/self/fd/{fd}" for fd in os.listdir("/proc/self/fd"))
-        opened = {os.readlink(link) for link in links if os.path.lexists(link)}
+        opened = open_paths()
         inside = os.path.join(os.path.realpath(directory), "")
         if any(path.startswith(inside) and not path.endswith(" (deleted)") for path in opened):
             raise PermissionError(errno.EACCES, "A file in it is open", directory)

@@ -1,7 +1,6 @@
 """A whole broker with two log directories: replicas move, a directory fails, a restart finds everything."""
 
 import errno
-import os
 from collections.abc import Callable
 from pathlib import Path
 
@@ -20,6 +19,7 @@ from pykbroker.protocol.messages.produce import PartitionProduceData, ProduceReq
 from pykbroker.record.batch import iterate_batches
 from pykbroker.record.builder import build_batch
 from pykbroker.record.reader import iterate_records
+from tests.descriptors import path_of
 from tests.node.test_broker import Client, create, fetch_request, fetched, loop_clock, produce, running, running_on
 
 __all__ = ["loop_clock"]
@@ -80,7 +80,7 @@ class FailingDisk(Files):
         self.is_broken = False
 
     def pwrite(self, fd: int, data: Buffer, position: int) -> int:
-        if not os.readlink(f"/proc/self/fd/{fd}").startswith(self.path):
+        if not path_of(fd).startswith(self.path):
             return super().pwrite(fd, data, position)
         if self.is_broken:
             raise OSError(errno.EIO, "Input/output error")

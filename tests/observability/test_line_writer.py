@@ -77,6 +77,7 @@ def test_a_descriptor_that_others_have_made_non_blocking_loses_nothing(pipe: tup
     assert len(read_until(pipe[0], b"\n")) == 200_001
 
 
+@pytest.mark.linux
 def test_lines_for_a_file_on_a_full_disk_are_told_of_when_there_is_room(
     caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:

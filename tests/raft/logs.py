@@ -14,6 +14,7 @@ from pykbroker.protocol.message import Message
 from pykbroker.protocol.persisted.metadata.config_record import ConfigRecord
 from pykbroker.raft.metadata_log import MetadataLog
 from pykbroker.raft.opening import open_metadata_log
+from tests.descriptors import path_of
 
 NOW = 1_795_478_060_000
 PARTITION = "__cluster_metadata-0"
@@ -68,7 +69,7 @@ class WatchedFiles(Files):
     def fsync(self, fd: int) -> None:
         if self.fail_sync is not None:
             raise self.fail_sync
-        self.synced.append(os.path.basename(os.readlink(f"/proc/self/fd/{fd}")))
+        self.synced.append(os.path.basename(path_of(fd)))
 
     def fsync_directory(self, path: str) -> None:
         self.synced.append(os.path.basename(path) + "/")

@@ -26,6 +26,7 @@ def refused() -> dict[str, dict[str, Any]]:
     return {line["name"]: line for line in map(json.loads, run.stdout.splitlines())}
 
 
+@pytest.mark.linux
 @pytest.mark.parametrize("name", NAMES)
 def test_a_bomb_is_refused_before_it_is_allocated(name: str, refused: dict[str, dict[str, Any]]) -> None:
     """In Kafka, a compressed batch exhausted the broker's memory (CVE-2023-34455)."""

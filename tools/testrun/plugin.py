@@ -35,7 +35,7 @@ def pytest_configure(config: pytest.Config) -> None:
 
 def pytest_itemcollected(item: pytest.Item) -> None:
     for marker in item.iter_markers():
-        if marker.name in programs.MARKERS and (reason := programs.missing(marker.name, *marker.args)):
+        if marker.name in (*programs.MARKERS, "linux") and (reason := programs.missing(marker.name, *marker.args)):
             item.add_marker(pytest.mark.skip(reason=reason))
             break
 

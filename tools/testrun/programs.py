@@ -2,6 +2,7 @@
 
 import os
 import shutil
+import sys
 from pathlib import Path
 
 from tools.windows import wine
@@ -27,6 +28,8 @@ def missing(marker: str, *names: str) -> str | None:
     if marker == "windows":
         is_ready = wine.is_there() and shutil.which("wine")
         return None if is_ready else "windows: no Wine environment; `python3 tools/dev.py windows` creates it"
+    if marker == "linux":
+        return None if sys.platform == "linux" else "linux: this is another system"
     absent = [name for name in TOOLCHAINS.get(marker, names) if not shutil.which(name)]
     return f"{marker}: no {', '.join(absent)} on PATH" if absent else None
 

@@ -10,6 +10,8 @@ import pytest
 from tools.bench import processes
 from tools.bench.processes import Broker
 
+pytestmark = pytest.mark.linux
+
 
 @pytest.fixture
 def scheduled(monkeypatch: pytest.MonkeyPatch) -> list[tuple[int, int]]:

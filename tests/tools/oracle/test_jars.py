@@ -9,9 +9,9 @@ from tools.oracle import jars as module
 from tools.oracle.jars import OracleError, jars, java
 
 MAVEN = """#!/bin/sh
+PATH=/bin:/usr/bin
 echo "run $@" >> "{home}/runs"
 {body}
-PATH=/bin:/usr/bin
 mkdir jars && touch jars/kafka.jar
 """
 

@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator
 from random import Random
 
 import pytest
-from confluent_kafka import Consumer, TopicPartition
+from confluent_kafka import Consumer, KafkaError, KafkaException, TopicPartition
 from kafka import KafkaProducer
 
 from compat_tests.cluster.coordinators import (
@@ -101,7 +101,7 @@ def commit_as_far_as(reader: Consumer, topic: str, seen: set[bytes], count: int)
         found = [message for message in reader.consume(20, 0.5) if message.error() is None]
         seen |= {message.value() or b"" for message in found}
         if found:
-            reader.commit(asynchronous=False)
+            at_the_coordinator(lambda: reader.commit(asynchronous=False))
             now = committed(reader, topic)
             assert all(before <= after for before, after in zip(latest, now, strict=True)), (latest, now)
             latest = now
@@ -109,8 +109,20 @@ def commit_as_far_as(reader: Consumer, topic: str, seen: set[bytes], count: int)
 
 
 def committed(reader: Consumer, topic: str) -> list[int]:
-    rows = reader.committed([TopicPartition(topic, partition) for partition in range(PARTITIONS)], SECONDS)
-    return [max(row.offset, 0) for row in rows]
+    partitions = [TopicPartition(topic, partition) for partition in range(PARTITIONS)]
+    return [max(row.offset, 0) for row in at_the_coordinator(lambda: reader.committed(partitions, SECONDS))]
+
+
+def at_the_coordinator(call):
+    """Repeats the call while the coordinator moves. librdkafka leaves these retriable errors to the application."""
+    deadline = time.monotonic() + SECONDS
+    moving = (KafkaError.NOT_COORDINATOR, KafkaError.COORDINATOR_LOAD_IN_PROGRESS)
+    while True:
+        try:
+            return call()
+        except KafkaException as error:
+            if error.args[0].code() not in moving or time.monotonic() > deadline:
+                raise
 
 
 @pytest.mark.java

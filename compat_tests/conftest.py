@@ -3,7 +3,7 @@
 import gc
 import socket
 import uuid
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Generator, Iterator
 from functools import cache
 
 import pytest
@@ -28,6 +28,12 @@ def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line("filterwarnings", r"ignore:unclosed <socket.*laddr=\('0\.0\.0\.0'.*\)>:ResourceWarning")
     config.addinivalue_line("markers", "own_broker: runs pykbroker itself; left out where a broker is given")
     config.addinivalue_line("markers", "quick: runs in `tools/dev.py test`; all other tests here count as slow")
+
+
+@pytest.hookimpl(wrapper=True, optionalhook=True)
+def pytest_xdist_auto_num_workers() -> Generator[None, int, int]:
+    """Starts more workers than there are cores, because these tests wait much of the time."""
+    return (yield) * 3 // 2
 
 
 def pytest_sessionfinish() -> None:

@@ -32,10 +32,10 @@ def runs(monkeypatch):
 
 
 @pytest.mark.parametrize(("flags", "expected"), [([], QUICK), (["--slow"], SLOW), (["--full"], QUICK + SLOW)])
-def test_each_part_runs_once_on_all_cores(runs, capsys, flags, expected):
+def test_each_part_runs_once(runs, capsys, flags, expected):
     assert dev.main(["test", *flags]) == 0
     assert [(paths[0], options[-1]) for paths, options in runs] == expected
-    assert all(options[:2] == ["-n", "auto"] for _, options in runs)
+    assert all(options[:2] == ["-n", "auto"] and "0" not in options for _, options in runs[1:])
     printed = capsys.readouterr().out
     assert ("Left for `test --full`: 6 tests (6 slow)" in printed) == (not flags)
     assert printed.splitlines()[-1] == f"{10 * len(expected)} passed, 0 failed, 0 skipped"

@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import re
 import socket
 import struct
 import time
@@ -36,8 +37,9 @@ class WatchedBroker:
             self.process.kill()
             raise
         self._read = self._connections = 0
-        self.allowance = MOST_GROWTH
-        self.log()
+        self._peers: set[str] = set()
+        self._earlier_peers: set[str] = set()
+        self.begin_test()
 
     @property
     def pid(self) -> int:
@@ -48,11 +50,21 @@ class WatchedBroker:
     def bootstrap(self) -> str:
         return self.process.bootstrap
 
+    def begin_test(self) -> None:
+        self.allowance = MOST_GROWTH
+        self._earlier_peers |= self._peers
+        self._peers = set()
+        self.log()
+
     def log(self) -> list[str]:
-        """Lines since the last call, but for those that come late."""
+        """Returns the lines since the last call, without late ones, such as those on an earlier test's connections."""
         text = self.process.errors.read_text()
         lines, self._read = text[self._read :].splitlines(), len(text)
-        return [line for line in lines if not any(sign in line for sign in LATE)]
+        return [line for line in lines if not self._is_late(line)]
+
+    def _is_late(self, line: str) -> bool:
+        peers = set(re.findall(r"connection from ([\d.]+:\d+)", line))
+        return any(sign in line for sign in LATE) or bool(peers & self._earlier_peers - self._peers)
 
     def has_told(self, text: str) -> bool:
         return text in self.process.errors.read_text()
@@ -80,7 +92,9 @@ class WatchedBroker:
         """Each from another address: of one the broker tells the same once."""
         self._connections += 1
         own = (f"127.0.0.{self._connections % 250 + 1}", 0)
-        return socket.create_connection(("127.0.0.1", self.process.port), TIMEOUT, source_address=own)
+        connection = socket.create_connection(("127.0.0.1", self.process.port), TIMEOUT, source_address=own)
+        self._peers.add("{}:{}".format(*connection.getsockname()))
+        return connection
 
     def client(self) -> RawClient:
         return RawClient(self.bootstrap)

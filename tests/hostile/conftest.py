@@ -6,7 +6,7 @@ import pytest
 
 from compat_tests.wire.raw_client import RawClient
 from pykbroker.protocol.messages.api_versions import ApiVersionsRequest
-from tests.hostile.broker_process import MOST_GROWTH, WatchedBroker
+from tests.hostile.broker_process import WatchedBroker
 
 OUR_FAULT = ("Traceback", "because of a bug", " failed", "CRITICAL")
 
@@ -28,9 +28,8 @@ def shared_broker(tmp_path_factory: pytest.TempPathFactory) -> Iterator[WatchedB
 def broker(shared_broker: WatchedBroker) -> Iterator[WatchedBroker]:
     """Watches: an old connection and a new one are served afterwards, memory stays, nothing was our fault."""
     broker = shared_broker
-    broker.log()
+    broker.begin_test()
     request = ApiVersionsRequest(client_software_name="witness", client_software_version="1")
-    broker.allowance = MOST_GROWTH
     before = broker.forget_peak()
     with RawClient(broker.bootstrap) as witness:
         assert witness.ask(request, 3).error_code == 0

@@ -37,7 +37,6 @@ def test_lies_in_bodies(key: ApiKey, broker: WatchedBroker) -> None:
                 connection.sendall(frame)
                 connection.settimeout(0)  # answered, refused or waiting: all of it is right, if others go on
     assert broker.is_serving()
-    # Of any API: a first request waits for its handler, and its connection may end during the next test.
     expected = re.compile(r"Closed connection .*: \w+ v\d+")
     others = [text for text in broker.log() if not expected.search(text)]
     assert not others
@@ -69,8 +68,8 @@ def test_a_bomb_of_tagged_fields(count: int, broker: WatchedBroker) -> None:
         write_uvarint(bomb, tag)
         bomb.append(0)
     assert broker.is_closed_by(framed(header(ApiKey.METADATA, 12, tags=bytes(bomb)) + b"\1\0\0\0"))
-    (line,) = broker.log()
-    assert f"tagged fields: {count} elements" in line
+    lines = broker.log()
+    assert [f"tagged fields: {count} elements" in line for line in lines] == [True], lines
 
 
 def test_a_client_id_as_long_as_can_be(broker: WatchedBroker) -> None:

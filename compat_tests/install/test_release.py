@@ -173,8 +173,6 @@ def test_the_compiled_modules_pass_their_unit_tests(compiled_wheel: Path, tmp_pa
         archive.extractall(tmp_path)
     for name in ("tests", "tools", "protocol_specs"):
         shutil.copytree(ROOT / name, tmp_path / name, ignore=shutil.ignore_patterns("__pycache__"))
-    for name in ("pyproject.toml", "conftest.py"):
-        if (ROOT / name).exists():
-            shutil.copy(ROOT / name, tmp_path)
-    files = run_pytest(("-m", "not slow", *TESTS_OF_COMPILED_MODULES), root=tmp_path, modules=COMPILED_MODULES)
+    shutil.copy(environment.SETTINGS, tmp_path)
+    files = run_pytest(TESTS_OF_COMPILED_MODULES, root=tmp_path, modules=COMPILED_MODULES)
     assert [file for file in files if not (file.suffix in (".so", ".pyd") and file.is_relative_to(tmp_path))] == []

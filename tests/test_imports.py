@@ -110,6 +110,7 @@ def test_the_state_of_groups_is_loaded_with_the_first_group(ours: set[str]) -> N
     assert below(ours, "pykbroker.coordinator.group") <= {"service"}
 
 
+@pytest.mark.slow
 def test_share_and_streams_groups_are_loaded_with_the_first_of_them() -> None:
     group = below(modules_of(FIRST_GROUP), "pykbroker.coordinator.group")
     assert {"classic.protocol", "consumer.group"} <= group

@@ -36,6 +36,7 @@ def golden(state: str, folder: Path) -> Path:
     return golden_directory(state, folder)[0]
 
 
+@pytest.mark.slow
 def test_sound(run: Run, tmp_path: Path) -> None:
     code, lines, errors = run(golden("clean", tmp_path), "--deep")
     assert (code, errors) == (0, "")
@@ -65,6 +66,7 @@ def test_torn_logs_are_told_and_are_no_defects(run: Run, tmp_path: Path) -> None
     ]
 
 
+@pytest.mark.slow
 def test_a_defect_is_one_line_with_file_byte_and_offset(run: Run, tmp_path: Path) -> None:
     path = golden("clean", tmp_path)
     flip(path / LOG, 200)
@@ -75,6 +77,7 @@ def test_a_defect_is_one_line_with_file_byte_and_offset(run: Run, tmp_path: Path
     assert len(lines) == 2
 
 
+@pytest.mark.slow
 def test_json_lines(run: Run, tmp_path: Path) -> None:
     path = golden("clean", tmp_path)
     flip(path / LOG, 200)
@@ -103,6 +106,7 @@ def test_nothing_is_changed(run: Run, tmp_path: Path) -> None:
     assert state() == before
 
 
+@pytest.mark.slow
 def test_refused_while_a_broker_runs(run: Run, tmp_path: Path) -> None:
     path = golden("clean", tmp_path)
     with broker(path) as process:

@@ -33,6 +33,7 @@ def run(capsys: pytest.CaptureFixture[str], clean: Path) -> Run:
     return run
 
 
+@pytest.mark.slow
 def test_several_files_in_turn(run: Run) -> None:
     code, lines, errors = run(f"{SEGMENT}.index", f"{SEGMENT}.txnindex", "txn-0/partition.metadata", "--max", 2)
     assert (code, errors) == (0, "")

@@ -138,6 +138,7 @@ def on_terminal(lines: int, **environ: str) -> str:
     return written.decode()
 
 
+@pytest.mark.slow
 def test_a_page_that_is_longer_than_the_screen_comes_by_the_pager(tmp_path: Path) -> None:
     pager = tmp_path / "pager"
     pager.write_text("#!/bin/sh\necho PAGER $1; /bin/cat\n")

@@ -80,6 +80,7 @@ def test_cleaner_threads() -> None:
     )
 
 
+@pytest.mark.slow
 def test_sockets_stay_as_they_were_bound() -> None:
     configs = node(listeners="PLAINTEXT://:9092")
     validate_update(configs, {"listeners": "PLAINTEXT://:9092"}, per_broker=True)

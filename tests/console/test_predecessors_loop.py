@@ -60,6 +60,7 @@ async def test_one_that_still_stops_is_awaited(
     assert 2 < trio.current_time() < 3
 
 
+@pytest.mark.slow
 async def test_a_stranger_is_not_awaited_for_ever(
     tmp_path: Path, holder: subprocess.Popen[str], autojump_clock: trio.testing.MockClock
 ) -> None:

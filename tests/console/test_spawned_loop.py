@@ -57,6 +57,7 @@ def test_other_users_get_neither_command_nor_password(tmp_path):
             assert not file.exists()
 
 
+@pytest.mark.slow
 def test_a_program_on_the_port_of_a_killed_console_is_sent_nothing(tmp_path, monkeypatch):
     monkeypatch.setattr(port_file, "PATIENCE", 0.5)
     silent, _ = port_file.listen(str(tmp_path / "console.sock"))

@@ -79,6 +79,7 @@ def test_a_process_gets_its_arguments_and_its_own_streams(channel: socket.socket
     assert child.errors() == ""
 
 
+@pytest.mark.slow
 def test_how_a_process_ends_is_told(channel: socket.socket) -> None:
     misused = Child(channel, "misused")
     assert misused.end() == 2

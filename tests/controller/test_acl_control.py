@@ -95,6 +95,7 @@ def test_an_acl_of_two_filters_is_removed_once():
     assert len(result.records) == 1
 
 
+@pytest.mark.slow
 def test_too_many_at_once():
     acls = [ORDERS._replace(resource_name=str(number)) for number in range(MAX_RECORDS_PER_USER_OP + 1)]
     with pytest.raises(KafkaError):

@@ -18,6 +18,7 @@ def level(name, number):
     return FeatureLevelRecord(name=name, feature_level=number)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("version", ["4.4.0", "4.3.1"])
 def test_they_are_those_of_kafkas_controller(tmp_path, version):
     data, _ = golden_directory("clean", tmp_path, version)

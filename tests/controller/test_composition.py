@@ -106,6 +106,7 @@ def content(image):
     }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("stops_in_order", [True, False])
 async def test_everything_is_there_again_after_a_stop_and_after_a_kill(tmp_path, stops_in_order):
     expected, producer_ids = None, []
@@ -129,6 +130,7 @@ async def test_everything_is_there_again_after_a_stop_and_after_a_kill(tmp_path,
             expected = content(node.image)
 
 
+@pytest.mark.slow
 async def test_topics_survive_a_snapshot(tmp_path):
     for number in range(12):
         async with running(

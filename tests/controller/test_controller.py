@@ -189,6 +189,7 @@ def test_a_reader_that_asks_when_all_is_durable_does_not_wait(node):
     assert node.controller.submit(answer(1)).done
 
 
+@pytest.mark.slow
 def test_many_records_are_several_batches_and_one_answer(node):
     records = [NoOpRecord() for _ in range(2 * MAX_RECORDS_PER_USER_OP + 1)]
     node.controller.on_write = lambda: None

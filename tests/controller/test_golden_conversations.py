@@ -146,6 +146,7 @@ def batches(name: str, broker: int) -> Iterator[list[Message]]:
                     yield [parse_record(record.value or b"")[0] for record in iterate_records(data, at)]
 
 
+@pytest.mark.slow
 def test_isr_changes_are_written_as_kafka_writes_them() -> None:
     """All four AlterPartition requests of the conversation, each on the image that the real controller had."""
     requests = [each for number in (1, 2) for each in of(DYNAMIC, str(number), ApiKey.ALTER_PARTITION)]

@@ -157,6 +157,7 @@ def recorded():
         yield from map(json.loads, lines)
 
 
+@pytest.mark.slow
 def test_the_real_builder_makes_the_same_of_random_situations():
     for case in recorded():
         before = PartitionImage(

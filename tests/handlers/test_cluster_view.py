@@ -54,6 +54,7 @@ def test_any_broker_is_told_as_controller(cluster: ClusterAsker, cluster_stand: 
     assert {metadata(cluster, []).controller_id for _ in range(64)} == {1, 2}
 
 
+@pytest.mark.slow
 def test_metadata_is_prepared_once_for_each_broker_that_is_told(
     cluster: ClusterAsker, cluster_stand: ClusterStand, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -66,6 +66,7 @@ def test_what_was_on_its_way_when_the_broker_died(sharing: ShareAsker, shared: D
     assert summed(shared.state.summary())[2:] == (3, 0)
 
 
+@pytest.mark.slow
 def test_letters_that_outlive_the_last_member(sharing: ShareAsker, shared: DeadLetters) -> None:
     """Who comes next does not have them written twice."""
     waiting = Waiting(sharing)

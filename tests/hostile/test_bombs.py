@@ -42,6 +42,7 @@ def sealed(batch: bytearray) -> bytes:
     return bytes(batch)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("codec", "build"), KINDS, ids=lambda value: getattr(value, "__name__", ""))
 def test_decompression_bombs(codec: Codec, build: Callable[[], bytes], topic: str, broker: WatchedBroker) -> None:
     """One record of a lying snappy header brings OOM: CVE-2023-34455; max.decompressed.message.bytes in

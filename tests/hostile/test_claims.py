@@ -59,6 +59,7 @@ def test_lies_in_headers(start: bytes, said: str, broker: WatchedBroker) -> None
     assert [line for line in broker.log() if "Closed connection" in line and said in line]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("count", [10_001, 1_000_000])
 def test_a_bomb_of_tagged_fields(count: int, broker: WatchedBroker) -> None:
     """They are all there, unknown and empty; each would cost fifty times what it weighs."""

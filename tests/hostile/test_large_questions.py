@@ -108,6 +108,7 @@ def test_one_broker_described_again_and_again(broker: WatchedBroker) -> None:
     assert sum(len(result.configs) for result in results) < 201_000
 
 
+@pytest.mark.slow
 def test_offsets_of_millions_of_partitions(broker: WatchedBroker) -> None:
     broker.allowance = 110 * MIB  # an 8 MB request; its two million numbers take 91 MiB on Python 3.15
     topics = [OffsetFetchRequestTopic(name="t", partition_indexes=list(range(MOST)))] * 19

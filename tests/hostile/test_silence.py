@@ -36,6 +36,7 @@ async def is_closed(stream: trio.SocketStream) -> bool:
     return False
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "start", [b"", b"\0", b"\0\0", struct.pack(">i", 1000), struct.pack(">i", 1 << 20) + header(ApiKey.PRODUCE, 9)]
 )

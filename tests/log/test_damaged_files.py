@@ -56,6 +56,7 @@ def state(log: UnifiedLog) -> object:
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(6))
 @pytest.mark.parametrize("suffix", SUFFIXES)
 def test_what_is_derived_is_made_anew(suffix: str, seed: int, whole: Path, tmp_path: Path) -> None:

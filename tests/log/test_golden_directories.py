@@ -38,6 +38,7 @@ def opened(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFact
     return GoldenDirectory(state, tmp_path_factory.mktemp(state), version).load()
 
 
+@pytest.mark.slow
 def test_offsets_are_those_served(opened: GoldenDirectory) -> None:
     for tp, log, served in opened.partitions():
         found = (log.log_start_offset, log.high_watermark, log.last_stable_offset)
@@ -148,6 +149,7 @@ def contents(directory: Path) -> dict[str, bytes]:
     }
 
 
+@pytest.mark.slow
 def test_a_clean_directory_is_left_as_it_was(tmp_path: Path) -> None:
     """Loaded and stopped in order: the same names, the same bytes. Only the checkpoints' lines have another order."""
     golden = GoldenDirectory("clean", tmp_path)
@@ -189,6 +191,7 @@ def test_recovery_rebuilds_the_indexes_that_kafka_wrote(tmp_path: Path) -> None:
         assert (golden.path / name).read_bytes() == content, name
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("state", STATES[:2])
 def test_appending_writes_the_files_that_kafka_wrote(state: str, tmp_path: Path) -> None:
     """Each log that was never rewritten, appended batch by batch: segments, indexes, snapshots, epochs."""

@@ -149,6 +149,7 @@ def test_a_damaged_file_is_told(tmp_path: Path) -> None:
         cache_of(tmp_path)
 
 
+@pytest.mark.slow
 @settings(max_examples=100)
 @given(st.lists(st.tuples(st.integers(0, 10), st.integers(0, 20))))
 def test_epochs_and_offsets_always_ascend(assigned: Entries) -> None:

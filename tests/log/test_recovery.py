@@ -47,6 +47,7 @@ def test_an_index_that_was_lost_with_a_transaction_open_before_it_is_rebuilt(tmp
     assert (12, 128, 140, 129) in [tuple(entry) for entry in log.aborted_transactions(128, 144)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("lost", range(1, 30))
 def test_every_whole_batch_survives_a_torn_tail(lost: int, tmp_path: Path) -> None:
     log = open_log(tmp_path / "t-0")
@@ -113,6 +114,7 @@ def test_epochs_that_a_power_cut_damaged_are_taken_from_the_batches(content: byt
     assert recovered.leader_epochs.entries == [(1, 0), (2, 6)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["leader-epoch-checkpoint", "partition.metadata"])
 def test_damage_that_was_removed_stays_away(name: str, tmp_path: Path) -> None:
     """Else a power cut behind a clean stop brings it back."""

@@ -164,6 +164,7 @@ def test_the_size_counts_more_than_what_else_is_wrong_with_records() -> None:
     assert type(refusal(batch, config=bounded)) is InvalidRecord
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("codec", COMPRESSED)
 def test_a_record_that_is_too_large_is_never_in_memory(codec: int) -> None:
     bomb = build_batch([(b"k", bytes(64 << 20), [], NOW)], codec=codec)
@@ -176,6 +177,7 @@ def test_a_record_that_is_too_large_is_never_in_memory(codec: int) -> None:
     assert peak < len(bomb) * 3 + (10 << 20)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("codec", COMPRESSED)
 def test_a_bomb_is_refused_before_it_is_in_memory(codec: int) -> None:
     bomb = build_batch([(b"k", bytes(64 << 20), [], NOW)], codec=codec)

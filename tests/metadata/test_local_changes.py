@@ -87,6 +87,7 @@ def test_a_topic_made_anew_is_deleted_and_made():
     assert found.leaders == {TopicIdPartition(new, "t", 0)}
 
 
+@pytest.mark.slow
 @CALM
 @given(histories())
 def test_at_the_start_everything_here_is_named_once(batches):

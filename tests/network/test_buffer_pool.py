@@ -1,5 +1,7 @@
 """BufferPool: size classes, reuse, trimming."""
 
+import pytest
+
 from pykbroker.network.buffer_pool import LARGEST_KEPT, SMALL, BufferPool, capacity_for
 
 
@@ -30,6 +32,7 @@ def test_odd_and_very_large_buffers_are_not_kept() -> None:
     assert pool.free_bytes == 0
 
 
+@pytest.mark.slow
 def test_what_is_kept_is_bounded() -> None:
     pool = BufferPool()
     for buffer in [pool.take(LARGEST_KEPT) for _ in range(20)]:

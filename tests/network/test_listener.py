@@ -270,6 +270,7 @@ async def test_who_waits_for_the_rate_goes_with_the_listener() -> None:
         assert await client.stream.receive_some() == b""
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not hasattr(select, "epoll"), reason="there is no turn loop")
 async def test_who_comes_faster_than_there_are_turns_waits_outside(monkeypatch: pytest.MonkeyPatch) -> None:
     """Found by a flood of short connections: all were accepted, and who came last waited for minutes."""
@@ -312,6 +313,7 @@ async def test_who_has_gone_before_being_served_leaves_nothing_behind() -> None:
         assert len(server.connections) == server.limits.count == 1
 
 
+@pytest.mark.slow
 async def test_no_file_descriptors_left_is_waited_out(caplog: pytest.LogCaptureFixture) -> None:
     descriptors._tell.cache_clear()
 

@@ -215,6 +215,7 @@ async def test_frames_that_end_with_a_record_or_a_buffer(border):
                     assert await client.receive() == body
 
 
+@pytest.mark.slow
 async def test_thousands_of_small_records_at_once():
     async with secured() as one:
         client = await by_hand(one)
@@ -226,6 +227,7 @@ async def test_thousands_of_small_records_at_once():
     assert answers == b"".join(framed(b"%04d" % number) for number in range(3000))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", [RENEW, RENEW_BOTH])
 async def test_keys_are_renewed(kind):
     async with secured() as one:
@@ -250,6 +252,7 @@ async def test_keys_are_not_renewed_without_end():
         assert one.seen == []
 
 
+@pytest.mark.slow
 async def test_who_comes_again_by_a_ticket_is_the_same(tmp_path):
     """TLS 1.3: no certificate is sent the second time. A broker with other stores takes no ticket of before."""
     alice = sign(name("alice"), authority())

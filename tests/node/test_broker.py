@@ -164,6 +164,7 @@ async def fetched(client: Client, topic: str) -> bytes:
     return bytes(response.responses[0].partitions[0].records)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("controlled", ["true", "false"])
 async def test_what_was_written_is_there_after_a_restart(tmp_path: Path, controlled: str) -> None:
     async with running(tmp_path, controlled_shutdown_enable=controlled) as (broker, client):
@@ -178,6 +179,7 @@ async def test_what_was_written_is_there_after_a_restart(tmp_path: Path, control
         assert b"second" in records
 
 
+@pytest.mark.slow
 async def test_what_an_admin_has_been_answered_is_there_for_everybody(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -288,6 +290,7 @@ async def test_while_it_stops_it_begins_to_follow_nothing(
     assert not (tmp_path / "late-0").exists()
 
 
+@pytest.mark.slow
 async def test_the_topics_of_create_topics_are_there_for_the_first_client(tmp_path: Path) -> None:
     for _ in range(2):
         async with running(tmp_path, create_topics="orders:3:3,log:1:1:compact") as (broker, client):

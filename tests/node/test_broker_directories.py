@@ -52,6 +52,7 @@ def place(broker: Broker) -> LogDirectory:
     return directory
 
 
+@pytest.mark.slow
 async def test_a_replica_moves_and_stays_there(tmp_path: Path, loop_clock: LoopClock) -> None:
     async with running(tmp_path, **two(tmp_path)) as (broker, client):
         await create(client, "t", partitions=2)
@@ -146,6 +147,7 @@ async def leader_of(client: Client, index: int) -> tuple[int, int]:
     return row.error_code, row.leader_id
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("which", ["metadata", "all"])
 async def test_a_broker_stops_without_what_it_cannot_live_without(
     tmp_path: Path, loop_clock: LoopClock, which: str

@@ -119,6 +119,7 @@ async def test_a_broker_of_a_controller_elsewhere(tmp_path: Path) -> None:
     assert ours == theirs[: len(ours)]
 
 
+@pytest.mark.slow
 async def test_it_comes_back_with_what_it_had(tmp_path: Path) -> None:
     port = free_port()
     async with run(ControllerNode(controller_config(tmp_path, port))):
@@ -141,6 +142,7 @@ async def test_the_controllers_versions_are_those_told(tmp_path: Path) -> None:
     assert {key for key in told if API_TABLE[key].forwardable} <= known.keys()
 
 
+@pytest.mark.slow
 async def test_a_static_quorum_becomes_a_dynamic_one(tmp_path: Path) -> None:
     """Its version stands in control records: brokers tell their clients of it all the same (KRaftMetadataCache)."""
     port = free_port()

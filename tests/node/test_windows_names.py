@@ -52,6 +52,7 @@ def refused(monkeypatch):
     return found
 
 
+@pytest.mark.slow
 async def test_such_topics_are_kept_inspected_and_deleted(tmp_path, monkeypatch, capsys, refused):
     monkeypatch.chdir(tmp_path)
     async with running(Path()) as (_, client):

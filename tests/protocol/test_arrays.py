@@ -26,6 +26,7 @@ PAIRS: dict[str, tuple[st.SearchStrategy[Any], Callable[..., None], Callable[...
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", PAIRS)
 @given(data=st.data())
 def test_round_trip(kind: str, data: st.DataObject) -> None:

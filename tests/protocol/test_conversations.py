@@ -59,5 +59,6 @@ def test_each_frame_is_itself_again(name: str) -> None:
     assert exceptions == expected.get(name, {})
 
 
+@pytest.mark.slow
 def test_there_are_all_frames() -> None:
     assert sum(len(frames(name)) for name in NAMES) == FRAMES

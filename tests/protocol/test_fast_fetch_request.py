@@ -143,6 +143,7 @@ def test_a_huge_count_costs_nothing() -> None:
         decode_fetch_request(memoryview(huge), 4)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("version", [11, 12])
 def test_more_partitions_than_anybody_fetches(version: int) -> None:
     for count, fits in ((MAX_ELEMENTS, True), (MAX_ELEMENTS + 1, False)):

@@ -174,6 +174,7 @@ def test_records_are_views_of_the_frame() -> None:
     assert b"xbc" in frame
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("version", [8, 9])
 def test_more_partitions_than_anybody_produces_to(version: int) -> None:
     """A hundred megabytes of partitions without records are ten millions of them."""

@@ -8,6 +8,7 @@ from pykbroker.errors import MalformedFrame
 from pykbroker.protocol.frame import FrameReader, frame
 
 
+@pytest.mark.slow
 @given(st.lists(st.binary(max_size=50), max_size=10), st.data())
 def test_any_pieces(bodies: list[bytes], data: st.DataObject) -> None:
     stream = b"".join(frame(body) for body in bodies)

@@ -38,6 +38,7 @@ def test_golden_lines_agree_with_the_fast_way() -> None:
     assert checked > 20
 
 
+@pytest.mark.slow
 @given(
     st.sampled_from(sorted(API_TABLE)),
     st.data(),

@@ -46,6 +46,7 @@ PAIRS: dict[str, tuple[st.SearchStrategy[Any], Callable[..., None], Callable[...
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", PAIRS)
 @given(data=st.data(), before=st.binary(max_size=3), after=st.binary(max_size=3))
 def test_round_trip(kind: str, data: st.DataObject, before: bytes, after: bytes) -> None:
@@ -62,6 +63,7 @@ def test_round_trip(kind: str, data: st.DataObject, before: bytes, after: bytes)
         assert len(before) <= caught.value.position <= cut
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", PAIRS)
 @given(data=st.binary(max_size=24), pos=st.integers(-3, 30))
 def test_anything_else_is_malformed(kind: str, data: bytes, pos: int) -> None:

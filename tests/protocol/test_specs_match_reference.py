@@ -137,6 +137,7 @@ def assert_same(message: Message, schema: dict[str, Any]) -> None:
     assert spec_fields(message) == kafka_fields(schema), message.name
 
 
+@pytest.mark.slow
 def test_apis(kafka: dict[str, Any], api_files: list[SpecFile]) -> None:
     ours = {api.key: api for spec in api_files for api in spec.apis}
     assert sorted(ours) == sorted(api["key"] for api in kafka["apis"])

@@ -12,6 +12,7 @@ from tests.log.logs import golden_directory
 DIRECTORY = Uuid.parse("OdJgfWOTZ11Ni3htMe_PbA")
 
 
+@pytest.mark.slow
 def test_the_leader_change_of_a_static_quorum_is_kafkas_batch(tmp_path):
     data, _ = golden_directory("clean", tmp_path)
     log = (data / "__cluster_metadata-0" / "00000000000000000000.log").read_bytes()

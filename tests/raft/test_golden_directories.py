@@ -115,6 +115,7 @@ def test_the_image_is_what_the_broker_served(golden):
     assert own == served["broker_configs"]["1"]
 
 
+@pytest.mark.slow
 def test_quotas_credentials_and_acls_too(golden):
     image = image_of(list(open_log(golden.data).load()))
     served = golden.served
@@ -141,6 +142,7 @@ def test_quotas_credentials_and_acls_too(golden):
     assert sorted(acls, key=str) == sorted(served["acls"], key=str)
 
 
+@pytest.mark.slow
 def test_after_a_clean_stop_the_broker_leads_nothing_and_may_lead_everything(tmp_path, version):
     golden = Golden("clean", tmp_path, version)
     image = image_of(list(open_log(golden.data).load()))
@@ -159,6 +161,7 @@ def in_order(value: bytes) -> bytes:
     return frame_record(record, version)
 
 
+@pytest.mark.slow
 def test_each_snapshot_is_the_log_up_to_there(golden):
     """And its records are those that we would write, byte for byte, apart from the order of what has none."""
     found = {each: snapshot.read(str(golden.data / PARTITION / each.file_name)) for each in golden.snapshots}
@@ -174,6 +177,7 @@ def test_each_snapshot_is_the_log_up_to_there(golden):
         )
 
 
+@pytest.mark.slow
 def test_with_and_without_a_snapshot_the_image_is_the_same(golden):
     with_snapshot = image_of(list(open_log(golden.data).load()))
     assert image_of(golden.without_snapshots()) == with_snapshot

@@ -121,6 +121,7 @@ def fetched(
 # What real ones said
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "client", "count"),
     [

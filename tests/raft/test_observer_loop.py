@@ -168,6 +168,7 @@ async def test_a_snapshot_is_written_beside_the_fetches(
     nursery.cancel_scope.cancel()
 
 
+@pytest.mark.slow
 async def test_a_snapshot_that_cannot_be_written_ends_it(
     tmp_path: Path, nursery: trio.Nursery, autojump_clock: trio.testing.MockClock
 ) -> None:

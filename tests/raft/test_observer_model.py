@@ -167,6 +167,7 @@ class Run:
         assert self.stand.settings() == self.quorum.settings(self.quorum.committed)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(SEEDS))
 def test_what_is_published_was_committed_and_all_of_it_comes(tmp_path: Path, seed: int) -> None:
     Run(tmp_path, seed).go()

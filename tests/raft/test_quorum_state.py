@@ -9,6 +9,7 @@ STATIC = QuorumState(leader_id=1, leader_epoch=1, voters=(1,))
 DYNAMIC = QuorumState(leader_id=-1, leader_epoch=7, voted_id=3, voted_directory_id=Uuid(range(16)), version=1)
 
 
+@pytest.mark.slow
 def test_kafkas_file_is_written_byte_for_byte(tmp_path):
     data, _ = golden_directory("clean", tmp_path)
     folder = str(data / "__cluster_metadata-0")

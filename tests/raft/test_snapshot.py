@@ -124,6 +124,7 @@ def test_leftovers_go_and_nothing_else(tmp_path):
     assert sorted(os.listdir(tmp_path)) == sorted(kept)
 
 
+@pytest.mark.slow
 def test_kafkas_own_is_read(tmp_path):
     data, _ = golden_directory("clean", tmp_path)
     path = data / "__cluster_metadata-0" / NAME

@@ -99,6 +99,7 @@ def test_a_session_knows_its_size() -> None:
     assert cache.create(6) != NO_SESSION
 
 
+@pytest.mark.slow
 @given(st.lists(st.tuples(st.sampled_from("cfur"), st.integers(0, 9), st.integers(0, 90)), max_size=60))
 def test_keys_follow_the_sessions(steps: list[tuple[str, int, int]]) -> None:
     cache = Cache(4)

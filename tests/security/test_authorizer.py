@@ -102,6 +102,7 @@ def test_many_changes_are_learned_in_steps_and_none_is_lost():
     assert allowed() == {"a": 0, "b": 10}
 
 
+@pytest.mark.slow
 def test_nothing_is_allowed_between_two_steps_that_is_denied_before_and_after():
     names = [f"t{number}" for number in range(1500)]
     both = {Uuid.random(): acl(name, READ, permission) for permission in (ALLOW, DENY) for name in names}

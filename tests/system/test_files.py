@@ -83,6 +83,7 @@ def test_a_read_only_file_is_deleted(path):
     assert not path.exists()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("ours", "theirs", "code"), [(False, True, 3), (True, False, 3), (True, True, 0)])
 def test_two_processes_have_a_lock_only_if_both_share_it(fd, path, ours, theirs, code):
     program = f"""

@@ -46,12 +46,14 @@ def test_the_terminal_stops_a_broker_in_order_whose_data_lie_in_the_usual_place(
     assert (tmp_path / "pykbroker" / ".kafka_cleanshutdown").exists()
 
 
+@pytest.mark.slow
 def test_a_pipe_gets_every_letter():
     script = f"from pykbroker.cli.main import main; main([{'grüße-你好'!a}])"
     done = subprocess.run([sys.executable, "-c", script], **PIPES, check=True)
     assert "grüße-你好" in done.stderr.decode()
 
 
+@pytest.mark.slow
 def test_a_filter_takes_a_byte_order_mark_and_ends_quietly_without_a_reader():
     line = b'{"api":"ApiVersions","kind":"request","version":0,"hex":""}\r\n'
     with subprocess.Popen([sys.executable, "-m", "pykbroker", "wire", "decode"], bufsize=0, **PIPES) as wire:

@@ -12,6 +12,7 @@ from pykbroker.node.shared_server import BrokerFailure, StartError
 from pykbroker.testing import KafkaBroker
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("brokers", [1, 3])
 @pytest.mark.parametrize("end", [KafkaBroker.stop, KafkaBroker.kill])
 def test_data_and_ports_outlast_the_end_of_all_brokers(brokers, end):
@@ -27,6 +28,7 @@ def test_data_and_ports_outlast_the_end_of_all_brokers(brokers, end):
         assert kafka.bootstrap_servers == address
 
 
+@pytest.mark.slow
 def test_a_restarted_broker_can_take_over_at_once():
     with KafkaBroker(brokers=2) as kafka:
         for count in range(1, 4):
@@ -121,6 +123,7 @@ def test_a_bug_in_the_controller_ends_a_request_under_way(monkeypatch):
             kafka.wait_for_records(kafka.create_topic())
 
 
+@pytest.mark.slow
 def test_a_partition_stays_below_min_isr_when_a_follower_restarts():
     with KafkaBroker(brokers=2) as kafka:
         with pytest.raises(ValueError, match="the leader alone is enough"):

@@ -83,6 +83,7 @@ def test_the_last_release_is_the_broker_as_it_is() -> None:
     assert finalized(one) == finalized(other)
 
 
+@pytest.mark.slow
 def test_too_new_requests_close_the_connection_also_after_a_restart() -> None:
     with KafkaBroker(version="3.6") as kafka:
         for _ in range(2):

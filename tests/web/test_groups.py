@@ -21,6 +21,7 @@ def move(api, name, to):
     api.call("groups/offsets", name=name, offsets=api.get("groups/plan", name=name, to=to)["offsets"])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("asked", "moves"),
     [

@@ -27,6 +27,7 @@ def own_cards(tmp_path, monkeypatch):
     monkeypatch.setenv("PYKBROKER_RUNTIME_DIR", str(tmp_path / "running"))
 
 
+@pytest.mark.slow
 def test_the_usual_port_unless_something_else_wants_it(monkeypatch):
     with socket.create_server(("127.0.0.1", 0)) as other:
         usual = other.getsockname()[1]

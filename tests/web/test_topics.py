@@ -119,6 +119,7 @@ def test_where_groups_stand(cluster, topic):
     assert "internal" in refusal(cluster, "records/produce", topic="__consumer_offsets", key="k", value="v")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "content", "key", "expected"),
     [

@@ -90,6 +90,7 @@ def test_one_client_can_be_recorded_in_full_for_a_time():
     assert [at for at, one in enumerate(flood.lane().entries, 1) if one.is_before_gap] == [300, 1600]
 
 
+@pytest.mark.slow
 def test_clients_that_have_left_make_room_and_go_after_a_while():
     recording = Recording(sessions := set())
     sessions.add(stays := Connection(recording, "stays"))

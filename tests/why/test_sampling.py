@@ -32,6 +32,7 @@ def noted(why):
     return [one.is_busy for _, one in why.journal.entries if isinstance(one, Asked) and one.key == ApiKey.PRODUCE]
 
 
+@pytest.mark.slow
 def test_a_busy_connection_is_sampled_after_each_sweep(kafka):
     why = kafka._call(why_of)
     with Wire(kafka) as wire:
@@ -42,6 +43,7 @@ def test_a_busy_connection_is_sampled_after_each_sweep(kafka):
             kafka.events()
 
 
+@pytest.mark.slow
 def test_a_watcher_gets_every_request_and_the_journal_no_more(kafka):
     async def take(kit):
         return await Tail.of(kit.nodes.any().broker, "a").take()

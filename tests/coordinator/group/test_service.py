@@ -171,6 +171,7 @@ async def test_deleted_topics_take_their_offsets_along(part: int, monkeypatch: p
     assert group.topics == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("release", ["4.3.1", ""])
 @pytest.mark.parametrize("archive", ["clean", "killed", "torn"])
 async def test_the_groups_of_a_real_kafka_are_continued(archive: str, release: str) -> None:

@@ -137,6 +137,7 @@ def test_cold_partitions_get_snapshots() -> None:
     assert len(written(play)) == 6
 
 
+@pytest.mark.slow
 def test_more_snapshots_than_a_batch_holds() -> None:
     play = SharePlay(share_coordinator_cold_partition_snapshot_interval_ms=1)
     play.image.partitions[TOPIC] = 50

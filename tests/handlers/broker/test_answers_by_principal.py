@@ -78,6 +78,7 @@ def test_two_phase_commit_is_allowed_apart(restricted: Restricted) -> None:
         trio.run(init_producer_id.handle, stand, ctx, request)
 
 
+@pytest.mark.slow
 def test_very_many_topics_and_partitions(restricted: Restricted) -> None:
     """They are looked at in turns, to the same end."""
     topic, hidden = restricted.admin.create(), restricted.admin.create()

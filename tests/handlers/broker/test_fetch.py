@@ -264,6 +264,7 @@ def test_a_fetch_of_nothing(asker: Asker) -> None:
     assert asker.ask(empty, 12).responses == []
 
 
+@pytest.mark.slow
 def test_very_many_partitions(asker: Asker) -> None:
     """Too many to be decoded at once."""
     topic = asker.create()

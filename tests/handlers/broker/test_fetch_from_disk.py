@@ -67,6 +67,7 @@ def test_a_thread_looks_for_what_is_old(
     assert disk.by_threads == 2
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_index_known", [False, True])
 def test_a_thread_goes_from_one_large_batch_to_the_next(
     stand: Stand, asker: MemoryAsker, monkeypatch: pytest.MonkeyPatch, is_index_known: bool

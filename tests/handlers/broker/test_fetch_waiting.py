@@ -231,6 +231,7 @@ async def test_a_client_that_goes_leaves_nothing_behind(client: Client, autojump
     assert not client.stand.partition("t").waiters
 
 
+@pytest.mark.slow
 async def test_many_wait_for_one_partition(client: Client, autojump_clock: MockClock) -> None:
     clients = [Client(client.stand, client.topic_id) for _ in range(500)]
     async with trio.open_nursery() as nursery:

@@ -208,6 +208,7 @@ def is_settled(errors: Errors) -> bool:
     return not LATER & {code for code, _ in errors.values()}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("case", CASES, ids=name_of)
 def test_who_may(restricted: Restricted, case: Case) -> None:
     topic = restricted.admin.create()

@@ -83,6 +83,7 @@ def test_offsets_of_some_topics(restricted: Restricted, version: int, is_by_id: 
         assert by_topic(restricted.ask(asks.offset_delete(names, 0), 0).topics) == told
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("version", [9, 10])
 def test_a_commit_for_very_many_partitions(restricted: Restricted, version: int) -> None:
     """It is handled in parts, to the same end."""

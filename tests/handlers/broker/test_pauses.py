@@ -138,6 +138,7 @@ def coordinating() -> tuple[GroupCoordinatorService, Any]:
     return service, broker
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("request_", "version"), OF_GROUPS, ids=named)
 async def test_of_groups(request_: Message, version: int, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(Turn, "SECONDS", 0)
@@ -158,6 +159,7 @@ async def test_of_groups_that_the_client_may_not_see(request_: Message, version:
     assert await turns_of(broker, request_, version) >= PAUSES - 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("request_", "version"), OTHERS, ids=named)
 async def test_of_others(request_: Message, version: int, cluster: ClusterAsker) -> None:
     assert await turns_of(cluster.stand, request_, version) >= PAUSES - 1

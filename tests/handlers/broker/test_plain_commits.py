@@ -91,6 +91,7 @@ def request_of(random: Random, version: int) -> OffsetCommitRequest:
     return OffsetCommitRequest(f"group-{random.randrange(4)}", epoch, now_and_then("m", ""), topics=topics)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(3))
 def test_both_ways_answer_and_write_the_same(tmp_path: Path, seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
     short, general = Broker(tmp_path / "1"), Broker(tmp_path / "2", takes_plain_commits=False)

@@ -36,6 +36,7 @@ def test_records_that_are_repacked(asker: Asker) -> None:
     assert stored[2] == validator.QUICK_REBUILT + 1
 
 
+@pytest.mark.slow
 def test_each_record_that_is_refused_is_named(asker: Asker) -> None:
     topic = asker.create(cleanup_policy="compact")
     records = build_batch([(b"k" if number else None, b"v", [], TIMESTAMP) for number in range(MANY)])
@@ -43,6 +44,7 @@ def test_each_record_that_is_refused_is_named(asker: Asker) -> None:
     assert (row.error_code, [one.batch_index for one in row.record_errors]) == (ErrorCode.INVALID_RECORD, [0])
 
 
+@pytest.mark.slow
 def test_a_producer_that_repeats_itself(asker: Asker) -> None:
     topic = asker.create()
     for _ in range(2):
@@ -53,6 +55,7 @@ def test_a_producer_that_repeats_itself(asker: Asker) -> None:
     }
 
 
+@pytest.mark.slow
 def test_very_many_partitions(asker: Asker, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(Turn, "SECONDS", -1)  # seconds: over after each partition
     topic = asker.create(40)

@@ -56,6 +56,7 @@ def test_what_is_inside_is_executed(wire: Wire, address: bytes) -> None:
     assert wire.node.image.topics.get("t") is not None
 
 
+@pytest.mark.slow
 def test_what_is_inside_may_be_large(wire: Wire) -> None:
     topics = [CreatableTopic(name=f"{number:0100}", num_partitions=1, replication_factor=1) for number in range(400)]
     request = CreateTopicsRequest(topics=topics, timeout_ms=1000, validate_only=True)

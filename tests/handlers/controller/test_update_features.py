@@ -47,6 +47,7 @@ def is_done(response: Any) -> bool:
     return (response.error_code, response.error_message) == (0, None)
 
 
+@pytest.mark.slow
 @pytest.mark.since_4_4
 @pytest.mark.parametrize("version", [0, 1, 2])
 def test_levels_as_they_are(cluster: Asker, version: int) -> None:

@@ -1,5 +1,6 @@
 """The map turned over says of each offset what the map says of its key."""
 
+import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -7,6 +8,7 @@ from pykbroker.log.cleaner.latest_records import LatestRecords
 from pykbroker.log.cleaner.offset_map import OffsetMap
 
 
+@pytest.mark.slow
 @settings(max_examples=100)
 @given(
     st.lists(st.integers(0, 60).map(lambda number: b"%d" % number), max_size=12),

@@ -51,6 +51,7 @@ def damage(path: Path, random: Random) -> None:
     path.write_bytes(data)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(SEEDS))
 @pytest.mark.parametrize("name", NAMES)
 def test_no_record_is_lost(name: str, seed: int, whole: Logs, tmp_path: Path) -> None:

@@ -79,6 +79,7 @@ class TestCleanShutdown:
 
 
 class TestLock:
+    @pytest.mark.slow
     def test_another_process_is_kept_out(self, tmp_path: Path) -> None:
         lock = DirectoryLock(str(tmp_path))
         script = "import sys; from pykbroker.log.directory.log_dir import DirectoryLock; DirectoryLock(sys.argv[1])"

@@ -133,6 +133,7 @@ def test_whoever_still_holds_the_old_log_harms_nobody(stand: Stand) -> None:
     assert all(directory.is_online for directory in stand.manager.directories)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("assigned", [1, 2, None])
 def test_killed_at_any_step(tmp_path: Path, assigned: int | None) -> None:
     """Before the swap the cluster knows the new directory; the others are what an old metadata.version leaves."""

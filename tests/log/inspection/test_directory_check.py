@@ -27,6 +27,7 @@ def test_other_names_are_told(clean: Inspected) -> None:
     ]
 
 
+@pytest.mark.slow
 def test_a_copy_under_way_is_read_too(clean: Inspected) -> None:
     future = clean.path / f"plain-0.{HEX}-future"
     future.mkdir()
@@ -36,11 +37,13 @@ def test_a_copy_under_way_is_read_too(clean: Inspected) -> None:
     assert "torn" in {finding.kind for finding in clean.check()}
 
 
+@pytest.mark.slow
 def test_meta_properties(clean: Inspected) -> None:
     clean.file("meta.properties").unlink()
     assert clean.check().only().kind == "meta.properties"
 
 
+@pytest.mark.slow
 def test_the_clean_shutdown_file_is_of_this_run(clean: Inspected) -> None:
     clean.replace(".kafka_cleanshutdown", "12", "13")
     assert clean.check().only().kind == "clean shutdown"
@@ -48,12 +51,14 @@ def test_the_clean_shutdown_file_is_of_this_run(clean: Inspected) -> None:
     assert clean.check().only().position == 0
 
 
+@pytest.mark.slow
 def test_a_topic_that_the_metadata_log_does_not_know(clean: Inspected) -> None:
     (clean.path / "plain-1").rename(clean.path / "plane-1")
     told = {(finding.kind, Path(finding.path).name) for finding in clean.check().defects}
     assert {("stray", "plane-1"), ("missing", "plain-1")} <= told
 
 
+@pytest.mark.slow
 def test_another_topics_directory(clean: Inspected) -> None:
     other = (clean.path / "empty-0" / "partition.metadata").read_text()
     clean.file("plain-0/partition.metadata").write_text(other)

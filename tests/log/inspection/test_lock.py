@@ -33,6 +33,7 @@ def answer(process: "subprocess.Popen[str]") -> str:
     return process.stdout.readline().strip()
 
 
+@pytest.mark.slow
 def test_refused_while_a_broker_runs(tmp_path: Path) -> None:
     with broker(tmp_path) as process:
         assert answer(process) == "held"
@@ -43,6 +44,7 @@ def test_refused_while_a_broker_runs(tmp_path: Path) -> None:
         pass
 
 
+@pytest.mark.slow
 def test_a_broker_waits_until_it_was_read(tmp_path: Path) -> None:
     (tmp_path / ".lock").touch()
     with ReadLock(str(tmp_path)), broker(tmp_path) as process:

@@ -35,6 +35,7 @@ def test_and_when_it_goes_on_after_a_restart(written: Written) -> None:
     assert written.findings() == []
 
 
+@pytest.mark.slow
 def test_a_log_that_was_not_closed_is_preallocated_and_well(tmp_path: Path) -> None:
     written = Written(tmp_path)
     written.is_clean = False

@@ -32,6 +32,7 @@ def test_flipped_bits(written: Written, suffix: str) -> None:
     assert written.findings() == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("suffix", [".log", ".index", ".timeindex", ".txnindex", ".snapshot"])
 def test_truncations(written: Written, suffix: str) -> None:
     """An offset index that lost whole entries is one that is still right: it is sparse."""

@@ -35,6 +35,7 @@ def test_as_decoded(records: list[tuple[bytes | None, bytes | None, list[tuple[s
     assert [span[START] for span in spans] == [0, *[span[END] for span in spans[:-1]]]
 
 
+@pytest.mark.slow
 @settings(max_examples=50)
 @given(RECORDS, st.data())
 def test_only_the_wanted(

@@ -95,6 +95,7 @@ def _assert_named(inspected: Inspected, path: Path, position: int) -> None:
     assert any(str(path) in line or path.name in line for line in told) or log_start, (path.name, position, told)
 
 
+@pytest.mark.slow
 def test_two_directories_of_one_node(clean: Inspected, tmp_path: Path) -> None:
     """The second is a new one, which the broker did not register yet."""
     other = tmp_path / "other"
@@ -129,6 +130,7 @@ def test_without_the_metadata_log(clean: Inspected) -> None:
     assert clean.check() == []
 
 
+@pytest.mark.slow
 def test_a_missing_quorum_state(clean: Inspected) -> None:
     (clean.path / "__cluster_metadata-0" / "quorum-state").unlink()
     assert clean.check().only().kind == "quorum state"

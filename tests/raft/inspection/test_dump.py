@@ -77,6 +77,7 @@ def test_records_of_coordinators(unpacked: dict[str, Path], files: dict[str, Any
     assert seen
 
 
+@pytest.mark.slow
 def test_indexes_and_producers(unpacked: dict[str, Path], files: dict[str, Any]) -> None:
     for name, content in files.items():
         rows = [row for row in rows_of(unpacked["clean"], name) if row["row"] == "entry"]

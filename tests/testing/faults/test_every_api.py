@@ -67,6 +67,7 @@ def failures(api, **rule):
         return found, {one.error for one in kafka.requests(api) if one.fault}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("api", APIS)
 def test_the_answer_has_the_error(api):
     found, listed = failures(api)

@@ -61,6 +61,7 @@ def test_passwords_are_hidden():
     assert change.body["resources"][0]["configs"] == [{"name": "ssl.key.password", "value": "[hidden]"}]
 
 
+@pytest.mark.slow
 def test_brokers_pass_the_list_and_the_rules():
     with KafkaBroker(brokers=3) as kafka:
         fault = kafka.disconnect("*")

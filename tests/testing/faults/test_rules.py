@@ -107,6 +107,7 @@ def test_hold_until_lifted(kafka, wire, after):
     assert len(kafka.records("a")) == 1
 
 
+@pytest.mark.slow
 def test_the_clock_ends_a_delay(kafka, wire):
     fault = kafka.delay("Produce", 3600)
     wire.send(produce("a"))

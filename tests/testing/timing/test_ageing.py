@@ -56,6 +56,7 @@ def test_searches_by_time_see_the_clients_timestamps(kafka):
             assert (row.offset, row.timestamp) == found
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "settings",
     [{"segment.ms": HOUR}, {"max.compaction.lag.ms": HOUR}, {"segment.ms": 60_000, "min.compaction.lag.ms": HOUR}],
@@ -72,6 +73,7 @@ def test_compaction(kafka, settings):
     assert values(kafka, topic) == [b"second"]
 
 
+@pytest.mark.slow
 def test_deleted_files_go_after_their_delay(kafka):
     async def directory(kit):
         return kit.nodes.any().broker.replicas.find(topic, 0).log.directory
@@ -84,6 +86,7 @@ def test_deleted_files_go_after_their_delay(kafka):
     assert not list(Path(kafka._call(directory)).glob("*.deleted"))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("end", [None, "stop", "kill"])
 def test_the_retry_of_an_idempotent_producer_is_still_recognised(kafka, end):
     topic = kafka.create_topic()

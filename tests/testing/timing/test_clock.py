@@ -54,6 +54,7 @@ def test_time_has_an_end(kafka):
         kafka.clock.advance(days=40_000)
 
 
+@pytest.mark.slow
 @pytest.mark.kafka(settings={"connections.max.idle.ms": 600_000})
 def test_wound_time_is_neither_idleness_nor_a_stall(kafka, caplog):
     topic = kafka.create_topic()
@@ -64,6 +65,7 @@ def test_wound_time_is_neither_idleness_nor_a_stall(kafka, caplog):
     assert not re.search(r"held for \d{7,} ms", caplog.text)
 
 
+@pytest.mark.slow
 def test_a_throttle_ends(kafka):
     topic = kafka.create_topic()
     quota = quotas.EntryData([quotas.EntityData("client-id", "greedy")], [quotas.OpData("producer_byte_rate", 100.0)])

@@ -89,6 +89,7 @@ def members(kafka):
     return kafka._call(client_ids)
 
 
+@pytest.mark.slow
 def test_a_healthy_member_stays(kafka, member):
     kafka.hold(member.HEARTBEAT, client_id="another")
     kafka.hold(member.HEARTBEAT, group="another")
@@ -96,6 +97,7 @@ def test_a_healthy_member_stays(kafka, member):
     assert member.beat() == 0
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("silence", ["gone", "cut off", "held"])
 def test_the_session_of_a_silent_member_ends_on_time(kafka, member, silence):
     if silence == "gone":
@@ -110,6 +112,7 @@ def test_the_session_of_a_silent_member_ends_on_time(kafka, member, silence):
     assert members(kafka) == []
 
 
+@pytest.mark.slow
 def test_a_member_has_real_time_to_find_a_restarted_broker(kafka, member):
     kafka.kill()
     kafka.start()
@@ -117,6 +120,7 @@ def test_a_member_has_real_time_to_find_a_restarted_broker(kafka, member):
     assert members(kafka) == ["a"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("member", [Classic, Consumer, Streams], indirect=True)
 def test_a_rebalance_times_out_only_for_a_member_that_ignores_it(kafka, member):
     assert member.beat() == 0
@@ -137,6 +141,7 @@ def test_a_rebalance_times_out_only_for_a_member_that_ignores_it(kafka, member):
         assert members(kafka) == ["b"]
 
 
+@pytest.mark.slow
 def test_a_rebalance_times_out_for_a_member_whose_sync_is_held(kafka):
     with Classic(kafka, "a") as member:
         assert member.join(syncs=False) == 0

@@ -7,7 +7,7 @@ import pytest
 from tools.bench.floor import ANSWER, bare_server
 from tools.bench.wire import Wire, batch_of, fetch_frame, metadata_frame, produce_frame
 
-pytestmark = pytest.mark.skipif(not hasattr(select, "epoll"), reason="the bare server has no other loop")
+pytestmark = [pytest.mark.slow, pytest.mark.linux]  # the bare server needs epoll
 
 
 def test_the_bare_server_answers() -> None:

@@ -53,6 +53,7 @@ def test_names_and_labels_are_those_of_the_exporters(single):
     assert shapes(scrape(single, headers=BEARER)) == shapes(RECORDED) | late
 
 
+@pytest.mark.slow
 def test_values_are_those_of_the_exporters(single):
     samples = scrape(single, headers=BEARER)
     for one in RECORDED:
@@ -60,6 +61,7 @@ def test_values_are_those_of_the_exporters(single):
             assert samples.values(one.name, **one.labels)[0] == one.value, one
 
 
+@pytest.mark.slow
 def test_requests_connections_groups_and_the_process(single):
     samples = scrape(single, headers=BEARER)
     assert samples.values(REQUESTS, request="Produce") == [11]

@@ -79,6 +79,7 @@ def ragged(request, tmp_path_factory):
     return logs, sorted(rows)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("oldest_first", [False, True])
 @pytest.mark.parametrize(("key", "limit", "work"), [(None, 17, STEP), (b"k1", 5, STEP), (b"k1", 50, 1)])
 def test_steps_give_every_record_once(ragged, oldest_first, key, limit, work):
@@ -91,6 +92,7 @@ def test_steps_give_every_record_once(ragged, oldest_first, key, limit, work):
         assert found == (expected if oldest_first else expected[::-1])
 
 
+@pytest.mark.slow
 def test_the_formats_before_batches(tmp_path):
     for number, line in enumerate(LINES):
         data = bytes.fromhex(line["hex"])

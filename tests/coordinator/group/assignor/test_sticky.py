@@ -73,6 +73,7 @@ def test_everything_once_evenly_and_no_active_task_moves_without_need() -> None:
         }
 
 
+@pytest.mark.slow
 def test_whatever_the_members_claim() -> None:
     """One task claimed by many, active and standby, or gone; each has one owner, and one replica."""
     for seed in range(200):

@@ -46,6 +46,7 @@ def loaded(shard: GroupShard) -> set[str]:
     return {name for name, kind in found.items() if kind is not None}
 
 
+@pytest.mark.slow
 def test_classic_groups_load_no_other() -> None:
     done = subprocess.run(
         [sys.executable, "-c", LOADED_FOR_CLASSIC_GROUPS], capture_output=True, text=True, timeout=60, check=False

@@ -145,6 +145,7 @@ def test_replayed_offsets_keep_their_age() -> None:
     play << after(0.9 * DAY) >> committed(1) << after(0.2 * DAY) >> committed(None)
 
 
+@pytest.mark.slow
 def test_nothing_expires_while_consumed() -> None:
     play = GroupPlay()
     play << consumers_of_t("a") << commit("a", 1) << commit("a", 2, topic="u")
@@ -165,6 +166,7 @@ def test_nothing_expires_in_a_rebalance() -> None:
     assert play.shard.expire_offsets().records == []
 
 
+@pytest.mark.slow
 def test_the_retention_of_a_group_begins_when_it_becomes_empty() -> None:
     play = GroupPlay()
     play << consumers_of_t("a") << commit("a", 1) >> commit_answered("a") << keeps_its_session("a", 6) << leave("a")

@@ -66,7 +66,7 @@ def install() -> None:
     if PYTHON.exists() and stamp.exists() and stamp.read_text(encoding="utf-8") == wanted:
         return
     print(f"installing into {VENV}", flush=True)
-    venv.create(VENV, with_pip=True, clear=False)
+    venv.create(VENV, with_pip=True, symlinks=os.name != "nt")  # as `python -m venv` does
     if install_aiokafka_without_extensions() or pip_install("-r", PINS):
         sys.exit("installing failed: see pip's message above; a package index must be reachable")
     # Without an index: what the exact versions lack is an error, and not fetched in today's version.

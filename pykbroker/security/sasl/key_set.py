@@ -26,8 +26,8 @@ LOG = logging.getLogger(__name__)
 URL: Final = "sasl.oauthbearer.jwks.endpoint.url"
 ALLOWED: Final = "org.apache.kafka.sasl.oauthbearer.allowed.urls"
 _LARGEST: Final = 1024 * 1024  # bytes
-_PATIENCE: Final = 10.0  # seconds that an answer may take
-_PATIENCE_AT_START: Final = 2.0  # seconds that the node waits for the first keys before it goes on without
+_RESPONSE_TIMEOUT: Final = 10.0  # seconds that an answer may take
+_STARTUP_TIMEOUT: Final = 2.0  # seconds that the node waits for the first keys before it goes on without
 # Seconds between two looks for keys that tokens name and nobody knows.
 _LEAST_PAUSE: Final = 1.0
 
@@ -137,7 +137,7 @@ class HttpKeySet:
         heard = threading.Event()
         arguments = weakref.ref(self), self._wake, heard
         threading.Thread(target=_keep_fresh, args=arguments, name=f"keys of {url}", daemon=True).start()
-        if not heard.wait(_PATIENCE_AT_START):
+        if not heard.wait(_STARTUP_TIMEOUT):
             LOG.warning("%s=%s does not answer: signed tokens are refused until it does", URL, url)
         elif not self._keys:
             raise ConfigError(f"{URL}={url}: {self._refusal}")
@@ -165,7 +165,7 @@ class HttpKeySet:
 
     def _load(self) -> list[Key]:
         try:
-            with urlopen(self.url, timeout=_PATIENCE) as answer:
+            with urlopen(self.url, timeout=_RESPONSE_TIMEOUT) as answer:
                 return parse_keys(answer.read(_LARGEST))
         except HTTPError as error:
             error.close()  # it holds the connection

@@ -220,7 +220,7 @@ def test_a_provider_that_is_not_there(provider):
 
 def test_a_silent_provider_holds_up_no_start(provider, monkeypatch, caplog):
     """Its keys count as soon as they come."""
-    monkeypatch.setattr(key_set_module, "_PATIENCE_AT_START", 0.01)
+    monkeypatch.setattr(key_set_module, "_STARTUP_TIMEOUT", 0.01)
     provider.may_answer.clear()
     settings = listener(provider.url)
     assert log_in(settings, signed(now=NOW)) is None

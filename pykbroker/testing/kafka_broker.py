@@ -6,6 +6,7 @@ from typing import Any, Self
 from pykbroker.testing.aio import awaitable
 from pykbroker.testing.face.breaking import AsyncBreaking, Breaking
 from pykbroker.testing.face.brokers import AsyncBrokers, Brokers
+from pykbroker.testing.face.filling import AsyncFilling, Filling
 from pykbroker.testing.face.looking import AsyncLooking, Looking
 from pykbroker.testing.face.timing import AsyncTiming, Timing
 from pykbroker.testing.face.waiting import AsyncWaiting, Waiting
@@ -15,7 +16,7 @@ from pykbroker.testing.options import Options, as_texts
 from pykbroker.testing.thread_link import ThreadLink
 
 
-class KafkaBroker(Brokers, Looking, Waiting, Breaking, Timing):
+class KafkaBroker(Brokers, Looking, Filling, Waiting, Breaking, Timing):
     """Starts with start() or `with`, ends with close(): then nothing of it is left."""
 
     def __init__(
@@ -75,7 +76,7 @@ class KafkaBroker(Brokers, Looking, Waiting, Breaking, Timing):
         return AsyncKafkaBroker(self)
 
 
-class AsyncKafkaBroker(AsyncBrokers, AsyncLooking, AsyncWaiting, AsyncBreaking, AsyncTiming):
+class AsyncKafkaBroker(AsyncBrokers, AsyncLooking, AsyncFilling, AsyncWaiting, AsyncBreaking, AsyncTiming):
     """KafkaBroker.aio: has each of its methods."""
 
     _waiting: KafkaBroker

@@ -20,6 +20,7 @@ VERBS: dict[str, dict[str, tuple[str, ...]]] = {
     },
     "groups": {"list": ("trend",), "describe": (), "reset": ("to", "partition", "dry_run"), "delete": ()},
 }
+_CODECS = ("gzip", "snappy", "lz4", "zstd")
 _TOPICS = """\
   pykbroker topics                 all topics, and who reads them
   pykbroker topics orders          one topic: partitions, its own configs, who writes and reads
@@ -88,7 +89,7 @@ def produce(arguments: list[str]) -> int:
     key("-K", dest="separator", type=values.separator, help="each line is a key, this separator and a value")
     add("-H", "--header", type=values.header, action="append", metavar="NAME=VALUE", help="a header for all records")
     add("-p", "--partition", type=values.number, metavar="N", help="default: by the key, as Java's producer chooses")
-    add("-z", "--compression", type=str.lower, choices=("gzip", "snappy", "lz4", "zstd"), help="default: none")
+    add("-z", "--compression", type=str.lower, choices=_CODECS, help="default: none")
     add("-Z", "--tombstones", action="store_true", help="with -K: write empty values as null, to delete their keys")
     add("--input", type=str.lower, choices=("lines", "jsonl", "json", "csv"), help="default: by the file's name")
     add("-P", "-t", action="store_true", help=SUPPRESS)  # kcat's habit; the topic follows as a plain word
@@ -141,6 +142,7 @@ def load(arguments: list[str]) -> int:
     add("file", metavar="FILE", help="- is standard input")
     add("topic", nargs="?", type=values.name, metavar="TOPIC", help="default: the topic that was saved")
     add("--now", action="store_true", help="give the records the present time, so that retention starts anew")
+    add("-z", "--compression", type=str.lower, choices=_CODECS, help="compress the batches (default: only if needed)")
     return _run(parser, "saving:load", parser.parse_in_any_order(arguments))
 
 

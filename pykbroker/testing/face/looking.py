@@ -12,7 +12,6 @@ from pykbroker.testing.inside.topics import Topic
 from pykbroker.testing.link import Face
 from pykbroker.testing.options import as_texts
 from pykbroker.testing.record import NewRecord, Record, as_bytes
-from pykbroker.testing.tables import read_table
 from pykbroker.why.event import Event
 
 
@@ -49,12 +48,6 @@ class Looking(Face):
         pairs = headers.items() if isinstance(headers, Mapping) else headers or ()
         raw = [(name, as_bytes(content)) for name, content in pairs]
         return self._call(writer.produce, topic, as_bytes(value), as_bytes(key), raw, partition, timestamp)
-
-    def fill(self, topic: str, file: str | PathLike[str], key: str | None = None) -> int:
-        """Writes a record for each row of a file of JSON lines or CSV, and returns their number.
-
-        `key`: the field that is the key. Raises OSError, KafkaError; ValueError before anything is written."""
-        return self._call(writer.fill, topic, read_table(Path(file), key))
 
     def copy(self, source: str, target: str) -> int:
         """Fills the topic `target` with the records of `source`, and returns their number. Raises KafkaError."""
@@ -97,7 +90,6 @@ class AsyncLooking(AsyncFace):
     topics = awaitable(Looking.topics)
     describe_topic = awaitable(Looking.describe_topic)
     produce = awaitable(Looking.produce)
-    fill = awaitable(Looking.fill)
     copy = awaitable(Looking.copy)
     save = awaitable(Looking.save)
     load = awaitable(Looking.load)

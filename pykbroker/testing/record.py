@@ -27,13 +27,16 @@ class Record(NamedTuple):
 
 
 class NewRecord(NamedTuple):
-    """A record to write; the kit chooses a partition and a timestamp that are None."""
+    """A record to write; the kit chooses a partition and a timestamp that are None.
+
+    `line` is the record's line in its file. It is only used in error messages."""
 
     value: bytes | None = None
     key: bytes | None = None
     headers: list[tuple[str, bytes | None]] | None = None
     partition: int | None = None
     timestamp: int | None = None
+    line: int | None = None
 
     @classmethod
     def of(cls, record: Record) -> "NewRecord":

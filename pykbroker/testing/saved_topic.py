@@ -10,6 +10,7 @@ from pykbroker.testing.record import NewRecord
 from pykbroker.testing.tables import Row, json_lines, lines_in
 
 FORMAT = "pykbroker topic 1"
+_FIELDS = ("value", "key", "headers", "partition", "timestamp")
 
 
 class SavedTopic(NamedTuple):
@@ -31,7 +32,7 @@ def head_line(name: str, partitions: int, settings: dict[str, str]) -> str:
 
 
 def record_line(record: NewRecord) -> str:
-    return json_line(record._asdict())
+    return json_line({name: getattr(record, name) for name in _FIELDS})
 
 
 def json_line(fields: dict[str, Any]) -> str:
@@ -65,7 +66,7 @@ def stream(lines: Iterable[str]) -> tuple[SavedTopic, Iterator[NewRecord]]:
 
 def _record(row: Row) -> NewRecord:
     try:
-        value, key, headers, partition, timestamp = NewRecord(**row.value)
+        value, key, headers, partition, timestamp, _ = NewRecord(**row.value)
         pairs = [(name.encode().decode(), _bytes(text)) for name, text in headers or ()]
         return NewRecord(_bytes(value), _bytes(key), pairs, _number(partition), _number(timestamp))
     except (TypeError, KeyError, ValueError, AttributeError):

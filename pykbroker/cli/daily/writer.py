@@ -61,7 +61,7 @@ class Writer:
             raise
 
     def _send(self, record: NewRecord) -> None:
-        value, key, headers, partition, timestamp = record
+        value, key, headers, partition, timestamp, _ = record
         if self._error or self._waiting_bytes > _WINDOW_BYTES:
             self._flush()
         if key is None and "compact" in self.configs.get("cleanup.policy", ""):

@@ -1,7 +1,9 @@
 """Positions in a partition as people type them: start, end, 1200, -10, 5m, 14:00, 2026-03-01T14:00."""
 
 import re
-from datetime import datetime, timedelta, timezone
+import time
+from collections.abc import Callable, Sequence
+from datetime import UTC, datetime, timedelta, timezone
 from decimal import Decimal
 from typing import Literal, NamedTuple
 
@@ -18,6 +20,16 @@ _UNITS = {word: size for size, words in _MILLISECONDS.items() for word in words.
 _SPAN = r"([0-9]{1,15}(?:\.[0-9]{1,9})?) ?([a-z]+) ?"
 _NUMBER = r"(-?)([0-9]{1,18}|[0-9]{1,3}(?:[,_][0-9]{3}){1,5})"
 _CLOCK = r"(?:(today|yesterday) ?)?(?:([0-9]{1,2}):([0-9]{2})(?::([0-9]{2}))? ?(am|pm)?)?"
+_DAY = 86_400
+
+# Each entry is a time in seconds since 1970, and the UTC offset from then on.
+OffsetChanges = Sequence[tuple[int, int]]
+# Returns the UTC offset at a time in seconds since 1970.
+Zone = Callable[[float], int]
+
+
+class _ClockChangeError(ValueError):
+    """A local time is skipped or repeated, as when daylight saving time begins or ends."""
 
 
 class Position(NamedTuple):
@@ -32,8 +44,13 @@ class Position(NamedTuple):
         return max(start, min(wanted, end))
 
 
-def parse(text: str, now: float, utc_offset: int | None) -> Position:
-    """`now`: seconds since 1970. `utc_offset`: seconds east of UTC; None for this machine's zone. Raises ValueError."""
+def parse(text: str, now: float, utc_offset: int | None, changes: OffsetChanges = ()) -> Position:
+    """Reads a position. Raises ValueError, also for a local time that is skipped or repeated.
+
+    `now` is in seconds since 1970. `utc_offset` is in seconds east of UTC and applies until the first of `changes`.
+    If it is None, this machine's time zone applies.
+    """
+    zone = _zone(utc_offset, changes)
     word = " ".join(text.lower().replace("\N{MINUS SIGN}", "-").split())
     if word in ("start", "beginning", "earliest", "oldest"):
         return Position("start")
@@ -46,9 +63,10 @@ def parse(text: str, now: float, utc_offset: int | None) -> Position:
     word = word.removeprefix("@")
     if (age := milliseconds(word.removeprefix("-").removesuffix(" ago"))) is not None:
         return Position("time", max(0, round(now * 1000) - age))
-    zone = None if utc_offset is None else timezone(timedelta(seconds=utc_offset))
     try:
-        return Position("time", max(0, round(_moment(word, datetime.fromtimestamp(now, zone)).timestamp() * 1000)))
+        return Position("time", max(0, round(_moment(word, now, zone).timestamp() * 1000)))
+    except _ClockChangeError:
+        raise
     except (ValueError, OverflowError, OSError):
         raise ValueError(f"{text!r} is not a position: give {FORMS}") from None
 
@@ -64,15 +82,55 @@ def milliseconds(text: str) -> int | None:
     return int(sum(Decimal(number) * _UNITS[unit] for number, unit in spans))
 
 
-def _moment(word: str, now: datetime) -> datetime:
-    """A time of day that is still to come means yesterday's. Raises ValueError."""
+def _zone(utc_offset: int | None, changes: OffsetChanges) -> Zone:
+    if utc_offset is None:
+        return lambda seconds: time.localtime(max(0, seconds)).tm_gmtoff
+    if any(abs(offset) >= _DAY for _, offset in [(0, utc_offset), *changes]):
+        raise ValueError("utc_offset must be less than a day, in seconds")
+    newest_first = sorted(changes, reverse=True)
+    return lambda seconds: next((offset for since, offset in newest_first if since <= seconds), utc_offset)
+
+
+def _moment(word: str, now: float, zone: Zone) -> datetime:
+    """Returns the time with its UTC offset. A time of day that is still to come means yesterday's."""
     clock = re.fullmatch(_CLOCK, word)
-    if not (word and clock):
-        moment = datetime.fromisoformat(word.upper().replace(" UTC", "Z"))
-        return moment if moment.tzinfo else moment.replace(tzinfo=now.tzinfo)
+    if word and clock:
+        local, has_time = _time_of_day(clock, now, zone), clock[2] is not None
+    else:
+        if re.match(r"[0-9w-]+\+", word):  # fromisoformat() would read this UTC offset as the time of day
+            raise ValueError(word)
+        local, has_time = datetime.fromisoformat(word.upper().replace(" UTC", "Z")), len(word) > len("2026-03-01")
+        if local.tzinfo:
+            return local
+    readings = _readings(local, zone)
+    valid = _valid(readings, zone)
+    if len(valid) == 1:
+        return valid[0]
+    if not has_time:  # the day has a first moment even if the clocks change at midnight
+        return valid[0] if valid else readings[-1]
+    problem = "occurs twice, because the clocks go back" if valid else "does not exist, because the clocks go forward"
+    choices = " or ".join(reading.isoformat() for reading in readings)
+    raise _ClockChangeError(f"{local} {problem}. Give the UTC offset too: {choices}")
+
+
+def _time_of_day(clock: re.Match[str], now: float, zone: Zone) -> datetime:
     day, *figures, half = clock.groups()
     hour, minute, second = (int(figure or 0) for figure in figures)
     if half and hour <= 12:
         hour = hour % 12 + (12 if half == "pm" else 0)
-    moment = now.replace(hour=hour, minute=minute, second=second, microsecond=0)
-    return moment - timedelta(days=1) if day == "yesterday" or (moment > now and not day) else moment
+    local_now = datetime.fromtimestamp(now + zone(now), UTC).replace(tzinfo=None)
+    local = local_now.replace(hour=hour, minute=minute, second=second, microsecond=0)
+    # After the clocks have gone back, a later time of day may have passed once already.
+    has_passed = local <= local_now or any(at.timestamp() <= now for at in _valid(_readings(local, zone), zone))
+    return local - timedelta(days=1) if day == "yesterday" or not (day or has_passed) else local
+
+
+def _readings(local: datetime, zone: Zone) -> list[datetime]:
+    """Returns a local time with each UTC offset that the zone has around it, the earliest first."""
+    seconds = local.replace(tzinfo=UTC).timestamp()
+    offsets = {zone(seconds + shift) for shift in (-_DAY, 0, _DAY)}
+    return sorted(local.replace(tzinfo=timezone(timedelta(seconds=offset))) for offset in offsets)
+
+
+def _valid(readings: list[datetime], zone: Zone) -> list[datetime]:
+    return [reading for reading in readings if reading.utcoffset() == timedelta(seconds=zone(reading.timestamp()))]

@@ -25,7 +25,6 @@ from pykbroker.why import words
 Partitions = dict[tuple[str, int], Partition]
 _COMMIT_BY_NAME = 9  # later versions of OffsetCommit take topic ids
 _MOST_PARTITIONS = 2000
-_DAY = 86_400
 
 
 class OffsetMove(NamedTuple):
@@ -137,15 +136,21 @@ async def _targets(site: Site, partitions: Partitions, to: moments.Position) -> 
 
 @endpoint("GET", "/api/groups/plan")
 async def plan_offsets(
-    site: Site, name: str, to: str, topic: str = "", partition: int | None = None, utc_offset: int = 0
+    site: Site,
+    name: str,
+    to: str,
+    topic: str = "",
+    partition: int | None = None,
+    utc_offset: int = 0,
+    utc_offset_changes: moments.OffsetChanges = (),
 ) -> OffsetPlan:
     """What a group would read again or skip if its offsets were set, in one topic or all that it reads.
 
     `to`: start, end, an offset (1200), the last records of each partition (-10), an age (5m), a time (14:00) or a date.
-    `utc_offset`: of that time, in seconds east of UTC."""
-    if abs(utc_offset) >= _DAY:
-        raise ValueError("utc_offset is in seconds, and less than a day")
-    position, group = moments.parse(to, time.time(), utc_offset), await find(site, name, fresh=True)
+    `utc_offset`: of that time, in seconds east of UTC. For a zone with daylight saving time, `utc_offset_changes` lists
+    pairs of a time in seconds since 1970 and the UTC offset from then on."""
+    position = moments.parse(to, time.time(), utc_offset, utc_offset_changes)
+    group = await find(site, name, fresh=True)
     topics = [topic.strip()] if topic.strip() else list(group.rates)
     partitions = await _partitions(site, dict.fromkeys(topics, None if partition is None else [partition]))
     plan = OffsetPlan([], {})

@@ -5,6 +5,7 @@ from functools import partial
 from typing import NamedTuple
 
 from pykbroker.config.sources.text_file import decode
+from pykbroker.moments import OffsetChanges
 from pykbroker.pending import in_thread
 from pykbroker.testing import saved_topic
 from pykbroker.testing.record import NewRecord
@@ -19,7 +20,6 @@ from pykbroker.web.probing.probe import Absent
 
 _MOST_RECORDS = 500
 _QUICK_STEP = 6 << 20
-_DAY = 86_400
 
 
 class SavedPart(NamedTuple):
@@ -49,12 +49,14 @@ async def find_records(
     quick: bool = False,
     schema: str = "",
     key_schema: str = "",
+    utc_offset_changes: OffsetChanges = (),
 ) -> Step:
     """One step of a search for records, from the newest on. It changes nothing.
 
     `key` must be the whole key. `text` may stand in the bytes of key, value or headers, in any case.
     The search covers each partition from `low` to before `high`. Without `low` it starts `at` an offset, -10, 5m,
-    14:00 or a date, in the zone `utc_offset` seconds east of UTC.
+    14:00 or a date, in the zone `utc_offset` seconds east of UTC. For a zone with daylight saving time,
+    `utc_offset_changes` lists pairs of a time in seconds since 1970 and the UTC offset from then on.
 
     A step does bounded work, a tenth of it if `quick`, and so may end with fewer than `limit` records. To go on, pass
     the answer's `low` as `high`; with `oldest_first`, its `high` as `low`.
@@ -63,7 +65,8 @@ async def find_records(
     """
     if not (1 <= limit <= _MOST_RECORDS and 0 <= cut <= LARGEST):
         raise ValueError(f"limit must be from 1 to {_MOST_RECORDS}, and cut from 0 to {LARGEST}")
-    search = Search(topic, partition, key, text, _moment(at, utc_offset), low, high, oldest_first, limit, cut)
+    moment = _moment(at, utc_offset, utc_offset_changes)
+    search = Search(topic, partition, key, text, moment, low, high, oldest_first, limit, cut)
     found = await step(site, search._replace(work=_QUICK_STEP if quick else STEP))
     return found._replace(records=await _with_avro(site, found.records, key_schema, schema))
 
@@ -89,15 +92,17 @@ async def save_records(
     utc_offset: int = 0,
     low: dict[int, int] | None = None,
     high: dict[int, int] | None = None,
+    utc_offset_changes: OffsetChanges = (),
 ) -> SavedPart:
     """A part of a file for `pykbroker load`, with the committed records that /api/records/find would find."""
-    search = Search(topic, partition, key, text, _moment(at, utc_offset), low, high)
+    search = Search(topic, partition, key, text, _moment(at, utc_offset, utc_offset_changes), low, high)
     found = await step(site, search._replace(oldest_first=True, limit=_MOST_RECORDS))
     _need_leaders(found)
     records = [one for one in found.records if one.transaction in (None, "committed")]
     head = await _head(site, topic) if low is None else ""
     lines = await in_thread(lambda: "".join(map(_line, records)))
-    return SavedPart(head + lines, len(records), found.high, high or found.end, found.left)
+    end = "" if found.left else saved_topic.END_LINE
+    return SavedPart(head + lines + end, len(records), found.high, high or found.end, found.left)
 
 
 @endpoint("POST", "/api/records/check_schema")
@@ -108,10 +113,8 @@ async def check_schema(_: Site, content: bytes) -> str:
     return text
 
 
-def _moment(at: str, utc_offset: int) -> tuple[str, float, int] | None:
-    if abs(utc_offset) >= _DAY:
-        raise ValueError("utc_offset must be less than a day, in seconds")
-    return (at, time.time(), utc_offset) if at.strip() else None
+def _moment(at: str, utc_offset: int, changes: OffsetChanges) -> tuple[str, float, int, OffsetChanges] | None:
+    return (at, time.time(), utc_offset, changes) if at.strip() else None
 
 
 def _need_leaders(found: Step) -> None:

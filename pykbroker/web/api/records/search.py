@@ -5,14 +5,13 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from pykbroker.log.unified_log import UnifiedLog
-from pykbroker.moments import Position, parse
+from pykbroker.moments import OffsetChanges, Position, parse
 from pykbroker.pending import Turn
 from pykbroker.web.api.endpoint import Site
 from pykbroker.web.api.records.sieve import Sieve, Wanted
-from pykbroker.web.api.records.walk import FoundRecord, Mark, Walk
+from pykbroker.web.api.records.walk import WHOLE, FoundRecord, Mark, Walk
 from pykbroker.web.probing.probe import Absent, Inside, probe
 
-WHOLE = 2**31  # as `cut`
 STEP = 64 << 20  # in the sieve's measure of work
 _ANSWER = 1 << 20  # bytes of records after which a step ends
 
@@ -23,13 +22,13 @@ class NoSuchTopic(LookupError):
 
 
 class Search(NamedTuple):
-    """`at`: the arguments of moments.parse."""
+    """`at`: the arguments of moments.parse()."""
 
     topic: str
     partition: int | None = None
     key: bytes | None = None
     text: str = ""
-    at: tuple[str, float, int | None] | None = None
+    at: tuple[str, float, int, OffsetChanges] | None = None
     low: dict[int, int] | None = None
     high: dict[int, int] | None = None
     oldest_first: bool = False

@@ -9,7 +9,7 @@ function scaled(value, units) {
   return `${rough(value / size)} ${unit}`;
 }
 
-export const number = (value) => (value == null ? "–" : whole.format(value));
+export const number = (value) => (value == null ? "–" : whole.format(value.digits ?? value)); // see long.js
 export const about = (value) => (value < 1e6 ? number(value) : scaled(value, [[1e6, "million"], [1e9, "billion"]]));
 export const count = (value, one, many = `${one}s`) => `${about(value)} ${value === 1 ? one : many}`;
 export const rate = (perSecond) => (perSecond == null ? "–" : `${rough(perSecond)}/s`);
@@ -17,12 +17,25 @@ export const bytes = (value) => scaled(value, [[1, "B"], [1e3, "kB"], [1e6, "MB"
 export const duration = (ms) => scaled(ms, [[1, "ms"], [1e3, "s"], [6e4, "min"], [36e5, "h"], [864e5, "d"]]);
 export const ago = (ms) => (Date.now() - ms < 10_000 ? "now" : `${duration(Date.now() - ms)} ago`);
 
-// Local time, with the date unless that is today.
+// Whether the local time occurs twice, because the clocks go back.
+function isRepeated(ms) {
+  const offsetAt = (shift) => 6e4 * new Date(ms + shift).getTimezoneOffset();
+  const change = offsetAt(864e5) - offsetAt(-864e5);
+  return change > 0 && offsetAt(change) !== offsetAt(-change);
+}
+
+function utcOffset(at) {
+  const minutes = Math.abs(at.getTimezoneOffset());
+  return `${at.getTimezoneOffset() > 0 ? "-" : "+"}${pad(Math.floor(minutes / 60))}:${pad(minutes % 60)}`;
+}
+
+// Local time, with the date unless that is today. A repeated time has its date and its UTC offset.
 export function clock(ms, { exact = false } = {}) {
   const at = new Date(ms);
   if (ms < 0 || Number.isNaN(at.getTime())) return String(ms);
   const isToday = at.toDateString() === new Date().toDateString();
-  const day = isToday ? "" : `${at.getFullYear()}-${pad(at.getMonth() + 1)}-${pad(at.getDate())} `;
+  const offset = isRepeated(ms) ? utcOffset(at) : "";
+  const day = isToday && !offset ? "" : `${at.getFullYear()}-${pad(at.getMonth() + 1)}-${pad(at.getDate())} `;
   const time = `${pad(at.getHours())}:${pad(at.getMinutes())}:${pad(at.getSeconds())}`;
-  return day + time + (exact ? `.${pad(at.getMilliseconds(), 3)}` : "");
+  return day + time + (exact ? `.${pad(at.getMilliseconds(), 3)}` : "") + offset;
 }

@@ -4,6 +4,7 @@ import { post } from "../../lib/api.js";
 import { h, show } from "../../lib/dom.js";
 import { count, number } from "../../lib/format.js";
 import { dialog, field, table, toast } from "../../lib/parts.js";
+import { zoneFor } from "../../lib/typed.js";
 
 const FORMS = "start, end, an age (10 min), a time (14:00), a date, an offset (1200), or each partition's last (-10)";
 const TYPING_PAUSE = 250;
@@ -23,7 +24,7 @@ export function setOffsets(view, { summary: { name, topics, members } }) {
 
   async function preview() {
     const [edit, values] = [edits, Object.fromEntries(new FormData(box.querySelector("form")))];
-    const asked = { name, ...values, to: values.to || " ", utc_offset: -60 * new Date().getTimezoneOffset() };
+    const asked = { name, ...values, to: values.to || " ", ...zoneFor(values.to) };
     const answer = await view.get("groups/plan", asked).catch((error) => ({ error }));
     if (edit !== edits) return;
     plan = answer.error ? null : answer;

@@ -1,6 +1,7 @@
 // One page of a topic's records, which covers the offsets from `low` to before `high` of each partition.
 
 import { post } from "../../lib/api.js";
+import { numberOf, zoneFor } from "../../lib/typed.js";
 
 const ROWS = 50;
 
@@ -17,8 +18,7 @@ export class Finder {
 
   get question() {
     const { name: topic, key, text, at, partition } = this.#view.query;
-    const utc_offset = -60 * new Date().getTimezoneOffset();
-    return { topic, key, text: text?.trim(), at: at?.trim(), utc_offset, partition: partition && Number(partition) };
+    return { topic, key, text, at: at?.trim(), ...(at && zoneFor(at)), partition: numberOf(partition) };
   }
 
   get schemas() {

@@ -59,7 +59,7 @@ def test_a_client_suffers_a_fault_and_recovers(page, cluster):
     page.goto(f"{cluster.url}/#faults")
     page.get_by_label("API").fill("prodce")
     page.get_by_label("Error", exact=True).fill("policy violation")
-    page.get_by_label("Client id").fill(" <b>till ")
+    page.get_by_label("Client id").fill("<b>till")
     press(page, "Switch on")
     expect(page.get_by_text("did you mean Produce?")).to_be_visible()
     page.get_by_label("API").fill("produce")

@@ -14,7 +14,7 @@ async function open() {
   const { token, ...query } = Object.fromEntries(new URLSearchParams(search));
   const name = Object.hasOwn(TITLES, given) ? given : "now";
   if (token) {
-    keepToken(token);
+    keepToken(token.replaceAll(" ", "+")); // a token has no spaces, but URLSearchParams reads "+" as one
     history.replaceState(null, "", href(name, query));
   }
   document.querySelectorAll("dialog").forEach((box) => box.close());

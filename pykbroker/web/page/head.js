@@ -33,17 +33,14 @@ export function showHead(view) {
   header.querySelector("[aria-current]")?.scrollIntoView({ block: "nearest", inline: "center" });
   view.every(3, async () => {
     try {
-      const [about, events, faults] = await Promise.all([
-        view.get("about"),
-        getEvents(view),
-        view.get("faults"),
-        // Every view keeps the recording alive, so that a link to a client finds its conversation.
-        post("wire/record", {}, view.signal),
-      ]);
+      const [about, events, faults] = await Promise.all([view.get("about"), getEvents(view), view.get("faults")]);
       servers = about.bootstrap_servers;
       problems = events.filter(isProblem).length;
       show(trouble, notices(about, faults));
       draw(view);
+      // Every view keeps the recording alive, so that a link to a client finds its conversation.
+      // This comes last: behind a proxy, a POST without the token gets 403, which would hide the token form.
+      await post("wire/record", {}, view.signal);
     } catch (error) {
       if (error.status === 401) show(trouble, tokenForm(view));
       else if (error.status === 0) show(trouble, h("p", error.message));
@@ -102,7 +99,7 @@ async function copy() {
 
 function find(event) {
   event.preventDefault();
-  location.hash = href("find", { match: event.currentTarget.elements.match.value.trim() });
+  location.hash = href("find", { match: event.currentTarget.elements.match.value });
   event.currentTarget.reset();
 }
 

@@ -1,5 +1,7 @@
 // Calls of the HTTP API. A failure is an Error with the broker's message and the `status`.
 
+import { parseJson } from "./long.js";
+
 export const keepToken = (token) => sessionStorage.setItem("token", token);
 
 // Leaves out what is null or empty.
@@ -17,15 +19,17 @@ export async function request(path, options = {}) {
   });
   if (response.ok) return response;
   const isOurs = response.headers.get("Content-Type") === "application/json";
-  throw failure(isOurs ? (await response.json()).message : `HTTP status ${response.status}`, response.status);
+  const ofProxy = `A proxy in front of pykbroker responded with HTTP status ${response.status}. See the proxy's log.`;
+  throw failure(isOurs ? (await response.json()).message : ofProxy, response.status);
 }
 
 export async function get(path, parameters, signal) {
-  return (await request(path + queryOf(parameters), { signal })).json();
+  return resultOf(await request(path + queryOf(parameters), { signal }));
 }
 
 export async function post(path, body = {}, signal) {
-  return (await request(path, { method: "POST", body: JSON.stringify(body), signal })).json();
+  return resultOf(await request(path, { method: "POST", body: JSON.stringify(body), signal }));
 }
 
+const resultOf = async (response) => parseJson(await response.text());
 const failure = (message, status) => Object.assign(new Error(message), { status });

@@ -4,6 +4,7 @@ import { post } from "../lib/api.js";
 import { h } from "../lib/dom.js";
 import { count, number } from "../lib/format.js";
 import { button, dialog, empty, field, table, toast } from "../lib/parts.js";
+import { numberOf } from "../lib/typed.js";
 
 const RULE = ["topic", "group", "client_id", "times"];
 // kind: [title, needed fields, further fields, what clients see]
@@ -121,7 +122,9 @@ async function submit(view, event) {
   event.preventDefault();
   const fault = {};
   for (const [name, text] of new FormData(event.currentTarget)) {
-    if (text.trim()) fault[name] = ["seconds", "times", "broker"].includes(name) ? Number(text) : text.trim();
+    // Spaces may be part of a group's name or a client id, but not of the other values.
+    const value = ["group", "client_id"].includes(name) ? text : text.trim();
+    if (value) fault[name] = ["seconds", "times", "broker"].includes(name) ? numberOf(value) : value;
   }
   if (fault.kind !== "full_disk") return switchOn(view, fault);
   const which = fault.broker == null ? "Every broker" : `Broker ${fault.broker}`;

@@ -5,34 +5,45 @@ from collections.abc import Awaitable, Callable
 from contextlib import aclosing, suppress
 from http import HTTPStatus
 from time import monotonic
-from typing import Any, TypeVar
+from typing import Any, NoReturn, TypeVar
 
 import h11
 import trio
 
-from pykbroker.web.messages import Refusal, Request, Response
+from pykbroker.web.messages import STREAM, STREAM_COMMENT, Refusal, Request, Response
 
 T = TypeVar("T")
 MAX_BODY = 16 * 2**20
 PATIENCE = 60.0  # seconds for a whole request to come, and for an answer or one chunk of a stream to be taken
 _LINGER = 2.0
 _CHUNK = 2**16
+_PROBE_DELAY = 1.0  # seconds; most responses are ready sooner, and then arrive in one piece
+_RESET_CHECK_INTERVAL = 0.1
+_FIRST_BYTE = b"H"  # of every response
 _ALWAYS = (("Cache-Control", "no-store"), ("X-Content-Type-Options", "nosniff"), ("X-Frame-Options", "DENY"))
 
 
 class Connection:
-    """`check` sees a request before its body is read, and may raise Refusal."""
+    """Serves the requests of one client.
+
+    `check` sees a request before its body is read, and may raise Refusal. `streams` limits the event streams of a port.
+    """
 
     def __init__(
         self,
         client: trio.socket.SocketType,
         check: Callable[[Request], None],
         answer: Callable[[Request], Awaitable[Response]],
+        streams: trio.CapacityLimiter,
     ) -> None:
         self._socket = client
         self._check = check
         self._answer = answer
+        self._streams = streams
         self._http = h11.Connection(h11.SERVER)
+        self._sending = trio.Lock()
+        self._sent_early = 0  # bytes of the next response
+        self._is_streaming = False
         self._wants_body = True
 
     async def serve(self) -> None:
@@ -79,20 +90,56 @@ class Connection:
             nursery.start_soon(self._watch_client, nursery.cancel_scope)
             response = await self._answer(request)
             try:
-                await self._respond(response)
+                await (self._stream(response) if response.content_type == STREAM else self._respond(response))
             except OSError:
                 self._http.send_failed()
             nursery.cancel_scope.cancel()
 
     async def _watch_client(self, answering: trio.CancelScope) -> None:
-        """Cancels the answer when the client goes, or sends too much ahead."""
+        """Cancels the response when the client closes the connection, or sends too much ahead."""
         ahead = len(self._http.trailing_data[0])
         with suppress(OSError):
             while ahead <= MAX_BODY and (data := await self._socket.recv(_CHUNK)):
                 ahead += len(data)
                 self._http.receive_data(data)
+            if ahead <= MAX_BODY:
+                await self._wait_for_reset()
         self._http.send_failed()
         answering.cancel()
+
+    async def _wait_for_reset(self) -> NoReturn:
+        """Raises OSError if a client that has stopped sending does not read either.
+
+        A half-closed and a closed socket look the same until they get data: the closed one resets the connection.
+        So this sends something that does not change the response.
+        """
+        if not self._is_streaming:
+            await trio.sleep(_PROBE_DELAY)
+        async with self._sending:
+            if self._http.our_state is h11.SEND_RESPONSE:
+                await self._write(_FIRST_BYTE)
+                self._sent_early = len(_FIRST_BYTE)
+            elif self._is_streaming and self._wants_body and self._http.our_state is h11.SEND_BODY:
+                await self._write(self._http.send(h11.Data(STREAM_COMMENT)) or b"")
+        while True:
+            await trio.sleep(_RESET_CHECK_INTERVAL)
+            async with self._sending:
+                await self._socket.send(b"")
+
+    async def _stream(self, response: Response) -> None:
+        try:
+            self._streams.acquire_nowait()
+        except trio.WouldBlock:
+            problem = f"{self._streams.total_tokens} event streams are open, which is the limit"
+            await self._respond(Refusal(503, f"{problem}. Close one, or poll GET /api/events").response)
+            return
+        self._is_streaming = True
+        try:
+            # Without this header, nginx holds events back until its buffer is full.
+            await self._respond(response._replace(headers=(*response.headers, ("X-Accel-Buffering", "no"))))
+        finally:
+            self._is_streaming = False
+            self._streams.release()
 
     async def _respond(self, response: Response) -> None:
         status, body = response.status, response.body
@@ -120,8 +167,13 @@ class Connection:
             pass
 
     async def _send(self, event: h11.Event) -> None:
-        await trio.lowlevel.checkpoint_if_cancelled()
-        left = memoryview(self._http.send(event) or b"")
+        async with self._sending:
+            await trio.lowlevel.checkpoint_if_cancelled()  # the client may have gone meanwhile
+            sent_early, self._sent_early = self._sent_early, 0
+            await self._write((self._http.send(event) or b"")[sent_early:])
+
+    async def _write(self, data: bytes) -> None:
+        left = memoryview(data)
         deadline = monotonic() + PATIENCE
         while left:
             left = left[await _before(deadline, self._socket.send, left) :]

@@ -7,20 +7,28 @@ from pykbroker.web.messages import JSON, Refusal, Request
 from pykbroker.web.port import is_loopback
 
 # These tell nothing of the data, and neither an address bar nor a health check sends a token.
-_PUBLIC = re.compile(r"/|/page/[\w/.-]+|/health|/ready")
+_PUBLIC = re.compile(r"/+(|page/[\w/.-]+|health|ready)")
+_SCRIPT = re.compile(r"/+page/[\w/-]+\.js")
 
 
 def check(token: str | None, request: Request) -> None:
     """Needs no body. Raises Refusal."""
     headers = request.headers
     host = headers.get("host", "").lower()
-    if "origin" in headers and headers["origin"].lower() not in (f"http://{host}", f"https://{host}"):
-        raise Refusal(403, "a web page of another origin may not call pykbroker")
-    if request.method in ("GET", "HEAD") and _PUBLIC.fullmatch(request.path):
+    scheme, _, given = headers.get("authorization", "").partition(" ")
+    is_bearer = scheme.lower() == "bearer"
+    has_token = token is not None and is_bearer and compare_digest(given.strip().encode(), token.encode())
+    only_reads = request.method in ("GET", "HEAD")
+    # A proxy may rewrite Host, so that the page's own Origin looks foreign. Its calls are then recognized by the token.
+    # Browsers send Origin for scripts too, but never the token.
+    is_exempt = has_token or (token is not None and only_reads and _SCRIPT.fullmatch(request.path))
+    if not is_exempt and "origin" in headers and headers["origin"].lower() not in (f"http://{host}", f"https://{host}"):
+        advice = "Behind a proxy, start pykbroker with --http-token and send the token"
+        raise Refusal(403, f"a web page of another origin may not call pykbroker. {advice}")
+    if only_reads and _PUBLIC.fullmatch(request.path):
         return
     if token is not None:
-        scheme, _, given = headers.get("authorization", "").partition(" ")
-        if scheme.lower() != "bearer" or not compare_digest(given.strip().encode(), token.encode()):
+        if not has_token:
             advice = "send the header Authorization: Bearer TOKEN, with --http-token or what `pykbroker open` tells"
             raise Refusal(401, advice, (("WWW-Authenticate", "Bearer"),))
     # A foreign page can point its own name at this machine, and then has the same origin.

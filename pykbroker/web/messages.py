@@ -1,12 +1,15 @@
 """What routes get and give."""
 
 import json
-import math
 from collections.abc import AsyncGenerator, Awaitable, Callable, Mapping
 from http import HTTPStatus
 from typing import Any, NamedTuple
 
+from pykbroker.serde import json_text
+
 JSON = "application/json"
+STREAM = "text/event-stream"
+STREAM_COMMENT = b":\n\n"  # readers of server-sent events ignore it
 Headers = tuple[tuple[str, str], ...]
 
 
@@ -43,16 +46,10 @@ class Request(NamedTuple):
     def json(self) -> Any:
         """An empty body and null mean no arguments. Raises Refusal."""
         try:
-            value = json.loads(self.body, parse_constant=_finite, parse_float=_finite) if self.body.strip() else None
+            value = json_text.loads(self.body) if self.body.strip() else None
         except (ValueError, RecursionError) as error:
             raise Refusal(400, f"the body is not JSON in UTF-8: {error}") from None
         return {} if value is None else value
-
-
-def _finite(text: str) -> float:
-    if not math.isfinite(number := float(text)):
-        raise ValueError(f"{text:.40} is not a finite number")
-    return number
 
 
 class Route(NamedTuple):

@@ -22,7 +22,8 @@ if TYPE_CHECKING:
     from pykbroker.config.broker_config import BrokerConfig
 
 LOG = logging.getLogger("pykbroker.http")
-MAX_CONNECTIONS = 128  # further clients wait in the backlog
+MAX_CONNECTIONS = 384  # further clients wait in the backlog
+MAX_STREAMS = 128  # event streams never end, so they may take only a part of the connections
 _PAUSE = 5.0  # seconds after a failure
 # Runs an operation, with its arguments, on the brokers that the command line has started.
 Target = Callable[[Callable[..., Awaitable[Any]], dict[str, Any]], Awaitable[Any]]

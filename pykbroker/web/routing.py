@@ -9,14 +9,15 @@ import trio
 from pykbroker.web import guard
 from pykbroker.web.connection import Connection
 from pykbroker.web.messages import Refusal, Request, Response, Route
-from pykbroker.web.port import LOG
+from pykbroker.web.port import LOG, MAX_STREAMS
 
 Serve = Callable[[trio.socket.SocketType], Awaitable[None]]
 
 
 def server(token: str | None, routes: Sequence[Route]) -> Serve:
-    """The function that serves one client."""
-    return lambda client: Connection(client, partial(guard.check, token), partial(_answer, routes)).serve()
+    """Returns the function that serves one client."""
+    streams = trio.CapacityLimiter(MAX_STREAMS)
+    return lambda client: Connection(client, partial(guard.check, token), partial(_answer, routes), streams).serve()
 
 
 async def _answer(routes: Sequence[Route], request: Request) -> Response:

@@ -1,52 +1,87 @@
 """Streams, limits, and callers that go."""
 
+import re
 import socket
 import threading
+from functools import partial
 
 import pytest
 import trio
+from trio.testing import wait_all_tasks_blocked
 
 from pykbroker.web import connection
 from pykbroker.web.fresh_kits import FreshKits, KitOptions
-from pykbroker.web.messages import Response
+from pykbroker.web.messages import STREAM, Response
 
 GET = b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n"
 CHUNKED = b"POST / HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\n"
 
 
-async def talk(sent, answer, until=None):
+async def talk(sent, answer, until=None, *, half_closes=False):
     """What the client has read when it goes; returns only after the server has ended too."""
 
     async def serve(accepted):
         with trio.socket.from_stdlib_socket(accepted) as server:
-            await connection.Connection(server, lambda _: None, answer).serve()
+            await connection.Connection(server, lambda _: None, answer, trio.CapacityLimiter(1)).serve()
 
     got = b""
     with socket.create_server(("127.0.0.1", 0)) as listener, trio.fail_after(30):
         async with trio.open_nursery() as nursery, await trio.open_tcp_stream(*listener.getsockname()) as client:
             nursery.start_soon(serve, listener.accept()[0])
             await client.send_all(sent)
+            if half_closes:
+                await client.send_eof()
             while (until is None or until not in got) and (more := await client.receive_some()):
                 got += more
     return got
 
 
+@pytest.mark.slow
 def test_a_stream_flows_until_its_caller_goes():
     async def chunks():
         yield b"first"
         await trio.sleep_forever()
 
     async def answer(_):
-        return Response(200, chunks())
+        return Response(200, chunks(), STREAM)
 
     assert b"5\r\nfirst" in trio.run(talk, GET, answer, b"first")
 
 
-def test_a_wait_ends_when_its_caller_goes():
+@pytest.mark.slow
+def test_a_wait_ends_when_its_caller_goes(monkeypatch):
+    monkeypatch.setattr(connection, "_PROBE_DELAY", 0)
+
     async def answer(_):
         await trio.sleep_forever()
 
     assert trio.run(talk, GET, answer, b"") == b""
+
+
+@pytest.mark.parametrize(("sent", "count"), [(GET, 1), (GET * 3, 3), (b"GET / HTTP/1.0\r\n\r\n", 1)])
+@pytest.mark.parametrize("probe_delay", [0, 1000])
+def test_a_half_closed_client_gets_its_responses(monkeypatch, sent, count, probe_delay):
+    monkeypatch.setattr(connection, "_PROBE_DELAY", probe_delay)
+
+    async def answer(_):
+        await wait_all_tasks_blocked()
+        return Response(200, b"tea")
+
+    received = trio.run(partial(talk, sent, answer, half_closes=True))
+    assert re.fullmatch(rb"(HTTP/1.1 200 OK\r\n(.+\r\n)+\r\ntea){%d}" % count, received)
+
+
+def test_a_half_closed_client_gets_the_events_of_a_stream():
+    async def chunks():
+        for chunk in b"data: 1\n\n", b"data: 2\n\n":
+            await wait_all_tasks_blocked()
+            yield chunk
+
+    async def answer(_):
+        return Response(200, chunks(), STREAM)
+
+    received = trio.run(partial(talk, b"GET / HTTP/1.0\r\n\r\n", answer, half_closes=True))
+    assert received.replace(b":\n\n", b"").endswith(b"\r\n\r\ndata: 1\n\ndata: 2\n\n")
 
 
 def test_a_silent_client_is_closed(monkeypatch):

@@ -4,11 +4,13 @@ import os
 import socket
 import subprocess
 import sys
-from contextlib import closing
+from contextlib import ExitStack, closing
+from time import monotonic
 
 import pytest
 
 from pykbroker.cli import http_port, serve
+from pykbroker.web.port import MAX_STREAMS
 from tests.web.served import COMMAND, served
 
 
@@ -84,3 +86,29 @@ def test_other_machines_need_a_chosen_token():
     command = [*COMMAND, "--http-host", "0.0.0.0"]
     done = subprocess.run(command, capture_output=True, text=True, timeout=40, env=environment)
     assert (done.returncode, "give --http-token" in done.stderr) == (2, True), done.stderr
+
+
+@pytest.mark.slow
+def test_open_streams_leave_room_for_other_requests():
+    def status(connection, path):
+        connection.request("GET", path)
+        return connection.getresponse().status
+
+    with served() as api, ExitStack() as stack:
+        streams = [stack.enter_context(api.connect()) for _ in range(MAX_STREAMS + 1)]
+        responses = []  # a response that is garbage collected closes its stream
+        for stream in streams:
+            stream.request("GET", "/api/events/stream")
+            responses.append(stack.enter_context(stream.getresponse()))
+        assert [response.status for response in responses] == [200] * MAX_STREAMS + [503]
+        for path in "/health", "/metrics", "/api/about":
+            with api.connect() as connection:
+                assert status(connection, path) == 200
+        responses[0].close()
+        streams[0].close()
+        deadline = monotonic() + 60
+        while True:
+            with api.connect() as connection:
+                if status(connection, "/api/events/stream") == 200:
+                    break
+            assert monotonic() < deadline, "a closed stream still counts"

@@ -12,7 +12,14 @@ BROWSERS = ("chromium", "chromium-browser", "google-chrome")
 TOOLCHAINS = {"java": ("java", "javac", "keytool", "mvn"), "go": ("go",), "node": ("node", "npm")}
 MARKERS = (*TOOLCHAINS, "browser", "root", "windows", "program")
 # CI installs the package if the program is missing.
-DEBIAN_PACKAGES = {"chromium": "chromium", "zsh": "zsh", "fish": "fish", "kcat": "kcat", "ip": "iproute2"}
+DEBIAN_PACKAGES = {
+    "chromium": "chromium",
+    "zsh": "zsh",
+    "fish": "fish",
+    "kcat": "kcat",
+    "ip": "iproute2",
+    "nginx": "nginx",
+}
 
 
 def browser() -> str | None:

@@ -11,15 +11,14 @@ from urllib.parse import parse_qsl
 import trio
 
 from pykbroker.console.merging import Merger, Told
-from pykbroker.web.messages import Refusal, Request, Response, Route, json_response
+from pykbroker.web.messages import STREAM, STREAM_COMMENT, Refusal, Request, Response, Route, json_response
 from pykbroker.web.telling.question import Question, Report, Source
 from pykbroker.web.telling.report import report
-from pykbroker.web.telling.standing import standing, topics_of
+from pykbroker.web.telling.standing import similar_names, standing, topics_of
 
 if TYPE_CHECKING:
     from pykbroker.testing.inside.kit import Kit
 
-STREAM = "text/event-stream"
 _LEVELS = ("error", "warning", "info")
 # A stream asks its brokers again and again, so it outlives their restarts and a slow reader holds nothing up.
 _PAUSE = 0.25
@@ -93,7 +92,8 @@ async def _why(source: Source, request: Request) -> Response:
             reports = await source(Question(name=name, topics=topics))
         events, about = standing(name, reports, events)
     absent = [one["broker"] for one in reports if not one["serves"]]
-    return json_response({"events": events, "about": about, "absent_brokers": absent})
+    similar = similar_names(name, reports)
+    return json_response({"events": events, "about": about, "absent_brokers": absent, "similar": similar})
 
 
 async def _stream(source: Source, request: Request) -> Response:
@@ -108,7 +108,7 @@ async def _follow(source: Source, question: Question, reports: list[Report]) -> 
     sent_at = monotonic()
     while True:
         if (chunk := b"".join(_messages(news, reports))) or monotonic() - sent_at > _KEEP_ALIVE:
-            yield chunk or b":\n\n"
+            yield chunk or STREAM_COMMENT
             sent_at = monotonic()
         await trio.sleep(_PAUSE)
         try:

@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from contextlib import ExitStack
 from typing import TYPE_CHECKING
 
+from pykbroker.capture.escaping import escape_text
 from pykbroker.cli.output import as_json, run_quietly
 from pykbroker.cli.parser import Parser
 from pykbroker.cli.progress import Progress
@@ -79,7 +80,8 @@ class _Printer:
 
     def show(self, finding: "Finding") -> None:
         self._progress.clear()
-        print(as_json({**finding._asdict(), "severity": finding.severity.value}) if self._is_json else finding)
+        fields = {**finding._asdict(), "severity": finding.severity.value}
+        print(as_json(fields) if self._is_json else escape_text(str(finding)))
 
     def take(self, path: str, batch: "FoundBatch") -> None:
         self._progress.add(batch.size)

@@ -6,6 +6,7 @@ The broker writes them anew at each start and removes them at one without these 
 
 import json
 import os
+import re
 import struct
 from hashlib import sha256
 from typing import TYPE_CHECKING, Final
@@ -22,6 +23,7 @@ JAVA: Final = "client.properties"
 KAFKA_PYTHON: Final = "kafka-python.json"
 CONFLUENT: Final = "confluent-kafka.json"
 LIBRDKAFKA: Final = "librdkafka.conf"
+_MAX_KCAT_LINE_BYTES: Final = 510
 
 
 def write_all(secured: "Secured", addresses: str) -> list[str]:
@@ -33,9 +35,12 @@ def write_all(secured: "Secured", addresses: str) -> list[str]:
         JAVA: "".join(f"{name}={_property(value)}\n" for name, value in _java(secured, addresses).items()),
         KAFKA_PYTHON: json.dumps(kafka_python(secured, addresses), indent=2) + "\n",
         CONFLUENT: json.dumps(for_librdkafka, indent=2) + "\n",
-        LIBRDKAFKA: "".join(f"{name}={value}\n" for name, value in for_librdkafka.items()),
     }
     own, sums, changed = _own(secured.directory), "", []
+    if _suits_kcat(secured, addresses):
+        texts[LIBRDKAFKA] = "".join(f"{name}={value}\n" for name, value in for_librdkafka.items())
+    elif LIBRDKAFKA in own:
+        os.unlink(os.path.join(secured.directory, LIBRDKAFKA))
     for name, text in texts.items():
         content = text.encode()
         if name not in own and _content(secured.directory, name) not in (None, content):
@@ -45,6 +50,31 @@ def write_all(secured: "Secured", addresses: str) -> list[str]:
         sums += f"{sha256(content).hexdigest()}  {name}\n"
     write(os.path.join(secured.directory, CLIENT_FILES), sums.encode())
     return changed
+
+
+def _suits_kcat(secured: "Secured", addresses: str) -> bool:
+    """Returns whether kcat would read the credentials from a file unchanged. Its format has no way to quote."""
+    return not any(
+        "\\:" in value or "\\=" in value or len(f"{name}={value}".encode()) > _MAX_KCAT_LINE_BYTES
+        for name, value in librdkafka(secured, addresses).items()
+        if name.startswith("sasl.")
+    )
+
+
+def limitations(secured: "Secured", addresses: str) -> list[str]:
+    """Returns a warning for each client that cannot use the first user's name or password in the usual way."""
+    warnings = []
+    if not _suits_kcat(secured, addresses):
+        warnings.append(
+            f"{LIBRDKAFKA} was not written, because kcat misreads a user name or password that contains \\: or \\= "
+            f"or is very long. Choose another, or give kcat the settings of {CONFLUENT} with -X."
+        )
+    if not secured.has_tls and kafka_python(secured, addresses).get("sasl_mechanism") == "PLAIN":
+        warnings.append(
+            f"{KAFKA_PYTHON} uses PLAIN, which sends the password unencrypted, because kafka-python cannot use SCRAM "
+            "with a comma or an equals sign in the user name. Choose another name, or add --tls."
+        )
+    return warnings
 
 
 def remove_own(directory: str) -> list[str]:
@@ -88,11 +118,12 @@ def to_paste(secured: "Secured", addresses: str) -> list[str]:
     first = next(iter(secured.users), None)
     needs = " and ".join(filter(None, ["TLS" if secured.has_tls else "", first and f"a login, here that of {first}"]))
     bootstrap = addresses.partition(",")[0]
+    kcat = [f"kcat             kcat -F {shown(path(LIBRDKAFKA))} -L"] if _suits_kcat(secured, addresses) else []
     return [
         f"clients need {needs}; to paste:",
         f"kafka-python     {python('kafka', 'KafkaProducer(**', KAFKA_PYTHON)}",
         f"confluent-kafka  {python('confluent_kafka', 'Producer(', CONFLUENT)}",
-        f"kcat             kcat -F {shown(path(LIBRDKAFKA))} -L",
+        *kcat,
         f"Java             kafka-topics.sh --bootstrap-server {bootstrap} --command-config {shown(path(JAVA))} --list",
     ]
 
@@ -129,6 +160,8 @@ def kafka_python(secured: "Secured", addresses: str, user: str | None = None) ->
         result["ssl_cafile"] = authority
     if login := _login(secured, user):
         result |= zip(("sasl_mechanism", "sasl_plain_username", "sasl_plain_password"), login, strict=True)
+        if re.search("[,=]", login[1]):  # kafka-python does not escape them as SCRAM requires
+            result["sasl_mechanism"] = "PLAIN"
     return result
 
 

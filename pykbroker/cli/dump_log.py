@@ -6,6 +6,7 @@ from argparse import ArgumentParser, BooleanOptionalAction, Namespace
 from collections.abc import Iterator, Sequence
 from typing import Any
 
+from pykbroker.capture.escaping import escape_text
 from pykbroker.cli.output import as_json, run_quietly
 from pykbroker.cli.parser import Parser
 from pykbroker.system.paths import native
@@ -61,7 +62,7 @@ def _dump(path: str, options: Namespace) -> int:
     try:
         code = 0
         for row in _rows(path, options):
-            print(as_json({"file": path, **row}) if options.json else as_text(row))
+            print(as_json({"file": path, **row}) if options.json else escape_text(as_text(row)))
             code |= row["row"] == DAMAGE
     except OSError as error:
         return _complain(path, error.strerror or str(error))
@@ -85,7 +86,7 @@ def _rows(path: str, options: Namespace) -> Iterator[Row]:
 
 def _complain(path: str, message: str) -> int:
     sys.stdout.flush()
-    print(f"pykbroker dump-log: {path}: {message}", file=sys.stderr)
+    print(escape_text(f"pykbroker dump-log: {path}: {message}"), file=sys.stderr)
     return 1
 
 

@@ -7,6 +7,7 @@ import sys
 from collections.abc import Callable
 from typing import Any, TextIO
 
+from pykbroker.capture.escaping import escape_json
 from pykbroker.system import terminal
 
 INTERRUPTED = 130
@@ -42,5 +43,5 @@ def goes_to_file() -> bool:
 
 
 def as_json(row: Any) -> str:
-    """One line. A single value is fine too."""
-    return _encode(row)
+    """Returns any JSON value as one line that is safe to print on a terminal."""
+    return escape_json(_encode(row))

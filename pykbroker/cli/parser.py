@@ -2,12 +2,16 @@
 
 import os
 from argparse import ArgumentParser, Namespace, RawDescriptionHelpFormatter
+from functools import partial
 from typing import Any, NoReturn
 
+from pykbroker.capture.escaping import escape_text
 from pykbroker.cli.main import COMPLETING
 
 MISUSED = 2
 _UNKNOWN = "unrecognized arguments: "
+# Marks an argument after "--". No command line can contain this character.
+_POSITIONAL = "\0"
 
 
 class Parser(ArgumentParser):
@@ -17,8 +21,17 @@ class Parser(ArgumentParser):
         super().__init__(prog=prog, description=description, epilog=epilog, formatter_class=RawDescriptionHelpFormatter)
 
     def parse_in_any_order(self, arguments: list[str]) -> Namespace:
-        """Options may stand between plain words. For that argparse hides the words a while, also from completion."""
-        return self.parse_args(arguments) if COMPLETING in os.environ else self.parse_intermixed_args(arguments)
+        """Parses options between positional arguments too. Everything after "--" is a positional argument."""
+        if COMPLETING in os.environ:  # parse_intermixed_args() would hide the positional arguments from completion
+            return self.parse_args(arguments)
+        if "--" in arguments:
+            # In Python 3.11 to 3.13.0, parse_intermixed_args() drops the "--" in the first of its two passes.
+            start = arguments.index("--") + 1
+            arguments = [*arguments[:start], *(_POSITIONAL + word for word in arguments[start:])]
+            for action in self._actions:
+                if not action.option_strings:
+                    action.type = partial(_convert_unmarked, action.type or str)
+        return self.parse_intermixed_args(arguments)
 
     def print_help(self, file: Any = None) -> None:
         """Completion reaches a command's parser by --help, which runs nothing."""
@@ -29,6 +42,7 @@ class Parser(ArgumentParser):
         super().print_help(file)
 
     def error(self, message: str) -> NoReturn:
+        message = escape_text(message.replace(_POSITIONAL, ""))
         if message.startswith(_UNKNOWN):
             from pykbroker.cli.words import about_arguments
 
@@ -36,3 +50,7 @@ class Parser(ArgumentParser):
             hint = about_arguments(message.removeprefix(_UNKNOWN), options)
             message = f"{message}; {hint}" if hint else message
         self.exit(MISUSED, f"{self.prog.removesuffix(' serve')}: {message} ({self.prog} --help tells all options)\n")
+
+
+def _convert_unmarked(convert: Any, word: str) -> Any:
+    return convert(word.removeprefix(_POSITIONAL))

@@ -76,14 +76,17 @@ class Secured:
             f"listener.name.{name.lower()}.{setting}": text for name in listeners for setting, text in own.items()
         }
         if self.users and chosen.get("authorizer.class.name"):
-            result["super.users"] = ";".join(
-                filter(None, [chosen.get("super.users"), f"User:{next(iter(self.users))}"])
-            )
+            first = next(iter(self.users))
+            if ";" in first:
+                raise ConfigError(
+                    f"the first user, {first}, cannot be in super.users, which a semicolon separates: rename the user"
+                )
+            result["super.users"] = ";".join(filter(None, [chosen.get("super.users"), f"User:{first}"]))
         return result
 
     def write_client_files(self, addresses: str) -> list[str]:
         """What a person may paste. `addresses`: bootstrap.servers."""
-        from pykbroker.cli.client_files import to_paste, write_all
+        from pykbroker.cli.client_files import limitations, to_paste, write_all
 
         try:
             changed = write_all(self, addresses)
@@ -93,6 +96,8 @@ class Secured:
         if changed:
             told = "%s: %s: changed by hand and left so; delete what shall be written anew"
             LOG.warning(told, self.directory, ", ".join(changed))
+        for warning in limitations(self, addresses):
+            LOG.warning("%s", warning)
         LOG.info("The settings for clients lie in %s", self.directory)
         return to_paste(self, addresses)
 

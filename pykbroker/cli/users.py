@@ -1,5 +1,6 @@
 """--user NAME:PASSWORD, and NAME:@FILE for a password that nobody is to see in the list of processes."""
 
+import re
 from argparse import ArgumentTypeError
 from collections.abc import Iterable, Mapping
 from typing import NamedTuple
@@ -7,6 +8,10 @@ from typing import NamedTuple
 from pykbroker.cli.directories import at_home
 from pykbroker.config.errors import ConfigError
 from pykbroker.config.sources.text_file import decode
+
+# SCRAM sends the name in a message of at most 8 KiB, and may triple its length.
+MAX_NAME_BYTES = 1024
+MAX_PASSWORD_BYTES = 16 * 1024
 
 
 class User(NamedTuple):
@@ -29,12 +34,19 @@ def user(text: str) -> User:
         raise ArgumentTypeError(f"the password of {name} is empty, and nobody logs in with such a one")
     if not _is_line(password):
         raise ArgumentTypeError(f"the password of {name} must be one line of text")
+    if len(name.encode()) > MAX_NAME_BYTES:
+        raise ArgumentTypeError(f"the name is longer than {MAX_NAME_BYTES:,} bytes: choose a shorter one")
+    if len(password.encode()) > MAX_PASSWORD_BYTES:
+        raise ArgumentTypeError(f"the password of {name} is longer than {MAX_PASSWORD_BYTES:,} bytes: shorten it")
+    for what, value in ((f"the name {name!r}", name), (f"the password of {name}", password)):
+        if value != value.strip(" "):
+            raise ArgumentTypeError(f"{what} begins or ends with a space, which librdkafka and kcat drop: remove it")
     return User(name, password)
 
 
 def _is_line(text: str) -> bool:
     """Without control characters, and without what is no UTF-8 on the command line."""
-    return all(character >= " " and not "\ud800" <= character <= "\udfff" for character in text)
+    return re.search(r"[\x00-\x1f\x7f\ud800-\udfff]", text) is None
 
 
 def _from_file(name: str, path: str) -> str:

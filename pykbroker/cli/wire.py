@@ -6,7 +6,7 @@ from collections.abc import Callable
 from typing import Any
 
 from pykbroker.cli import wire_show
-from pykbroker.cli.output import run_quietly
+from pykbroker.cli.output import as_json, run_quietly
 from pykbroker.errors import KafkaError, MalformedFrame
 from pykbroker.protocol.json_form import from_json, tags_from_json, tags_to_json, to_json
 from pykbroker.protocol.schema import MessageSchema, schemas
@@ -65,11 +65,11 @@ def process(text: str, work: Callable[[Line], Line]) -> str:
     try:
         line = parse(text)
         done = {**line, "error": GONE, **work(line)}
-        return dump({key: value for key, value in done.items() if value is not GONE})
+        return as_json({key: value for key, value in done.items() if value is not GONE})
     except (ValueError, MalformedFrame) as error:
-        return dump(line | {"error": str(error)})
+        return as_json(line | {"error": str(error)})
     except KafkaError as error:
-        return dump(line | {"error": error.message or str(error)})
+        return as_json(line | {"error": error.message or str(error)})
 
 
 def parse(text: str) -> Line:
@@ -85,10 +85,6 @@ def parse(text: str) -> Line:
     if not isinstance(line, dict):
         raise ValueError("not a JSON object")
     return line
-
-
-def dump(line: Line) -> str:
-    return json.dumps(line, ensure_ascii=False, separators=(",", ":"))
 
 
 def decode_line(line: Line) -> Line:

@@ -5,6 +5,8 @@ import sys
 import time
 from typing import TextIO
 
+from pykbroker.capture.escaping import escape_json, escape_text
+from pykbroker.capture.redaction import redact_text
 from pykbroker.clock import SystemClock
 from pykbroker.observability.line_writer import say
 from pykbroker.observability.repeats import Repeats
@@ -20,8 +22,8 @@ class HumanFormatter(logging.Formatter):
         where = record.name.removeprefix("pykbroker.")
         line = f"{stamp}.{int(record.msecs):03d} {record.levelname:<5} {where}: {one_line(record.getMessage())}"
         if record.exc_info:
-            line += "\n" + self.formatException(record.exc_info)
-        return line
+            line += "\n" + escape_text(self.formatException(record.exc_info))
+        return redact_text(line)
 
 
 class JsonFormatter(logging.Formatter):
@@ -35,11 +37,11 @@ class JsonFormatter(logging.Formatter):
             "time": f"{stamp}.{int(record.msecs):03d}Z",
             "level": record.levelname.lower(),
             "logger": record.name,
-            "message": record.getMessage(),
+            "message": redact_text(record.getMessage()),
         }
         if record.exc_info:
-            entry["exception"] = self.formatException(record.exc_info)
-        return json.dumps(entry, ensure_ascii=False)
+            entry["exception"] = redact_text(self.formatException(record.exc_info))
+        return escape_json(json.dumps(entry, ensure_ascii=False))
 
 
 def one_line(text: str) -> str:

@@ -23,7 +23,7 @@ from pykbroker.security.sasl.jaas import LoginModule, parse_jaas
 from pykbroker.security.sasl.listener import SaslSettings
 from pykbroker.security.tls.context import client_context, server_context
 
-ODD = {"alice": "a:b=\"c\\d'", "mr. x=y,z": " ${env:HOME} {", "jörg": "größe; 😀"}
+ODD = {"alice": "a:b=\"c\\d'", "mr. x=y,z": "${env:HOME} {", "jörg": "größe; 😀"}
 MECHANISMS = ("PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512")
 
 
@@ -164,6 +164,8 @@ def test_an_authorizer_lets_the_first_user_do_everything(tmp_path: Path) -> None
     assert configured(*users, *authorizer)[1].texts["super.users"] == "User:alice"
     more = configured(*users, *authorizer, "--set", "super.users=User:eve")[1]
     assert more.texts["super.users"] == "User:eve;User:alice"
+    with pytest.raises(ConfigError, match="the first user, a;b, cannot be in super"):
+        configured("--user", "a;b:x", *users, *authorizer)
 
 
 # Files for clients
@@ -213,6 +215,21 @@ def test_files_of_an_earlier_start_are_renewed_or_removed(tmp_path: Path, caplog
     assert (tmp_path / client_files.KAFKA_PYTHON).exists()
     serve._announce(config, "localhost", 3)
     assert {path.name for path in tmp_path.iterdir()} == {"ca.pem", "ca-key.pem", "server.pem"}
+
+
+@pytest.mark.parametrize("password", ["a\\=b", "a\\:b", pytest.param("x" * 497, id="long")])
+def test_no_file_is_written_that_kcat_would_misread(password, tmp_path, caplog):
+    configured("--user", "alice:old", "--data-dir", str(tmp_path))[0].write_client_files("localhost:1")
+    lines = configured("--user", f"alice:{password}", "--data-dir", str(tmp_path))[0].write_client_files("localhost:1")
+    assert not (tmp_path / client_files.LIBRDKAFKA).exists()
+    assert not [line for line in lines if line.startswith("kcat")]
+    assert "librdkafka.conf was not written" in caplog.text
+
+
+def test_the_fallback_to_plain_is_reported(tmp_path, caplog):
+    configured("--user", "cn=a:x", "--data-dir", str(tmp_path))[0].write_client_files("localhost:1")
+    assert "kafka-python.json uses PLAIN, which sends the password unencrypted" in caplog.text
+    assert json.loads((tmp_path / client_files.CONFLUENT).read_text())["sasl.mechanism"] == "SCRAM-SHA-256"
 
 
 def test_a_file_that_a_person_has_changed_stays(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:

@@ -1,24 +1,26 @@
 """Which broker a command speaks to and how it logs in, from the names of Java, librdkafka or kafka-python."""
 
-import json
 import os
 import re
 import ssl
+from difflib import get_close_matches
 from pathlib import Path
 from typing import Any
 
-from pykbroker.cli.daily.screen import Misuse
+from pykbroker.cli.daily import config_file
+from pykbroker.cli.daily.screen import Misuse, remark
 from pykbroker.config.errors import ConfigError
-from pykbroker.config.properties import parse_properties
 from pykbroker.config.sources.text_file import decode
 from pykbroker.security.sasl.jaas import parse_jaas
 from pykbroker.web.telling import cards
 
 _USUAL_PORT = 9092
+_BOOTSTRAP = "bootstrap.servers"
 _PROTOCOLS = ("PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL")
 _MECHANISMS = ("PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512")
 _SYNONYMS = {
-    "metadata.broker.list": "bootstrap.servers",
+    "metadata.broker.list": _BOOTSTRAP,
+    "brokers": _BOOTSTRAP,
     "sasl.mechanisms": "sasl.mechanism",
     "sasl.plain.username": "sasl.username",
     "sasl.plain.password": "sasl.password",
@@ -27,34 +29,98 @@ _SYNONYMS = {
     "ssl.keyfile": "ssl.key.location",
     "ssl.password": "ssl.key.password",
 }
-# librdkafka knows no escapes, so a backslash in its passwords and paths is a backslash.
-_LITERAL = re.compile(r"^[ \t]*(sasl\.(?:username|password)|ssl\.(?:ca|certificate|key)\.location)[ \t]*=(.*)", re.M)
+# The settings whose misspellings are reported.
+_USED = (
+    _BOOTSTRAP,
+    "client.id",
+    "isolation.level",
+    "security.protocol",
+    *(f"sasl.{name}" for name in ("mechanism", "username", "password", "jaas.config")),
+    *(f"ssl.{name}.location" for name in ("ca", "certificate", "key")),
+    *(f"ssl.{store}.{name}" for store in ("keystore", "truststore") for name in ("type", "location", "password")),
+    *(f"ssl.{name}" for name in ("key.password", "keystore.key", "keystore.certificate.chain", "ca.pem")),
+    *(f"ssl.{name}" for name in ("truststore.certificates", "endpoint.identification.algorithm", "check.hostname")),
+)
+# Of Spring, Quarkus, Micronaut and environment variables.
+_PREFIX = re.compile(r"(?:spring\.)?kafka\.(?:properties\.)?")
+# In JSON and in quotes, spaces around these values are part of them.
+_CREDENTIALS = ("sasl.username", "sasl.password", "ssl.key.password")
+_MAX_NAME_LENGTH = 100
+
+
+def load(path: str | None, bootstrap: str | None) -> tuple[dict[str, str], list[str]]:
+    """Returns the settings of --config and the brokers' addresses. Warns if the file does not decide the address.
+
+    Raises Misuse, OSError."""
+    settings = read(path)
+    if path is None:
+        return settings, addresses(bootstrap, settings)
+    needs_address = bootstrap is None and _BOOTSTRAP not in settings
+    for name in settings:
+        meant = _meant(name)
+        if meant == _BOOTSTRAP and needs_address:
+            raise Misuse(f"{path}: {name} is not a known setting. Write {meant}, or give --bootstrap")
+        if meant and meant not in settings:
+            remark(f"Warning: {path}: {name} is ignored. Did you mean {meant}?")
+    chosen = addresses(bootstrap, settings)
+    if settings.keys().isdisjoint(_USED):
+        remark(
+            f"Warning: {path} has no setting that this command uses, such as {_BOOTSTRAP}=HOST:PORT. "
+            f"Connecting to {','.join(chosen)}."
+        )
+    elif needs_address:
+        remark(f"Warning: {path} has no {_BOOTSTRAP}. Connecting to {','.join(chosen)}; --bootstrap selects another.")
+    return settings, chosen
 
 
 def read(path: str | None) -> dict[str, str]:
-    """The settings in a file of properties or JSON. Raises Misuse, OSError."""
+    """Returns the settings in a file, by their names in Java or librdkafka. Raises Misuse, OSError."""
     if path is None:
         return {}
     if "=" in path and not os.path.exists(path):
         raise Misuse("--config takes a client's properties file; a topic's config is given by -c NAME=VALUE")
     try:
-        text = re.sub(r"\r\n?", "\n", decode(Path(path).expanduser().read_bytes())[0])
-        if text.lstrip().startswith("{"):
-            pairs = [(name, value) for name, value in json.loads(text).items() if value is not None]
-        else:
-            pairs = [(one.name, one.value) for one in parse_properties(_LITERAL.sub("", text))] + _LITERAL.findall(text)
+        text = decode(Path(path).expanduser().read_bytes())[0]
+        entries = config_file.parse(text)
     except ValueError as error:
         raise Misuse(f"{path}: {error}") from None
-    settings = {}
-    for given, value in pairs:
-        name = given.lower().replace("_", ".")
-        settings[_SYNONYMS.get(name, name)] = ",".join(map(str, value if isinstance(value, list) else [value])).strip()
-    return settings
+    if config_file.is_nested_yaml(text):
+        remark(f"Warning: {path} looks like YAML, but is read as properties. Nesting and quotes are not understood.")
+    plain: dict[str, str] = {}
+    prefixed: dict[str, str] = {}
+    for given, written in entries:
+        name = _dotted(given)
+        settings = plain
+        if prefix := _PREFIX.match(name):
+            name, settings = name[prefix.end() :], prefixed
+        name = _SYNONYMS.get(name, name)
+        value = written if name in _CREDENTIALS else written.strip(config_file.BLANKS)
+        if name == _BOOTSTRAP and settings.get(name, value) != value:
+            remark(f"Warning: {path} sets {name} more than once. The later value is used: {value}")
+        settings[name] = value
+    return prefixed | plain
+
+
+def _dotted(name: str) -> str:
+    """Turns BOOTSTRAP_SERVERS, bootstrap-servers and BootstrapServers into bootstrap.servers."""
+    dotted = re.sub(r"[_:-]+|(?<=[a-z])(?=[A-Z])", ".", name.strip()).lower()
+    return re.sub(r"\b(trust|key|user)\.(store|name)\b", r"\1\2", dotted)
+
+
+def _meant(name: str) -> str | None:
+    """Returns the setting that an unused name probably stands for."""
+    if name in _USED or len(name) > _MAX_NAME_LENGTH:
+        return None
+    if re.search(r"(^|\.)(bootstrap(\.servers?)?|broker(\.list)?)$", name):
+        return _BOOTSTRAP
+    if name.endswith(".security.protocol"):
+        return "security.protocol"
+    return next(iter(get_close_matches(name, _USED, n=1, cutoff=0.9)), None)
 
 
 def addresses(bootstrap: str | None, settings: dict[str, str]) -> list[str]:
     """HOST:PORT of each. Raises Misuse, OSError."""
-    given = settings.get("bootstrap.servers") if bootstrap is None else bootstrap
+    given = settings.get(_BOOTSTRAP) if bootstrap is None else bootstrap
     if given is None:
         return _running_here()
     return [_address(part) for part in given.replace(",", " ").split() or [given]]
@@ -120,7 +186,7 @@ def _tls(settings: dict[str, str]) -> ssl.SSLContext:
         if theirs in settings:
             java |= {"ssl.truststore.type": "PEM", f"ssl.truststore.{ours}": settings[theirs]}
     identification = "ssl.endpoint.identification.algorithm"
-    if java.get(identification, "").lower() == "none" or java.get("ssl.check.hostname") == "False":
+    if java.get(identification, "").lower() == "none" or java.get("ssl.check.hostname", "").lower() == "false":
         java[identification] = ""
     try:
         context = client_context(ListenerConfig(BrokerConfig(java), "client"))

@@ -10,6 +10,7 @@ from contextlib import contextmanager
 from typing import Any, NamedTuple
 
 from kafka import KafkaAdminClient, errors
+from kafka.net.sasl.scram import ScramClient
 
 from pykbroker.cli.daily import client_config, gaps
 from pykbroker.cli.daily.screen import Failure
@@ -46,9 +47,11 @@ class Kafka(NamedTuple):
 @contextmanager
 def connected(options: Namespace) -> Iterator[Kafka]:
     """Raises Failure, also for the errors of kafka-python within the block."""
-    settings = client_config.read(options.config)
+    settings, addresses = client_config.load(options.config, options.bootstrap)
     arguments = client_config.security(settings)
-    addresses = client_config.addresses(options.bootstrap, settings)
+    user = arguments.get("sasl_plain_username", "")
+    if arguments.get("sasl_mechanism", "").startswith("SCRAM"):
+        arguments["sasl_plain_username"] = _scram_name(user)
     arguments |= {
         "bootstrap_servers": _reachable(addresses, arguments.get("ssl_context"), options.timeout),
         "bootstrap_timeout_ms": options.timeout * 1000,
@@ -57,7 +60,7 @@ def connected(options: Namespace) -> Iterator[Kafka]:
     }
     gaps.add_snappy()
     gaps.add_lz4()
-    with _admin(arguments) as admin:
+    with _admin(arguments, user) as admin:
         try:
             yield Kafka(admin, arguments, settings, options.timeout)
         except (errors.KafkaConnectionError, errors.NodeNotReadyError):
@@ -68,6 +71,13 @@ def connected(options: Namespace) -> Iterator[Kafka]:
             ) from None
         except errors.KafkaError as error:
             raise Failure(told(error)) from None
+
+
+def _scram_name(user: str) -> str:
+    """Escapes "=" and "," as SCRAM requires, unless kafka-python does so. Its release 3.0.12 does not."""
+    if b"=2C" in ScramClient(",", "", "SCRAM-SHA-256").first_message():
+        return user
+    return user.replace("=", "=3D").replace(",", "=2C")
 
 
 def _reachable(addresses: list[str], context: ssl.SSLContext | None, timeout: float) -> str:
@@ -88,14 +98,14 @@ def _reachable(addresses: list[str], context: ssl.SSLContext | None, timeout: fl
     raise Failure(f"cannot connect to {', '.join(causes)}; {advice}")
 
 
-def _admin(arguments: dict[str, Any]) -> Any:
+def _admin(arguments: dict[str, Any], user: str) -> Any:
     try:
         return KafkaAdminClient(**arguments, kafka_client=gaps.network_client)
     except (errors.KafkaError, OSError) as error:
-        raise Failure(f"{arguments['bootstrap_servers']} {_refusal(arguments, error)}") from None
+        raise Failure(f"{arguments['bootstrap_servers']} {_refusal(arguments, user, error)}") from None
 
 
-def _refusal(arguments: dict[str, Any], error: Exception) -> str:
+def _refusal(arguments: dict[str, Any], user: str, error: Exception) -> str:
     protocol = arguments["security_protocol"]
     if isinstance(error, (errors.KafkaTimeoutError, errors.RequestTimedOutError)):
         return "takes connections but does not answer in time: check that it is a broker's port, or raise --timeout"
@@ -103,7 +113,7 @@ def _refusal(arguments: dict[str, Any], error: Exception) -> str:
         return f"may be a controller's port, or take no login: {error}"
     # kafka-python often loses the broker's last answer, so a wrong password looks like any closed connection.
     if "SASL" in protocol:
-        login = f"{arguments['sasl_plain_username']} by {arguments['sasl_mechanism']} over {protocol}"
+        login = f"{user} by {arguments['sasl_mechanism']} over {protocol}"
         return f"refuses the login of {login}: check name and password, then sasl.mechanism and security.protocol"
     return f"does not answer Kafka's requests over {protocol}: check the port, and give TLS and login by --config FILE"
 

@@ -9,6 +9,7 @@ from difflib import get_close_matches
 from itertools import zip_longest
 from typing import Any
 
+from pykbroker.capture.redaction import redact_text
 from pykbroker.cli.output import as_json
 from pykbroker.observability.log_setup import one_line
 from pykbroker.system import terminal
@@ -37,7 +38,7 @@ def remark(text: str) -> None:
     with suppress(OSError):  # the remark may be about standard output itself
         sys.stdout.flush()
     over_bar = "\r\x1b[K" if terminal.obeys_escapes(sys.stderr) else ""
-    print(over_bar + one_line(text), file=sys.stderr, flush=True)
+    print(over_bar + one_line(redact_text(text)), file=sys.stderr, flush=True)
 
 
 def result(options: Namespace, text: str, **fields: Any) -> None:

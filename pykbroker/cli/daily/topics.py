@@ -8,6 +8,7 @@ from typing import Any
 from kafka import errors
 from kafka.admin import AlterConfigOp, ConfigResource, NewPartitions
 
+from pykbroker.capture.redaction import redact_text
 from pykbroker.cli.daily import group_facts, topic_facts
 from pykbroker.cli.daily.connection import Kafka, check, check_text
 from pykbroker.cli.daily.screen import confirm, figure, remark, result, table
@@ -76,7 +77,8 @@ def _size(number: int | None) -> str:
 def _describe(kafka: Kafka, options: Namespace) -> None:
     topics = topic_facts.require(kafka, options.names)
     for topic, report in zip(topics, _reports(kafka, topics), strict=True):
-        configs, producers = topic_facts.configs(kafka, topic.name), topic_facts.producers(kafka, topic)
+        configs = _redacted(topic_facts.configs(kafka, topic.name))
+        producers = topic_facts.producers(kafka, topic)
         if options.json:
             print(as_json(report | {"configs": configs, "producers": producers}))
             continue
@@ -96,6 +98,11 @@ def _partition(row: dict[str, Any]) -> list[str]:
     brokers = [",".join(map(str, row[key])) for key in ("replicas", "in_sync")]
     leader = "none" if row["leader"] < 0 else str(row["leader"])
     return [str(row["partition"]), figure(row["start"]), figure(row["end"]), _size(row["bytes"]), leader, *brokers]
+
+
+def _redacted(configs: dict[str, str]) -> dict[str, str]:
+    """Hides secrets in URLs. The broker has accepted these names, and it returns no value for a secret one."""
+    return {name: redact_text(value) for name, value in configs.items()}
 
 
 def _config(name: str, value: str) -> str:
@@ -135,17 +142,19 @@ def when_ready(kafka: Kafka, name: str, partitions: int = 1) -> Topic:
 
 def _create(kafka: Kafka, options: Namespace) -> None:
     configs = dict(options.set or ())
+    shown = _redacted(configs)
     for name in options.names:
         if options.if_not_exists and topic_facts.find(kafka, [name]):
             result(options, f"{name} exists already.", name=name, created=False)
             continue
         topic = create(kafka, name, options.partitions or _DEFAULT, configs, options.replicas or _DEFAULT)
-        parts = [words.count(len(topic.partitions), "partition"), *(_config(*pair) for pair in configs.items())]
+        parts = [words.count(len(topic.partitions), "partition"), *(_config(*pair) for pair in shown.items())]
         result(options, f"Created {name}: {', '.join(parts)}.", name=name, created=True)
 
 
 def _alter(kafka: Kafka, options: Namespace) -> None:
     configs, unset = dict(options.set or ()), options.unset or []
+    shown = _redacted(configs)
     changes = configs | dict.fromkeys(unset, (AlterConfigOp.DELETE, None))
     for name, _, partitions in topic_facts.require(kafka, options.names):
         count = options.partitions or len(partitions)
@@ -160,9 +169,9 @@ def _alter(kafka: Kafka, options: Namespace) -> None:
                 [row] = kafka.admin.create_partitions(wish, validate_only=is_trial, raise_errors=False).results
                 check(name, row.error_code, row.error_message)
         when_ready(kafka, name, count)
-        parts = [words.count(count, "partition"), *(_config(*pair) for pair in configs.items())]
+        parts = [words.count(count, "partition"), *(_config(*pair) for pair in shown.items())]
         parts += [f"the default {key}" for key in unset]
-        result(options, f"{name} now has {', '.join(parts)}.", name=name, partitions=count, set=configs, unset=unset)
+        result(options, f"{name} now has {', '.join(parts)}.", name=name, partitions=count, set=shown, unset=unset)
 
 
 def _delete(kafka: Kafka, options: Namespace) -> None:

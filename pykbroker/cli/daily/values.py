@@ -50,6 +50,7 @@ def position(text: str) -> moments.Position:
 
 
 def header(text: str) -> tuple[str, bytes]:
+    """Keeps spaces around the name and the value, because they are part of the record."""
     key, value = _pair(text)
     return key, os.fsencode(value)
 
@@ -63,7 +64,7 @@ def separator(text: str) -> bytes:
 def config(text: str) -> tuple[str, str]:
     """A topic's config. Those in milliseconds take 1d, those in bytes 10MB or 1GiB; the broker judges all else."""
     key, value = _pair(name(text))
-    key, value = key.lower(), value.strip()
+    key, value = key.strip().lower(), value.strip()
     if key.endswith(".ms") and (span := moments.milliseconds(value)) is not None:
         return key, str(span)
     if key.endswith(".bytes") and (size := re.fullmatch(r"(\d{1,15}(?:\.\d+)?) ?([kmgt])(i?)b?", value.lower())):
@@ -75,4 +76,4 @@ def _pair(text: str) -> tuple[str, str]:
     key, sign, value = text.partition("=")
     if not (key.strip() and sign):
         raise ArgumentTypeError(f"{text!r} is not NAME=VALUE")
-    return name(key.strip()), value
+    return name(key), value

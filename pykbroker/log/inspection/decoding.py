@@ -3,6 +3,7 @@ can be read."""
 
 from collections.abc import Callable
 
+from pykbroker.capture.redaction import redacted_json
 from pykbroker.errors import KafkaError, MalformedFrame
 from pykbroker.log.inspection.row import Row
 from pykbroker.protocol.coordinator_records import UnknownRecordType, parse_key, parse_value
@@ -59,7 +60,7 @@ def _shown(name: str, data: bytes | None) -> Row:
 def decode_metadata(record: Record) -> Row:
     """Raises MalformedFrame."""
     message, version = parse_record(record.value or b"")
-    return {"type": type(message).__name__, "version": version, "data": to_json(message, version)}
+    return {"type": type(message).__name__, "version": version, "data": redacted_json(message, version)}
 
 
 def decode_coordinator(folder: str, record: Record) -> Row:
@@ -93,7 +94,7 @@ def _control_message(kind: ControlType, value: bytes) -> Row:
     message, end = schemas()[_CONTROL_MESSAGES[kind]].message_class().decode(value, version)
     if end != len(value):
         raise MalformedFrame(f"{len(value) - end} bytes left over behind {_CONTROL_MESSAGES[kind]}", end)
-    return {"version": version, "data": to_json(message, version)}
+    return {"version": version, "data": redacted_json(message, version)}
 
 
 def told(error: Exception) -> str:

@@ -1,24 +1,19 @@
 """One request of a client and its answer, kept as bytes and decoded when a test asks."""
 
-import re
 from functools import cached_property
 from typing import Any, NamedTuple
 
+from pykbroker.capture.redaction import redacted_json
 from pykbroker.dispatch import Answer, Session
 from pykbroker.errors import KafkaError, MalformedFrame
 from pykbroker.protocol.apis import API_TABLE, ApiKey
 from pykbroker.protocol.fast_fetch_request import decode_fetch_request
 from pykbroker.protocol.headers import RequestHeader, decode_response_header
-from pykbroker.protocol.json_form import to_json
 from pykbroker.protocol.lookup import error_of, request_class, response_class
 from pykbroker.share.share_session import SessionKey
 from pykbroker.testing.faults.rows import ANYWHERE, Place, Rows
 from pykbroker.testing.inside.node import Node
 from pykbroker.testing.timing.clock import MACHINE
-
-HIDDEN = "[hidden]"
-_SECRET_FIELDS = frozenset(("authBytes", "salt", "saltedPassword", "hmac"))
-_SECRET_SETTINGS = re.compile(r"password|secret|jaas|keystore\.key", re.IGNORECASE)
 
 
 class Request(NamedTuple):
@@ -134,7 +129,7 @@ class Exchange:
             self.api,
             self.version,
             self.client_id,
-            None if request is None else _without_secrets(to_json(request, self.version)),
+            None if request is None else redacted_json(request, self.version),
             self.error,
             self._time,
             self.node.number,
@@ -142,13 +137,3 @@ class Exchange:
             bool(self._answer),
             ", ".join(self.faults) or None,
         )
-
-
-def _without_secrets(value: Any) -> Any:
-    if isinstance(value, list):
-        return [_without_secrets(one) for one in value]
-    if not isinstance(value, dict):
-        return value
-    if value.get("value") and _SECRET_SETTINGS.search(value.get("name", "")):
-        return {**value, "value": HIDDEN}
-    return {name: HIDDEN if name in _SECRET_FIELDS else _without_secrets(one) for name, one in value.items()}

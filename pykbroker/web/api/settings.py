@@ -1,18 +1,18 @@
 """GET /api/settings: a broker's settings, where each comes from, and why one has no effect."""
 
-import re
 from collections.abc import Iterator
 from typing import NamedTuple
 
+from pykbroker.capture.redaction import redact_setting
 from pykbroker.config.broker_config import BrokerConfig
 from pykbroker.config.definitions import BROKER, BROKER_SYNONYMS, QUOTA_BROKER
 from pykbroker.config.documentation import DOCUMENTATION
 from pykbroker.config.dynamic import CLUSTER_DEFAULT, BrokerLevels, why_ignored
-from pykbroker.config.known_names import base_name, is_obeyed, is_of_zookeeper, is_overlooked, row_of
-from pykbroker.config.sources.setting import HIDDEN, Setting
+from pykbroker.config.known_names import base_name, is_obeyed, is_of_zookeeper, is_overlooked
+from pykbroker.config.sources.setting import Setting
 from pykbroker.config.sources.unknown import near_miss
 from pykbroker.config.sources.without_effect import why_without_effect
-from pykbroker.config.types import INERT, INTERNAL, PASSWORD, to_text
+from pykbroker.config.types import INERT, INTERNAL, to_text
 from pykbroker.config.values import attribute
 from pykbroker.metadata.image import ConfigsImage
 from pykbroker.pending import in_thread
@@ -21,9 +21,6 @@ from pykbroker.web.api.listing import Listing
 from pykbroker.web.probing.probe import Inside, probe
 
 _OF_AUTHORIZER = ("super.users", "allow.everyone.if.no.acl.found")
-# Kafka hides the value of every name that it has no definition for; these are known to be harmless.
-_NO_SECRETS = (*_OF_AUTHORIZER, "create.topics")
-_SECRETS_IN_URL = re.compile(r"(?<=://)[^?]*(?=@)|(?<=\?).+")
 
 
 class BrokerSetting(NamedTuple):
@@ -74,12 +71,7 @@ def _setting(name: str, value: object, source: str, no_effect: str | None) -> Br
 
 
 def _shown(name: str, value: object) -> str | None:
-    if value is None:
-        return None
-    row = row_of(name)
-    if row[0] == PASSWORD if row else name not in _NO_SECRETS:
-        return HIDDEN
-    return _SECRETS_IN_URL.sub(HIDDEN, to_text(value)) if name.endswith(".url") else to_text(value)
+    return None if value is None else redact_setting(name, to_text(value))
 
 
 def _why_inert(name: str, config: BrokerConfig) -> str | None:

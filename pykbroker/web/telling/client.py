@@ -7,9 +7,14 @@ from http.client import HTTPConnection, HTTPException, HTTPResponse, HTTPSConnec
 from typing import Any
 from urllib.parse import urlsplit
 
+from pykbroker.capture.redaction import redact_text
+
 
 class NoAnswer(Exception):
     """The text is for people."""
+
+    def __str__(self) -> str:
+        return redact_text(super().__str__())
 
 
 class Client:

@@ -6,7 +6,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from pykbroker.cli.daily import client_config, values
+from pykbroker.cli.daily import arguments, client_config, values
 from pykbroker.cli.daily.screen import Misuse
 from pykbroker.cli.daily.template import Template
 from pykbroker.cli.main import main
@@ -38,6 +38,7 @@ def test_an_old_kafka_python_is_named(capsys):
         ("consume a -f %x", "'%x' stands for nothing"),
         ("consume a -g g -o 5", "groups reset"),
         ("produce a -H b", "'b' is not NAME=VALUE"),
+        ("consume -k -- a", "expected one argument"),
     ],
 )
 def test_a_mistake_is_one_line(line, told, capsys):
@@ -91,3 +92,30 @@ def test_a_config_from_windows(encoding, tmp_path):
     (tmp_path / "c").write_bytes(text.encode(encoding))
     found = client_config.security(client_config.read(str(tmp_path / "c")))
     assert list(found.values()) == ["SASL_PLAINTEXT", "PLAIN", "zoë", "a\\u\\b"]
+
+
+@pytest.mark.parametrize(
+    ("line", "expected"),
+    [
+        ("topics -- -t", {"verb": "describe", "names": ["-t"]}),
+        ("topics create -p 3 -- -t --json --", {"names": ["-t", "--json", "--"], "partitions": 3, "json": False}),
+        ("topics -y -- delete -h", {"verb": "delete", "names": ["-h"]}),
+        ("groups reset --to -5m -- -g -t", {"names": ["-g", "-t"]}),
+        ("produce -- -t -f", {"topic": "-t", "file": "-f"}),
+        ("produce t -k k -- -f", {"topic": "t", "file": "-f"}),
+        ("produce -- -t", {"topic": "-t", "file": "-"}),
+        ("consume a -e b -- -e", {"topic": ["a", "b", "-e"]}),
+        ("consume a -e --", {"topic": ["a"]}),
+        ("save -y -- -t -", {"topic": "-t", "file": "-"}),
+        ("load -- -f -t", {"file": "-f", "topic": "-t"}),
+    ],
+)
+def test_all_after_two_dashes_is_a_name(line, expected, monkeypatch):
+    parsed = {}
+    monkeypatch.setattr(arguments, "_run", lambda _parser, _command, options: parsed.update(vars(options)))
+    main(line.split())
+    assert {name: parsed[name] for name in expected} == expected
+
+
+def test_a_header_keeps_its_spaces():
+    assert values.header(" a = b ") == (" a ", b" b ")

@@ -59,9 +59,16 @@ def test_records_of_the_metadata_log_and_its_snapshots(unpacked: dict[str, Path]
         if name.startswith("__cluster_metadata") and "records" in content:
             fields = ("offset", "type", "version", "data")
             rows = [row for row in rows_of(unpacked["clean"], name) if row["row"] == "record" and "control" not in row]
-            assert [{field: row[field] for field in fields} for row in rows] == content["records"], name
+            expected = [{**record, "data": hidden(record)} for record in content["records"]]
+            assert [{field: row[field] for field in fields} for row in rows] == expected, name
             seen += len(rows)
     assert seen > 300
+
+
+def hidden(record: dict[str, Any]) -> Any:
+    """Hides the SCRAM credentials that kafka-dump-log shows."""
+    is_credential = record["type"] == "UserScramCredentialRecord"
+    return record["data"] | dict.fromkeys(("salt", "storedKey", "serverKey") if is_credential else (), "[hidden]")
 
 
 @pytest.mark.parametrize("topic", ["__consumer_offsets", "__transaction_state", "__share_group_state"])

@@ -3,7 +3,7 @@
 recording  which requests are kept, and for how long
 recorder   starts and ends the recording of a broker, and rations the decoding
 summary    what a request is about; answers has its answer in a few words
-decoded    request and response in full; secrets says what stays hidden
+decoded    request and response in full, without secrets
 clients    GET /api/clients
 requests   GET /api/wire/requests and /api/wire/request
 """

@@ -4,13 +4,14 @@ import json
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from pykbroker.capture.escaping import escape_json
+from pykbroker.capture.redaction import HIDDEN, may_quote_secret, redact_field
 from pykbroker.ids import Uuid
 from pykbroker.protocol.lookup import embedded_class, error_of
 from pykbroker.protocol.schema import FieldSchema, schemas
 from pykbroker.record.batch import BatchHeader
 from pykbroker.record.compression import CODEC_NAMES
 from pykbroker.web.api.wire.answers import embedded
-from pykbroker.web.api.wire.secrets import HIDDEN, is_secret, may_quote_secret
 from pykbroker.web.api.wire.summary import why_no_response
 from pykbroker.why import words
 from pykbroker.why.wire.abridged import records_of
@@ -61,10 +62,10 @@ class _Reader(NamedTuple):
         return tree | {f"unknown tag {tag}": words.size(len(data)) for tag, data in struct.unknown_tags or ()}
 
     def _field(self, struct: Any, field: FieldSchema) -> Tree:
-        value = getattr(struct, field.attribute)
+        value = redact_field(field, getattr(struct, field.attribute), getattr(struct, "name", None))
         if value is None:
             return "null"
-        if is_secret(struct, field) or (self.hides_error_messages and field.attribute == "error_message"):
+        if value is HIDDEN or (self.hides_error_messages and field.attribute == "error_message"):
             return HIDDEN
         if not field.array:
             return self._value(field, value)
@@ -82,7 +83,7 @@ class _Reader(NamedTuple):
             return self._bytes(field, bytes(value))
         if field.attribute.endswith("error_code"):
             return f"{value} ({error_of(value).name})"
-        return json.dumps(value, ensure_ascii=False)
+        return escape_json(json.dumps(value, ensure_ascii=False))
 
     def _uuid(self, value: Uuid) -> str:
         if topic := self.image.topics.by_id(value):

@@ -1,0 +1,76 @@
+"""Splits the text of a --config file into names and values, by the rules of its format.
+
+A file is JSON or Java properties. Among properties, two kinds of line have rules of their own: environment variables,
+and the credentials and paths of librdkafka, which has no escapes.
+"""
+
+import json
+import re
+from collections.abc import Iterator
+from typing import Any
+
+from pykbroker.config.properties import parse_properties
+
+# Java, librdkafka and the shell all leave other spaces, such as U+00A0, in the value.
+BLANKS = " \t\f\v\r\n"
+_VARIABLE = re.compile(r"(?:(?:export|set)[ \t]+|\$env:|(?=[A-Z0-9_]+[ \t]*=))(\w+)[ \t]*=(.*)")
+_LIBRDKAFKA = re.compile(r"(sasl\.(?:username|password)|ssl\.(?:ca|certificate|key)\.location)[ \t]*=(.*)")
+# Java has a setting of the same name.
+_KEY_PASSWORD = re.compile(r"(ssl\.key\.password)[ \t]*=(.*)")
+_QUOTED = re.compile(r"""(?:'([^']*)'|"((?:[^"\\]|\\.)*)")(?:[ \t]+#.*)?""")
+
+
+def parse(text: str) -> list[tuple[str, str]]:
+    """Returns the entries in the order of the file. Raises ValueError."""
+    if not text.lstrip().startswith("{"):
+        entries = _parse_lines(re.split(r"\r\n|\r|\n", text))
+        if {"{", "}"} <= {name for name, _ in entries} and any(name.startswith('"') for name, _ in entries):
+            raise ValueError("this looks like JSON, which must begin with { and have no comments")
+        return entries
+    try:
+        return list(_flatten("", json.loads(text, parse_int=str, parse_float=str)))
+    except RecursionError:
+        raise ValueError("the JSON is nested too deeply") from None
+
+
+def is_nested_yaml(text: str) -> bool:
+    """Returns whether a line "name:" is followed by an indented line or a list item."""
+    return re.search(r"^[\w.-]+:[ \t]*\r?\n(?:[ \t]+\S|- )", text, re.MULTILINE) is not None
+
+
+def _flatten(name: str, value: Any) -> Iterator[tuple[str, str]]:
+    if isinstance(value, dict):
+        for key, inner in value.items():
+            yield from _flatten(f"{name}.{key}" if name else key, inner)
+    elif value is not None:
+        yield name, ",".join(map(str, value if isinstance(value, list) else [value]))
+
+
+def _parse_lines(lines: list[str]) -> list[tuple[str, str]]:
+    has_key_file = any(line.lstrip(BLANKS).startswith("ssl.key.location") for line in lines)
+    entries, properties, is_continuation = [], [], False
+    for number, whole_line in enumerate(lines, 1):
+        line = whole_line.lstrip(BLANKS)
+        is_continued = (len(line) - len(line.rstrip("\\"))) % 2 == 1
+        entry = None
+        if not is_continuation:
+            if match := _LIBRDKAFKA.match(line) or (has_key_file and _KEY_PASSWORD.match(line)):
+                entry = match[1], match[2].strip(BLANKS)
+            elif not is_continued and (match := _VARIABLE.match(line)):
+                entry = match[1], _variable_value(match[2].strip(BLANKS))
+        if entry:
+            entries.append((number, *entry))
+        is_continuation = is_continued and not entry and (is_continuation or not line.startswith(("#", "!")))
+        properties.append("" if entry else whole_line)
+    # Kafka's clients trim each value of a properties file.
+    entries += [(line, name, value.strip(BLANKS)) for name, value, line in parse_properties("\n".join(properties))]
+    return [(name, value) for _, name, value in sorted(entries)]
+
+
+def _variable_value(text: str) -> str:
+    """Removes quotes and a comment, as in a .env file. References to other variables are not expanded."""
+    if match := _QUOTED.fullmatch(text):
+        return match[1] if match[2] is None else re.sub(r'\\(["\\$`])', r"\1", match[2])
+    if '"' in text:  # a JAAS setting, whose password may contain " #"
+        return text
+    return re.split(r"[ \t]#", text, maxsplit=1)[0].rstrip(BLANKS)

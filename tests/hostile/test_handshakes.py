@@ -11,13 +11,13 @@ import pytest
 from pykbroker.protocol.apis import ApiKey
 from tests.hostile.broker_process import TIMEOUT, WatchedBroker, framed, header
 from tests.security.tls.authority import authority, server
+from tools.oracle.cluster import free_ports
 
 CLIENTS = 500  # of each kind
 
 
 def free_port() -> int:
-    with socket.create_server(("127.0.0.1", 0)) as one:
-        return int(one.getsockname()[1])
+    return free_ports(1)[0]
 
 
 @pytest.fixture(scope="module")

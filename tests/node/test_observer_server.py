@@ -1,7 +1,6 @@
 """A broker whose controller is another node of this loop, over loopback sockets; and one that finds or keeps none."""
 
 import errno
-import socket
 from collections.abc import AsyncIterator, Callable, Mapping
 from contextlib import asynccontextmanager
 from pathlib import Path
@@ -35,6 +34,7 @@ from tests.node.test_broker import Client, create, produce
 from tests.node.test_broker import fetched as records_of
 from tests.raft.logs import PARTITION, latest
 from tests.raft.test_observer import batch, fetched
+from tools.oracle.cluster import free_ports
 
 KRAFT = "kraft.version"
 CLUSTER = "MkU3OEVBNTcwNTJENDM2Qg"
@@ -68,8 +68,7 @@ def controller_config(folder: Path, port: int) -> BrokerConfig:
 
 
 def free_port() -> int:
-    with socket.create_server(("127.0.0.1", 0)) as probe:
-        return int(probe.getsockname()[1])
+    return free_ports(1)[0]
 
 
 @asynccontextmanager

@@ -1,16 +1,21 @@
 """A KRaft cluster of real Kafka brokers on loopback: properties, formatting, start and stop."""
 
+import atexit
 import signal
 import socket
 import subprocess
 import time
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import ExitStack
+from functools import cache
+from itertools import cycle, islice
 from pathlib import Path
 
 from tools.oracle.jars import VERSION, OracleError, brief, java
 
 HOST = "127.0.0.1"
+TEST_PORTS = range(20_000, 29_000)  # below the ports that Linux and macOS assign by themselves
+PORT_BLOCK = 250
 CLUSTER_ID = "MkU3OEVBNTcwNTJENDM2Qg"
 START_SECONDS = 90
 STOP_SECONDS = 30
@@ -204,7 +209,35 @@ def format_storage(
 
 
 def free_ports(count: int) -> list[int]:
-    """Ports that nobody listens on at the moment, all different."""
-    with ExitStack() as stack:
-        probes = [stack.enter_context(socket.create_server((HOST, 0))) for _ in range(count)]
-        return [probe.getsockname()[1] for probe in probes]
+    """Returns distinct unused ports that no other test process is given.
+
+    A port from bind(0) would not do: until its broker starts, the kernel may give it to any other socket.
+    """
+    ports = list(islice(filter(_is_free, islice(_own_ports(), PORT_BLOCK - 1)), count))
+    if len(ports) < count:
+        raise OracleError(f"only {len(ports)} of {count} ports are free")
+    return ports
+
+
+@cache
+def _own_ports() -> Iterator[int]:
+    """Reserves a block of ports for this process by holding the first one, and cycles through the others."""
+    for first in TEST_PORTS[::PORT_BLOCK]:
+        if (holder := _listen(first)) is not None:
+            atexit.register(holder.close)
+            return cycle(range(first + 1, first + PORT_BLOCK))
+    raise OracleError(f"all blocks of ports from {TEST_PORTS.start} to {TEST_PORTS.stop} are in use")
+
+
+def _listen(port: int) -> socket.socket | None:
+    """Returns None if the port is in use."""
+    try:
+        return socket.create_server((HOST, port))
+    except OSError:
+        return None
+
+
+def _is_free(port: int) -> bool:
+    if (probe := _listen(port)) is not None:
+        probe.close()
+    return probe is not None

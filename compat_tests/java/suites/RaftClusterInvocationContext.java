@@ -3,7 +3,6 @@
 package org.apache.kafka.common.test.junit;
 
 import java.io.IOException;
-import java.net.ServerSocket;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.AbstractMap;
@@ -21,6 +20,7 @@ import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
@@ -56,6 +56,7 @@ import org.junit.jupiter.api.extension.TestTemplateInvocationContext;
 import org.mockito.Mockito;
 
 public class RaftClusterInvocationContext implements TestTemplateInvocationContext {
+    private static final AtomicInteger PORTS_TAKEN = new AtomicInteger();
     private final String name;
     private final ClusterConfig config;
     private final boolean combined;
@@ -196,12 +197,10 @@ public class RaftClusterInvocationContext implements TestTemplateInvocationConte
             }
         }
 
+        /** Cycles through the ports that runner.py has reserved. Port 0 could give two nodes the same one. */
         private static int freePort() {
-            try (ServerSocket socket = new ServerSocket(0)) {
-                return socket.getLocalPort();
-            } catch (IOException error) {
-                throw new IllegalStateException(error);
-            }
+            String[] ports = System.getProperty("ports").split(",");
+            return Integer.parseInt(ports[PORTS_TAKEN.getAndIncrement() % ports.length]);
         }
 
         /** A node formats itself at the newest level; another one is asked for before. */

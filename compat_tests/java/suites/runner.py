@@ -7,6 +7,7 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import NamedTuple
 
+from tools.oracle.cluster import free_ports
 from tools.oracle.jars import SMALL, SUITES, jars
 
 CLUSTER = Path(__file__).with_name("RaftClusterInvocationContext.java")
@@ -32,7 +33,7 @@ def run(classes: Iterable[str], folder: Path, seconds: int = 900) -> dict[str, d
     subprocess.run(["javac", "-nowarn", "-cp", classpath, "-d", folder, CLUSTER], check=True, capture_output=True)
     reports = folder / "reports"
     command = ["java", "-Xmx1g", *SMALL, "-Dorg.slf4j.simpleLogger.defaultLogLevel=error", f"-Dpykbroker={PYKBROKER}"]
-    command += [f"-Dlogs={folder}"]
+    command += [f"-Dlogs={folder}", f"-Dports={','.join(map(str, free_ports(100)))}"]
     command += ["-cp", f"{folder}:{classpath}", LAUNCHER, "execute", "--disable-banner", "--details=none"]
     command += ["--config", "junit.jupiter.extensions.autodetection.enabled=true", "--reports-dir", str(reports)]
     command += [f"--select-class={name}" for name in classes]

@@ -3,7 +3,9 @@
 import socket
 import ssl
 import struct
+from collections.abc import Iterator
 from contextlib import suppress
+from pathlib import Path
 
 import pytest
 
@@ -47,10 +49,19 @@ def test_it_is_told_what_it_was(data: bytes, said: str, broker: WatchedBroker) -
     assert said in line
 
 
+@pytest.fixture
+def fresh_broker(tmp_path: Path) -> Iterator[WatchedBroker]:
+    """The rules' journal is bounded: on the shared broker, an earlier test's flood can leave no room for events."""
+    broker = WatchedBroker(tmp_path)
+    yield broker
+    assert broker.process.stop() == 0
+
+
 @pytest.mark.slow
-def test_common_mistakes_are_told_by_a_rule_instead(broker: WatchedBroker) -> None:
+@pytest.mark.linux
+def test_common_mistakes_are_told_by_a_rule_instead(fresh_broker: WatchedBroker) -> None:
     """HTTP and TLS alerts read as frames of 352,518,912 bytes: KIP-498 (KAFKA-4090), segmentio/kafka-go#1439."""
-    expected = []
+    broker, expected = fresh_broker, []
     for data, said in [
         (b"GET / HTTP/1.1\r\nHost: x\r\n\r\n", "speaks HTTP"),
         (b"POST /topics HTTP/1.1\r\n\r\n", "speaks HTTP"),

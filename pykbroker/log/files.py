@@ -45,7 +45,7 @@ class Files:
         system.make_sparse(fd)
 
     def fsync(self, fd: int) -> None:
-        os.fsync(fd)
+        system.sync_file(fd)
 
     def fsync_directory(self, path: str) -> None:
         system.sync_directory(path)

@@ -1,5 +1,6 @@
 """Linux and macOS."""
 
+import errno
 import fcntl
 import os
 import resource
@@ -30,6 +31,7 @@ STOP_SIGNALS: Final = (signal.SIGTERM, signal.SIGINT, signal.SIGHUP)
 # Tells of a closed terminal.
 HANG_UP: Final = signal.SIGHUP
 _AT_ONCE: Final = getattr(os, "RWF_NOWAIT", 0)  # Linux: fails rather than wait
+_UNSUPPORTED: Final = (errno.ENOTSUP, errno.EOPNOTSUPP, errno.EINVAL, errno.ENOTTY)
 _probe: Final = [bytearray(1)]
 _GONE: Final = select.POLLHUP | select.POLLERR | getattr(select, "POLLRDHUP", 0)
 
@@ -90,11 +92,25 @@ def is_cached(fd: int, position: int, length: int) -> bool:
     return True
 
 
+def sync_file(fd: int) -> None:
+    """Flushes a file to the disk, as Java's FileChannel.force() does. Raises OSError."""
+    # On macOS, fsync() leaves the data in the drive's cache.
+    if (full_sync := getattr(fcntl, "F_FULLFSYNC", None)) is not None:
+        try:
+            fcntl.fcntl(fd, full_sync)
+        except OSError as error:
+            if error.errno not in _UNSUPPORTED:  # network file systems have only fsync()
+                raise
+        else:
+            return
+    os.fsync(fd)
+
+
 def sync_directory(path: str) -> None:
     """What was made, renamed or deleted in it survives a power cut. Raises OSError."""
     fd = open_file(path, os.O_RDONLY | os.O_DIRECTORY)
     try:
-        os.fsync(fd)
+        sync_file(fd)
     finally:
         os.close(fd)
 
@@ -118,7 +134,13 @@ def disk_space(directory: str) -> tuple[int, int]:
 def open_files_limit() -> int:
     """How many files this process may have open; a very large number where there is no limit."""
     limit, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
-    return 1 << 62 if limit == resource.RLIM_INFINITY else limit
+    limit = 1 << 62 if limit == resource.RLIM_INFINITY else limit
+    if sys.platform == "darwin":
+        import ctypes
+
+        # macOS accepts and reports any limit, but enforces kern.maxfilesperproc. Only this call includes that cap.
+        limit = min(limit, int(ctypes.CDLL(None).getdtablesize()))
+    return limit
 
 
 def raise_open_files_limit() -> None:

@@ -157,6 +157,11 @@ def is_cached(fd: int, position: int, length: int) -> bool:
     return True
 
 
+def sync_file(fd: int) -> None:
+    """Flushes a file to the disk. Raises OSError."""
+    os.fsync(fd)
+
+
 def sync_directory(path: str) -> None:
     """Windows has no such call, and its file system a journal of its own."""
 

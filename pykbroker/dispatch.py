@@ -17,7 +17,7 @@ from importlib import import_module
 from types import CoroutineType
 from typing import TYPE_CHECKING, Any, Protocol
 
-from pykbroker.errors import KafkaError, MalformedFrame, VersionRemoved
+from pykbroker.errors import KafkaError, MalformedFrame, VersionRemoved, drop_traceback
 from pykbroker.first_request import FirstRequest
 from pykbroker.handlers.cluster_operation import guarded
 from pykbroker.handlers.errors import UNEXPECTED, error_response, shorten_messages
@@ -291,6 +291,9 @@ class Session:
         key, version, correlation_id = self._last
         return f"{self.apis[key].name} v{version} #{correlation_id}"
 
+    def check_size(self, size: int) -> None:
+        """Accepts a frame of any size: clients need not authenticate here."""
+
     def admit(self, start: memoryview, size: int) -> None:
         """Refuses a large frame by its first bytes, before the rest is received. Raises MalformedFrame."""
         if len(start) < 2:
@@ -410,8 +413,10 @@ class Session:
         """The error response. Raises MalformedFrame when Kafka has none for this API."""
         if isinstance(error, KafkaError):
             LOG.debug("%s from %s: %s", _name(self.apis, ctx), self.name, error)
+            drop_traceback(error)
         else:
             LOG.error("%s from %s failed", _name(self.apis, ctx), self.name, exc_info=error)
+            drop_traceback(error)
             error = KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, UNEXPECTED)
         if request is None:
             header = decode_request_header(frame)
@@ -532,7 +537,6 @@ class LargeRequest:
 
     def _fail(self, messages: list[Any], error: Exception) -> Answer:
         answer = self._session._fail(self._api, self._ctx, self._frame, messages[0] if messages else None, error)
-        error.__traceback__ = None  # it holds the request
         let_go(messages)
         return answer
 

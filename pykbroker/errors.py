@@ -56,3 +56,14 @@ class TlsHandshakeFailed(AuthenticationFailed):
 class NodeUnreachable(Exception):
     """Another node cannot be connected to, has closed the connection, or did not answer in time; whether it has
     executed the request is not known. The text names the node and what happened."""
+
+
+def drop_traceback(error: BaseException | None) -> None:
+    """Detaches a handled error, and the errors that led to it, from their frames.
+
+    A frame that refers to its own error is a reference cycle. Its buffers would stay until the next garbage
+    collection, and an idle broker has none.
+    """
+    while error is not None:
+        error.__traceback__ = None
+        error = error.__context__

@@ -177,9 +177,14 @@ class Turn:
 
 
 async def in_thread(function: Callable[[], T]) -> T:
-    """What takes long and touches nothing that others see: the loop goes on meanwhile."""
+    """Runs a long computation that touches no shared state in a thread, while the event loop continues."""
+    # An error raised through Trio's frame is part of a reference cycle, which would keep the buffers of `function`.
+    results: list[outcome.Outcome[T]] = []
     with SHORT_TURNS:
-        return await trio.to_thread.run_sync(function)
+        await trio.to_thread.run_sync(lambda: results.append(outcome.capture(function)))
+    if isinstance(results[0], outcome.Error):
+        raise cast(outcome.Error, results.pop()).error
+    return results.pop().unwrap()
 
 
 async def compute(function: Callable[[], T], rows: int) -> T:

@@ -49,11 +49,11 @@ class SaslSession(Session):
         """A certificate is no login here."""
 
     def admit(self, start: memoryview, size: int) -> None:
-        self._check_size(size)
+        self.check_size(size)
         super().admit(start, size)
 
-    def _check_size(self, size: int) -> None:
-        """Who has not logged in may send little, and who logs in again."""
+    def check_size(self, size: int) -> None:
+        """Applies sasl.server.max.receive.size until authentication or reauthentication is complete."""
         limit = self._listener.max_receive_size
         if self._login.step is not Step.LOGGED_IN and size > limit:
             raise AuthenticationFailed(f"its login has {size} bytes, more than sasl.server.max.receive.size={limit}")
@@ -66,7 +66,7 @@ class SaslSession(Session):
 
     def _log_in(self, frame: memoryview, now: float) -> "Answer | Later":
         login = self._login
-        self._check_size(len(frame))
+        self.check_size(len(frame))
         if login.step is Step.NAKED_TOKENS:
             return self._take_token(bytes(frame))
         try:

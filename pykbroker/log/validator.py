@@ -8,7 +8,7 @@ send takes a shorter way, records/plain_batch.py.
 from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING, NamedTuple
 
-from pykbroker.errors import KafkaError
+from pykbroker.errors import KafkaError, drop_traceback
 from pykbroker.ids import TopicPartition
 from pykbroker.log.log_config import LogConfig
 from pykbroker.log.records.walk import Walked, walk_records
@@ -156,6 +156,7 @@ def decompressed(header: BatchHeader, payload: memoryview, largest: int, limit: 
     try:
         return bytes(decompress_records(header, payload, largest, limit)), None
     except Undecompressable as error:
+        drop_traceback(error)
         return error.partial, error
 
 

@@ -13,7 +13,14 @@ from typing import Any, Protocol, TypeVar
 import trio
 
 from pykbroker.clock import Clock
-from pykbroker.errors import AuthenticationFailed, FrameTooLarge, MalformedFrame, TlsHandshakeFailed, VersionRemoved
+from pykbroker.errors import (
+    AuthenticationFailed,
+    FrameTooLarge,
+    MalformedFrame,
+    TlsHandshakeFailed,
+    VersionRemoved,
+    drop_traceback,
+)
 from pykbroker.happenings.connections import Caller
 from pykbroker.happenings.journal import JOURNAL, note
 from pykbroker.network.buffer_pool import BufferPool
@@ -74,6 +81,9 @@ class Session(Protocol):
 
     def begin(self, frame: memoryview, received_at: float) -> bytearray | Answer | Suspended | None:
         """The answer, or None for no answer, or Suspended. Raises MalformedFrame: the connection must be closed."""
+
+    def check_size(self, size: int) -> None:
+        """Checks the size that an incomplete frame announces. Raises AuthenticationFailed."""
 
     def admit(self, start: memoryview, size: int) -> None:
         """Looks at the first bytes (without prefix) of a large frame of `size` bytes. Raises MalformedFrame."""
@@ -199,11 +209,14 @@ class Connection:
             LOG.warning("Refused %s: %s", self.name, reason, extra=once(self._session.client_host, reason))
             if isinstance(error, TlsHandshakeFailed):
                 self._note_mistake(error.start)
+            drop_traceback(error)
         except MalformedFrame as error:
             self._shared.metrics.malformed_frames += 1
             self._tell_malformed(error)
+            drop_traceback(error)
         except (OSError, trio.ClosedResourceError) as error:
             LOG.debug("Lost %s: %s", self.name, error)
+            drop_traceback(error)
         except Exception:
             LOG.exception("Closed %s because of a bug", self.name)
         finally:
@@ -299,6 +312,7 @@ class Connection:
                 return WAITS
             if is_drained:
                 if buffer.end:
+                    self._session.check_size(buffer.needed - 4)
                     buffer.park(now)
                 return IDLE
             if buffer.end and buffer.growth() and not self._grow(now):

@@ -181,7 +181,7 @@ def _unsnappy(data: Buffer, limit: int) -> bytes:
             out += _snappy_block(view[pos : pos + length], limit - len(out))
             pos += length
     except Undecompressable as error:
-        error.partial = bytes(out[: len(out) // _SNAPPY_CHUNK * _SNAPPY_CHUNK])
+        error.partial = bytes(memoryview(out)[: len(out) // _SNAPPY_CHUNK * _SNAPPY_CHUNK])
         raise
     return bytes(out)
 

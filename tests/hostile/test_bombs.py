@@ -5,12 +5,13 @@ from collections.abc import Callable
 
 import pytest
 
+from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages.produce import PartitionProduceData, ProduceRequest, TopicProduceData
 from pykbroker.record.batch import compute_crc
 from pykbroker.record.builder import build_batch
-from pykbroker.record.compression import DEFAULT_LIMIT, Codec
-from tests.hostile.broker_process import MIB, WatchedBroker
+from pykbroker.record.compression import DEFAULT_LIMIT, Codec, compress
+from tests.hostile.broker_process import MIB, WatchedBroker, framed, header
 from tests.record.bombs import BOMBS
 
 TIMESTAMP = 1_700_000_000_000
@@ -54,6 +55,35 @@ def test_decompression_bombs(codec: Codec, build: Callable[[], bytes], topic: st
     # Kafka 4.3.1 itself decompresses all of it; where it would give up with OutOfMemoryError, we refuse.
     assert code in (ErrorCode.UNKNOWN_SERVER_ERROR, ErrorCode.INVALID_RECORD, ErrorCode.MESSAGE_TOO_LARGE)
     assert broker.log() == []
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("codec", [Codec.GZIP, Codec.SNAPPY, Codec.LZ4, Codec.ZSTD])
+@pytest.mark.parametrize(
+    ("size", "end", "code"),
+    [
+        pytest.param(150_000_000, None, ErrorCode.MESSAGE_TOO_LARGE, id="too large"),
+        pytest.param(90_000_000, None, ErrorCode.INVALID_RECORD, id="no records"),
+        pytest.param(90_000_000, -9, ErrorCode.INVALID_RECORD, id="truncated"),
+    ],
+)
+def test_a_rejected_batch_leaves_no_memory_behind(codec, size, end, code, broker):
+    broker.create(name := f"rejected-{codec}-{size}{end}", max_message_bytes=str(64 * MIB))
+    batch = bytearray(PLAIN[:61]) + compress(codec, b"a" * size)[:end]
+    batch[_ATTRIBUTES : _ATTRIBUTES + 2] = struct.pack(">h", codec)
+    broker.allowance = MOST
+    before = broker.memory()
+    assert produce(broker, name, sealed(batch)) == code
+    assert broker.memory() - before < 48 * MIB
+
+
+@pytest.mark.slow
+def test_a_malformed_frame_leaves_no_memory_behind(broker):
+    broker.allowance = MOST
+    before = broker.memory()
+    assert broker.is_closed_by(framed(header(ApiKey.PRODUCE, 9, tags=b"\0") + b"\xff" * (90 * MIB)))
+    assert broker.is_serving()
+    assert broker.memory() - before < 48 * MIB
 
 
 @pytest.fixture(scope="module")

@@ -60,6 +60,8 @@ class ScriptedSession:
     def authenticated(self, principal: str) -> None:
         self.server.principals.append(principal)
 
+    def check_size(self, size: int) -> None: ...
+
     def admit(self, start: memoryview, size: int) -> None:
         if bytes(start[:4]) == b"evil":
             raise MalformedFrame("refused by its first bytes")

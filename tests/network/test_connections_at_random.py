@@ -89,6 +89,8 @@ class Player:
     def authenticated(self, principal: str) -> None:
         assert principal == "User:player"
 
+    def check_size(self, size: int) -> None: ...
+
     def admit(self, start: memoryview, size: int) -> None: ...
 
     def closed(self) -> None:

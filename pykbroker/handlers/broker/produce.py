@@ -8,7 +8,7 @@ from collections.abc import Coroutine
 from functools import partial
 from typing import Any
 
-from pykbroker.errors import KafkaError, MalformedFrame
+from pykbroker.errors import KafkaError, MalformedFrame, drop_traceback
 from pykbroker.handlers.authorization import may
 from pykbroker.handlers.cluster_view import endpoints
 from pykbroker.handlers.large_messages import COLLECTIONS, empty
@@ -273,7 +273,8 @@ class Produce:
         return 0
 
     def _failed(self, name: str, index: int, error: KafkaError, partition: Partition, where: Where) -> ResponseRow:
-        """The row of what the log refused."""
+        """Returns the response entry for a batch that the log rejected."""
+        drop_traceback(error)
         self._tell_leader(name, index, error.code, where)
         if isinstance(error, RecordValidationError):
             errors = [BatchIndexAndErrorMessage(position, message) for position, message in error.record_errors]

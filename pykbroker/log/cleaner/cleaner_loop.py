@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 import trio
 
-from pykbroker.errors import KafkaError
+from pykbroker.errors import KafkaError, drop_traceback
 from pykbroker.ids import TopicPartition
 from pykbroker.log.cleaner.manager import LogToClean, filthiest
 from pykbroker.log.cleaner.metrics import CleanerMetrics
@@ -122,6 +122,7 @@ class CleanerLoop:
         except (KafkaError, CorruptIndex, ValueError) as error:
             log.cleaning.is_uncleanable = True
             logger.warning("Cannot clean %s, marking it as uncleanable: %s", log.topic_partition, error)
+            drop_traceback(error)
         except Exception:
             log.cleaning.is_uncleanable = True
             logger.exception("Cleaning of %s failed, marking it as uncleanable", log.topic_partition)

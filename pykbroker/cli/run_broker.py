@@ -58,6 +58,8 @@ def run(
         if prepare is not None:
             stored = prepare(stored)
         node = make_node(stored)
+        if node is not None:
+            node.has_persistent_data = not ephemeral
         on_ready = partial(on_ready, page=None if node is None else node.page)
         raise_limit()
         unblock()

@@ -1,7 +1,7 @@
 """Builds v2 batches: for coordinators, markers, the metadata log, recompression, tests. (MemoryRecordsBuilder)"""
 
-from collections.abc import Iterable, Sequence
-from typing import NamedTuple, TypeAlias
+from collections.abc import Callable, Iterable, Sequence
+from typing import Any, NamedTuple, TypeAlias
 
 from pykbroker.protocol.primitives import write_varint, write_varlong
 from pykbroker.record.batch import (
@@ -21,6 +21,21 @@ NO_TIMESTAMP = -1
 
 
 Headers: TypeAlias = Sequence[tuple[str, bytes | None]] | bytes
+
+
+class BinaryName(str):
+    """A header name that is not UTF-8. The text has U+FFFD for invalid bytes, as in Java, and `raw` has the bytes."""
+
+    raw: bytes
+
+
+def decode_header_name(raw: bytes) -> str:
+    try:
+        return raw.decode()
+    except UnicodeDecodeError:
+        name = BinaryName(raw, "utf-8", "replace")
+        name.raw = raw
+        return name
 
 
 class SimpleRecord(NamedTuple):
@@ -132,13 +147,15 @@ def _content(content: bytes | bytearray | None) -> Sequence[bytes | bytearray]:
     return (_NULL,) if content is None else (_varint(len(content)), content)
 
 
-def encode_headers(headers: Headers) -> bytes:
-    """Their number in front."""
+def encode_headers(
+    headers: Sequence[tuple[Any, bytes | None]] | bytes, encode_name: Callable[[Any], bytes] = str.encode
+) -> bytes:
+    """Encodes the number of headers, then the headers."""
     if isinstance(headers, bytes):
         return headers
     parts: list[bytes | bytearray] = [_varint(len(headers))]
     for name, content in headers:
-        parts += _content(name.encode())
+        parts += _content(encode_name(name))
         parts += _content(content)
     return b"".join(parts)
 

@@ -1,7 +1,10 @@
 """Records as tests see them, typed as the clients type them."""
 
 import json
+from collections.abc import Iterable, Sequence
 from typing import Any, NamedTuple
+
+from pykbroker.record.builder import BinaryName
 
 
 class Record(NamedTuple):
@@ -29,18 +32,36 @@ class Record(NamedTuple):
 class NewRecord(NamedTuple):
     """A record to write; the kit chooses a partition and a timestamp that are None.
 
-    `line` is the record's line in its file. It is only used in error messages."""
+    A header's name is bytes if it is not UTF-8. `line` is the record's line in its file, for error messages."""
 
     value: bytes | None = None
     key: bytes | None = None
-    headers: list[tuple[str, bytes | None]] | None = None
+    headers: Sequence[tuple[str | bytes, bytes | None]] | None = None
     partition: int | None = None
     timestamp: int | None = None
     line: int | None = None
 
     @classmethod
     def of(cls, record: Record) -> "NewRecord":
-        return cls(record.value, record.key, record.headers, record.partition, record.timestamp)
+        return cls(record.value, record.key, exact_headers(record.headers), record.partition, record.timestamp)
+
+    def explain(self, problem: str) -> str:
+        """Puts the record's line, if it has one, before `problem`."""
+        return problem if self.line is None else f"line {self.line}: {problem}"
+
+
+def exact_headers(headers: Iterable[tuple[str | bytes, bytes | None]]) -> list[tuple[str | bytes, bytes | None]]:
+    return [(exact_name(name), value) for name, value in headers]
+
+
+def exact_name(name: str | bytes) -> str | bytes:
+    """Returns the bytes of a header name that is not UTF-8, and any other name unchanged."""
+    return name.raw if isinstance(name, BinaryName) else name
+
+
+def name_bytes(name: str | bytes) -> bytes:
+    exact = exact_name(name)
+    return exact.encode() if isinstance(exact, str) else exact
 
 
 def as_bytes(value: Any) -> bytes | None:

@@ -32,6 +32,7 @@ class OwnBroker:
         self._shall_end = trio.Event()
         self._node: Node | None = None
         self._inside: Inside | None = None
+        self.has_persistent_data = True
         self.listeners: list[Callable[[Event], None]] = []
         self._first: Broker
         self._kit: Kit
@@ -138,4 +139,5 @@ class OwnBroker:
         nodes = Nodes(options, self._secured, has_test=False)
         nodes.on_failure = lambda _: self._shall_end.set()
         self._kit = assemble(options, nodes, clock, self._nursery)
+        self._kit.has_persistent_data = self.has_persistent_data
         self._node = nodes.adopt(self._nursery, clock, self._first, self._config, host, port, self._first_life)

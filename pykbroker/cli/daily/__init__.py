@@ -2,7 +2,8 @@
 
 arguments, values       what people type; nothing else is loaded until that is parsed
 run, library            from the arguments to an exit code; the check of kafka-python's version
-client_config           which broker, and how to log in
+signals                 SIGTERM and SIGHUP stop a command as Ctrl-C does
+client_config, config_file    which broker and how to log in; the formats of --config
 connection              the clients of kafka-python, and their errors as sentences
 gaps                    what kafka-python lacks; the only module that uses its private parts
 topic_facts, group_facts    what the brokers tell

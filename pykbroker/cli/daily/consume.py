@@ -6,19 +6,21 @@ from collections.abc import Callable
 from contextlib import closing
 from typing import Any
 
+from pykbroker.capture.escaping import escape_json
 from pykbroker.cli.daily import topic_facts
 from pykbroker.cli.daily.connection import Kafka
 from pykbroker.cli.daily.reader import Reader
 from pykbroker.cli.daily.screen import Misuse, remark
-from pykbroker.cli.daily.template import Template, harmless_json
+from pykbroker.cli.daily.template import Template
 from pykbroker.cli.daily.topic_facts import END
 from pykbroker.cli.output import goes_to_file
 from pykbroker.cli.progress import Progress
 from pykbroker.moments import Position
+from pykbroker.testing.record import exact_headers
 from pykbroker.testing.saved_topic import json_line
 from pykbroker.why import words
 
-_JSON_FIELDS = ("topic", "partition", "offset", "timestamp", "key", "value", "headers")
+_JSON_FIELDS = ("topic", "partition", "offset", "timestamp", "key", "value")
 
 
 def run(kafka: Kafka, options: Namespace) -> None:
@@ -66,6 +68,11 @@ def _print_all(reader: Reader, options: Namespace, bar: Progress) -> int:
 
 def _format(options: Namespace) -> Callable[[Any], bytes]:
     if options.json:
-        return lambda record: harmless_json(json_line({key: getattr(record, key) for key in _JSON_FIELDS})).encode()
+        return _as_json
     template: Template = options.format or Template(r"%v\n")
     return template.for_terminal if sys.stdout.isatty() else template.raw
+
+
+def _as_json(record: Any) -> bytes:
+    fields = {key: getattr(record, key) for key in _JSON_FIELDS} | {"headers": exact_headers(record.headers)}
+    return escape_json(json_line(fields)).encode()

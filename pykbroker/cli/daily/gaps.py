@@ -2,6 +2,7 @@
 
 import sys
 from contextlib import suppress
+from functools import cache
 from types import SimpleNamespace
 from typing import Any, Self
 
@@ -10,10 +11,11 @@ from kafka.net.compat import KafkaNetClient
 from kafka.protocol.api_header import RequestHeader, ResponseHeader
 from kafka.protocol.metadata import MetadataRequest
 from kafka.protocol.producer import ProduceRequest
-from kafka.record import MemoryRecordsBuilder, default_records, legacy_records
+from kafka.record import default_records, legacy_records
 
 from pykbroker.protocol.messages import consumer_group_describe as consumer
 from pykbroker.protocol.messages import share_group_describe as share
+from pykbroker.record.builder import decode_header_name
 from pykbroker.record.compression import Codec, compress, decompress
 from pykbroker.testing.record import NewRecord
 
@@ -44,6 +46,32 @@ def add_lz4() -> None:
         )
         for module in (codec, default_records, legacy_records):  # each has bound these names at its import
             module.lz4_encode, module.lz4_decode = codec.lz4.compress, codec.lz4.decompress
+
+
+@cache
+def accept_binary_header_names() -> None:
+    """Makes the consumer read header names that are not UTF-8. Kafka stores them, but kafka-python raises."""
+    read = default_records.DefaultRecordBatch._read_msg
+
+    def read_any(batch: Any) -> Any:
+        try:
+            return read(batch)
+        except UnicodeDecodeError:  # the position is still at the start of the record
+            batch._buffer = _LenientBuffer(batch._buffer)
+            return read(batch)
+
+    default_records.DefaultRecordBatch._read_msg = read_any
+
+
+class _LenientBuffer(bytearray):
+    """The bytes of a batch. Header names are the only slices that kafka-python decodes."""
+
+    def __getitem__(self, index: Any) -> Any:
+        part = super().__getitem__(index)
+        return _LenientBuffer(part) if isinstance(index, slice) else part
+
+    def decode(self, encoding: str = "utf-8", errors: str = "strict") -> str:
+        return decode_header_name(bytes(self))
 
 
 def network_client(**config: Any) -> Any:
@@ -101,15 +129,14 @@ def flush(producer: Any, timeout: float) -> None:
 
 def is_refused(record: NewRecord) -> bool:
     """Whether KafkaProducer refuses this record, which Kafka allows."""
-    return (record.value is None and record.key is None) or any(value is None for _, value in record.headers or ())
+    if record.value is None and record.key is None:
+        return True
+    return any(value is None or isinstance(name, bytes) for name, value in record.headers or ())
 
 
-def produce_one(admin: Any, topic: str, partition: int, leader: int, record: NewRecord) -> None:
+def produce_batch(admin: Any, topic: str, partition: int, leader: int, batch: bytes) -> None:
     """Raises KafkaError."""
-    batch = MemoryRecordsBuilder(magic=2, compression_type=0, batch_size=1)
-    batch.append(record.timestamp, record.key, record.value, record.headers or [])
-    batch.close()
-    data = [(topic, [(partition, bytes(batch.buffer()))])]
+    data = [(topic, [(partition, batch)])]
     request = ProduceRequest(transactional_id=None, acks=-1, timeout_ms=30_000, topic_data=data, max_version=9)
     if code := _send(admin, request, leader).responses[0].partition_responses[0].error_code:
         raise errors.for_code(code)()

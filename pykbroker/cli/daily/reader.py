@@ -34,6 +34,7 @@ class Reader:
     def __init__(
         self, kafka: Kafka, ends: Offsets | None, isolation: str, group: str | None = None, reset: str = "earliest"
     ) -> None:
+        gaps.accept_binary_header_names()
         self._consumer = KafkaConsumer(
             **kafka.arguments,
             group_id=group,

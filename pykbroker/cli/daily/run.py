@@ -5,13 +5,15 @@ from importlib import import_module
 
 from pykbroker.cli.daily import library
 from pykbroker.cli.daily.screen import Failure, remark
+from pykbroker.cli.daily.signals import interruptible
 from pykbroker.cli.output import run_quietly
 
 
 def run(program: str, command: str, options: Namespace) -> int:
     """`command`: MODULE:FUNCTION in this package."""
     try:
-        return run_quietly(lambda: _run(command, options))
+        with interruptible():
+            return run_quietly(lambda: _run(command, options))
     except Failure as failure:
         remark(f"{program}: {failure}")
         return failure.exit_code

@@ -1,25 +1,27 @@
 """pykbroker save and load: a topic to a file and back, in the format of the test kit."""
 
 import os
-import shutil
 import sys
 import time
 from argparse import Namespace
 from collections import deque
 from collections.abc import Iterator
-from contextlib import closing, contextmanager
-from pathlib import Path
-from typing import TextIO
+from contextlib import closing, nullcontext
+from functools import partial
 
+from kafka import errors
+
+from pykbroker.capture.escaping import escape_json
 from pykbroker.cli.daily import source, topic_facts, topics
 from pykbroker.cli.daily.connection import Kafka
 from pykbroker.cli.daily.reader import Reader
 from pykbroker.cli.daily.screen import Failure, confirm, remark, result
 from pykbroker.cli.daily.topic_facts import END
-from pykbroker.cli.daily.writer import Writer
+from pykbroker.cli.daily.writer import Writer, before_writing
 from pykbroker.cli.output import goes_to_file
 from pykbroker.cli.progress import Progress
-from pykbroker.testing import saved_topic, tables
+from pykbroker.serde.text import text_lines
+from pykbroker.testing import saved_topic
 from pykbroker.testing.record import NewRecord
 from pykbroker.testing.saved_topic import SavedTopic
 from pykbroker.why import words
@@ -34,54 +36,42 @@ def save(kafka: Kafka, options: Namespace) -> None:
     ends = topic_facts.offsets(kafka, partitions, END, "read_committed")
     starts = topic_facts.offsets_at(kafka, options.offset, ends)
     total = sum(ends.values()) - sum(starts.values())
-    with (
-        _replacing(path) as file,
-        closing(Reader(kafka, ends, "read_committed")) as reader,
-        Progress(total, sys.stderr, "records", is_wanted=path != "-" or goes_to_file()) as bar,
-    ):
-        file.write(saved_topic.head_line(name, len(partitions), topic_facts.configs(kafka, name)))
-        reader.assign(starts)
-        while not reader.is_done:
-            records = reader.poll()
-            file.writelines(saved_topic.record_line(NewRecord.of(record)) for record in records)
-            count += len(records)
-            bar.add(reader.passed)
+    with closing(Reader(kafka, ends, "read_committed")) as reader:
+        try:
+            with (
+                nullcontext(sys.stdout) if path == "-" else saved_topic.replacing(path) as file,
+                Progress(total, sys.stderr, "records", is_wanted=path != "-" or goes_to_file()) as bar,
+            ):
+                shown = escape_json if file.isatty() else str
+                file.write(shown(saved_topic.head_line(name, len(partitions), topic_facts.configs(kafka, name))))
+                reader.assign(starts)
+                while not reader.is_done:
+                    for record in reader.poll():
+                        file.write(shown(saved_topic.record_line(NewRecord.of(record))))
+                        count += 1
+                    bar.add(reader.passed)
+                file.write(saved_topic.END_LINE)
+                file.flush()
+        except KeyboardInterrupt:
+            outcome = "the output is incomplete" if path == "-" else f"{words.name(path)} was not saved"
+            # remark() would wait for a pipe that is not being read.
+            print(f"Stopped after {words.count(count, 'record')}; {outcome}.", file=sys.stderr, flush=True)
+            raise
     if path != "-":
         result(options, f"{words.count(count, 'record')} of {name} in {path}", topic=name, records=count, file=path)
 
 
-@contextmanager
-def _replacing(path: str) -> Iterator[TextIO]:
-    """A file gets its name only when it is complete, so a save that fails leaves the former one."""
-    if path == "-":
-        yield sys.stdout
-    elif os.path.exists(path) and not os.path.isfile(path):
-        with open(path, "w", encoding="utf-8", newline="\n") as file:
-            yield file
-    else:
-        target = Path(path).resolve()
-        part = target.with_name(f"{target.name}.{os.urandom(4).hex()}.part")
-        try:
-            with part.open("x", encoding="utf-8", newline="\n") as file:
-                if target.exists():
-                    shutil.copymode(target, part)
-                yield file
-            part.replace(target)
-        except OSError as error:
-            raise Failure(f"{path}: {error.strerror}") from None
-        finally:
-            part.unlink(missing_ok=True)
-
-
 def load(kafka: Kafka, options: Namespace) -> None:
     if source.can_be_read_twice(options.file):
-        with source.opened(options.file) as file:
+        with before_writing(), source.opened(options.file) as file:
             deque(_read(file)[1], maxlen=0)
     with source.opened(options.file) as file:
-        saved, records = _read(file)
-        name = options.topic or saved.name
-        _prepare(kafka, name, saved)
-        with closing(Writer(kafka, name)) as writer:
+        with before_writing():
+            saved, records = _read(file)
+            name = options.topic or saved.name
+            _prepare(kafka, name, saved)
+            writer = Writer(kafka, name, options.compression, may_compress=True)
+        with closing(writer):
             if options.now:
                 writer.write(record._replace(timestamp=None) for record in records)
             else:
@@ -91,24 +81,16 @@ def load(kafka: Kafka, options: Namespace) -> None:
 
 def _read(file: source.File) -> tuple[SavedTopic, Iterator[NewRecord]]:
     try:
-        saved, records = saved_topic.stream(tables.text_lines(file))
-    except ValueError as error:
+        return saved_topic.stream(text_lines(file))
+    except saved_topic.NotSavedTopic as error:
         raise ValueError(f"not a saved topic ({error}); `pykbroker produce` reads lines, JSON and CSV") from None
-    if not 0 < saved.partitions < 2**31:
-        raise ValueError(f"a topic cannot have {saved.partitions} partitions")
-
-    def checked(record: NewRecord) -> NewRecord:
-        if not 0 <= (record.partition or 0) < saved.partitions:
-            raise ValueError(f"a record is in partition {record.partition}, but the last is {saved.partitions - 1}")
-        return record
-
-    return saved, map(checked, records)
 
 
 def _prepare(kafka: Kafka, name: str, saved: SavedTopic) -> None:
     topic = topic_facts.find(kafka, [name]).get(name)
     if topic is None:
-        topics.create(kafka, name, saved.partitions, {key: str(value) for key, value in saved.settings.items()})
+        configs = saved_topic.accepted_settings(saved.settings, partial(_rejection, kafka, name), remark)
+        topics.create(kafka, name, saved.partitions, configs)
     elif len(topic.partitions) < saved.partitions:
         raise Failure(
             f"the file has {saved.partitions} partitions, {name} only {len(topic.partitions)}: "
@@ -116,6 +98,15 @@ def _prepare(kafka: Kafka, name: str, saved: SavedTopic) -> None:
         )
     else:
         remark(f"{name} exists: the records are appended, and its configs stay.")
+
+
+def _rejection(kafka: Kafka, name: str, configs: dict[str, str]) -> str | None:
+    """Returns the broker's reason for rejecting these configs. Creating the topic reports any other problem."""
+    request = {name: {"num_partitions": 1, "replication_factor": -1, "configs": configs}}
+    [entry] = kafka.admin.create_topics(request, validate_only=True, raise_errors=False)["topics"]
+    if entry["error_code"] != errors.InvalidConfigurationError.errno:
+        return None
+    return str(entry.get("error_message") or "invalid config")
 
 
 def _watching_age(records: Iterator[NewRecord], configs: dict[str, str]) -> Iterator[NewRecord]:

@@ -7,16 +7,22 @@ from collections.abc import Callable
 from datetime import datetime
 from typing import Any
 
+from pykbroker.capture.escaping import escape_text
+
 LETTERS = """\
 %v value (or %s)   %k key   %h headers   %t topic   %p partition   %o offset
 %T time in milliseconds   %d date and time   %V (or %S) and %K sizes of value and key   %% \\n \\r \\t \\xNN"""
 _ESCAPES = {"%%": b"%", r"\n": b"\n", r"\r": b"\r", r"\t": b"\t", r"\0": b"\0", "\\\\": b"\\"}
-# Terminals obey control characters, and those that turn the direction of text.
-_OBEYED = re.compile(r"[\x00-\x08\x0b-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069]")
 
 
 def _size(data: bytes | None) -> bytes:
     return b"%d" % (-1 if data is None else len(data))
+
+
+def _headers(record: Any) -> bytes:
+    from pykbroker.testing.record import name_bytes  # imported late, because --help and completion load this module
+
+    return b",".join(name_bytes(name) + b"=" + (value or b"") for name, value in record.headers)
 
 
 def _date(record: Any) -> bytes:
@@ -29,7 +35,7 @@ def _date(record: Any) -> bytes:
 _FIELDS: dict[str, Callable[[Any], bytes]] = {
     "%v": lambda record: record.value or b"",
     "%k": lambda record: record.key or b"",
-    "%h": lambda record: b",".join(name.encode() + b"=" + (value or b"") for name, value in record.headers),
+    "%h": _headers,
     "%t": lambda record: record.topic.encode(),
     "%p": lambda record: b"%d" % record.partition,
     "%o": lambda record: b"%d" % record.offset,
@@ -54,12 +60,8 @@ class Template:
         return b"".join([part if isinstance(part, bytes) else _harmless(part(record)) for part in self._parts])
 
 
-def harmless_json(line: str) -> str:
-    return _OBEYED.sub(lambda found: f"\\u{ord(found[0]):04x}", line)
-
-
 def _harmless(data: bytes) -> bytes:
-    return _OBEYED.sub(lambda found: ascii(found[0])[1:-1], data.decode(errors="backslashreplace")).encode()
+    return escape_text(data.decode(errors="backslashreplace")).encode()
 
 
 def _part(piece: str) -> bytes | Callable[[Any], bytes]:

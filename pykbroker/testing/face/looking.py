@@ -1,17 +1,22 @@
 """Writing and looking. These calls pass by faults, authorization and the list of requests."""
 
+import warnings
 from collections.abc import Iterable, Mapping
+from functools import partial
 from os import PathLike
 from pathlib import Path
 from typing import Any
 
+from pykbroker.config.broker_config import BrokerConfig
+from pykbroker.config.validate import validate_topic_overrides
+from pykbroker.errors import KafkaError
 from pykbroker.testing import saved_topic
 from pykbroker.testing.aio import AsyncFace, awaitable
 from pykbroker.testing.inside import events, groups, reader, report, topics, writer
 from pykbroker.testing.inside.topics import Topic
 from pykbroker.testing.link import Face
 from pykbroker.testing.options import as_texts
-from pykbroker.testing.record import NewRecord, Record, as_bytes
+from pykbroker.testing.record import Record, as_bytes, exact_headers
 from pykbroker.why.event import Event
 
 
@@ -25,6 +30,10 @@ class Looking(Face):
     ) -> str:
         """The topic's name: a fresh one where none is given. One that is there and equal is fine. Raises KafkaError."""
         return self._call(topics.create_topic, name, partitions, replicas, as_texts(settings))
+
+    def delete_topic(self, topic: str) -> None:
+        """Deletes the topic with its records and the groups' offsets for it. Raises KafkaError."""
+        self._call(topics.delete_topic, topic)
 
     def topics(self) -> list[str]:
         """The names of all topics, without Kafka's internal ones."""
@@ -43,26 +52,38 @@ class Looking(Face):
         headers: Iterable[tuple[str, Any]] | Mapping[str, Any] | None = None,
         partition: int | None = None,
         timestamp: int | None = None,
+        partitioner: str = "java",
     ) -> Record:
-        """Writes bytes as they are, text as UTF-8, None as a tombstone, all else as JSON. Raises KafkaError."""
+        """Writes bytes as they are, text as UTF-8, None as a tombstone, all else as JSON. Raises KafkaError.
+
+        A key chooses the partition as in Java's client, or with `partitioner="librdkafka"` as in confluent-kafka."""
         pairs = headers.items() if isinstance(headers, Mapping) else headers or ()
-        raw = [(name, as_bytes(content)) for name, content in pairs]
-        return self._call(writer.produce, topic, as_bytes(value), as_bytes(key), raw, partition, timestamp)
+        raw = exact_headers((name, as_bytes(content)) for name, content in pairs)
+        return self._call(writer.produce, topic, as_bytes(value), as_bytes(key), raw, partition, timestamp, partitioner)
 
     def copy(self, source: str, target: str) -> int:
         """Fills the topic `target` with the records of `source`, and returns their number. Raises KafkaError."""
         return self._call(writer.copy, source, target)
 
     def save(self, topic: str, file: str | PathLike[str]) -> int:
-        """Writes the topic's committed records to a file for load(), and returns their number."""
-        about, records = self.describe_topic(topic), [NewRecord.of(record) for record in self.records(topic)]
-        saved_topic.write(Path(file), saved_topic.SavedTopic(topic, about.partitions, about.settings, records))
-        return len(records)
+        """Writes the topic's committed records to a file for load(), and returns their number.
+
+        If writing fails, the former file stays. Raises OSError, KafkaError."""
+        text = self._call(writer.save, topic)
+        with saved_topic.replacing(file) as output:
+            output.write(text)
+        return text.count("\n") - 2  # the first and the last line are not records
 
     def load(self, file: str | PathLike[str], topic: str | None = None) -> int:
-        """Brings back what save() wrote, into the topic of that name or `topic`; the number of records."""
+        """Writes the records of a saved file to its topic or to `topic`, and returns their number.
+
+        A missing topic is created, with a warning for each saved setting that the broker rejects. Raises OSError,
+        KafkaError; ValueError before anything is written."""
         saved = saved_topic.read(Path(file))
-        return self._call(writer.load, topic or saved.name, saved.records, saved.partitions, saved.settings)
+        name, settings = topic or saved.name, {}
+        if name not in self.topics():
+            settings = saved_topic.accepted_settings(saved.settings, _rejection, partial(warnings.warn, stacklevel=3))
+        return self._call(writer.load, name, saved.records, saved.partitions, settings)
 
     def records(self, topic: str, partition: int | None = None, committed: bool = True) -> list[Record]:
         """The topic's records in the order of their arrival. `committed`: without open and aborted transactions."""
@@ -85,8 +106,17 @@ class Looking(Face):
         self._call(writer.clear)
 
 
+def _rejection(settings: dict[str, str]) -> str | None:
+    try:
+        validate_topic_overrides(settings, BrokerConfig())
+    except KafkaError as error:
+        return str(error.message)
+    return None
+
+
 class AsyncLooking(AsyncFace):
     create_topic = awaitable(Looking.create_topic)
+    delete_topic = awaitable(Looking.delete_topic)
     topics = awaitable(Looking.topics)
     describe_topic = awaitable(Looking.describe_topic)
     produce = awaitable(Looking.produce)

@@ -48,6 +48,7 @@ class Kit:
         self.nodes = nodes
         self.clock = clock
         self.nursery = nursery
+        self.has_persistent_data = False  # true for `pykbroker serve` without --ephemeral
         self.parts: dict[type[Part], Part] = {}
         nodes.on_broker = self._on_broker
 

@@ -8,6 +8,7 @@ from pykbroker.errors import KafkaError
 from pykbroker.metadata.topic_names import is_internal
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages.create_topics import CreatableTopic, CreatableTopicConfig, CreateTopicsRequest
+from pykbroker.protocol.messages.delete_topics import DeleteTopicsRequest, DeleteTopicState
 from pykbroker.testing.inside.kit import Kit, Part, operation
 from pykbroker.testing.inside.reader import led_partitions
 
@@ -63,6 +64,24 @@ async def ensure_topic(kit: Kit, name: str, partitions: int, replicas: int, sett
 
     await kit.wait(is_known, lambda: f"not all brokers know the topic {name}", PATIENCE)
     return not row.error_code
+
+
+@operation
+async def delete_topic(kit: Kit, topic: str) -> None:
+    """Deletes a topic with its records and the groups' offsets for it, and returns when no broker has it."""
+    request = DeleteTopicsRequest(topics=[DeleteTopicState(name=topic)], timeout_ms=PATIENCE * 1000)
+    [result] = (await kit.nodes.any().client.ask(request)).responses
+    if result.error_code == ErrorCode.UNKNOWN_TOPIC_OR_PARTITION:
+        raise KafkaError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, await no_such_topic(kit, topic))
+    if result.error_code:
+        raise KafkaError(ErrorCode(result.error_code), result.error_message)
+
+    def is_gone() -> bool | None:
+        # The id decides, because a client may have created the topic again.
+        known = (node.broker.image.topics.get(topic) for node in kit.nodes.serving())
+        return all(found is None or found.id != result.topic_id for found in known) or None
+
+    await kit.wait(is_gone, lambda: f"a broker still has the topic {topic}", PATIENCE)
 
 
 @operation

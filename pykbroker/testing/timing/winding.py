@@ -4,10 +4,12 @@ import trio
 
 from pykbroker.log.housekeeping_loop import Housekeeping
 from pykbroker.log.unified_log import UnifiedLog
+from pykbroker.testing.inside.data_loss import reporting_loss
 from pykbroker.testing.inside.kit import Kit, Part, operation
 from pykbroker.testing.inside.node import Node
 from pykbroker.testing.timing.members import Members
 from pykbroker.testing.timing.peers import Peers
+from pykbroker.why import words
 
 # Time passes in so many strides, so that a time-out which another one starts can end too, at most one stride late.
 STRIDES = 10
@@ -45,7 +47,8 @@ async def advance_clock(kit: Kit, seconds: float) -> None:
         raise ValueError(f"time does not go back: {seconds:g} s")
     if not kit.clock.wound + seconds <= LONGEST:
         raise ValueError(f"the clock advances by at most 100 years in all, not by {seconds:g} s more")
-    await kit.part(Winder).advance(seconds)
+    with reporting_loss(kit, f"advance_clock ({words.duration(seconds)})"):
+        await kit.part(Winder).advance(seconds)
 
 
 def _check_now(node: Node) -> None:

@@ -11,8 +11,10 @@ from pykbroker.network.file_region import read_region
 from pykbroker.pending import in_thread
 from pykbroker.record.compression import Codec
 from pykbroker.replica.fetch_read import POSITION
+from pykbroker.testing.record import exact_name
 from pykbroker.web.api.records.sieve import Hit, Sieve
 
+WHOLE = 2**31  # as `cut`: nothing is left out, and a header name that is not UTF-8 keeps its bytes
 _FIRST_PIECE, _LARGEST_PIECE = 16 << 10, 1 << 20  # bytes
 _PER_READ = 100_000  # in the sieve's measure of work
 _PER_HEADER = 20  # bytes that a header counts beside its data
@@ -41,7 +43,7 @@ class FoundRecord(NamedTuple):
     timestamp: int
     key: Content | None
     value: Content | None
-    headers: list[tuple[str, Content | None]]
+    headers: list[tuple[str | bytes, Content | None]]
     compression: str | None
     transaction: str | None
     is_cut: bool
@@ -138,7 +140,7 @@ class Walk:
             room -= len(name) + _PER_HEADER
             if room < 0:
                 break
-            headers.append((name, _content(data, room)))
+            headers.append((exact_name(name) if self._cut == WHOLE else name, _content(data, room)))
             room -= len(data or b"")
         return FoundRecord(
             self._partition,

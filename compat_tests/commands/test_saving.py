@@ -1,0 +1,144 @@
+"""save and load keep what a broker stores, and report what they could not do. These tests also run on Apache Kafka."""
+
+import json
+import random
+import signal
+import subprocess
+import sys
+from base64 import b64encode
+from contextlib import contextmanager
+from pathlib import Path
+
+import pytest
+from confluent_kafka import Producer
+
+END = '{"end": true}\n'
+SIGNALS = [signal.SIGTERM, signal.SIGHUP, signal.SIGINT]
+# A test run in the background or under nohup ignores signals, which its children would inherit.
+RESET = "import os, signal as s, sys; [s.signal(n, s.SIG_DFL) for n in (1, 2, 15)]; os.execv(sys.argv[1], sys.argv[1:])"
+
+
+@pytest.fixture
+def address(bootstrap):
+    return bootstrap
+
+
+def saved(topic, records, settings=None):
+    head = {"format": "pykbroker topic 1", "topic": topic, "partitions": 1, "settings": settings or {}, "has_end": True}
+    return "".join(json.dumps(line) + "\n" for line in (head, *records)) + END
+
+
+@contextmanager
+def started(command, **pipes):
+    with subprocess.Popen([sys.executable, "-c", RESET, *command], stderr=subprocess.PIPE, text=True, **pipes) as child:
+        try:
+            yield child
+        finally:
+            child.kill()
+
+
+def stop(child, number):
+    """Returns the last line on standard error."""
+    child.send_signal(number)
+    assert child.wait(60) == (130 if number == signal.SIGINT else -number)
+    return child.stderr.read().splitlines()[-1]
+
+
+@pytest.mark.parametrize("codec", ["gzip", "zstd"])
+def test_a_record_that_fitted_only_compressed_is_loaded(cli, topic, codec):
+    cli(f"topics create {topic}")
+    producer = Producer({"bootstrap.servers": cli.address, "compression.type": codec, "message.max.bytes": 10**7})
+    value = random.Random(1).randbytes(50 if codec == "gzip" else 100_000).hex()
+    for one in ("first", value * (2_600_000 // len(value)), "last"):
+        producer.produce(topic, one)
+        assert producer.flush(60) == 0
+    assert cli.json(f"save {topic} a")["records"] == 3
+    for copy, option in ((f"{topic}-needed", ""), (f"{topic}-all", f"--compression {codec}")):
+        cli(f"load a {copy} {option}")
+        cli(f"save {copy} b --yes")
+        assert Path("b").read_text().splitlines()[1:] == Path("a").read_text().splitlines()[1:]
+
+
+def test_only_the_option_compresses_small_records(cli, topic):
+    Path("a").write_text(saved(topic, [{"value": "a" * 100_000}]))
+    cli("load a")
+    cli(f"load a {topic}-z -z lz4")
+    assert cli.json(f"topics {topic}-z")["bytes"] < 10_000 < cli.json(f"topics {topic}")["bytes"]
+
+
+def test_configs_that_the_broker_rejects_are_left_out(cli, topic):
+    rejected = {"message.format.version": "3.0-IV1", "segment.bytes": "1000", "remote.storage.enable": "true"}
+    kept = {"min.insync.replicas": "2", "retention.ms": "-1"}
+    Path("a").write_text(saved(topic, [{"value": "a"}], rejected | kept))
+    assert cli.json("load a")["records"] == 1
+    assert [line.split()[4] for line in cli.remarks.splitlines()] == [f"{k}={v}," for k, v in rejected.items()]
+    assert json.loads(cli(f"save {topic} -").partition("\n")[0])["settings"] == kept
+
+
+@pytest.mark.parametrize("option", ["", "-z gzip"])
+def test_a_header_name_that_is_not_utf8_is_kept(cli, topic, option):
+    headers = [[[{"base64": "/2E="}, "1"], ["ö", "2"]], [["plain", "3"]]]
+    Path("a").write_text(saved(topic, [{"value": "v", "headers": one} for one in headers]))
+    cli(f"load a {option}")
+    for line, records in ((f"consume {topic} -e --json", slice(None)), (f"save {topic} -", slice(1, -1))):
+        assert [json.loads(one)["headers"] for one in cli(line).splitlines()[records]] == headers
+    assert subprocess.check_output(cli.process(f"consume {topic} -e -n 1 -f %h")) == b"\xffa=1," + "ö=2".encode()
+
+
+@pytest.mark.parametrize(
+    ("record", "problem"),
+    [
+        ({"value": b64encode(random.Random(1).randbytes(3000)).decode()}, "the record is larger than max.message"),
+        ({"value": "a", "timestamp": 2**60}, "Timestamp"),
+    ],
+    ids=["too large", "future timestamp"],
+)
+@pytest.mark.parametrize("option", ["", "-z gzip"])
+def test_a_rejected_record_is_named_by_its_line(cli, topic, record, problem, option):
+    Path("a").write_text(saved(topic, [{"value": "a"}, record, {"value": "b"}], {"max.message.bytes": "2000"}))
+    assert f"line 3: {problem}" in cli(f"load a {option}", 1)
+
+
+def test_the_output_of_an_interrupted_save_is_rejected(cli, topic):
+    Path("a").write_text(saved(topic, [{"value": "a" * 1000}] * 3000))
+    cli("load a")
+    with started(cli.process(f"save {topic} -"), stdout=subprocess.PIPE) as child:
+        lines = [child.stdout.readline() for _ in range(3)]  # the pipe fills up, so the command cannot finish
+        assert stop(child, signal.SIGTERM).endswith("; the output is incomplete.")
+        Path("cut").write_text("".join(lines) + child.stdout.read())
+    assert "cut: the file is incomplete" in cli(f"load cut {topic}-file", 1)
+    assert "there is no topic" in cli(f"consume {topic}-file -e", 1)
+    piped = subprocess.run(cli.process(f"load - {topic}-pipe"), input="".join(lines), capture_output=True, text=True)
+    assert piped.returncode == 1
+    assert "the file is incomplete" in piped.stderr
+    assert "2 records written" in piped.stderr
+
+
+@pytest.mark.parametrize("number", SIGNALS)
+def test_a_signal_during_save_keeps_the_former_file(cli, topic, number):
+    script = (
+        "import sys, time; from pykbroker.cli.daily.reader import Reader; from pykbroker.cli.main import main;"
+        "Reader.assign = lambda *_: [print(flush=True), *iter(lambda: time.sleep(0.01), 0)];"
+        "sys.exit(main(sys.argv[1:]))"
+    )
+    cli(f"topics create {topic}")
+    Path("a").write_text("former")
+    with started([sys.executable, "-c", script, *cli.words(f"save {topic} a --yes")], stdout=subprocess.PIPE) as child:
+        child.stdout.readline()
+        assert len(list(Path().glob("*.part"))) == 1
+        assert stop(child, number) == "Stopped after 0 records; a was not saved."
+    assert [path.read_text() for path in Path().iterdir()] == ["former"]
+
+
+@pytest.mark.parametrize(
+    ("command", "number"), [("produce", signal.SIGTERM), ("load", signal.SIGHUP), ("load", signal.SIGINT)]
+)
+def test_a_signal_during_writing_prints_the_count(cli, topic, command, number):
+    cli(f"topics create {topic}")
+    lines = {"produce": (f"produce {topic}", "a\nb\n"), "load": ("load -", saved(topic, [{"value": "a"}] * 2))}
+    line, text = lines[command]
+    with started(cli.process(line), stdin=subprocess.PIPE) as child:
+        child.stdin.write(text.removesuffix(END))
+        child.stdin.flush()
+        cli(f"consume {topic} -o start -n 2")
+        assert stop(child, number) == "Stopped; 2 records written."

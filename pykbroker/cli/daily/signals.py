@@ -1,0 +1,40 @@
+"""Makes SIGTERM and SIGHUP stop a command as Ctrl-C does, so that it cleans up and reports its progress."""
+
+import os
+import signal
+import threading
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+from pykbroker import system
+
+_CLEANUP_TIMEOUT = 15  # seconds
+
+
+@contextmanager
+def interruptible() -> Iterator[None]:
+    """Raises KeyboardInterrupt in the block at the first signal, and lets the signal end the process afterwards.
+
+    A signal that is ignored, as under nohup, stays ignored."""
+    is_main = threading.current_thread() is threading.main_thread()
+    numbers = [number for number in system.STOP_SIGNALS if is_main and signal.getsignal(number) is signal.SIG_DFL]
+    received: list[int] = []
+
+    def interrupt(number: int, _: object) -> None:
+        if received:  # timeout(1) and shells send a signal twice
+            return
+        received.append(number)
+        deadline = threading.Timer(_CLEANUP_TIMEOUT, os._exit, [128 + number])
+        deadline.daemon = True
+        deadline.start()
+        raise KeyboardInterrupt
+
+    try:
+        for number in numbers:
+            signal.signal(number, interrupt)
+        yield
+    finally:
+        for number in numbers:
+            signal.signal(number, signal.SIG_DFL)
+        if received:
+            signal.raise_signal(received[0])

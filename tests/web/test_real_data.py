@@ -1,0 +1,58 @@
+"""The kit's operations that delete or move data, called over HTTP."""
+
+import re
+from contextlib import closing
+
+import pytest
+from confluent_kafka import Consumer, TopicPartition
+
+from pykbroker.testing import saved_topic
+from tests.web import served as serving
+from tests.web.served import served
+
+pytestmark = pytest.mark.slow
+
+
+def delete_data(api):
+    api.call("create_topic", name="long", settings={"retention.ms": -1})
+    for topic in ("short", "short", "long"):
+        api.call("produce", topic=topic, value="a")
+    api.call("create_topic", name="keyed", settings={"cleanup.policy": "compact"})
+    api.call("fill", topic="keyed", records=[{"key": "k", "value": "a" * 1000}] * 2)
+    with closing(Consumer({"bootstrap.servers": api.bootstrap, "group.id": "g"})) as consumer:
+        consumer.commit(offsets=[TopicPartition("long", 0, 1)], asynchronous=False)
+    api.call("advance_clock", seconds=30 * 86_400)
+    api.call("clear")
+
+
+def test_clear_and_advance_clock_log_what_they_delete_from_persistent_data(tmp_path, monkeypatch):
+    monkeypatch.setattr(serving, "COMMAND", [word for word in serving.COMMAND if word != "--ephemeral"])
+    with (tmp_path / "log").open("w") as log, served("--data-dir", str(tmp_path / "data"), stderr=log) as api:
+        delete_data(api)
+    first, second = (line for line in (tmp_path / "log").read_text().splitlines() if "persistent data" in line)
+    assert re.search(
+        r"WARN.*advance_clock \(30 days\).* deleted 2 records of short; \S+ \w+ of keyed by compaction", first
+    )
+    assert "; 1 committed offset of group g." in first
+    assert re.search(r"WARN.*clear.* deleted 2 records of keyed; 1 record of long\.", second)
+
+
+def test_ephemeral_data_is_deleted_without_a_warning(tmp_path):
+    with (tmp_path / "log").open("w") as log, served(stderr=log) as api:
+        delete_data(api)
+    assert "persistent data" not in (tmp_path / "log").read_text()
+
+
+def test_a_topic_is_loaded_saved_and_deleted(tmp_path):
+    record = {"value": "a" * 2_600_000, "headers": [[{"base64": "/w=="}, "1"]]}
+    with (tmp_path / "log").open("w") as log, served(stderr=log) as api:
+        assert api.ask("/api/load", {"topic": "t", "records": [], "settings": {"retention.mss": 1}})[0] == 422
+        assert api.call("load", topic="t", records=[record], settings={"message.format.version": "3.0"}) == 1
+        text = api.call("save", topic="t")
+        assert api.call("records/save", topic="t")["lines"] == text
+        assert api.call("records/find", topic="t", cut=100)["records"][0]["headers"][0][0] == "\ufffd"
+        api.call("delete_topic", topic="t")
+        assert api.call("topics") == []
+    [loaded] = saved_topic.stream(text.splitlines(keepends=True))[1]
+    assert (len(loaded.value), loaded.headers) == (2_600_000, [(b"\xff", b"1")])
+    assert "Left out the config message.format.version of t" in (tmp_path / "log").read_text()

@@ -69,7 +69,8 @@ class SecuredCluster:
             listeners.append(f"CLIENT://localhost:{self._ports[number]}")
         if number == self._controller:
             roles.append("controller")
-            listeners.append(f"CONTROLLER://localhost:{self._controller_port}")
+            # The certificate is only for localhost, so brokers must keep the name in controller.quorum.voters.
+            listeners.append(f"CONTROLLER://127.0.0.1:{self._controller_port}")
         copies = str(len(self.brokers))
         return {
             "process.roles": ",".join(roles),

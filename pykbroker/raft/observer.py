@@ -250,7 +250,7 @@ class Observer:
 
     def _learn(self, leader_id: int, epoch: int, nodes: Mapping[int, Address]) -> bool:
         """Who leads, if that is newer than what we know; whether it is."""
-        address = nodes.get(leader_id) or self._voters.get(leader_id)
+        address = self._address_of(leader_id, nodes)
         if epoch < self.epoch or (epoch == self.epoch and leader_id in (NOBODY, self.leader_id)):
             if epoch == self.epoch and leader_id >= 0 and address is not None:
                 self.leader = address
@@ -261,6 +261,12 @@ class Observer:
             LOG.info("Controller %d at %s leads the metadata quorum in epoch %d", leader_id, _text(self.leader), epoch)
         self.on_leader()
         return True
+
+    def _address_of(self, voter_id: int, advertised: Mapping[int, Address]) -> Address | None:
+        """Returns the configured address in a static quorum, because the voter's certificate may name only that."""
+        if self._log.quorum.kraft_version:
+            return advertised.get(voter_id) or self._voters.get(voter_id)
+        return self._voters.get(voter_id) or advertised.get(voter_id)
 
     def _state(self) -> QuorumState:
         if self._log.quorum.kraft_version:

@@ -206,6 +206,18 @@ def test_where_a_static_voter_is_is_known_without_being_told(tmp_path: Path) -> 
     assert stand.observer.leader == B
 
 
+@pytest.mark.parametrize(("kraft_version", "expected"), [(0, B), (1, A)])
+def test_only_a_dynamic_quorum_overrides_a_configured_address(
+    tmp_path: Path, kraft_version: int, expected: tuple[str, int]
+) -> None:
+    stand = Stand(tmp_path, voters={100: B})
+    stand.log.quorum = stand.log.quorum._replace(kraft_version=kraft_version)
+    stand.answer(fetched(error=ErrorCode.FENCED_LEADER_EPOCH, epoch=7))
+    assert stand.observer.leader == expected
+    stand.answer(fetched(epoch=7))
+    assert stand.ask().where == expected
+
+
 def test_what_was_learned_is_on_disk_and_counts_after_a_restart(tmp_path: Path) -> None:
     stand = Stand(tmp_path)
     stand.answer(fetched(error=ErrorCode.FENCED_LEADER_EPOCH, epoch=7))

@@ -15,6 +15,7 @@ from pykbroker.record.batch import (
     increment_sequence,
     parse_header,
 )
+from pykbroker.record.builder import decode_header_name
 from pykbroker.record.compression import DEFAULT_LIMIT, decompress
 from pykbroker.record.damage import CorruptBatch, InvalidRecord, TooLargeDecompressed
 from pykbroker.record.varints import read_varint, read_varlong, wrap_int64
@@ -161,6 +162,5 @@ def _read_headers(data: bytes, pos: int, end: int) -> tuple[Headers, int]:
         if key is None:
             raise InvalidRecord("Invalid negative header key size")
         value, pos = _read_bytes(data, pos, end)
-        # Java replaces bytes that are no UTF-8 as well.
-        headers.append((key.decode("utf-8", "replace"), value))
+        headers.append((decode_header_name(key), value))
     return headers, pos

@@ -7,6 +7,7 @@ import pytest
 from confluent_kafka import Consumer, TopicPartition
 
 from pykbroker.testing import saved_topic
+from pykbroker.testing.record import NewRecord
 from tests.web import served as serving
 from tests.web.served import served
 
@@ -56,3 +57,14 @@ def test_a_topic_is_loaded_saved_and_deleted(tmp_path):
     [loaded] = saved_topic.stream(text.splitlines(keepends=True))[1]
     assert (len(loaded.value), loaded.headers) == (2_600_000, [(b"\xff", b"1")])
     assert "Left out the config message.format.version of t" in (tmp_path / "log").read_text()
+
+
+def test_the_page_saves_what_it_was_given_on_a_cluster_of_processes():
+    record = NewRecord(b"a" * 2_600_000, None, [(b"\xff", b"1")], 0, 5)
+    cut = saved_topic.head_line("t", 1, {"retention.ms": "-1"}) + saved_topic.record_line(record)
+    with served("--brokers", "2") as api:
+        api.call("topics/create", name="t", partitions=1, replicas=1, configs={"retention.ms": -1})
+        status, error = api.ask("/api/records/produce_file", {"topic": "t", "name": "a", "content": cut})
+        assert (status, "the file is incomplete" in error["message"]) == (400, True)
+        assert api.call("records/produce_file", topic="t", name="a", content=cut + saved_topic.END_LINE) == 1
+        assert api.call("records/save", topic="t")["lines"] == cut + saved_topic.END_LINE

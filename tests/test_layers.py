@@ -27,7 +27,7 @@ ONE_AN_API = {"handlers/broker", "handlers/controller"}
 LAYERS = {
     0: {"errors", "ids", "clock", "threads", "verify", "system", "happenings", "moments"},
     1: {"protocol", "record"},
-    2: {"metadata", "log", "config", "security"},
+    2: {"metadata", "log", "config", "security", "serde", "capture"},
     3: {"raft", "controller", "replica", "coordinator", "quota", "telemetry"},
     4: {"network", "controller_link", "share"},
     5: {"handlers", "controller/apis", "dispatch", "request", "served", "services", "channel", "pending"}
@@ -41,8 +41,10 @@ ALSO = {
     "happenings": {"clock", "ids"},
     "protocol": {"protocol"},
     "record": {"record", "protocol"},
-    "config": {"metadata"},
-    "security": {"metadata", "config", "request"},
+    "config": {"metadata", "capture"},
+    "capture": {"config"},
+    "log": {"capture"},
+    "security": {"metadata", "config", "request", "capture"},
     "raft": {"log", "pending"},
     "controller": {"raft", "request", "pending"},
     "replica": {"coordinator", "request", "services", "pending"},

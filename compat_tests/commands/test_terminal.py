@@ -44,7 +44,7 @@ def test_typed_lines_arrive_until_ctrl_c(cli, kit):
 
 def test_bars_on_a_terminal_and_quiet_pipes(cli):
     done = subprocess.run(
-        cli.process("produce t"), input=(b"\xff" * 999 + b"\n") * 2000, capture_output=True, check=True
+        cli.process("produce t --input lines"), input=(b"\xff" * 999 + b"\n") * 2000, capture_output=True, check=True
     )
     assert done.stderr == b"Created t with 1 partition.\n"
     for line, bar in (("save t", "of 2,000 records"), ("load t.kafka", "of 3 MiB")):

@@ -107,7 +107,10 @@ def test_a_topic_by_hand_from_creation_to_deletion(page, quiet):
     press(page, "Produce a file")
     file = {"name": "a.csv", "mimeType": "text/csv", "buffer": "id;name\r\n7;Zoë\r\n".encode("cp1252")}
     page.locator("[name=file]").set_input_files(file)
-    submit(page, "Produce", key="id")
+    page.locator("[name=key]").last.fill("id")
+    page.get_by_role("dialog").get_by_role("button", name="Produce").click()
+    expect(page.get_by_role("dialog", name="Produced 1 record, with warnings")).to_contain_text("Windows-1252")
+    press(page, "Close")
     expect(values(page)).to_have_text(['{"id": "7", "name": "Zoë"}', "tombstone", SCRIPT])
     admin = AdminClient({"bootstrap.servers": quiet.bootstrap})
     for deleted in admin.delete_records([TopicPartition("notes", 0, 3)]).values():

@@ -1,189 +1,67 @@
-"""Values for a topic from files that people keep: JSON lines, a JSON list, CSV as spreadsheets save it."""
+"""Turns the rows of a JSON or CSV file into records."""
 
-import csv
-import io
-import json
-import re
-from collections import Counter
-from collections.abc import Iterable, Iterator
-from itertools import chain, islice
+from collections.abc import Iterator
+from itertools import chain
 from pathlib import Path
-from typing import Any, NamedTuple
 
-from pykbroker.testing.record import NewRecord, as_bytes
+from pykbroker.serde.csv_file import csv_rows
+from pykbroker.serde.csv_layout import folded
+from pykbroker.serde.json_file import Row, bytes_of, json_lines, json_rows, up_to_text
+from pykbroker.serde.json_text import RepeatedNames
+from pykbroker.serde.options import ReadOptions
+from pykbroker.serde.text import File, in_memory, is_fence, report_fence, text_lines
+from pykbroker.testing.record import NewRecord
 
-SUFFIXES = (".csv", ".tsv", ".json", ".jsonl", ".ndjson")
-_DELIMITERS = ",;\t|"
-_SAMPLE = 100  # rows by which the delimiter and the header are found
-MAX_PIECE = 100_000_000  # characters of a line or a JSON document, which are held in memory
-LONG_LINE = "a line may have 100 MB at most"
-_CONTROL = re.compile(r"[\x00-\x07\x0e-\x1a\x1c-\x1f]")
-_NOT_UTF8 = re.compile(r"[\udc80-\udcff]")
-
-
-class Row(NamedTuple):
-    """`place`: where the row stands in its file, for messages."""
-
-    place: str
-    value: Any
-    raw: bytes | None
+_CSV_SUFFIXES = (".csv", ".tsv")
+_JSON_LINES_SUFFIXES = (".jsonl", ".ndjson")
+SUFFIXES = (*_CSV_SUFFIXES, ".json", *_JSON_LINES_SUFFIXES)
 
 
-def read_table(path: Path, key: str | None) -> list[NewRecord]:
-    """A record for each row, whose key is the field `key`. Raises OSError, ValueError."""
-    return parse_table(path.read_bytes(), str(path), key)
-
-
-def parse_table(data: bytes, name: str, key: str | None) -> list[NewRecord]:
-    """As read_table, for the content of the file `name`. Raises ValueError."""
+def read_table(path: Path, key: str | None, options: ReadOptions) -> list[NewRecord]:
+    """Returns a record for each row, with the field `key` as its key. Raises OSError, ValueError."""
     try:
-        return list(records_of(lines_in(data), Path(name).suffix.lower(), key))
+        return list(records_of(in_memory(path.read_bytes()), path.suffix.lower(), key, options))
     except ValueError as error:
-        raise ValueError(f"{name}: {error}") from None
+        raise ValueError(f"{path}: {error}") from None
 
 
-def records_of(lines: Iterator[str], suffix: str, key: str | None) -> Iterator[NewRecord]:
-    """Row by row. Where the file's suffix names no format, the first line decides. Raises ValueError."""
-    head = _up_to_text(lines)
-    is_json = "json" in suffix or (suffix not in (".csv", ".tsv") and "".join(head).lstrip().startswith(("{", "[")))
+def records_of(file: File, suffix: str, key: str | None, options: ReadOptions) -> Iterator[NewRecord]:
+    """Yields a record for each row. If `suffix` names no format, the first line decides. Raises OSError, ValueError."""
+    for row in _rows(text_lines(file, options), suffix, key, options):
+        yield NewRecord(row.raw, None if key is None else _key(row, key, options), line=row.line)
+
+
+def _rows(lines: Iterator[str], suffix: str, key: str | None, options: ReadOptions) -> Iterator[Row]:
+    if "json" in suffix and options.implies_csv:
+        raise ValueError(f"{options.name('delimiter')} and {options.name('header_row')} are for CSV, not for JSON")
+    head = up_to_text(lines)
+    if head and is_fence(head[-1]):
+        head += up_to_text(lines)
     lines = chain(head, lines)
-    if is_json:
-        rows = json_lines(lines) if suffix in (".jsonl", ".ndjson") else _json_rows(lines)
-    else:
-        rows = _csv_rows(lines, key)
-    for row in rows:
-        yield NewRecord(row.raw, None if key is None else _key(row, key))
+    may_be_json = suffix not in _CSV_SUFFIXES and not options.implies_csv
+    if "json" not in suffix and not (may_be_json and "".join(head[-1:]).lstrip().startswith(("{", "["))):
+        return csv_rows(lines, suffix, key, options)
+    lines = _with_blank_fences(lines, options)
+    return json_lines(lines) if suffix in _JSON_LINES_SUFFIXES else json_rows(lines)
 
 
-def lines_in(data: bytes) -> Iterator[str]:
-    """As text_lines, for a file in memory."""
-    return text_lines(io.BufferedReader(io.BytesIO(data)))
+def _with_blank_fences(lines: Iterator[str], options: ReadOptions) -> Iterator[str]:
+    """Replaces Markdown fences with empty lines, so that the other lines keep their numbers."""
+    for number, line in enumerate(lines, 1):
+        if is_fence(line):
+            report_fence(number, options)
+            yield "\n"
+        else:
+            yield line
 
 
-def text_lines(file: "io.BufferedReader[Any]") -> Iterator[str]:
-    """With their ends, in whatever encoding the file was saved. Closes the file. Raises OSError, ValueError."""
-    encoding = json.detect_encoding(file.peek(4)[:4])
-    with io.TextIOWrapper(file, encoding, "surrogateescape" if "8" in encoding else "strict") as text:
-        try:
-            while line := text.readline(MAX_PIECE):
-                if _CONTROL.search(line):
-                    raise ValueError("it is no text file")
-                if len(line) == MAX_PIECE:
-                    raise ValueError(LONG_LINE)
-                is_western = not line.isascii() and _NOT_UTF8.search(line)
-                yield line.encode(errors="surrogateescape").decode("cp1252", "replace") if is_western else line
-        except UnicodeError:
-            raise ValueError(f"broken {encoding[:6].upper()} text: save it again, best as UTF-8") from None
-
-
-def json_lines(lines: Iterable[str]) -> Iterator[Row]:
-    """Each line keeps its own spelling, so that no number loses a digit. Raises ValueError."""
-    for number, line in enumerate(map(str.strip, lines), 1):
-        if line:
-            value = _json(line, number)
-            yield Row(f"line {number}", value, None if value is None else line.encode())
-
-
-def _json(text: str, first_line: int = 1) -> Any:
-    try:
-        return json.loads(text)
-    except json.JSONDecodeError as error:
-        line = first_line + error.lineno - 1
-        raise ValueError(f"line {line} is no JSON: {error.msg} at column {error.colno}") from None
-    except RecursionError:
-        raise ValueError(f"the JSON in line {first_line} is nested too deeply") from None
-
-
-def _up_to_text(lines: Iterator[str]) -> list[str]:
-    """Takes lines until one is not blank."""
-    taken = []
-    for line in lines:
-        taken.append(line)
-        if line.strip():
-            break
-    return taken
-
-
-def _json_rows(lines: Iterator[str]) -> Iterator[Row]:
-    """Of JSON lines or of one document; only a document is held in memory."""
-    first, second = _up_to_text(lines), _up_to_text(lines)
-    lines = chain(first, second, lines)
-    if not "".join(first).strip() or ("".join(second).strip() and _is_json(first[-1])):
-        return json_lines(lines)
-    text = io.StringIO()
-    for line in lines:
-        text.write(line)
-        if text.tell() > MAX_PIECE:
-            raise ValueError("a JSON document may have 100 MB at most: write one record a line instead")
-    whole = _json(text.getvalue())
-    items = whole if isinstance(whole, list) else [whole]
-    return (Row(f"item {number}", item, as_bytes(item)) for number, item in enumerate(items, 1))
-
-
-def _is_json(line: str) -> bool:
-    try:
-        _json(line)
-    except ValueError:
-        return False
-    return True
-
-
-def _csv_rows(lines: Iterator[str], key: str | None) -> Iterator[Row]:
-    """Each row as an object of texts, by the names in the header."""
-    head = list(islice(lines, 10 * _SAMPLE))
-    if head and (said := re.fullmatch(r'"?sep=(.)"?\n', head[0])):
-        delimiter, head[0] = said[1], "\n"
-    else:
-        delimiter = max(_DELIMITERS, key=lambda one: _fit(head, one))
-    rest = _cells(chain(head, lines), delimiter, strict=True)
-    rows = list(islice(rest, _SAMPLE))
-    if not rows:
-        return
-    at = _header_position([cells for _, cells in rows], key)
-    line, names = rows[at]
-    if twice := [name for name, count in Counter(filter(None, names)).items() if count > 1]:
-        raise ValueError(f"the header in line {line} has the column {twice[0]!r} twice")
-    for number, cells in chain(rows[at + 1 :], rest):
-        if any(cell and (column >= len(names) or not names[column]) for column, cell in enumerate(cells)):
-            raise ValueError(f"line {number} has a value in a column that the header in line {line} does not name")
-        value = {name: cell for name, cell in zip(names, cells + [""] * len(names), strict=False) if name}
-        yield Row(f"line {number}", value, as_bytes(value))
-
-
-def _cells(lines: Iterable[str], delimiter: str, *, strict: bool) -> Iterator[tuple[int, list[str]]]:
-    """The rows that are not empty, with their line numbers."""
-    reader = csv.reader(lines, delimiter=delimiter, skipinitialspace=True, strict=strict)
-    try:
-        for row in reader:
-            if any(cells := [cell.strip() for cell in row]):
-                yield reader.line_num, cells
-    except csv.Error as error:
-        raise ValueError(f"line {reader.line_num} is no CSV: {error}") from None
-
-
-def _fit(lines: list[str], delimiter: str) -> tuple[int, int]:
-    """How many rows the delimiter cuts into the same number of cells, and that number."""
-    widths = Counter(len(cells) for _, cells in islice(_cells(lines, delimiter, strict=False), _SAMPLE))
-    return max(((count, width) for width, count in widths.items() if width > 1), default=(0, 0))
-
-
-def _header_position(rows: list[list[str]], key: str | None) -> int:
-    """Rows above the header are titles, which fill one cell."""
-    filled = [sum(map(bool, cells)) for cells in rows]
-    is_one_column = sum(len(cells) == 1 for cells in rows) > len(rows) / 2 and filled[-1] == 1
-    for at, cells in enumerate(rows):
-        if (filled[at] > 1 and not is_one_column) or (key is not None and _folded(key) in map(_folded, cells)):
-            return at
-    return 0
-
-
-def _key(row: Row, key: str) -> bytes | None:
+def _key(row: Row, key: str, options: ReadOptions) -> bytes | None:
+    """Returns the field `key`, or else the only field whose name differs from it in case or outer spaces."""
     fields = row.value if isinstance(row.value, dict) else {}
-    name = key if key in fields else next((name for name in fields if _folded(name) == _folded(key)), None)
-    if name is None:
-        raise ValueError(f"{row.place} has no field {key!r} for the key; it has {', '.join(fields) or 'no fields'}")
-    return as_bytes(fields[name])
-
-
-def _folded(name: str) -> str:
-    return name.strip().casefold()
+    names = [key] if key in fields else [name for name in fields if folded(name) == folded(key)]
+    if len(names) != 1:
+        known = ", ".join(name or '""' for name in fields) or "no fields"
+        raise ValueError(f"{row.place} has no field {key!r} for the key; it has {known}")
+    if isinstance(fields, RepeatedNames) and sum(name == names[0] for name, _ in fields.pairs) > 1:
+        options.warn("repeated key", f"{row.place} has the field {names[0]!r} more than once; the last is the key")
+    return bytes_of(fields[names[0]], row)

@@ -1,5 +1,7 @@
 """Topics filled from files as people save them, from other topics, and from their own saved files."""
 
+from contextlib import nullcontext
+
 import pytest
 
 from pykbroker.errors import KafkaError
@@ -26,7 +28,9 @@ FORMS = {
 @pytest.mark.parametrize("name", FORMS)
 def test_every_form_gives_the_same_records(kafka, tmp_path, name):
     (tmp_path / name).write_bytes(FORMS[name])
-    assert kafka.fill("orders", tmp_path / name, key="ID") == 2
+    guess = {"western.csv": "Windows-1252", "titled.csv": "line 3 is used as the header"}.get(name)
+    with pytest.warns(UserWarning, match=f"{name}: .*{guess}") if guess else nullcontext():
+        assert kafka.fill("orders", tmp_path / name, key="ID") == 2
     assert [(record.key, record.json) for record in kafka.records("orders")] == ORDERS
 
 
@@ -38,7 +42,7 @@ def test_every_form_gives_the_same_records(kafka, tmp_path, name):
         ("a.csv", "id,id\n1,2", "the column 'id' twice"),
         ("a.csv", "id,item\n1,a\n2,b,c", "line 3 has a value in a column"),
         ("a.csv", 'id,item\n1,"a\n2,b', "is no CSV"),
-        ("a.xlsx", "PK\x03\x04\x00\x00\x01", "no text file"),
+        ("a.xlsx", "PK\x03\x04\x00\x00\x01", "workbook or an archive, not text"),
     ],
 )
 def test_a_bad_file_names_the_cause_and_writes_nothing(kafka, tmp_path, name, text, cause):
@@ -46,6 +50,25 @@ def test_a_bad_file_names_the_cause_and_writes_nothing(kafka, tmp_path, name, te
     with pytest.raises(ValueError, match=f"{name}: .*{cause}"):
         kafka.fill("orders", tmp_path / name, key="id")
     assert kafka.topics() == []
+
+
+def test_options_replace_the_guesses(kafka, tmp_path):
+    (tmp_path / "a.csv").write_bytes("Title\nname;a,b\nИван;1,5\n".encode("cp1251"))
+    kafka.fill("people", tmp_path / "a.csv", delimiter=";", header_row=2, encoding="cp1251")
+    assert [record.json for record in kafka.records("people")] == [{"name": "Иван", "a,b": "1,5"}]
+
+
+def test_a_record_that_is_too_large_is_named_by_its_line(kafka, tmp_path):
+    topic = kafka.create_topic(settings={"max.message.bytes": 500})
+    (tmp_path / "a.csv").write_text(f'id,text\n1,"a\nb"\n\n2,{"x" * 600}\n')
+    with pytest.raises(KafkaError, match="line 5"):
+        kafka.fill(topic, tmp_path / "a.csv")
+
+
+def test_fill_warns_of_a_saved_topic(kafka, tmp_path):
+    kafka.save(kafka.create_topic(), tmp_path / "saved")
+    with pytest.warns(UserWarning, match=r"load\(\) restores it"):
+        kafka.fill("orders", tmp_path / "saved")
 
 
 def test_many_rows_fit_a_small_limit(kafka, tmp_path):

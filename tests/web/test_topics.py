@@ -6,11 +6,13 @@ from base64 import b64encode
 from contextlib import closing
 from datetime import UTC, datetime, timedelta
 from itertools import count
+from urllib.request import Request, urlopen
 
 import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
 
 from pykbroker.testing import saved_topic
+from pykbroker.testing.record import NewRecord
 from tests.handlers.cluster_asker import eventually
 from tests.web.records.test_avro import DATUM, ORDER, SHOWN, encoded, record_type
 from tests.web.served import served
@@ -84,8 +86,9 @@ def test_refusals_name_their_cause(cluster, topic):
         ("a.jsonl", '{"a": 1}\n{', "line 2"),
         ("a.txt", "", "no records"),
         ("a.txt", "a\n" * 200_001, "200,000"),
+        ("a.csv", "a" * 1_000_000 + "\n1" * 201, "200 MB"),
         ("a.txt", "a" * 10_000_001, "10 MB"),
-        ("a.txt", "a\nb\nc\n" + "d" * 2_000_000, "Record 4"),
+        ("a.txt", "a\nb\nc\n" + "d" * 2_000_000, "The record in line 4 is larger"),
     ]:
         assert words in refusal(cluster, "records/produce_file", topic=topic, name=name, content=content)
     assert not find(cluster, topic)
@@ -133,6 +136,44 @@ def test_files_as_people_save_them(cluster, topic, name, content, key, expected)
     assert {(one["key"] and one["key"]["data"], one["value"]["data"]) for one in find(cluster, topic)} == expected
 
 
+@pytest.mark.slow
+def test_an_upload_reports_guesses_and_options_override_them(cluster, topic):
+    file = {"topic": topic, "name": "a.csv", "content": binary("Title\nname;a,b\nИван;1,5\n".encode("cp1251"))}
+    guessed = cluster.call("records/produce_file", **file, details=True)
+    assert guessed["records"] == 1
+    assert "Windows-1252" in guessed["warnings"][0]
+    options = {"delimiter": ";", "header_row": 2, "encoding": "cp1251"}
+    assert cluster.call("records/produce_file", **file, **options, details=True) == {"records": 1, "warnings": []}
+    assert '{"name":"Иван","a,b":"1,5"}' in values(cluster, topic)
+    assert "unknown `encoding`" in refusal(cluster, "records/produce_file", **file, encoding="hex")
+
+
+@pytest.mark.slow
+def test_an_upload_without_details_has_its_warnings_in_a_header(cluster, topic):
+    body = json.dumps({"topic": topic, "name": "a.txt", "content": binary(b"caf\xe9\r")}).encode()
+    with post(cluster, "records/produce_file", body) as response:
+        assert json.load(response) == 1
+        assert "'café'" in json.loads(response.headers["Pykbroker-Warnings"])[0]
+
+
+@pytest.mark.slow
+def test_json_in_a_request_keeps_its_digits(cluster, topic):
+    value = r'{"price":1.10,"amount":12345678901234567.89,"huge":1e400,"a":-0,"a":"\ud800"}'
+    post(cluster, "records/produce", f'{{"topic": "{topic}", "key": 1.10, "value": {value}}}'.encode()).close()
+    assert [(one["key"]["data"], one["value"]["data"]) for one in find(cluster, topic)] == [("1.10", value)]
+
+
+@pytest.mark.slow
+def test_an_uploaded_saved_topic_is_compressed_where_needed(cluster, topic):
+    record = saved_topic.record_line(NewRecord(b"a" * 2_600_000))
+    content = saved_topic.head_line("t", 3, {}) + record + saved_topic.END_LINE
+    assert cluster.call("records/produce_file", topic=topic, name="t.kafka", content=content) == 1
+
+
+def post(cluster, path, body):
+    return urlopen(Request(f"{cluster.url}/api/{path}", body, {"Content-Type": "application/json"}), timeout=60)
+
+
 def save(cluster, path, **question):
     part, text = {"low": None, "high": None, "left": 1}, ""
     while part["left"]:
@@ -154,7 +195,9 @@ def test_what_was_saved_can_be_produced_again(cluster, topic, tmp_path):
     for partitions in (2, 3):
         cluster.call("topics/create", name=f"copy-{partitions}", partitions=partitions)
         assert cluster.call("records/produce_file", topic=f"copy-{partitions}", **file) == 701
-    assert sorted(save(cluster, tmp_path / "b", topic="copy-3").records) == sorted(saved.records)
+    assert sorted(one[:5] for one in save(cluster, tmp_path / "b", topic="copy-3").records) == sorted(
+        one[:5] for one in saved.records
+    )
 
 
 @pytest.mark.slow

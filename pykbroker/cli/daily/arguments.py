@@ -91,13 +91,25 @@ def produce(arguments: list[str]) -> int:
     add("-p", "--partition", type=values.number, metavar="N", help="default: by the key, as Java's producer chooses")
     add("-z", "--compression", type=str.lower, choices=_CODECS, help="default: none")
     add("-Z", "--tombstones", action="store_true", help="with -K: write empty values as null, to delete their keys")
-    add("--input", type=str.lower, choices=("lines", "jsonl", "json", "csv"), help="default: by the file's name")
+    add = parser.add_argument_group("how to read the file (a guess that may be wrong is reported)").add_argument
+    formats = ("lines", "jsonl", "json", "csv", "tsv")
+    add("--input", type=str.lower, choices=formats, help="read this format (default: by the file's name)")
+    add("--delimiter", metavar="CHARACTER", help="split CSV cells at this character, or at `tab` (default: guessed)")
+    add(
+        "--header-row",
+        type=values.count,
+        metavar="LINE",
+        help="take CSV column names from this line (default: guessed)",
+    )
+    add("--encoding", metavar="NAME", help="convert from this encoding, such as cp1251, to UTF-8 (default: guessed)")
     add("-P", "-t", action="store_true", help=SUPPRESS)  # kcat's habit; the topic follows as a plain word
     options = parser.parse_in_any_order(arguments)
     if options.field and options.input == "lines":
         parser.error("plain lines have no fields for --key; -K splits them into key and value")
     if options.separator and options.input not in (None, "lines"):
         parser.error("-K splits plain lines; --key takes the key from a field")
+    if (options.delimiter is not None or options.header_row) and (options.separator or options.input == "lines"):
+        parser.error("--delimiter and --header-row are for CSV; -K splits plain lines into key and value")
     return _run(parser, "produce:run", options)
 
 

@@ -1,15 +1,16 @@
 """Arguments and results as JSON, checked and described by their annotations."""
 
 import inspect
-import json
+import math
 from base64 import b64decode, b64encode
 from collections.abc import Callable, Mapping, Sequence
+from decimal import Decimal
 from enum import Enum
 from functools import cache
 from types import NoneType, UnionType
 from typing import Any, NamedTuple, Union, get_args, get_origin, get_type_hints
 
-from pykbroker.testing.record import as_bytes
+from pykbroker.serde import json_text
 
 Schema = dict[str, Any]
 _PLAIN = {NoneType: "null", bool: "boolean", int: "integer", float: "number", str: "string"}
@@ -94,13 +95,13 @@ def result_of(function: Callable[..., Any]) -> Shape:
 
 
 def _wrong(name: str, expected: str, value: Any) -> ValueError:
-    return ValueError(f"{name}: expected {expected}, got {json.dumps(value):.80}")
+    return ValueError(f"{name}: expected {expected}, got {json_text.dumps(value).decode():.80}")
 
 
 def _plain(kind: type) -> Shape:
     def read(value: Any, name: str) -> Any:
-        if kind is int and type(value) is float and value.is_integer():  # some languages have one type of number
-            value = int(value)
+        if kind in (int, float) and isinstance(value, float):
+            value = _number(kind, value, name)
         if type(value) is not kind and not (kind is float and type(value) is int):
             raise _wrong(name, _PLAIN[kind], value)
         if type(value) is int and not -(2**63) <= value < 2**63:
@@ -112,16 +113,28 @@ def _plain(kind: type) -> Shape:
     return Shape({"type": _PLAIN[kind]}, read)
 
 
+def _number(kind: type, value: float, name: str) -> float:
+    """Accepts 5.0 as an integer, because some languages have one type of number."""
+    if not math.isfinite(value):
+        raise _wrong(name, "a finite number", value)
+    if kind is int and value.is_integer():
+        text = json_text.dumps(value).decode().lower()
+        exact = Decimal(text if value else text.partition("e")[0])  # a zero may have an exponent too large for Decimal
+        if exact == int(exact) and bool(exact) == bool(value):
+            return int(exact)
+    return float(value)
+
+
 def _read_bytes(value: Any, name: str) -> bytes | None:
     if value is None:
         raise _wrong(name, "bytes", value)
-    if isinstance(value, dict) and list(value) == ["base64"]:
+    if type(value) is dict and list(value) == ["base64"]:
         try:
             return b64decode("".join(str.split(value["base64"])), validate=True)
         except (ValueError, TypeError):
             raise _wrong(name, "base64", value["base64"]) from None
     try:
-        return as_bytes(value)
+        return json_text.to_bytes(value)
     except UnicodeEncodeError:
         raise _wrong(name, "text without half a surrogate pair", value) from None
 
@@ -144,7 +157,7 @@ def _union(kinds: Sequence[Any]) -> Shape:
 def _list(item: Shape, make: Callable[[Any], Any]) -> Shape:
     def read(value: Any, name: str) -> Any:
         if isinstance(value, dict) and item.schema.get("maxItems") == 2:  # headers, as people write them
-            value = [list(pair) for pair in value.items()]
+            value = [list(pair) for pair in json_text.pairs_of(value)]
         if not isinstance(value, list):
             raise _wrong(name, "array", value)
         return make(item.read(one, f"{name}[{at}]") for at, one in enumerate(value))
@@ -175,7 +188,7 @@ def _dict(key_kind: type, kind: Any) -> Shape:
             if key_kind is int and not key.removeprefix("-").isdecimal():
                 raise _wrong(name, "integers as keys", key)
             is_setting = kind is str and isinstance(one, (int, float))  # as in {"retention.ms": 1000}
-            result[key_kind(key)] = item.read(json.dumps(one) if is_setting else one, f"{name}.{key}")
+            result[key_kind(key)] = item.read(json_text.dumps(one).decode() if is_setting else one, f"{name}.{key}")
         return result
 
     return Shape({"type": "object", "additionalProperties": item.schema}, read)

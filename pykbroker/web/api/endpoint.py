@@ -12,7 +12,7 @@ from urllib.parse import parse_qsl
 
 import trio
 
-from pykbroker.testing.remote.values import Schema, Shape, parameters_of, result_of, to_json
+from pykbroker.testing.remote.values import Schema, Shape, parameters_of, shape_of, to_json
 from pykbroker.web.messages import Request, Response, Route, json_response
 from pykbroker.web.port import Owner
 from pykbroker.web.probing.brokers import Brokers
@@ -59,9 +59,12 @@ class Endpoint(NamedTuple):
 _ENDPOINTS: list[Endpoint] = []
 
 
-def endpoint(method: str, path: str) -> Callable[[F], F]:
+def endpoint(method: str, path: str, body: object = None) -> Callable[[F], F]:
+    """Registers a function. If it returns a Response with JSON, `body` is the type of that JSON."""
+
     def register(function: F) -> F:
-        result = None if get_type_hints(function)["return"] is Response else result_of(function)
+        kind = body or get_type_hints(function)["return"]
+        result = None if kind is Response else shape_of(kind)
         _ENDPOINTS.append(Endpoint(method, path, function, parameters_of(function, skip=1), result))
         return function
 

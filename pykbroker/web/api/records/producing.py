@@ -1,28 +1,42 @@
 """The endpoints that write records. They create no topic."""
 
+import json
 from collections.abc import Iterator
-from itertools import count, islice
+from itertools import count
 from pathlib import PurePath
-from random import randrange
+from secrets import randbelow
 from typing import NamedTuple
 
 from pykbroker.errors import KafkaError
 from pykbroker.metadata.topic_names import is_internal
 from pykbroker.pending import in_thread
+from pykbroker.serde.options import ReadOptions
+from pykbroker.serde.text import in_memory, plain_lines, text_lines
 from pykbroker.testing import saved_topic, tables
-from pykbroker.testing.inside.writer import batch_of, partition_for, send_batch, size_of
+from pykbroker.testing.batches import batch_of, fitting_batch, size_of
+from pykbroker.testing.inside.writer import partition_for, send_batch
 from pykbroker.testing.record import NewRecord
+from pykbroker.testing.remote.values import to_json
 from pykbroker.web.api.endpoint import Site, endpoint
 from pykbroker.web.api.records.search import NoSuchTopic
+from pykbroker.web.messages import Response, json_response
 from pykbroker.web.probing.probe import Absent, Inside, probe
 
 _LARGEST_FILE, _MOST_RECORDS = 10_000_000, 200_000
+_MAX_RECORD_BYTES = 200_000_000  # of all records: each row of CSV repeats the column names
 _BATCH_BYTES = 200_000
 
 
 class Written(NamedTuple):
     partition: int
     offset: int
+
+
+class Produced(NamedTuple):
+    """`warnings` has the guesses about the file that may be wrong."""
+
+    records: int
+    warnings: list[str]
 
 
 class _Target(NamedTuple):
@@ -53,17 +67,32 @@ async def produce_record(
     return Written(batch.partition, await _send(site, target, batch))
 
 
-@endpoint("POST", "/api/records/produce_file")
-async def produce_file(site: Site, topic: str, name: str, content: bytes, key: str = "") -> int:
+@endpoint("POST", "/api/records/produce_file", int | Produced)
+async def produce_file(
+    site: Site,
+    topic: str,
+    name: str,
+    content: bytes,
+    key: str = "",
+    delimiter: str | None = None,
+    header_row: int | None = None,
+    encoding: str | None = None,
+    details: bool = False,
+) -> Response:
     """Writes the records of a file, and returns their number. At most 10 MB and 200,000 records.
 
-    `name`, the file's, helps to tell lines of text, JSON, CSV and a saved topic apart. `key` names a field or column.
-    Nothing is written of a file that cannot be read.
+    `name` is the file's name, which helps to tell lines of text, JSON, CSV and a saved topic apart. `key` names a field
+    or column. Nothing is written of a file that cannot be read.
+
+    `delimiter`, `header_row` (a line number from 1) and `encoding` are guessed if they are null. Guesses that may be
+    wrong are listed in the response header Pykbroker-Warnings, as JSON. With `details`, the body has them too.
     """
     if len(content) > _LARGEST_FILE:
         raise ValueError(f"{name} has more than 10 MB: use pykbroker produce")
+    warnings: list[str] = []
+    options = await in_thread(lambda: ReadOptions(warnings.append, delimiter, header_row, encoding))  # imports a codec
     target = await site.brokers.ask_any(target_of, topic)
-    batches = await in_thread(lambda: list(_batches(target, _read(name, content, key.strip(), len(target.leaders)))))
+    batches = await in_thread(lambda: _file_batches(target, name, content, key if key.strip() else None, options))
     written, total = 0, sum(one.records for one in batches)
     for batch in batches:
         try:
@@ -71,7 +100,8 @@ async def produce_file(site: Site, topic: str, name: str, content: bytes, key: s
         except (KafkaError, Absent) as error:
             raise LookupError(f"Stopped after {written:,} of {total:,} records: {error}") from error
         written += batch.records
-    return written
+    headers = (("Pykbroker-Warnings", json.dumps(warnings)),) if warnings else ()
+    return json_response(to_json(Produced(written, warnings)) if details else written, headers=headers)
 
 
 @probe
@@ -96,44 +126,60 @@ async def _send(site: Site, target: _Target, batch: _Batch) -> int:
     return await site.brokers.ask(leader, append, target.topic, batch.partition, batch.data)
 
 
-def _read(name: str, content: bytes, key: str, partitions: int) -> list[NewRecord]:
+def _file_batches(target: _Target, name: str, content: bytes, key: str | None, options: ReadOptions) -> list[_Batch]:
     try:
-        records = list(islice(_records_in(name, content, key, partitions), _MOST_RECORDS + 1))
+        is_saved = f'"{saved_topic.FORMAT}"' in next(filter(str.strip, text_lines(in_memory(content), options)), "")
+        if is_saved and key:
+            raise ValueError("a saved topic has its own keys: name no field for the key")
+        stream = _saved_records(content, target, options) if is_saved else _records_in(name, content, key, options)
+        records = list(_within_limits(stream))
     except ValueError as error:
         raise ValueError(f"{name}: {error}") from None
     if not records:
         raise ValueError(f"{name} holds no records")
-    if len(records) > _MOST_RECORDS:
-        raise ValueError(f"{name} has more than {_MOST_RECORDS:,} records: use pykbroker produce")
-    return records
+    return list(_batches(target, records, may_compress=is_saved))
 
 
-def _records_in(name: str, content: bytes, key: str, partitions: int) -> Iterator[NewRecord]:
-    lines, suffix = tables.lines_in(content), PurePath(name).suffix.lower()
-    if f'"{saved_topic.FORMAT}"' in next(filter(str.strip, tables.lines_in(content)), ""):
-        if key:
-            raise ValueError("a saved topic has its own keys: name no field for the key")
-        saved, records = saved_topic.stream(lines)
-        return records if saved.partitions == partitions else (one._replace(partition=None) for one in records)
-    if key or suffix in tables.SUFFIXES:
-        return tables.records_of(lines, suffix, key or None)
-    return (NewRecord(line.removesuffix("\n").encode()) for line in lines if line.strip())
+def _within_limits(records: Iterator[NewRecord]) -> Iterator[NewRecord]:
+    size = 0
+    for number, record in enumerate(records, 1):
+        size += len(record.value or b"") + len(record.key or b"")
+        if number > _MOST_RECORDS:
+            raise ValueError(f"it has more than {_MOST_RECORDS:,} records: use pykbroker produce")
+        if size > _MAX_RECORD_BYTES:
+            raise ValueError("its records have more than 200 MB: use pykbroker produce")
+        yield record
 
 
-def _batches(target: _Target, records: list[NewRecord]) -> Iterator[_Batch]:
-    """Each partition keeps the order of its records."""
+def _saved_records(content: bytes, target: _Target, options: ReadOptions) -> Iterator[NewRecord]:
+    # A saved topic is Unicode, so its encoding is not guessed.
+    saved, records = saved_topic.stream(text_lines(in_memory(content), options if options.encoding else None))
+    return records if saved.partitions == len(target.leaders) else (one._replace(partition=None) for one in records)
+
+
+def _records_in(name: str, content: bytes, key: str | None, options: ReadOptions) -> Iterator[NewRecord]:
+    file, suffix = in_memory(content), PurePath(name).suffix.lower()
+    if key or options.implies_csv or suffix in tables.SUFFIXES:
+        return tables.records_of(file, suffix, key, options)
+    return (NewRecord(line, line=number) for number, line in plain_lines(file, options, keeps_bytes=False))
+
+
+def _batches(target: _Target, records: list[NewRecord], *, may_compress: bool = False) -> Iterator[_Batch]:
+    """Keeps the order of each partition's records. With `may_compress`, compresses a record that is too large."""
     partitions, limit = len(target.leaders), target.max_message_bytes
-    turns, room = count(randrange(partitions)), [0] * partitions
+    turns, room = count(randbelow(partitions)), [0] * partitions
     groups: dict[int, list[list[NewRecord]]] = {}
-    for at, record in enumerate(records, 1):
+    for record in records:
         number, size = partition_for(target.topic, partitions, record, turns), size_of(record)
-        if size > limit and len(batch_of([record], target.now)) > limit:
-            which = f"Record {at:,}" if len(records) > 1 else "The record"
-            raise ValueError(f"{which} is larger than the topic's max.message.bytes, {limit:,}")
         if size > room[number]:
             groups.setdefault(number, []).append([])
             room[number] = min(_BATCH_BYTES, limit)
         groups[number][-1].append(record)
         room[number] -= size
     for number, some in groups.items():
-        yield from (_Batch(number, len(group), batch_of(group, target.now)) for group in some)
+        for group in some:
+            data = fitting_batch(group, target.now, limit) if may_compress else batch_of(group, target.now)
+            if len(data) > limit:  # such a record is alone in its batch
+                place = f" in line {group[0].line}" if group[0].line else ""
+                raise ValueError(f"The record{place} is larger than the topic's max.message.bytes, {limit:,}")
+            yield _Batch(number, len(group), data)

@@ -71,6 +71,17 @@ export function dialog(title, content, action, submit) {
   }
   const buttons = h("div.tools", button("Cancel", () => box.close()), main);
   const form = h("form", { onsubmit }, h("h2", title), content, problem, buttons);
+  const box = modal(title, form);
+  return box;
+}
+
+// A modal message that stays until it is closed.
+export function notice(title, content) {
+  const close = button("Close", () => box.close(), { class: "main" });
+  const box = modal(title, h("form", h("h2", title), content, h("div.tools", close)));
+}
+
+function modal(title, form) {
   const box = h("dialog.sheet", { "aria-label": title, onclose: () => box.remove() }, form);
   document.body.append(box);
   box.showModal();

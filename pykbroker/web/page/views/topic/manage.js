@@ -3,24 +3,16 @@
 import { post } from "../../lib/api.js";
 import { h, show } from "../../lib/dom.js";
 import { count, number } from "../../lib/format.js";
-import { commas, dialog, download, field, href, toast } from "../../lib/parts.js";
+import { commas, dialog, download, field, href, notice, toast } from "../../lib/parts.js";
+import { configsOf, headersOf, numberOf } from "../../lib/typed.js";
 
 const LARGEST_FILE = 10e6;
 const LARGEST_SAVE = 200e6;
 const input = (name, more) => h("input", { name, autocomplete: "off", ...more });
 const area = (name, rows, text) => h("textarea", { name, rows, spellcheck: "false" }, text);
-const numberOf = (text) => (text ? Number(text) : null);
 
 export const some = (names, link, most = 5) =>
   names.length > 0 && [commas(names.slice(0, most).map(link)), names.length > most && " and more"];
-
-function pairs(text) {
-  return text.split("\n").filter((line) => line.trim()).map((line) => {
-    const pair = line.match(/^([^=]+)=(.*)/) ?? line.match(/^([^:]+):(.*)/);
-    if (!pair) throw new Error(`"${line.trim()}" is not name=value.`);
-    return [pair[1].trim(), pair[2].trim()];
-  });
-}
 
 // The broker gets a file's bytes, because it knows more encodings than File.text() does.
 function upload(file) {
@@ -42,7 +34,7 @@ export function createTopic(view) {
     field("Configs", area("configs", 3), "One a line, such as cleanup.policy=compact"),
   ], "Create", async ({ name, partitions, replicas, configs }) => {
     const sizes = { partitions: numberOf(partitions), replicas: numberOf(replicas) };
-    await post("topics/create", { name, ...sizes, configs: Object.fromEntries(pairs(configs)) });
+    await post("topics/create", { name, ...sizes, configs: configsOf(configs) });
     location.hash = href("topic", { name: name.trim() });
     view.refresh();
   });
@@ -61,12 +53,12 @@ export function produce(view, { name, partitions }) {
   const onchange = ({ currentTarget: box }) => (box.form.elements.value.disabled = box.checked);
   dialog(`Produce to ${name}`, [
     field("Key", input("key", { placeholder: "None" })),
-    field("Value", area("value", 6)),
+    field("Value", area("value", 6), "Sent as typed, in UTF-8. The browser turns every line break into LF."),
     h("label", input("tombstone", { type: "checkbox", onchange }), " Tombstone"),
-    field("Headers", area("headers", 2), "One a line, such as source=web"),
+    field("Headers", area("headers", 2), "One a line, such as source=web. Spaces are kept."),
     field("Partition", input("partition", { type: "number", min: 0, max: partitions - 1, placeholder: "By the key" })),
   ], "Produce", async ({ key, value = null, headers, partition }) => {
-    const record = { key: key || null, value, headers: pairs(headers), partition: numberOf(partition) };
+    const record = { key: key || null, value, headers: headersOf(headers), partition: numberOf(partition) };
     const place = await post("records/produce", { topic: name, ...record });
     toast(`Written to partition ${place.partition} at offset ${number(place.offset)}.`);
     view.refresh();
@@ -75,12 +67,21 @@ export function produce(view, { name, partitions }) {
 
 export function produceFile(view) {
   const kinds = "Lines of text, JSON lines, CSV or a saved topic. At most 10 MB and 200,000 records.";
+  const guessed = { placeholder: "Guessed" };
   dialog(`Produce a file to ${view.query.name}`, [
     field("File", input("file", { type: "file", required: true }), kinds),
     field("Key from", input("key", { placeholder: "A field or column; optional" })),
-  ], "Produce", async ({ file, key }) => {
-    const body = { topic: view.query.name, name: file.name, content: await upload(file), key };
-    toast(`Produced ${count(await post("records/produce_file", body), "record")}.`);
+    field("Delimiter", input("delimiter", guessed), "For CSV: one character, or tab"),
+    field("Header row", input("header_row", { type: "number", min: 1, ...guessed }), "For CSV: the line of the names"),
+    field("Encoding", input("encoding", guessed), "Such as cp1251 or shift_jis"),
+  ], "Produce", async ({ file, key, delimiter, header_row, encoding }) => {
+    const options = { delimiter: delimiter || null, header_row: numberOf(header_row), encoding: encoding.trim() || null };
+    const body = { topic: view.query.name, name: file.name, content: await upload(file), key, ...options };
+    const { records, warnings } = await post("records/produce_file", { ...body, details: true });
+    const done = `Produced ${count(records, "record")}`;
+    // A toast would vanish before the warnings are read.
+    if (warnings.length) notice(`${done}, with warnings`, warnings.map((text) => h("p.amber", `${file.name}: ${text}.`)));
+    else toast(`${done}.`);
     view.refresh();
   });
 }

@@ -1,0 +1,103 @@
+"""Reads CSV as spreadsheets and data tools save it. Each row becomes an object of strings, named by the header."""
+
+import json
+import re
+import sys
+from collections import Counter
+from collections.abc import Iterator
+from itertools import chain, islice
+
+from pykbroker.serde.csv_cells import NO_DELIMITER, Cells, split_rows
+from pykbroker.serde.csv_layout import Layout, describe, extent, guess_layout
+from pykbroker.serde.json_file import Row
+from pykbroker.serde.options import ReadOptions
+from pykbroker.serde.text import is_fence, report_fence
+
+_SAMPLE_LINES, _SAMPLE_CHARACTERS = 1000, 1_000_000
+_SEP_LINE = re.compile(r'"?sep=([^"\r\n])"?[\r\n]+')  # names the delimiter for Excel
+_encode = json.JSONEncoder(ensure_ascii=False, separators=(",", ":")).encode
+
+
+def csv_rows(lines: Iterator[str], suffix: str, key: str | None, options: ReadOptions) -> Iterator[Row]:
+    """Yields the rows below the header. `key` is a column that the header should have. Raises ValueError."""
+    first = next(lines, "")
+    declared = _SEP_LINE.fullmatch(first)
+    delimiter = options.delimiter or (declared[1] if declared else None)
+    lines = chain(["\n" if declared else first], lines)
+    first_line = options.header_row or 1
+    lines = islice(lines, min(first_line - 1, sys.maxsize), None)
+    head = _sample(lines)
+    layout = guess_layout(head, first_line, delimiter, suffix, key, options)
+    if options.header_row and (layout is None or layout.table[0].line != first_line):
+        raise ValueError(f"line {first_line} has no column names: correct {options.name('header_row')}")
+    if layout is None:
+        return
+    header_line = layout.table[0].line
+    for number, line in enumerate(head[: header_line - first_line], first_line):
+        if is_fence(line):
+            report_fence(number, options)
+    rows = split_rows(chain(head[header_line - first_line :], lines), layout.delimiter, header_line)
+    table = _Table(next(rows), layout, options)
+    for row in rows:
+        if row.is_fence:
+            report_fence(row.line, options)
+        else:
+            fields = table.fields(row)
+            yield Row(row.line, fields, _encode(fields).encode())
+
+
+def _sample(lines: Iterator[str]) -> list[str]:
+    head, size = [], 0
+    for line in islice(lines, _SAMPLE_LINES):
+        head.append(line)
+        size += len(line)
+        if size > _SAMPLE_CHARACTERS and len(head) > 2:
+            break
+    return head
+
+
+class _Table:
+    """Names the cells of each row. Raises ValueError."""
+
+    def __init__(self, header: Cells, layout: Layout, options: ReadOptions) -> None:
+        self._options, self._delimiter, self._header = options, layout.delimiter, header
+        self._check_syntax(header)
+        names = header.cells[: max(1, extent(header.cells))]
+        if twice := [name for name, count in Counter(filter(None, names)).items() if count > 1]:
+            raise ValueError(f"the header in line {header.line} has the column {twice[0]!r} twice. {self._advice()}")
+        self._names = names
+        # pandas and R write the index as a first column without a name. Its field is named "".
+        has_index = any(row.cells and row.cells[0] for row in layout.table[1:])
+        self._unnamed = [column for column, name in enumerate(names) if not name and (column or not has_index)]
+
+    def fields(self, row: Cells) -> dict[str, str]:
+        self._check_syntax(row)
+        cells, names, options = row.cells, self._names, self._options
+        if (missing := len(names) - len(cells)) > 0:
+            counts = f"{len(cells)} of the header's {len(names)} cells"
+            options.warn("short row", f"line {row.line} has only {counts}; missing cells are written as empty strings")
+            cells = cells + [""] * missing
+        if any(cells[len(names) :]) or (self._unnamed and any(cells[column] for column in self._unnamed)):
+            column = f"a column that the header in line {self._header.line} does not name"
+            raise ValueError(f"line {row.line} has a value in {column}. {self._advice()}")
+        if cells == self._header.cells:
+            options.warn("repeated header", f"line {row.line} repeats the header, and is written as a record")
+        fields = dict(zip(names, cells, strict=False))
+        if self._unnamed:
+            del fields[""]
+            if not names[0] and self._unnamed[0]:
+                fields = {"": cells[0]} | fields
+        return fields
+
+    def _check_syntax(self, row: Cells) -> None:
+        if row.problem:
+            raise ValueError(f"line {row.line} is no CSV: {row.problem}. {self._advice()}")
+
+    def _advice(self) -> str:
+        name = self._options.name
+        split = (
+            "It is read as one column"
+            if self._delimiter == NO_DELIMITER
+            else f"Cells are split at {describe(self._delimiter)}"
+        )
+        return f"{split}; correct the file, or set {name('delimiter')} or {name('header_row')}"

@@ -1,0 +1,118 @@
+"""Reads JSON lines and JSON documents. Each value is cut from the file's text, so its spelling does not change."""
+
+import io
+import json
+import re
+from collections.abc import Iterable, Iterator
+from itertools import chain
+from typing import Any, NamedTuple
+
+from pykbroker.serde import json_text
+from pykbroker.serde.text import MAX_PIECE
+
+_DECODER = json_text.decoder()
+_NOT_SPACE = re.compile(r"[^ \t\r\n]")
+
+
+class Row(NamedTuple):
+    """`raw` is the record's value. `item` is the position in a JSON list, from 1."""
+
+    line: int
+    value: Any
+    raw: bytes | None
+    item: int | None = None
+
+    @property
+    def place(self) -> str:
+        return f"line {self.line}" if self.item is None else f"item {self.item} in line {self.line}"
+
+
+def json_lines(lines: Iterable[str]) -> Iterator[Row]:
+    """Yields a row for each line that is not blank. Raises ValueError."""
+    for number, line in enumerate(map(str.strip, lines), 1):
+        if line:
+            try:
+                value = _DECODER.decode(line)
+            except (json.JSONDecodeError, RecursionError) as error:
+                raise _invalid(error, number) from None
+            yield Row(number, value, None if value is None else line.encode())
+
+
+def json_rows(lines: Iterator[str]) -> Iterator[Row]:
+    """Reads JSON lines or one document; only a document is held in memory. Raises ValueError."""
+    first, second = up_to_text(lines), up_to_text(lines)
+    lines = chain(first, second, lines)
+    if not "".join(first).strip() or ("".join(second).strip() and _is_json(first[-1])):
+        return json_lines(lines)
+    text = io.StringIO()
+    for line in lines:
+        text.write(line.rstrip("\r\n") + "\n")
+        if text.tell() > MAX_PIECE:
+            raise ValueError("a JSON document may have 100 MB at most: write one record a line instead")
+    try:
+        return iter(list(_items(text.getvalue())))
+    except (json.JSONDecodeError, RecursionError) as error:
+        raise _invalid(error, 1) from None
+
+
+def up_to_text(lines: Iterator[str]) -> list[str]:
+    """Takes lines up to and including the first that is not blank."""
+    taken = []
+    for line in lines:
+        taken.append(line)
+        if line.strip():
+            break
+    return taken
+
+
+def bytes_of(value: Any, row: Row) -> bytes | None:
+    """Returns a value from `row` as the key or value of a record. Raises ValueError."""
+    try:
+        return json_text.to_bytes(value)
+    except UnicodeEncodeError:
+        raise ValueError(f"{row.place} has a string with half a surrogate pair, which UTF-8 cannot hold") from None
+
+
+def _items(text: str) -> Iterator[Row]:
+    """Yields the items of a list, or else the whole document. Raises JSONDecodeError, RecursionError."""
+    start = _after_space(text, 0)
+    if text[start] != "[":
+        yield _item(text, _DECODER.decode(text), text.count("\n", 0, start) + 1, None)
+        return
+    start = _after_space(text, start + 1)
+    end, line, counted, number = start, 1, 0, 0
+    while not text.startswith("]", end):
+        value, end = _DECODER.raw_decode(text, start)
+        line, counted, number = line + text.count("\n", counted, start), start, number + 1
+        yield _item(text[start:end], value, line, number)
+        end = _after_space(text, end)
+        if not text.startswith((",", "]"), end):
+            raise json.JSONDecodeError("Expecting ',' or ']'", text, end)
+        start = _after_space(text, end + 1)
+    if (rest := _after_space(text, end + 1)) < len(text):
+        raise json.JSONDecodeError("Extra data", text, rest)
+
+
+def _item(text: str, value: Any, line: int, number: int | None) -> Row:
+    row = Row(line, value, None, number)
+    is_verbatim = value is not None and not isinstance(value, str)
+    return Row(line, value, json_text.compact(text).encode() if is_verbatim else bytes_of(value, row), number)
+
+
+def _after_space(text: str, start: int) -> int:
+    token = _NOT_SPACE.search(text, start)
+    return token.start() if token else len(text)
+
+
+def _invalid(error: json.JSONDecodeError | RecursionError, first_line: int) -> ValueError:
+    if isinstance(error, RecursionError):
+        return ValueError(f"the JSON in line {first_line} is nested too deeply")
+    return ValueError(f"line {first_line + error.lineno - 1} is no JSON: {error.msg} at column {error.colno}")
+
+
+def _is_json(line: str) -> bool:
+    try:
+        _DECODER.decode(line)
+    except (ValueError, RecursionError):
+        return False
+    return True

@@ -1,0 +1,228 @@
+"""Splits a file into lines of text, in the encoding in which it was saved."""
+
+import codecs
+import io
+import re
+from collections.abc import Iterable, Iterator
+from typing import Any, TypeAlias
+
+from pykbroker.serde.options import ReadOptions
+
+File: TypeAlias = "io.BufferedReader[Any]"
+
+MAX_PIECE = 100_000_000  # characters of a line, a CSV row or a JSON document, which are held in memory
+_HEAD_BYTES = 4096
+_BYTE_ORDER_MARKS = {
+    codecs.BOM_UTF32_LE: "utf-32-le",
+    codecs.BOM_UTF32_BE: "utf-32-be",
+    codecs.BOM_UTF16_LE: "utf-16-le",
+    codecs.BOM_UTF16_BE: "utf-16-be",
+    codecs.BOM_UTF8: "utf-8",
+}
+_BINARY_FORMATS = {
+    "a workbook or an archive": rb"PK\x03\x04|\x1f\x8b|\x28\xb5\x2f\xfd|\xfd7zXZ|7z\xbc\xaf|BZh\d1AY&SY"
+    rb"|\x04\x22\x4d\x18|.{257}ustar(\0|  \0)",
+    "an Excel or Word file": rb"\xd0\xcf\x11\xe0",
+    "a Parquet file": rb"PAR1.{0,16}[\0-\x08\x0e-\x1a]",
+    "an Avro, Arrow or ORC file": rb"Obj\x01|ARROW1\0|ORC.{0,2}[\0-\x08\x0e-\x1a]",
+    "an SQLite database": rb"SQLite format 3\0",
+    "a PDF file": rb"%PDF-\d",
+    "an image": rb"\x89PNG|\xff\xd8\xff|GIF8[79]a.{0,8}\0",
+}
+_CONTROL = re.compile(rb"[\0-\x07\x0e-\x1a]")
+_UNDECODED = re.compile(r"[\udc00-\udcff]")
+# Leaves out the rare letters that two Windows-1252 characters form by chance, such as ß and a closing quote.
+_LIKELY_UTF8 = re.compile(r"[\xa0-\u021f\u0370-\u06ff\u0800-\ud7ff\ue000-\U0010ffff]")
+# Windows reads the five bytes that its table leaves out as Latin-1.
+_WINDOWS_1252 = {0xDC00 + byte: bytes([byte]).decode("cp1252", "ignore") or chr(byte) for byte in range(128, 256)}
+_FENCE = re.compile(r"\s*`{3,}[ \t]*[\w+-]*")
+
+
+def _mark_undecoded(error: UnicodeError) -> tuple[str, int]:
+    """Works like surrogateescape, but for every byte, so that the line with the error can be named."""
+    assert isinstance(error, UnicodeDecodeError)
+    return "".join(chr(0xDC00 + byte) for byte in error.object[error.start : error.end]), error.end
+
+
+codecs.register_error("pykbroker.mark", _mark_undecoded)
+
+
+def in_memory(data: bytes) -> File:
+    return io.BufferedReader(io.BytesIO(data))
+
+
+def text_lines(file: File, options: ReadOptions | None = None) -> Iterator[str]:
+    """Yields the lines with their ends, and closes the file. Raises OSError, ValueError.
+
+    Without `options` a guess cannot be reported, so text that is not Unicode is rejected."""
+    head = file.peek(_HEAD_BYTES)[:_HEAD_BYTES]
+    encoding = _encoding(head, options)
+    _reject_binary(head, encoding)
+    for number, line in enumerate(_lines(file, encoding, ""), 1):
+        if _is_decoded(line):
+            yield line
+        elif options is None and _UNDECODED.match(line[-1]):  # the caller reports that the file was cut
+            yield _UNDECODED.sub("\ufffd", line)
+        else:
+            yield _guess_line(line, number, _guessable(number, encoding, options))
+
+
+def plain_lines(
+    file: File, options: ReadOptions, *, keeps_bytes: bool, is_literal: bool = False
+) -> Iterator[tuple[int, bytes]]:
+    """Yields the lines that are not empty, as UTF-8 without their ends, and their numbers. Raises OSError, ValueError.
+
+    If `keeps_bytes` is true, bytes of an unknown encoding are not converted. If `is_literal` is true, binary data
+    and Markdown fences are lines too, and bytes that are not UTF-8 are not reported."""
+    head = file.peek(_HEAD_BYTES)[:_HEAD_BYTES]
+    encoding = _encoding(head, options, may_be_wide=not is_literal)
+    if not is_literal:
+        _reject_binary(head, encoding, " To write its lines unchanged, add --input lines" if keeps_bytes else "")
+    lines = _without_ends(_lines(file, encoding, "" if _cr_ends_lines(head, encoding) else "\n"), options)
+    for number, line in lines if is_literal else _without_outer_fence(lines, options):
+        if _is_decoded(line):
+            yield number, line.encode()
+            continue
+        _guessable(number, encoding, options)
+        if keeps_bytes:
+            advice = f"To convert the text to UTF-8, set {options.name('encoding')}"
+            if not is_literal:
+                options.warn("encoding", f"line {number} is not UTF-8; its bytes are written unchanged. {advice}")
+            yield number, line.encode(errors="surrogateescape")
+        else:
+            yield number, _guess_line(line, number, options).encode()
+
+
+def is_fence(line: str) -> bool:
+    """Returns whether the line opens or closes a Markdown code block."""
+    return "```" in line and _FENCE.fullmatch(line.rstrip()) is not None
+
+
+def report_fence(number: int, options: ReadOptions) -> None:
+    options.warn("fence", f"the Markdown fence in line {number} and its counterpart are left out")
+
+
+def _encoding(head: bytes, options: ReadOptions | None, *, may_be_wide: bool = True) -> str:
+    given = options.encoding if options else None
+    if marked := next((name for mark, name in _BYTE_ORDER_MARKS.items() if head.startswith(mark)), None):
+        if options and given and not marked.startswith(given.removesuffix("-sig")):
+            advice = f"leave out {options.name('encoding')}"
+            raise ValueError(f"it starts with the byte-order mark of {marked.upper()}, so it is not {given}: {advice}")
+        return marked
+    wide = _wide_encoding(head) if may_be_wide or given else None
+    if given in ("utf-16", "utf-32"):  # Python's decoders for these two need a byte-order mark
+        return wide if wide and wide.startswith(given) else f"{given}-le"
+    if options and wide and not given:
+        advice = f"If that is wrong, set {options.name('encoding')}"
+        options.warn("encoding", f"it has no byte-order mark and is read as {wide.upper()}. {advice}")
+    return given or wide or "utf-8"
+
+
+def _wide_encoding(head: bytes) -> str | None:
+    """Recognizes UTF-16 and UTF-32 by the zero bytes of their ASCII characters."""
+    if head.count(0) < 2:
+        return None
+    for name in ("utf-32-le", "utf-32-be", "utf-16-le", "utf-16-be"):
+        text = _decode_head(head, name)
+        is_text = not _UNDECODED.search(text) and not re.search(r"[\0-\x07]", text)
+        has_line_ends = "\n" in text or (b"\n" not in head and len(text) > 4)  # shorter data may be a binary number
+        if is_text and has_line_ends and sum(map(str.isascii, text)) > len(text) / 8:
+            return name
+    return None
+
+
+def _decode_head(head: bytes, encoding: str) -> str:
+    """Ignores a character that the end of `head` cuts."""
+    return codecs.getincrementaldecoder(encoding)("pykbroker.mark").decode(head)
+
+
+def _reject_binary(head: bytes, encoding: str, advice: str = "") -> None:
+    kind = next((kind for kind, start in _BINARY_FORMATS.items() if re.match(start, head, re.DOTALL)), None)
+    if kind is None and encoding == "utf-8":
+        # A few control characters occur in text. A short binary value without a line end is not cut, and so is safe.
+        controls = len(_CONTROL.findall(head))
+        is_cut = b"\n" in head[:-1] or len(head) == _HEAD_BYTES
+        if (
+            is_cut
+            and controls > 1
+            and (controls > max(16, len(head) / 3) or not _is_decoded(_decode_head(head, encoding)))
+        ):
+            kind = "binary data"
+    if kind:
+        raise ValueError(f"it is {kind}, not text: export or unpack it as CSV or JSON.{advice}".removesuffix("."))
+
+
+def _lines(file: File, encoding: str, newline: str) -> Iterator[str]:
+    errors = "surrogateescape" if encoding == "utf-8" else "pykbroker.mark"  # the same result, but faster
+    with io.TextIOWrapper(file, encoding, errors, newline) as text:
+        number = 0
+        while line := text.readline(MAX_PIECE):
+            number += 1
+            if len(line) == MAX_PIECE:
+                raise ValueError(f"line {number} is too long: a line may have 100 MB at most")
+            yield line.removeprefix("\ufeff") if number == 1 else line
+
+
+def _is_decoded(line: str) -> bool:
+    return line.isascii() or not _UNDECODED.search(line)
+
+
+def _guessable(number: int, encoding: str, options: ReadOptions | None) -> ReadOptions:
+    """Returns `options` if the encoding of an undecodable line may be guessed. Otherwise raises ValueError."""
+    if options and options.encoding:
+        raise ValueError(f"line {number} is not valid {encoding}: correct {options.name('encoding')}, or the file")
+    if options is None or encoding != "utf-8":
+        raise ValueError(f"line {number} is not valid {encoding.upper()}: save the file again as UTF-8")
+    return options
+
+
+def _guess_line(line: str, number: int, options: ReadOptions) -> str:
+    """Reads a line as Windows-1252. In a line that is mostly UTF-8, only the stray bytes are read that way."""
+    start = next(_UNDECODED.finditer(line)).start()
+    if 2 * _LIKELY_UTF8.subn("", line)[1] >= _UNDECODED.subn("", line)[1]:
+        kind, problem = "stray byte", f"line {number} has a byte that is not UTF-8; such bytes are"
+    else:
+        kind, problem = "encoding", f"line {number} is not UTF-8; such lines are"
+        line = line.encode(errors="surrogateescape").decode("ascii", "surrogateescape")
+    line = line.translate(_WINDOWS_1252)
+    sample = line[max(0, start - 10) : start + 20].strip()
+    advice = f"If that is wrong, set {options.name('encoding')}"
+    options.warn(kind, f"{problem} read as Windows-1252 (cp1252): {sample!r}. {advice}")
+    return line
+
+
+def _cr_ends_lines(head: bytes, encoding: str) -> bool:
+    """Returns whether a CR without an LF ends a line. In a file with LF line ends, such a CR is data."""
+    text = _decode_head(head, encoding)
+    line_feeds = text.count("\n")
+    if not line_feeds:
+        return not _CONTROL.search(text.encode(errors="replace"))
+    return text.count("\r") - text.count("\r\n") > line_feeds
+
+
+def _without_ends(lines: Iterable[str], options: ReadOptions) -> Iterator[tuple[int, str]]:
+    last_characters = set()
+    for number, line in enumerate(lines, 1):
+        last_characters.add(line[-1:])
+        if "\r" in last_characters and "\n" in last_characters:
+            options.warn("line ends", f"line {number} ends differently from earlier lines; both CR and LF end a line")
+            last_characters.clear()
+        if content := line.removesuffix("\n").removesuffix("\r"):
+            if "\r" in content:
+                options.warn("line ends", f"line {number} contains a CR, which is kept because lines end with LF")
+            yield number, content
+
+
+def _without_outer_fence(lines: Iterator[tuple[int, str]], options: ReadOptions) -> Iterator[tuple[int, str]]:
+    """Leaves out a fence in the first line, and the one that closes it. Other fences are text."""
+    if (first := next(lines, None)) is None:
+        return
+    if is_fence(first[1]):
+        report_fence(first[0], options)
+        for number, line in lines:
+            if is_fence(line):
+                break
+            yield number, line
+    else:
+        yield first
+    yield from lines

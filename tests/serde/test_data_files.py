@@ -1,0 +1,238 @@
+"""The content of a data file arrives unchanged, and a guess about the file is either safe or reported."""
+
+import csv
+import gzip
+import io
+import json
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from pykbroker.serde import csv_cells, text
+from pykbroker.serde.options import ReadOptions
+from pykbroker.serde.text import in_memory, plain_lines, text_lines
+from pykbroker.testing.tables import records_of
+
+ANNA = [{"id": "1", "name": "Anna"}]
+PARQUET = b"PAR1\x15\x04\x15\x20\nid\n\x00\x00PAR1"
+
+
+def read(content, suffix=".csv", key=None, **options):
+    warnings = []
+    file = in_memory(content.encode() if isinstance(content, str) else content)
+    return list(records_of(file, suffix, key, ReadOptions(warnings.append, **options))), "\n".join(warnings)
+
+
+def rows(content, suffix=".csv", key=None, **options):
+    records, warnings = read(content, suffix, key, **options)
+    return [json.loads(record.value) for record in records], warnings
+
+
+def lines(content, *, keeps_bytes=True, is_literal=False, **options):
+    warnings = []
+    reading = ReadOptions(warnings.append, **options)
+    numbered = plain_lines(in_memory(content), reading, keeps_bytes=keeps_bytes, is_literal=is_literal)
+    return [line for _, line in numbered], "\n".join(warnings)
+
+
+@pytest.mark.parametrize("number", ["1.10", "12345678901234567.89", "1e400", "-0", "1E+2", "[1.0,-0.00]", "9" * 5000])
+@pytest.mark.parametrize(("suffix", "form"), [(".json", "[ %s ]"), (".json", "%s"), (".jsonl", "%s\n"), ("", "[%s]")])
+def test_json_keeps_its_digits_in_values_and_keys(number, suffix, form):
+    value = f'{{"id":{number}}}'
+    [record], warnings = read(form % value, suffix, "id")
+    assert (record.value, record.key, warnings) == (value.encode(), number.encode(), "")
+
+
+def test_items_of_a_list_keep_their_spelling_and_know_their_lines():
+    records, _ = read('\r[\r {"a": "\\ud800 \\" ]",\r "a": "\\u00e9"},\r\n"text", null\n]\n', ".json")
+    expected = [(rb'{"a":"\ud800 \" ]","a":"\u00e9"}', 3), (b"text", 5), (None, 5)]
+    assert [(record.value, record.line) for record in records] == expected
+
+
+def test_a_repeated_key_field_is_reported():
+    [record], warnings = read('{"id":1,"id":2}', ".jsonl", "id")
+    assert record.key == b"2"
+    assert "more than once" in warnings
+
+
+@pytest.mark.parametrize(
+    ("content", "suffix", "expected"),
+    [
+        (",name\n0,Anna\n1,Tom", ".csv", [{"": "0", "name": "Anna"}, {"": "1", "name": "Tom"}]),
+        ('"","name"\n"1","Anna"', ".csv", [{"": "1", "name": "Anna"}]),
+        (",name,city\n0,Anna,Rome", ".csv", [{"": "0", "name": "Anna", "city": "Rome"}]),
+        (";name;\n0;Anna;", ".csv", [{"": "0", "name": "Anna"}]),
+        (",id,name\n,1,Anna", ".csv", ANNA),
+        ("name\nBerg, Anna", ".tsv", [{"name": "Berg, Anna"}]),
+        ("name\nBerg, Anna\nOtt, Tom", ".tsv", [{"name": "Berg, Anna"}, {"name": "Ott, Tom"}]),
+        ("a,b,c\td\n1,2,3\t", ".tsv", [{"a,b,c": "1,2,3", "d": ""}]),
+        ("id;tags\n1;a,b,c\n2;d,e,f", ".csv", [{"id": "1", "tags": "a,b,c"}, {"id": "2", "tags": "d,e,f"}]),
+        ('a,b\n"  a  ", "x\r\ny\rz" \n', ".csv", [{"a": "  a  ", "b": "x\r\ny\rz"}]),
+        ('a,b\n \xa0x\xa0 ,5" nail\0', ".csv", [{"a": "\xa0x\xa0", "b": '5" nail\0'}]),
+        ('a,b\n1,"\n```\n"', ".csv", [{"a": "1", "b": "\n```\n"}]),
+        ('a\n"x,y"\n', ".csv", [{"a": "x,y"}]),
+        ("id,name\r1,Anna\r\x1a", ".csv", ANNA),
+        ("sep=;\r\nid;name\r\n1;Anna\r\n", ".csv", ANNA),
+        ("id,name\n1,Anna".encode("utf-32"), ".csv", ANNA),
+        ("PAR1,PAR2\n1,2", ".csv", [{"PAR1": "1", "PAR2": "2"}]),
+    ],
+)
+def test_safe_guesses_are_not_reported(content, suffix, expected):
+    assert rows(content, suffix) == (expected, "")
+
+
+def test_cells_may_be_large():
+    cell = "x" * 140_000
+    assert rows(f'a,b\n{cell},"{cell}"') == ([{"a": cell, "b": cell}], "")
+
+
+@pytest.mark.parametrize(
+    ("content", "suffix", "expected", "warning"),
+    [
+        (
+            "Artikel;Preis, netto;Preis, brutto\nTee;1,50;1,79",
+            ".csv",
+            [{"Artikel": "Tee", "Preis, netto": "1,50", "Preis, brutto": "1,79"}],
+            "split at ';', but ',' would fit too",
+        ),
+        ("name\nBerg, Anna", ".csv", [{"name": "Berg, Anna"}], "one column, although it contains ','"),
+        ("last, first\nBerg, Anna", ".tsv", [{"last, first": "Berg, Anna"}], "one column"),
+        ("id;name\n1;Anna", ".tsv", ANNA, "no tabs"),
+        ("People\n\nid,name\n1,Anna", ".csv", ANNA, "line 3 is used as the header"),
+        ("Exported:,today\nid,name\n1,Anna", ".csv", ANNA, "left out: 'Exported: today'"),
+        ("By,me\n\na,b,c\n1,2,3", ".csv", [{"a": "1", "b": "2", "c": "3"}], "line 3 is used as the header"),
+        ("People\n\nname", ".csv", [{"People": "name"}], "header of one column"),
+        ("hello\nworld", ".txt", [{"hello": "world"}], "header of one column"),
+        ("1,Anna\n2,Tom", ".csv", [{"1": "2", "Anna": "Tom"}], "'1' looks like data"),
+        ("a,b\nm,s\n1,2", ".csv", [{"a": "m", "b": "s"}, {"a": "1", "b": "2"}], "line 2 is a record"),
+        ("id,name\n1,Anna\n2", ".csv", [*ANNA, {"id": "2", "name": ""}], "line 3 has only 1"),
+        ("id,name\n1,Anna\nid,name", ".csv", [*ANNA, {"id": "id", "name": "name"}], "line 3 repeats the header"),
+        ("```csv\nid,name\n1,Anna\n```\n", ".csv", ANNA, "fence in line 1"),
+        ("id,name\n1,Anna\n```", ".csv", ANNA, "fence in line 3"),
+        (f"```json\n{json.dumps(ANNA, indent=1)}\n```", "", ANNA, "fence"),
+        (f"```\n{json.dumps(ANNA[0])}\n```", ".jsonl", ANNA, "fence"),
+        ("name\nИван".encode("cp1251"), ".csv", [{"name": "Èâàí"}], "line 2 is not UTF-8; such lines are read as Win"),
+        ("name\n„groß“".encode("cp1252"), ".csv", [{"name": "„groß“"}], "Windows-1252"),
+        ("name\nZoë ".encode() + b"\x80\x81", ".csv", [{"name": "Zoë €\x81"}], "line 2 has a byte that is not UTF-8"),
+        ("id,name\n1,Anna".encode("utf-16-be"), ".csv", ANNA, "read as UTF-16-BE"),
+    ],
+)
+def test_other_guesses_are_reported(content, suffix, expected, warning):
+    records, warnings = rows(content, suffix)
+    assert records == expected
+    assert warning in warnings
+
+
+@pytest.mark.parametrize(
+    ("content", "options", "expected"),
+    [
+        ("id,name\n1,Иван".encode("cp1251"), {"encoding": "Windows-1251"}, [{"id": "1", "name": "Иван"}]),
+        ("a|b\nポ|表".encode("shift_jis"), {"encoding": "shift_jis"}, [{"a": "ポ", "b": "表"}]),
+        ("id,name\n1,Anna".encode("utf-16-le"), {"encoding": "utf-16"}, ANNA),
+        ("id,name\n1,Anna".encode("utf-8-sig"), {"encoding": "utf8"}, ANNA),
+        ("a;b,c\n1;2,3", {"delimiter": ","}, [{"a;b": "1;2", "c": "3"}]),
+        ("id name\n1 Anna", {"delimiter": " "}, ANNA),
+        ("id\tname\n1\tAnna", {"delimiter": r"\t"}, ANNA),
+        ('a,"b\n\nid,name\n1,Anna', {"header_row": 3}, ANNA),
+        ("2025,2026\n1,2", {"header_row": 1}, [{"2025": "1", "2026": "2"}]),
+    ],
+)
+def test_options_override_the_guesses(content, options, expected):
+    assert rows(content, "", **options) == (expected, "")
+
+
+@pytest.mark.parametrize(
+    ("content", "suffix", "options", "message"),
+    [
+        (PARQUET, ".csv", {}, "a Parquet file"),
+        ('a,b\n1,"x"y', ".csv", {}, "line 2 is no CSV: 'y' follows a closing quote"),
+        ('a,b\n1,2\n3,"x\n4,5', ".csv", {}, "line 3 is no CSV: a quote is not closed"),
+        ("a,b\n1,2,3\n4,5,6", ".csv", {}, "line 2 has a value in a column"),
+        ("a,b\n\n1,2", ".csv", {"header_row": 2}, "line 2 has no column names"),
+        ("a,b", ".csv", {"header_row": 2**70}, "has no column names"),
+        ("a,b", ".csv", {"header_row": 0}, "line number from 1"),
+        ("a,b", ".csv", {"delimiter": ";;"}, "one character"),
+        ("a,b", ".csv", {"encoding": "punycode"}, "unknown `encoding`"),
+        (b"a\nb\n\xff", ".csv", {"encoding": "utf-8"}, "line 3 is not valid utf-8"),
+        ("a\nb".encode("utf-16")[:-1], ".csv", {}, "line 2 is not valid UTF-16"),
+        ("a".encode("utf-8-sig"), ".csv", {"encoding": "cp1251"}, "byte-order mark of UTF-8"),
+        ("[]", ".json", {"delimiter": ";"}, "for CSV"),
+        ("[1,\n2,]", ".json", {}, "line 2 is no JSON"),
+        ("[1 2]", ".json", {}, "line 1 is no JSON"),
+        ("[1] 2", ".json", {}, "Extra data"),
+        ("[", ".json", {}, "is no JSON"),
+        pytest.param("[" * 200_000, ".json", {}, "nested too deeply|is no JSON", id="deep"),
+        (r'[1, "\ud800"]', ".json", {}, "item 2 in line 1 has a string with half a surrogate pair"),
+        ('{"Id":1,"ID":2}', ".json", {"key": "id"}, "has no field 'id'"),
+    ],
+)
+def test_rejections_name_the_cause(content, suffix, options, message):
+    with pytest.raises(ValueError, match=message):
+        read(content, suffix, **options)
+
+
+def test_lines_and_rows_have_a_limit(monkeypatch):
+    monkeypatch.setattr(text, "MAX_PIECE", 20)
+    monkeypatch.setattr(csv_cells, "MAX_PIECE", 20)
+    with pytest.raises(ValueError, match="line 2 is too long"):
+        read("a\n" + "x" * 20)
+    with pytest.raises(ValueError, match="line 2 is no CSV: a quote is not closed within"):
+        read('a\n"' + "x\n" * 20 + '"')
+
+
+@pytest.mark.slow
+@given(st.lists(st.lists(st.text('ab ,;\t"\r\n`é', min_size=1), min_size=2, max_size=2)), st.sampled_from(",;\t|"))
+def test_quoted_cells_of_the_csv_module_come_back(table, delimiter):
+    file = io.StringIO(newline="")
+    csv.writer(file, delimiter=delimiter, quoting=csv.QUOTE_ALL).writerows([["x", "y"], *table])
+    assert rows(file.getvalue())[0] == [{"x": x, "y": y} for x, y in table]
+
+
+@pytest.mark.parametrize(
+    ("content", "options", "expected", "warning"),
+    [
+        (b"a\rb\r\rc", {}, [b"a", b"b", b"c"], ""),
+        (b" a \r\n  \nb", {}, [b" a ", b"  ", b"b"], ""),
+        (b"a\rb\rc\n", {}, [b"a", b"b", b"c"], "both CR and LF"),
+        (b"a\rb\nc\n", {}, [b"a\rb", b"c"], "line 1 contains a CR"),
+        (b"```\na\n```\n", {}, [b"a"], "fence"),
+        (b"a\n```\nb\n```", {}, [b"a", b"```", b"b", b"```"], ""),
+        (b"```\na\n```\n", {"is_literal": True}, [b"```", b"a", b"```"], ""),
+        (PARQUET, {"is_literal": True}, PARQUET.split(b"\n"), ""),
+        (b"\0\0\0*", {}, [b"\0\0\0*"], ""),
+        (b"a\0b\nc\0d\n", {}, [b"a\0b", b"c\0d"], ""),
+        (b"\xc8\xe2\n", {}, [b"\xc8\xe2"], "written unchanged"),
+        (b"\xc8\xe2\n", {"keeps_bytes": False}, ["Èâ".encode()], "Windows-1252"),
+        (b"\xc8\xe2\n", {"encoding": "cp1251"}, ["Ив".encode()], ""),
+        ("é\rb\r".encode("utf-16"), {}, ["é".encode(), b"b"], ""),
+        ("é\r\nb\r\n".encode("utf-16-le"), {}, ["é".encode(), b"b"], "UTF-16-LE"),
+    ],
+)
+def test_plain_lines(content, options, expected, warning):
+    values, warnings = lines(content, **options)
+    assert values == expected
+    assert warning in warnings if warning else not warnings
+
+
+@pytest.mark.parametrize(
+    "content",
+    [
+        PARQUET,
+        b"\xd0\xcf\x11\xe0\xa1\xb1\x1a\xe1",
+        gzip.compress(b"a", mtime=0),
+        b"Obj\x01",
+        b"%PDF-1.7\n",
+        bytes(range(256)),
+    ],
+    ids=["parquet", "xls", "gzip", "avro", "pdf", "unknown"],
+)
+def test_binary_files_are_rejected(content):
+    with pytest.raises(ValueError, match=r"not text.*--input lines"):
+        lines(content)
+
+
+def test_without_options_no_encoding_is_guessed():
+    with pytest.raises(ValueError, match="line 1 is not valid UTF-8"):
+        list(text_lines(in_memory(b"caf\xe9\n")))
+    assert list(text_lines(in_memory("a\né".encode()[:-1]))) == ["a\n", "\ufffd"]

@@ -4,10 +4,12 @@ import json
 import os
 import subprocess
 import sys
+import time
 from contextlib import closing, contextmanager
 
 import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
+from confluent_kafka.admin import AdminClient
 
 from pykbroker.cli.main import main
 from pykbroker.web.telling.cards import running
@@ -93,6 +95,25 @@ def test_why_and_watch_find_a_plain_broker(serve, why, folder):
         assert broker.communicate(timeout=60)[0] == ""
         assert "has stopped" in watch.communicate(timeout=60)[1]
     assert not os.listdir(folder)
+
+
+@pytest.mark.parametrize("brokers", [[], ["--brokers=2"]])
+def test_why_suggests_a_near_name_and_reports_a_recreated_topic(serve, why, brokers):
+    with serve(*brokers) as (process, address):
+        _connected = produce(address, 10)
+        for typo, meant in ("order", "orders"), ("shoop", "shop"):
+            code, text = why(typo)
+            assert (code, text.endswith(f"client {typo}. Did you mean {meant}?\n")) == (1, True)
+        assert json.loads(why("order", "--json")[1])["similar"] == ["orders"]
+        assert "Check the name" in why("temperature")[1]
+
+        admin = AdminClient({"bootstrap.servers": address})
+        admin.delete_topics(["orders"])["orders"].result(30)
+        deadline = time.monotonic() + 30
+        while "Client shop created topic orders again" not in why()[1]:
+            assert time.monotonic() < deadline
+            _connected.list_topics("orders", 30)
+        process.communicate(timeout=60)
 
 
 def test_several_brokers_and_killed_ones(serve, why, folder):

@@ -123,7 +123,10 @@ def _why(client: Client, place: str, options: Namespace) -> int:
     wrong += [one["text"] for one in answer["events"]]
     if name and not (answer["events"] or answer["about"]):
         unknown = f"{place} knows no group, topic or connected client {words.name(name)}."
-        wrong.append(f"{unknown} Check the name, and the address that the client uses.")
+        advice = "Check the name, and the address that the client uses."
+        if similar := answer.get("similar"):  # a broker of an earlier release does not send it
+            advice = f"Did you mean {words.name(similar[0])}?"
+        wrong.append(f"{unknown} {advice}")
     nothing = f"Nothing wrong was found at {place}. `pykbroker why NAME` tells how a group, topic or client is."
     print(as_json(answer) if options.json else "\n".join(map(one_line, [*wrong, *answer["about"]] or [nothing])))
     return WRONG if wrong else WELL

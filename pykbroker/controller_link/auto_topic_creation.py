@@ -5,6 +5,9 @@ from logging import getLogger
 from typing import TYPE_CHECKING, cast
 
 from pykbroker.errors import KafkaError
+from pykbroker.happenings.connections import LONGEST_NAME
+from pykbroker.happenings.journal import note
+from pykbroker.happenings.topics import MAX_TOPICS, TopicsAutoCreated
 from pykbroker.metadata.topic_names import (
     GROUP_METADATA_TOPIC,
     SHARE_GROUP_STATE_TOPIC,
@@ -64,6 +67,7 @@ class AutoTopicCreation:
         try:
             response = await self._send(ctx, names)
             _report(response)
+            _note_created(ctx, response)
             invalid = [row.name for row in response.topics if row.error_code == ErrorCode.INVALID_TOPIC_EXCEPTION]
             if not _COORDINATED.isdisjoint(names):
                 await self._settled()
@@ -98,6 +102,13 @@ class InternalTopic:
         """Returns when it exists or the controller refused it."""
         own = RequestContext(ApiKey.CREATE_TOPICS, API_TABLE[ApiKey.CREATE_TOPICS].max_version, principal=NODE)
         await self._broker.topic_creation.create(own, [self._name])
+
+
+def _note_created(ctx: RequestContext, response: "CreateTopicsResponse") -> None:
+    names = [row.name for row in response.topics if not row.error_code and row.name not in _COORDINATED]
+    if names and ctx.principal != NODE:
+        connection = ctx.client_host, ctx.client_port, ctx.local_port
+        note(TopicsAutoCreated(tuple(names[:MAX_TOPICS]), (ctx.client_id or "")[:LONGEST_NAME], connection))
 
 
 def _report(response: "CreateTopicsResponse") -> None:

@@ -8,7 +8,7 @@ from pykbroker.testing.remote.catalog import Entry
 from pykbroker.testing.remote.values import Schema, shape_of
 from pykbroker.web.api.endpoint import Endpoint, endpoints
 from pykbroker.web.fresh_kits import FreshKit, KitOptions
-from pykbroker.web.telling.routes import STREAM
+from pykbroker.web.messages import STREAM
 from pykbroker.why.event import Event
 
 _TEXT = {"type": "string"}
@@ -75,6 +75,7 @@ def _in_query(schema: Schema) -> Schema:
 def _telling(prefix: str) -> dict[str, Schema]:
     event, number = shape_of(Event).schema, {"type": "integer"}
     items = {"events": event | {"properties": event["properties"] | {"broker": number}}, "about": _TEXT}
+    items["similar"] = _TEXT
     lists = {name: {"type": "array", "items": one} for name, one in (items | {"absent_brokers": number}).items()}
     events = _operation(f"{prefix}list_events", "What was told of late, the newest last.", None, lists["events"])
     fresh = {"type": "boolean", "default": True, "description": "false is cheaper, and up to a second behind."}

@@ -14,5 +14,6 @@ why_loop         the task, and the lines in the log
 
 Shared by several rules: positions and fetch_positions (what a fetch reads, and for which group), batches and sender
 (what a producer sent), error_rows (the errors in any answer), refusal_rule (clients that are not let in).
+near_names and topic_typos find what a misspelt name means; partitioners has the hashes of client libraries.
 In a cluster, coordinators_loop asks other brokers for the group of a consumer whose start (starts) a rule suspects.
 """

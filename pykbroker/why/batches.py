@@ -1,11 +1,17 @@
-"""The first batch of a sampled Produce request, as far as the request's first bytes show it."""
+"""The first batches of a sampled Produce request, as far as the request's first bytes show them."""
 
-from functools import lru_cache
+from collections.abc import Iterator
+from dataclasses import dataclass
+from functools import cached_property
+from itertools import islice
 from typing import NamedTuple
+from weakref import WeakKeyDictionary
 
 from pykbroker.errors import KafkaError, MalformedFrame
 from pykbroker.ids import TopicPartition, Uuid
+from pykbroker.metadata.topics import TopicsImage
 from pykbroker.protocol import primitives as wire
+from pykbroker.protocol.arrays import read_tags
 from pykbroker.protocol.fast_produce import FLEXIBLE_FROM, TOPIC_IDS_FROM
 from pykbroker.protocol.headers import decode_request_header
 from pykbroker.record.batch import HEADER_SIZE, BatchHeader, unpack_header
@@ -13,6 +19,7 @@ from pykbroker.record.compression import decompress
 from pykbroker.why.requests import Answered, Asked
 from pykbroker.why.view import View
 
+_MAX_BATCHES = 12
 _MOST_RECORDS = 4
 _MOST_DECOMPRESSED = 32 * 1024
 _LARGEST_ANSWER = 4096  # bytes; about a hundred partitions
@@ -28,60 +35,81 @@ class Glimpse(NamedTuple):
     has_headers: bool
 
 
-class Batch(NamedTuple):
-    """`is_alone`: the request has no other batch. `glimpses`: its first records; none of a large compressed batch."""
+@dataclass
+class Batch:
+    """`is_alone`: the request has no other batch. `payload`: the readable bytes after the header."""
 
     partition: TopicPartition
     topic_id: Uuid
     header: BatchHeader
     is_alone: bool
-    glimpses: list[Glimpse]
+    payload: bytes
+
+    @cached_property
+    def glimpses(self) -> list[Glimpse]:
+        """Returns the first records. Returns none for a large compressed batch."""
+        return self.first_records(_MOST_RECORDS)
+
+    def first_records(self, limit: int) -> list[Glimpse]:
+        return _glimpses(self.header, self.payload, limit) if self.payload else []
+
+
+_ALREADY_READ: WeakKeyDictionary[Answered, list[Batch]] = WeakKeyDictionary()  # several rules read one response
 
 
 def stored_batch(answered: Answered, view: View) -> Batch | None:
-    """None if the request is unreadable or any of its batches was refused."""
-    found = _read(answered)
-    if found is None:
-        return None
-    key, index, header, is_alone, glimpses = found
-    topics = view.broker.image.topics
-    topic = topics.by_id(key) if isinstance(key, Uuid) else topics.get(key)
-    return None if topic is None else Batch(TopicPartition(topic.name, index), topic.id, header, is_alone, glimpses)
+    """Returns the first of stored_batches(), if there is one."""
+    return next(iter(stored_batches(answered, view)), None)
 
 
-_Read = tuple[str | Uuid, int, BatchHeader, bool, list[Glimpse]]
+def stored_batches(answered: Answered, view: View) -> list[Batch]:
+    """Returns the first batches of a request. Returns none if it is unreadable or any of its batches was rejected."""
+    if answered not in _ALREADY_READ:
+        _ALREADY_READ[answered] = _read(answered, view.broker.image.topics)
+    return _ALREADY_READ[answered]
 
 
-@lru_cache(maxsize=1)  # several rules ask about one answer in a row
-def _read(answered: Answered) -> _Read | None:
+def _read(answered: Answered, topics: TopicsImage) -> list[Batch]:
     if answered.size > _LARGEST_ANSWER:
-        return None
+        return []
     response = answered.response  # None for acks=0
     if response is not None and any(row.error_code for one in response.responses for row in one.partition_responses):
-        return None
+        return []
+    found: list[Batch] = []
     try:
-        return _first_batch(answered.asked)
-    except (MalformedFrame, KafkaError):  # the head ends before the batch's header does
-        return None
+        for batch in islice(_batches(answered.asked, topics), _MAX_BATCHES):
+            found.append(batch)
+    except (MalformedFrame, KafkaError):  # the head ends here
+        return found
+    return found
 
 
-def _first_batch(asked: Asked) -> _Read | None:
-    """The codecs cannot do this: they refuse a frame that is cut off."""
+def _batches(asked: Asked, topics: TopicsImage) -> Iterator[Batch]:
+    """Reads the head by hand, because the codecs reject a frame that is cut off."""
     head, is_flexible = asked.head, asked.version >= FLEXIBLE_FROM
     read_string = wire.read_compact_nullable_string if is_flexible else wire.read_nullable_string
     read_count = _read_compact_count if is_flexible else wire.read_int32
     _, position = read_string(head, decode_request_header(head).body_position)
-    topics, position = read_count(head, position + _ACKS_AND_TIMEOUT)
-    topic, position = wire.read_uuid(head, position) if asked.version >= TOPIC_IDS_FROM else read_string(head, position)
-    partitions, position = read_count(head, position)
-    index, position = wire.read_int32(head, position)
-    size, position = read_count(head, position)
-    if topic is None or topics < 1 or partitions < 1 or size < HEADER_SIZE:
-        return None
-    header = unpack_header(wire.take(head, position, HEADER_SIZE))
-    is_readable = not header.codec or position + size <= len(head)
-    glimpses = _glimpses(header, head[position + HEADER_SIZE : position + size]) if is_readable else []
-    return topic, index, header, topics == partitions == 1, glimpses
+    topic_count, position = read_count(head, position + _ACKS_AND_TIMEOUT)
+    for _ in range(topic_count):
+        key, position = (
+            wire.read_uuid(head, position) if asked.version >= TOPIC_IDS_FROM else read_string(head, position)
+        )
+        topic = topics.by_id(key) if isinstance(key, Uuid) else topics.get(key or "")
+        partition_count, position = read_count(head, position)
+        if topic is None or partition_count < 1:
+            return
+        for _ in range(partition_count):
+            index, position = wire.read_int32(head, position)
+            size, position = read_count(head, position)
+            if size < HEADER_SIZE:
+                return
+            header, end = unpack_header(wire.take(head, position, HEADER_SIZE)), position + size
+            payload = head[position + HEADER_SIZE : end] if not header.codec or end <= len(head) else b""
+            is_alone = topic_count == partition_count == 1
+            yield Batch(TopicPartition(topic.name, index), topic.id, header, is_alone, payload)
+            position = read_tags(head, end)[1] if is_flexible else end
+        position = read_tags(head, position)[1] if is_flexible else position
 
 
 def _read_compact_count(head: bytes, position: int) -> tuple[int, int]:
@@ -89,11 +117,11 @@ def _read_compact_count(head: bytes, position: int) -> tuple[int, int]:
     return number - 1, position
 
 
-def _glimpses(header: BatchHeader, payload: bytes) -> list[Glimpse]:
+def _glimpses(header: BatchHeader, payload: bytes, limit: int) -> list[Glimpse]:
     found: list[Glimpse] = []
     try:
         data, position = bytes(decompress(header.codec, payload, _MOST_DECOMPRESSED)), 0
-        for _ in range(min(header.record_count, _MOST_RECORDS)):
+        for _ in range(min(header.record_count, limit)):
             size, position = wire.read_varint(data, position)
             if size < 0:
                 break

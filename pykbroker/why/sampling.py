@@ -28,6 +28,10 @@ _FREQUENT: dict[int, int] = {
 }
 _OTHERS = 8
 _MOST_FREQUENT = 200  # of all connections between two sweeps
+# A connection's first small Produce requests are noted in addition, so that rules see a short-lived producer's keys.
+_FIRST_PRODUCES = 32
+_MAX_FIRST_PRODUCE_BYTES = 2048
+_MAX_FIRST_PRODUCES = 128  # of all connections between two sweeps
 _MOST_RESUMED = 16  # busy connections that are sampled again after a sweep
 _LARGEST = 16 * 1024  # bytes that are decoded in a few milliseconds
 _LARGEST_WITH_RECORDS = 256 * 1024
@@ -43,6 +47,8 @@ class Sampler:
         self._journal = journal
         self._left: dict[Session, dict[int, int]] = {}
         self._frequent = 0
+        self._first_produces = 0
+        self._produces: dict[Session, int] = {}  # how many of its first Produce requests were noted
         self._busy: dict[Session, set[int]] = {}  # with the APIs that are not noted; the longest unnoted first
 
     def begin(
@@ -64,7 +70,9 @@ class Sampler:
             return answer
         self.sessions.add(session)
         session.unnoted = unnoted
-        asked = Asked(peer_of(session), key, version, head, len(frame), at, is_busy=self._count(session, key) <= 0)
+        is_extra = key == ApiKey.PRODUCE and self._take_first_produce(session, len(frame))
+        is_busy = not is_extra and self._count(session, key) <= 0
+        asked = Asked(peer_of(session), key, version, head, len(frame), at, is_busy)
         self._journal.note(asked, len(head))
         finish = partial(self._answered, asked)
         return finish(answer) if answer is None or isinstance(answer, (bytearray, tuple)) else _Awaited(answer, finish)
@@ -90,6 +98,15 @@ class Sampler:
     def _watched(self, session: Session, frame: memoryview) -> "Watched | None":
         # A request that is past the tap has been overheard there.
         return None if self.watchers is None or session.is_past_tap else self.watchers.watch(session, frame)
+
+    def _take_first_produce(self, session: Session, size: int) -> bool:
+        """Returns whether a Produce request is noted without counting against the connection's samples."""
+        noted = self._produces.get(session, 0)
+        if noted >= _FIRST_PRODUCES or size > _MAX_FIRST_PRODUCE_BYTES or self._first_produces >= _MAX_FIRST_PRODUCES:
+            return False
+        self._produces[session] = noted + 1
+        self._first_produces += 1
+        return True
 
     def _count(self, session: Session, key: int) -> int:
         """How many more such requests are noted."""
@@ -118,6 +135,7 @@ class Sampler:
     def closed(self, session: Session) -> None:
         self.sessions.discard(session)
         self._left.pop(session, None)
+        self._produces.pop(session, None)
         self._busy.pop(session, None)
         if not is_broker(session.principal, session.client_id):
             self._journal.note(Closed(peer_of(session)))
@@ -127,7 +145,7 @@ class Sampler:
     def resume(self) -> None:
         """After each sweep."""
         self._left.clear()
-        self._frequent = 0
+        self._frequent = self._first_produces = 0
         for session in list(islice(self._busy, _MOST_RESUMED)):
             del self._busy[session]
             session.unnoted = frozenset()

@@ -2,11 +2,13 @@
 
 import logging
 from collections.abc import Awaitable, Callable
+from itertools import islice
 from typing import TYPE_CHECKING
 
 import trio
 
 from pykbroker.happenings.journal import Journal
+from pykbroker.happenings.topics import MAX_TOPICS, PartitionsAdded, TopicsDeleted
 from pykbroker.pending import Turn, in_thread
 from pykbroker.why.event import Event
 from pykbroker.why.requests import Answered, Asked, Closed
@@ -15,6 +17,8 @@ from pykbroker.why.sampling import Sampler
 if TYPE_CHECKING:
     from pykbroker.channel import Connect
     from pykbroker.ids import Endpoint
+    from pykbroker.metadata.delta import MetadataDelta
+    from pykbroker.metadata.image import MetadataImage
     from pykbroker.services import Services
     from pykbroker.why.diagnosis import Diagnosis
     from pykbroker.why.episodes import Episode
@@ -47,6 +51,17 @@ class Why:
                 await self.sweep()
                 if self._suspects and not asking.child_tasks:
                     asking.start_soon(self._ask_coordinators, name="why: coordinators")
+
+    def on_metadata_update(self, delta: "MetadataDelta", image: "MetadataImage") -> None:
+        """Notes deleted topics and added partitions, so that rules get them in order with the requests."""
+        if deleted := tuple(topic.name for topic in islice(delta.deleted_topics.values(), MAX_TOPICS)):
+            self.journal.note(TopicsDeleted(deleted))
+        changed = islice(delta.changed_topics, MAX_TOPICS)
+        versions = ((delta.base.topics.by_id(topic_id), image.topics.by_id(topic_id)) for topic_id in changed)
+        if grown := tuple(
+            new.name for old, new in versions if old and new and len(new.partitions) > len(old.partitions)
+        ):
+            self.journal.note(PartitionsAdded(grown))
 
     async def _ask_coordinators(self) -> None:
         suspects, self._suspects = self._suspects, []

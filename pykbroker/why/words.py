@@ -5,6 +5,7 @@ from collections.abc import Iterable
 
 _LONGEST_NAME = 100
 _MOST_LISTED = 3
+_MAX_KEY_BYTES = 40
 
 
 def name(text: str) -> str:
@@ -12,6 +13,16 @@ def name(text: str) -> str:
     if len(text) > _LONGEST_NAME:
         text = text[:_LONGEST_NAME] + "…"
     return text if re.fullmatch(r"[\w.:@/+-]+", text) else repr(text)
+
+
+def key(data: bytes) -> str:
+    """Returns the start of a record's key in quotes, or in hexadecimal if the key is not UTF-8."""
+    start, more = data[:_MAX_KEY_BYTES], "…" if len(data) > _MAX_KEY_BYTES else ""
+    try:
+        data.decode()
+    except UnicodeDecodeError:
+        return f"0x{start.hex()}{more}"
+    return repr(start.decode(errors="ignore") + more)  # the cut may be inside a character
 
 
 def client(client_id: str, host: str) -> str:

@@ -10,7 +10,7 @@ from pykbroker.ids import Uuid
 from pykbroker.metadata.topics import TopicImage, TopicsImage
 from pykbroker.protocol.messages.produce import PartitionProduceData, ProduceRequest, TopicProduceData
 from pykbroker.record.builder import build_batch
-from pykbroker.why.batches import stored_batch
+from pykbroker.why.batches import stored_batch, stored_batches
 from pykbroker.why.requests import Answered, Asked
 
 TOPIC = TopicImage("orders", Uuid(b"0123456789abcdef"), {})
@@ -36,6 +36,16 @@ def test_a_longer_head_shows_more_records(version):
     assert {batch.partition for batch in found} == {("orders", 2)}
     assert found[0].glimpses == []
     assert found[-1].glimpses == [(b"k", b"value", False), (None, b"", True)]
+
+
+@pytest.mark.parametrize("version", [3, 9, 13])
+def test_each_batch_of_a_request_is_read(version):
+    rows = [PartitionProduceData(index, bytes(build_batch([(b"%d" % index, b"", [], 5)]))) for index in range(4)]
+    topics = [TopicProduceData(name=TOPIC.name, topic_id=TOPIC.id, partition_data=one) for one in (rows[:3], rows[3:])]
+    body = bytes(ProduceRequest(topic_data=topics).encode(version))
+    head = struct.pack(">hhih", 0, version, 1, -1) + bytes(version >= 9) + body
+    batches = stored_batches(Answered(Asked(None, 0, version, head, len(head), 0.0, False), [], 0), VIEW)
+    assert [(one.partition.partition, one.glimpses[0].key) for one in batches] == [(n, b"%d" % n) for n in range(4)]
 
 
 @pytest.mark.parametrize("codec", range(5))

@@ -36,11 +36,21 @@ def noted(why):
 def test_a_busy_connection_is_sampled_after_each_sweep(kafka):
     why = kafka._call(why_of)
     with Wire(kafka) as wire:
-        for _ in range(2):
+        for first_requests in (32, 0):
             for _ in range(50):
                 wire.ask(produce("orders"))
-            assert noted(why) == [False, True]
+            assert noted(why) == [False] * first_requests + [False, True]
             kafka.events()
+
+
+@pytest.mark.slow
+def test_the_first_requests_of_all_connections_share_a_limit(kafka):
+    why = kafka._call(why_of)
+    for _ in range(10):
+        with Wire(kafka) as wire:
+            for _ in range(40):
+                wire.ask(produce("orders"))
+    assert len(noted(why)) == 128 + 10 * 2
 
 
 @pytest.mark.slow
@@ -53,7 +63,7 @@ def test_a_watcher_gets_every_request_and_the_journal_no_more(kafka):
     with Wire(kafka) as wire:
         for _ in range(50):
             wire.ask(produce("orders"))
-        assert (len(kafka._call(take)["requests"]), noted(why)) == (50, [False, True])
+        assert (len(kafka._call(take)["requests"]), noted(why)) == (50, [False] * 33 + [True])
 
 
 def test_memory_stays_bounded_while_clients_groups_and_topics_come_and_go(kafka, caplog):

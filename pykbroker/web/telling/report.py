@@ -1,13 +1,16 @@
 """What one broker answers to a Question."""
 
 import os
+from functools import partial
 from typing import TYPE_CHECKING, Any
 from weakref import WeakKeyDictionary
 
 import trio
 
 from pykbroker.ids import TopicPartition
+from pykbroker.pending import in_thread
 from pykbroker.web.telling.tail import Tail
+from pykbroker.why.near_names import closest
 from pykbroker.why.view import GroupView, View
 
 if TYPE_CHECKING:
@@ -25,6 +28,8 @@ async def report(broker: "Broker", question: "Question", *, serves: bool) -> "Re
     if serves:
         if question.name is not None:
             result |= _about(broker, question.name, question.topics)
+            if question.name and not (result["group"] or result["topic"] or result["connections"]):
+                result["similar"] = await in_thread(partial(closest, question.name, _known_names(broker)))
         if question.watcher is not None:
             result |= await Tail.of(broker, question.watcher).take()
         if question.sweep:
@@ -47,6 +52,14 @@ def _about(broker: "Broker", name: str, topics: tuple[str, ...]) -> dict[str, An
         "connections": sum(one.client_id == name for one in broker.why.sampler.sessions),
         "offsets": [row for one in topics for row in _offsets(view, one)],
     }
+
+
+def _known_names(broker: "Broker") -> list[str]:
+    runtime = broker.groups.runtime
+    shards = [runtime.shard(number) for number in runtime.partitions() if runtime.is_active(number)]
+    groups = [group.group_id for shard in shards for group in shard.groups]
+    clients = {session.client_id for session in broker.why.sampler.sessions if session.client_id}
+    return [*clients, *groups, *broker.image.topics.names()]
 
 
 def _group(group: GroupView) -> dict[str, Any]:

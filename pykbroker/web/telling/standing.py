@@ -6,6 +6,7 @@ from typing import Any
 from pykbroker.console.merging import Told
 from pykbroker.web.telling.question import Report
 from pykbroker.why import words
+from pykbroker.why.near_names import closest
 
 _Offsets = dict[tuple[str, int], tuple[int, int]]
 
@@ -26,6 +27,11 @@ def _read_by_group(reports: list[Report]) -> set[str]:
 def topics_of(name: str, reports: list[Report]) -> tuple[str, ...]:
     """The topics whose offsets standing() needs; other brokers than the coordinator may lead them."""
     return tuple(_read_by_group(reports) | ({name} if _first("topic", reports) else set()))
+
+
+def similar_names(name: str | None, reports: list[Report]) -> list[str]:
+    """Returns the groups, topics and clients that an unknown name may mean, the closest first."""
+    return [] if not name or any(_things(reports)) else closest(name, _all("similar", reports))
 
 
 def standing(name: str, reports: list[Report], events: list[Told]) -> tuple[list[Told], list[str]]:

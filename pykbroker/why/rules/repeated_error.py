@@ -25,6 +25,7 @@ _TOLD_BY_OTHER_RULES = """
     OFFSET_OUT_OF_RANGE MESSAGE_TOO_LARGE INCONSISTENT_GROUP_PROTOCOL
     FENCED_INSTANCE_ID UNRELEASED_INSTANCE_ID INVALID_PRODUCER_EPOCH PRODUCER_FENCED TOPIC_AUTHORIZATION_FAILED
     GROUP_AUTHORIZATION_FAILED CLUSTER_AUTHORIZATION_FAILED TRANSACTIONAL_ID_AUTHORIZATION_FAILED ILLEGAL_SASL_STATE
+    NON_EMPTY_GROUP GROUP_SUBSCRIBED_TO_TOPIC
 """
 _SILENT = {
     *RETRIABLE,
@@ -52,8 +53,6 @@ _REMEDIES = {
     "UNSUPPORTED_ASSIGNOR": "Set its group.remote.assignor to one of the broker's group.consumer.assignors.",
     "INVALID_REGULAR_EXPRESSION": "Write the pattern in the syntax of RE2.",
     "TOPIC_DELETION_DISABLED": "Set delete.topic.enable=true on the broker.",
-    "NON_EMPTY_GROUP": "Stop the group's members first.",
-    "GROUP_SUBSCRIBED_TO_TOPIC": "Stop the group's members first.",
     "INVALID_PRODUCER_ID_MAPPING": "Restart the producer: its id has probably expired "
     "(transactional.id.expiration.ms).",
     "UNSUPPORTED_COMPRESSION_TYPE": "Update its client library, or choose another compression.type.",

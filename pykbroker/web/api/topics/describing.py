@@ -1,6 +1,5 @@
 """One topic: its partitions, its configs, and where the groups stand in it."""
 
-from difflib import get_close_matches
 from functools import partial
 from typing import NamedTuple
 
@@ -12,10 +11,10 @@ from pykbroker.web.api.flow.sampling import Flow
 from pykbroker.web.api.listing import page_of
 from pykbroker.web.api.topics.listing import names_at
 from pykbroker.web.probing.probe import Inside, probe
+from pykbroker.why.near_names import closest
 
 _TOPIC_RESOURCE = 2
 _TOPIC_SOURCE, _DEFAULT_SOURCE = 1, 5
-_LONGEST_NAME = 249
 
 
 class TopicConfig(NamedTuple):
@@ -89,7 +88,7 @@ async def one_topic(site: Site, name: str, skip: int = 0, limit: int = 100) -> T
     topic = await site.brokers.ask_any(metadata_of, name, skip, limit)
     picture = await site.part(Flow).picture()
     if topic is None:
-        return TopicAnswer(None, await in_thread(partial(_near, name, list(picture.topics))))
+        return TopicAnswer(None, await in_thread(partial(closest, name, list(picture.topics))))
     answers = await site.brokers.ask_all(led_logs, name)
     logs = {number: log for answer in answers.values() for number, log in answer.items()}
     topic = topic._replace(
@@ -153,12 +152,3 @@ async def _differing(inside: Inside, name: str) -> list[TopicConfig]:
         if is_own or (one.config_source != _DEFAULT_SOURCE and one.value not in defaults):
             found.append(TopicConfig(one.name, one.value, is_own))
     return sorted(found)
-
-
-def _near(name: str, names: list[str]) -> list[str]:
-    """difflib is too slow for thousands of names, so it gets those that share most pairs of letters."""
-    wanted = name.strip().lower()[:_LONGEST_NAME]
-    pairs = [wanted[at : at + 2] for at in range(0, len(wanted), 1 + len(wanted) // 16)]
-    spelled = {one.lower(): one for one in names if one != name}
-    likely = sorted(spelled, key=lambda one: -sum(map(one.__contains__, pairs)))[:100]
-    return [spelled[one] for one in get_close_matches(wanted, likely)]

@@ -1,19 +1,18 @@
-"""A client keeps asking for a topic that does not exist, or reads an empty one that its own typo has created."""
+"""A client keeps asking for a topic that does not exist, or reads an empty one that a typo has created."""
 
-import re
 from collections.abc import Iterator
 from dataclasses import dataclass
-from string import ascii_lowercase
 
 from pykbroker.ids import TopicPartition
 from pykbroker.metadata.topic_names import is_internal
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.why import words
-from pykbroker.why.fetch_positions import MOST_PARTITIONS, group_of, positions
+from pykbroker.why.fetch_positions import MOST_PARTITIONS, group_of
 from pykbroker.why.recent import Recent
 from pykbroker.why.requests import Answered, Asked, Closed, Peer
 from pykbroker.why.rule import Over, Rule, Said, Sentence
+from pykbroker.why.topic_typos import TopicTypos
 from pykbroker.why.view import View
 
 CERTAIN_AFTER = 5.0
@@ -29,16 +28,16 @@ class _Wanted:
     requests: int = 0
     is_created: bool = False
     is_fetched: bool = False
-    similar: list[str] | None = None
 
 
 class UnknownTopic(Rule):
     APIS = (ApiKey.METADATA, ApiKey.FETCH)
-    HAPPENINGS = (Closed,)
+    HAPPENINGS = (Closed, *TopicTypos.HAPPENINGS)
     CAUSED_BY = ("earlier_cluster", "unreachable_address")
 
     def __init__(self) -> None:
         self._wanted: Recent[tuple[str, str, str], _Wanted] = Recent(100)  # by client id, host and topic
+        self._typos = TopicTypos()
 
     def answered(self, answered: Answered, view: View) -> Said:
         if answered.key != ApiKey.METADATA:
@@ -58,14 +57,21 @@ class UnknownTopic(Rule):
         return ()
 
     def asked(self, asked: Asked, view: View) -> Said:
-        if asked.key == ApiKey.FETCH and self._wanted:
-            for topic, _ in positions(asked, view) or ():
-                if wanted := self._wanted.get((asked.peer.client, asked.peer.host, topic)):
+        if asked.key == ApiKey.FETCH and (self._wanted or self._typos.creators):
+            for topic in self._typos.fetched(asked, view):
+                key = asked.peer.client, asked.peer.host, topic
+                # Another client, or an earlier run of this one, may have created the topic.
+                is_new = key not in self._wanted and topic in self._typos.creators
+                if is_new and _is_empty(topic, view) and self._typos.near(topic, view):
+                    self._wanted[key] = _Wanted(asked.peer, view.now, view.now, is_created=True)
+                if wanted := self._wanted.get(key):
                     wanted.peer, wanted.latest, wanted.is_fetched = asked.peer, view.now, True
         return ()
 
     def happened(self, happening: object, view: View) -> Said:
-        assert isinstance(happening, Closed)
+        if not isinstance(happening, Closed):
+            self._typos.happened(happening)
+            return
         for key, wanted in list(self._wanted.items()):
             # A topic may be created through the bootstrap connection, which the client closes before it fetches.
             if wanted.peer == happening.peer and (wanted.is_fetched or key[2] not in view.broker.image.topics):
@@ -73,43 +79,51 @@ class UnknownTopic(Rule):
                 yield Over(key, is_silent=True)
 
     def sweep(self, view: View) -> Said:
-        topics = view.broker.image.topics
-        may_search = True  # for one name a sweep
+        self._typos.begin_sweep()
         for key, wanted in list(self._wanted.items()):
             topic = key[2]
-            exists = topic in topics
-            if (not wanted.is_created or set(_ends(topic, view)) != {0}) if exists else wanted.is_fetched:
+            exists = topic in view.broker.image.topics
+            if not (wanted.is_created and _is_empty(topic, view)) if exists else wanted.is_fetched:
                 del self._wanted[key]
             elif view.now - wanted.latest > LONGEST_GAP:
                 del self._wanted[key]
                 yield Over(key, is_silent=True)
-            elif wanted.latest - wanted.first >= CERTAIN_AFTER:
-                if wanted.similar is None and may_search:
-                    wanted.similar = [one for one in _spellings(topic) if one in topics and one != topic]
-                    may_search = False
-                if wanted.similar is not None:
-                    yield from (_misspelt if exists else _missing)(key, wanted, view)
+            elif wanted.latest - wanted.first >= CERTAIN_AFTER and (near := self._typos.near(topic, view)) is not None:
+                yield from (self._misspelt if exists else self._missing)(key, wanted, near, view)
+
+    def _missing(self, key: tuple[str, str, str], wanted: _Wanted, near: list[str], view: View) -> Said:
+        client, host, topic = key
+        if wanted.requests >= LEAST_REQUESTS:
+            text = f"{words.client(client, host)} keeps asking for topic {words.name(topic)}, which does not exist."
+            yield Sentence(
+                key, f"{text} {self._remedy(near[0]) if near else 'Create the topic.'}", topic=topic, client=client
+            )
+
+    def _misspelt(self, key: tuple[str, str, str], wanted: _Wanted, near: list[str], view: View) -> Said:
+        client, host, topic = key
+        # A younger topic without a consumer is left to misspelt_topic.
+        likely = (one for one in near if one in self._typos.fetched_at or not self._typos.is_younger(one, topic))
+        meant = next((one for one in likely if any(_ends(one, view))), None)
+        if wanted.is_fetched and meant:
+            creator = self._typos.creators.get(topic)
+            request = "its own request" if creator is None or creator.client == client else "another client's request"
+            text = (
+                f"{words.client(client, host)} reads the empty topic {words.name(topic)}, which {request} created "
+                f"(auto.create.topics.enable=true). {self._remedy(meant)}"
+            )
+            group = group_of(wanted.peer, TopicPartition(topic, 0), view)
+            yield Sentence(key, text, group=group, topic=topic, client=client)
+
+    def _remedy(self, meant: str) -> str:
+        text = f"It probably means {words.name(meant)}: correct the name."
+        if creator := self._typos.creators.get(meant):
+            named = f"client {words.name(creator.client)}" if creator.client else f"the client at {creator.host}"
+            text += f" If {words.name(meant)} is the typo, correct it in {named}, whose request created that topic."
+        return text
 
 
-def _missing(key: tuple[str, str, str], wanted: _Wanted, view: View) -> Said:
-    client, host, topic = key
-    if wanted.requests >= LEAST_REQUESTS:
-        similar = [one for one in wanted.similar or () if one in view.broker.image.topics]
-        remedy = f"It probably means {words.name(similar[0])}: correct the name" if similar else "Create the topic"
-        text = f"{words.client(client, host)} keeps asking for topic {words.name(topic)}, which does not exist."
-        yield Sentence(key, f"{text} {remedy}.", topic=topic, client=client)
-
-
-def _misspelt(key: tuple[str, str, str], wanted: _Wanted, view: View) -> Said:
-    client, host, topic = key
-    meant = next((one for one in wanted.similar or () if any(_ends(one, view))), None)
-    if wanted.is_fetched and meant:
-        text = (
-            f"{words.client(client, host)} reads the empty topic {words.name(topic)}, which its own request created "
-            f"(auto.create.topics.enable=true). It probably means {words.name(meant)}: correct the name."
-        )
-        group = group_of(wanted.peer, TopicPartition(topic, 0), view)
-        yield Sentence(key, text, group=group, topic=topic, client=client)
+def _is_empty(name: str, view: View) -> bool:
+    return set(_ends(name, view)) == {0}
 
 
 def _ends(name: str, view: View) -> Iterator[int | None]:
@@ -118,19 +132,3 @@ def _ends(name: str, view: View) -> Iterator[int | None]:
     for number in range(min(len(topic.partitions), MOST_PARTITIONS) if topic else 0):
         offsets = view.offsets(TopicPartition(name, number))
         yield offsets[1] if offsets else None
-
-
-def _spellings(name: str) -> Iterator[str]:
-    """Names one typo away. Digits, short words and last letters tell siblings apart: orders-2, orders-eu, topicB."""
-    yield from (name.lower(), name.upper(), name.capitalize())
-    yield from (re.sub(r"[._-]", separator, name) for separator in "._-")
-    for word in re.finditer(r"[A-Za-z][a-z]{3,}", name):
-        yield f"{name[: word.end()]}s{name[word.end() :]}"
-        for at in range(*word.span()):
-            before, own, after = name[:at], name[at], name[at + 1 :]
-            yield before + after
-            yield from (before + letter + own + after for letter in ascii_lowercase)
-            if at < word.end() - 1:
-                yield before + after[0] + own + after[1:]
-                if len(word[0]) > 5:  # not ping and pong
-                    yield from (before + letter + after for letter in ascii_lowercase)

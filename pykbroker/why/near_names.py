@@ -1,0 +1,54 @@
+"""Finds the existing names that a misspelt name probably means."""
+
+import re
+from collections.abc import Iterable, Iterator
+from string import ascii_lowercase
+
+_MAX_NAME_LENGTH = 249
+_MAX_COMPARED = 100
+
+
+def closest(name: str, names: Iterable[str]) -> list[str]:
+    """Returns up to three of `names` that resemble a name that a user has looked up, the closest first.
+
+    difflib is too slow for thousands of names, so it gets those that share most pairs of letters.
+    """
+    from difflib import get_close_matches
+
+    wanted = name.strip().lower()[:_MAX_NAME_LENGTH]
+    pairs = [wanted[at : at + 2] for at in range(0, len(wanted), 1 + len(wanted) // 16)]
+    spelled = {one.lower(): one for one in names if one != name}
+    likely = sorted(spelled, key=lambda one: -sum(map(one.__contains__, pairs)))[:_MAX_COMPARED]
+    return [spelled[one] for one in get_close_matches(wanted, likely)]
+
+
+def spellings(name: str) -> Iterator[str]:
+    """Yields the names that are one typo away. Stricter than closest(), because rules report without being asked.
+
+    Digits, short words and another last letter mark names that differ on purpose: orders-2, orders-eu, topicB.
+    """
+    name = name[:_MAX_NAME_LENGTH]
+    yield from (name.lower(), name.upper(), name.capitalize())
+    for separator in (".", "_", "-", ""):
+        yield re.sub(r"[._-]", separator, name)
+        yield re.sub(r"(?<=[a-z])(?=[A-Z][a-z])", separator, name).lower()
+    yield re.sub(r"[._-]([a-z])", lambda match: match[1].upper(), name)
+    for at in range(1, len(name) + 1):
+        if name[at - 1 : at + 1].isalpha():
+            yield from (name[:at] + separator + name[at:] for separator in "._-")
+    yield name.strip("._-")
+    yield from map(str.upper, _letter_typos(name.lower())) if name.isupper() else _letter_typos(name)
+
+
+def _letter_typos(name: str) -> Iterator[str]:
+    for word in re.finditer(r"[A-Za-z][a-z]{3,}", name):
+        endings = ascii_lowercase if len(word[0]) > 4 else "s"
+        yield from (name[: word.end()] + letter + name[word.end() :] for letter in endings)
+        for at in range(*word.span()):
+            before, own, after = name[:at], name[at], name[at + 1 :]
+            yield before + after
+            yield from (before + letter + own + after for letter in ascii_lowercase)
+            if at < word.end() - 1:
+                yield before + after[0] + own + after[1:]
+                if len(word[0]) > 5:  # not ping and pong
+                    yield from (before + letter + after for letter in ascii_lowercase)

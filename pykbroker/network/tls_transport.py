@@ -274,13 +274,18 @@ def explain(error: ssl.SSLError) -> str:
     """For the log: what the client did, and what to do."""
     reason = error.reason or ""
     if isinstance(error, ssl.SSLCertVerificationError):
-        return f"its certificate is not accepted: {error.verify_message}"
+        return f"its certificate is not accepted: {error.verify_message}{_ADVICE.get(error.verify_code, '')}"
     for sign, told in _REASONS.items():
         if sign in reason:
             return told
     return reason.lower().replace("_", " ") or str(error)
 
 
+# By OpenSSL's verification error. 26 is X509_V_ERR_INVALID_PURPOSE.
+_ADVICE: Final = {
+    26: ": the extended key usage of the certificate, and of each intermediate CA that is not in the trust store, "
+    "must include clientAuth for a client and serverAuth for a server",
+}
 _REASONS: Final = {
     "HTTP_REQUEST": "it speaks HTTP to a listener that takes TLS",
     "WRONG_VERSION_NUMBER": "it speaks plaintext to a listener that takes TLS: set its security.protocol to SSL "

@@ -1,24 +1,30 @@
 """The TLS settings of a listener, as an ssl.SSLContext for those who connect to it, or for a node that connects."""
 
+import datetime
+import logging
 import os
 import secrets
 import ssl
 import tempfile
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 from typing import TYPE_CHECKING, Final
 
-from cryptography.hazmat.primitives.serialization import (
-    BestAvailableEncryption,
-    Encoding,
-    PrivateFormat,
-    load_pem_private_key,
-)
+from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat, load_pem_private_key
 
 from pykbroker.config.errors import ConfigError
-from pykbroker.security.tls.stores import KeyStore, key_store, trusted_certificates
+from pykbroker.security.tls import der, pbe
+from pykbroker.security.tls.certificate import Certificate, chain_of, from_pem, pem
+from pykbroker.security.tls.checked_context import CheckedContext
+from pykbroker.security.tls.stores import KeyStore, keys, read_trust_store, trusted_certificates
+from pykbroker.security.tls.trust import PeerRules, anchor_file, disabled_algorithm, weaknesses
 
 if TYPE_CHECKING:
     from pykbroker.config.listener_config import ListenerConfig
 
+LOG = logging.getLogger(__name__)
+
+_NO_CHECK_TIME: Final = 0x200000  # X509_V_FLAG_NO_CHECK_TIME, which the ssl module has no name for
 _VERSIONS: Final = {"TLSv1.2": ssl.TLSVersion.TLSv1_2, "TLSv1.3": ssl.TLSVersion.TLSv1_3}
 _CLIENT_AUTH: Final = {
     "none": ssl.CERT_NONE,
@@ -28,35 +34,44 @@ _CLIENT_AUTH: Final = {
 
 
 def server_context(
-    config: "ListenerConfig", *, asks_for_certificates: bool = True, own: KeyStore | None = None
+    config: "ListenerConfig", *, asks_for_certificates: bool = True, own: Sequence[KeyStore] = ()
 ) -> ssl.SSLContext:
-    """`asks_for_certificates`: by ssl.client.auth; `own`: what key_store() has read already. Raises ConfigError, which
-    names the setting."""
-    own = own or key_store(config)
-    if own is None:
+    """Returns the context of a listener. Raises ConfigError, which names the setting.
+
+    ssl.client.auth applies only if `asks_for_certificates` is true. `own` is the result of keys(), if known.
+    """
+    own = own or keys(config)
+    if not own:
         raise ConfigError(
             f"ssl.keystore.location: listener {config.listener} needs a key and a certificate; set it, or "
             "ssl.keystore.key and ssl.keystore.certificate.chain"
         )
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-    _load_key(context, own, config)
-    _set_versions(context, config)
+    context = CheckedContext(ssl.PROTOCOL_TLS_SERVER)
     if asks_for_certificates:
         context.verify_mode = _CLIENT_AUTH[str(config.get("ssl.client.auth")).lower()]
-    if context.verify_mode != ssl.CERT_NONE:
-        _load_trusted(context, config)
+    checks_clients = context.verify_mode != ssl.CERT_NONE
+    trusted = _trust(context, trusted_certificates(config, for_clients=True)) if checks_clients else []
+    _load_keys(context, own, trusted, config)
+    _set_versions(context, config)
     return context
 
 
 def client_context(config: "ListenerConfig") -> ssl.SSLContext:
-    """Of a node that connects to others by this listener. Raises ConfigError."""
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    """Returns the context with which a node or a command connects to a listener. Raises ConfigError."""
+    context = CheckedContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname = bool(config.get("ssl.endpoint.identification.algorithm"))
-    _load_trusted(context, config)
-    own = key_store(config)
-    if own is not None:
-        _load_key(context, own, config)
+    trusted = _trust(context, trusted_certificates(config))
+    _load_keys(context, _client_key(keys(config), trusted), trusted, config)
     _set_versions(context, config)
+    return context
+
+
+def trusting_context(
+    path: str, kind: str, password: str | None, *, setting: str = "ssl.truststore.location"
+) -> ssl.SSLContext:
+    """Returns a client context that trusts one store and checks host names. Raises ConfigError, naming `setting`."""
+    context = CheckedContext(ssl.PROTOCOL_TLS_CLIENT)
+    _trust(context, read_trust_store(f"{setting}={path}", path, kind, password))
     return context
 
 
@@ -88,27 +103,113 @@ def _openssl_name(suite: str) -> str:
     return name.replace("_", "-")
 
 
-def _load_trusted(context: ssl.SSLContext, config: "ListenerConfig") -> None:
-    trusted = trusted_certificates(config)
-    if trusted is None:
+def _trust(context: CheckedContext, store: bytes | None) -> list[Certificate]:
+    """Trusts the PEM certificates in `store` as Java does, and returns them. None stands for the system's CAs."""
+    is_server = context.protocol == ssl.PROTOCOL_TLS_SERVER
+    trusted = from_pem(store or b"")
+    context.rules = PeerRules(None if store is None else trusted, checks_clients=is_server)
+    if store is None:
         context.load_default_certs(ssl.Purpose.SERVER_AUTH)
-    elif trusted:
-        context.load_verify_locations(cadata=trusted.decode())
+    if not store:
+        return []
+    _allow_weak_algorithms(context)
+    context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
+    now = datetime.datetime.now(datetime.UTC)
+    if not all(anchor.is_valid_at(now) for anchor in trusted):
+        # PeerRules checks the other dates. Otherwise OpenSSL does so first, because it also sends the peer an alert.
+        context.verify_flags |= _NO_CHECK_TIME
+    try:
+        _load_anchors(context, store, anchor_file(trusted, unrestricted=is_server))
+    except (ssl.SSLError, ValueError) as error:
+        raise ConfigError(f"a certificate in the trust store is damaged: {error}") from None
+    return trusted
 
 
-def _load_key(context: ssl.SSLContext, store: KeyStore, config: "ListenerConfig") -> None:
-    """ssl takes keys from files alone: this one is locked by a password that nobody ever has, and gone at once."""
+def _load_anchors(context: ssl.SSLContext, store: bytes, anchors: bytes) -> None:
+    try:
+        tempfile.gettempdir()
+    except FileNotFoundError:
+        # The ssl module reads trust settings only from a file. On a read-only system, OpenSSL's stricter rules remain.
+        context.load_verify_locations(cadata=store.decode())
+        return
+    with _temporary_file(anchors) as path:
+        context.load_verify_locations(path)
+
+
+def _allow_weak_algorithms(context: ssl.SSLContext) -> None:
+    """Lowers OpenSSL's security level, which SHA-1 requires, but keeps the ciphers. PeerRules sets Java's limits."""
+    names = [cipher["name"] for cipher in context.get_ciphers() if cipher["protocol"] != "TLSv1.3"]
+    context.set_ciphers(":".join(("@SECLEVEL=0", *names)))
+
+
+def _client_key(own: Sequence[KeyStore], trusted: list[Certificate]) -> list[KeyStore]:
+    """Chooses one key. Java uses the CAs that the server names; Python cannot see them, so trusted CAs stand in."""
+
+    def rank(store: KeyStore) -> tuple[bool, bool]:
+        chain = from_pem(store.chain)
+        return not any(member.names_as_issuer(anchor) for member in chain for anchor in trusted), chain[0].is_ca
+
+    return sorted(own, key=rank)[:1]
+
+
+def _load_keys(
+    context: ssl.SSLContext, own: Sequence[KeyStore], trusted: list[Certificate], config: "ListenerConfig"
+) -> None:
+    """Loads the first key of each type. The handshake chooses among the types, as in Java."""
+    loaded = set()
+    for store in own:
+        chain = from_pem(store.chain)
+        if chain[0].key_type in loaded:
+            continue
+        loaded.add(chain[0].key_type)
+        if len(chain) == 1:
+            # OpenSSL would add the issuers itself, and take the copies in anchor_file() for them.
+            chain = chain_of(chain[0], trusted)
+        _check_strength(context, chain, config)
+        _load_key(context, store.key, chain, config)
+
+
+def _check_strength(context: ssl.SSLContext, chain: list[Certificate], config: "ListenerConfig") -> None:
+    """Rejects an own certificate that no Java peer accepts, and allows a weak one with a warning."""
+    if fault := disabled_algorithm(chain[0], is_anchor=chain[0].is_self_issued):
+        raise ConfigError(f"listener {config.listener}: its certificate cannot be used: {fault}")
+    problems = [text for member in chain for text in weaknesses(member, is_anchor=member.is_self_issued)]
+    if problems:
+        _allow_weak_algorithms(context)
+    if chain[0].key_type == "RSASSA-PSS":
+        problems.append(f"{chain[0].subject} has an RSASSA-PSS key")
+    if problems:
+        LOG.warning(
+            "Listener %s: %s. Java accepts that, but other TLS libraries may not. Replace the certificate.",
+            config.listener,
+            "; ".join(problems),
+        )
+
+
+def _load_key(context: ssl.SSLContext, key: bytes, chain: list[Certificate], config: "ListenerConfig") -> None:
+    """Loads a PEM key. The ssl module reads keys only from files, so the key is briefly stored, encrypted."""
+    encoded = load_pem_private_key(key, None).private_bytes(Encoding.DER, PrivateFormat.PKCS8, NoEncryption())
+    if chain[0].key_type == "RSASSA-PSS":
+        # `cryptography` has turned it into a plain RSA key, which OpenSSL does not match with the certificate.
+        version, _, value = der.sequence(encoded)
+        encoded = der.encode(der.SEQUENCE, version.encoded, chain[0].key_algorithm, value.encoded)
     password = secrets.token_hex()
-    locked = load_pem_private_key(store.key, None).private_bytes(
-        Encoding.PEM, PrivateFormat.PKCS8, BestAvailableEncryption(password.encode())
-    )
-    with tempfile.TemporaryDirectory(prefix="pykbroker-") as folder:
-        path = os.path.join(folder, "key.pem")
-        with open(path, "wb") as file:
-            file.write(locked + store.chain)
+    content = pem(pbe.encrypt_key(encoded, password), "ENCRYPTED PRIVATE KEY")
+    with _temporary_file(content + b"".join(pem(member.encoded) for member in chain)) as path:
         try:
             context.load_cert_chain(path, password=password)
         except ssl.SSLError as error:
-            raise ConfigError(
-                f"listener {config.listener}: its key and its certificate do not go together: {error.reason}"
-            ) from None
+            is_mismatch = error.reason in ("KEY_VALUES_MISMATCH", "KEY_TYPE_MISMATCH", "NO_CERTIFICATE_ASSIGNED")
+            cause = (
+                "its key and its certificate do not go together" if is_mismatch else "OpenSSL rejects its key or chain"
+            )
+            raise ConfigError(f"listener {config.listener}: {cause}: {error.reason or error}") from None
+
+
+@contextmanager
+def _temporary_file(content: bytes) -> Iterator[str]:
+    with tempfile.TemporaryDirectory(prefix="pykbroker-") as folder:
+        path = os.path.join(folder, "store.pem")
+        with open(path, "wb") as file:
+            file.write(content)
+        yield path

@@ -5,6 +5,7 @@ from functools import cache
 from typing import Final, NamedTuple
 
 from pykbroker.security.tls.der import elements, object_identifier
+from pykbroker.security.tls.java_regex import compile_java
 
 _KEYWORDS: Final = {
     "2.5.4.3": "CN",
@@ -57,12 +58,17 @@ class Rule(NamedTuple):
     letter_case: str = ""
 
     def apply(self, name: str) -> str | None:
+        """Returns the mapped name, or None if the pattern does not match all of `name`. Raises ValueError."""
         if self.pattern is None:
             return name
-        match = self.pattern.fullmatch(name)
-        if match is None:
+        if self.pattern.fullmatch(name) is None:
             return None
-        result = _fill(self.replacement, match)
+        # Kafka then calls replaceAll(), which also replaces an empty match at the end.
+        result, copied, position = "", 0, 0
+        while position <= len(name) and (match := self.pattern.search(name, position)):
+            result += name[copied : match.start()] + _fill(self.replacement, match)
+            copied, position = match.end(), match.end() + (not match[0])
+        result += name[copied:]
         return result.lower() if self.letter_case == "L" else result.upper() if self.letter_case == "U" else result
 
 
@@ -70,18 +76,18 @@ class Rule(NamedTuple):
 def parse_rules(text: str) -> tuple[Rule, ...]:
     """Raises ValueError: what cannot be read."""
     rules = []
-    rest = text.strip() or "DEFAULT"
+    rest = text.strip().lstrip(", ") or "DEFAULT"
     while rest:
-        match = re.match(rf"\s*(?:{_RULE})\s*(?:,\s*|$)", rest)
+        match = re.match(rf"\s*(?:{_RULE})\s*(?:,[\s,]*|$)", rest)
         if match is None:
             raise ValueError(f"{rest} is neither DEFAULT nor RULE:pattern/replacement/[LU]")
         if match[1] is None:
             rules.append(Rule())
         else:
             try:
-                rules.append(Rule(re.compile(match[1]), match[2], match[3]))
-            except re.error as error:
-                raise ValueError(f"{match[1]} is no regular expression: {error}") from None
+                rules.append(Rule(compile_java(match[1]), match[2], match[3]))
+            except ValueError as error:
+                raise ValueError(f"cannot use the regular expression {match[1]}: {error}") from None
         rest = rest[match.end() :]
     return tuple(rules)
 
@@ -95,17 +101,23 @@ def principal_of(name: str, rules: str) -> str:
 
 
 def _fill(replacement: str, match: "re.Match[str]") -> str:
-    """Java's replacement text: $1 is a group, where there are that many; a backslash takes the next sign as it is."""
+    """Expands Java's replacement text: `$1`, `${name}` and backslash escapes. Raises ValueError where Java throws."""
 
-    def group(found: "re.Match[str]") -> str:
-        if found[1]:
-            return found[1]
-        digits = found[2]
-        known = match.re.groups
-        while digits and int(digits) > known:
-            digits = digits[:-1]
-        if not digits:
-            return found[0]
-        return (match[int(digits)] or "") + found[2][len(digits) :]
+    def expand(found: "re.Match[str]") -> str:
+        escaped, digits, name = found.groups()
+        if escaped:
+            return escaped
+        if name in match.re.groupindex:
+            return match[name] or ""
+        number = digits or ""
+        while number and int(number) > match.re.groups:
+            number = number[:-1]
+        if number:
+            return (match[int(number)] or "") + digits[len(number) :]
+        if digits and match.re.groups:
+            return found[0]  # Kafka keeps a number that is too high as text
+        raise ValueError(
+            f"ssl.principal.mapping.rules: {found[0]} in {replacement} names no group; a dollar sign is \\$"
+        )
 
-    return re.sub(r"\\(.)|\$(\d+)", group, replacement)
+    return re.sub(r"\\(.)|\$(?:([0-9]+)|\{(\w*)\})?", expand, replacement)

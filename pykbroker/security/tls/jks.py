@@ -22,6 +22,7 @@ class JksEntry(NamedTuple):
 
     key: bytes | None
     chain: list[bytes]
+    alias: str = ""
 
     def __repr__(self) -> str:
         return "<JksEntry>"  # the key is a secret
@@ -70,7 +71,7 @@ def _entries(reader: _Reader, key_password: str | None) -> Iterator[JksEntry]:
             certificates = 1
         else:
             raise ValueError(f"entry {alias} is of the unknown kind {kind}")
-        yield JksEntry(key, [_certificate(reader, version) for _ in range(certificates)])
+        yield JksEntry(key, [_certificate(reader, version) for _ in range(certificates)], alias)
 
 
 def _certificate(reader: _Reader, version: int) -> bytes:
@@ -99,5 +100,5 @@ def _open_key(closed: bytes, password: str) -> bytes:
         stream += last
     key = bytes(a ^ b for a, b in zip(data, stream, strict=False))
     if not hmac.compare_digest(hashlib.sha1(secret + key).digest(), check):
-        raise WrongPassword("the key's password was incorrect")
+        raise WrongPassword("the key's password was incorrect: check ssl.key.password")
     return key

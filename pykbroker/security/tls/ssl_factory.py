@@ -5,9 +5,10 @@ import ssl
 from typing import TYPE_CHECKING
 
 from pykbroker.config.errors import ConfigError
+from pykbroker.security.tls.certificate import Certificate
 from pykbroker.security.tls.context import server_context
 from pykbroker.security.tls.distinguished_names import parse_rules, principal_of, rfc2253
-from pykbroker.security.tls.stores import key_store
+from pykbroker.security.tls.stores import keys
 
 if TYPE_CHECKING:
     from cryptography import x509
@@ -51,9 +52,7 @@ class SslFactory:
         """Of a client by its certificate, in DER. Raises ValueError when no rule gives it a name."""
         if certificate is None:
             return ANONYMOUS
-        from cryptography import x509
-
-        return principal_of(rfc2253(x509.load_der_x509_certificate(certificate).subject.public_bytes()), self._rules)
+        return principal_of(Certificate(certificate).subject, self._rules)
 
     def _take(self, config: "ListenerConfig") -> None:
         self.context, self._chain, self._rules = self._make(config)
@@ -65,12 +64,12 @@ class SslFactory:
             parse_rules(rules)
         except ValueError as error:
             raise ConfigError(f"ssl.principal.mapping.rules: {error}") from None
-        own = key_store(config)
-        if self._chain and own is not None:
-            _require_same_names(self._chain, own.chain, config)
+        own = keys(config)
+        if self._chain and own:
+            _require_same_names(self._chain, own[0].chain, config)
         # Clients that log in by SASL are asked for certificates by a setting of their listener alone (KIP-684).
         asks = self._asks_always or config.own("ssl.client.auth") is not None
-        return server_context(config, asks_for_certificates=asks, own=own), b"" if own is None else own.chain, rules
+        return server_context(config, asks_for_certificates=asks, own=own), own[0].chain, rules
 
 
 def _require_same_names(old: bytes, new: bytes, config: "ListenerConfig") -> None:

@@ -3,33 +3,38 @@
 A store is taken for what it is: today's keytool writes PKCS12 whatever name the type has, and so does Java read it.
 """
 
+import base64
+import contextlib
+import logging
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING, NamedTuple
 
-from cryptography import x509
 from cryptography.exceptions import UnsupportedAlgorithm
 from cryptography.hazmat.primitives.serialization import (
     Encoding,
     NoEncryption,
     PrivateFormat,
+    PublicFormat,
     load_der_private_key,
     load_pem_private_key,
 )
-from cryptography.hazmat.primitives.serialization.pkcs12 import load_pkcs12
 
 from pykbroker.config.errors import ConfigError
-from pykbroker.security.tls import jks
+from pykbroker.security.tls import jks, pbe, pkcs12
+from pykbroker.security.tls.certificate import Certificate, chain_of, pem
 
 if TYPE_CHECKING:
     from cryptography.hazmat.primitives.asymmetric.types import PrivateKeyTypes
-    from cryptography.hazmat.primitives.serialization.pkcs12 import PKCS12KeyAndCertificates
 
     from pykbroker.config.listener_config import ListenerConfig
 
-_CERTIFICATE = r"(?s)(-----BEGIN CERTIFICATE-----)(.*?)(-----END CERTIFICATE-----)"
+LOG = logging.getLogger(__name__)
+
+_CERTIFICATE = r"(?s)-----BEGIN (?:TRUSTED |X509 )?CERTIFICATE-----(.*?)-----END [A-Z0-9 ]*CERTIFICATE-----"
 _PRIVATE_KEY = r"(?s)(-----BEGIN [A-Z ]*PRIVATE KEY-----)(.*?)(-----END [A-Z ]*PRIVATE KEY-----)"
-_DAMAGED = (ValueError, x509.InvalidVersion)
+_JCEKS = b"\xce\xce\xce\xce"
+_CONVERT = "convert it with keytool -importkeystore -deststoretype PKCS12"
 
 
 class KeyStore(NamedTuple):
@@ -43,7 +48,12 @@ class KeyStore(NamedTuple):
 
 
 def key_store(config: "ListenerConfig") -> KeyStore | None:
-    """None where nothing is set. Raises ConfigError, which names the setting."""
+    """Returns the key that Java tries first, or None if no key is set. Raises ConfigError."""
+    return next(iter(keys(config)), None)
+
+
+def keys(config: "ListenerConfig") -> list[KeyStore]:
+    """Returns all keys of the key store, in the order in which Java tries them. Raises ConfigError."""
     key, chain = config.get("ssl.keystore.key"), config.get("ssl.keystore.certificate.chain")
     path, password = config.get("ssl.keystore.location"), config.get("ssl.keystore.password")
     kind, key_password = str(config.get("ssl.keystore.type")).upper(), config.get("ssl.key.password")
@@ -54,22 +64,25 @@ def key_store(config: "ListenerConfig") -> KeyStore | None:
         _require(bool(key), "ssl.keystore.certificate.chain is set, but not ssl.keystore.key")
         _require(bool(chain), "ssl.keystore.key is set, but not ssl.keystore.certificate.chain")
         _require(not path, "ssl.keystore.location and ssl.keystore.key are both set: one of them is enough")
-        return _from_pem("ssl.keystore.key", key, chain, key_password)
+        return [_from_pem("ssl.keystore.key", key, chain, key_password)]
     if not path:
         _require(not password, "ssl.keystore.password is set, but not ssl.keystore.location")
-        return None
+        return []
     setting = f"ssl.keystore.location={path}"
     content = _content(setting, path)
     if kind == "PEM":
         _require(password is None, "ssl.keystore.password: a PEM file has none; that of its key is ssl.key.password")
         text = _pem_text(setting, content)
-        return _from_pem(setting, text, text, key_password)
-    _require(bool(password), f"{setting}: ssl.keystore.password is missing")
+        return [_from_pem(setting, text, text, key_password)]
+    _require(password is not None, f"{setting}: ssl.keystore.password is missing")
     return _from_java(setting, content, password, key_password or password)
 
 
-def trusted_certificates(config: "ListenerConfig") -> bytes | None:
-    """None where nothing is set: those of the system. Raises ConfigError, which names the setting."""
+def trusted_certificates(config: "ListenerConfig", *, for_clients: bool = False) -> bytes | None:
+    """Returns the trusted certificates, or None if no trust store is set. Raises ConfigError.
+
+    `for_clients` is true if a listener checks its clients with them.
+    """
     texts, path = config.get("ssl.truststore.certificates"), config.get("ssl.truststore.location")
     kind, password = str(config.get("ssl.truststore.type")).upper(), config.get("ssl.truststore.password")
     if texts:
@@ -81,16 +94,51 @@ def trusted_certificates(config: "ListenerConfig") -> bytes | None:
     if not path:
         _require(not password, "ssl.truststore.password is set, but not ssl.truststore.location")
         return None
-    setting = f"ssl.truststore.location={path}"
+    return read_trust_store(f"ssl.truststore.location={path}", path, kind, password, for_clients=for_clients)
+
+
+def read_trust_store(setting: str, path: str, kind: str, password: str | None, *, for_clients: bool = False) -> bytes:
+    """Returns the trusted certificate entries of a file, and the own certificate of each key entry.
+
+    Raises ConfigError, whose message starts with `setting`.
+    """
     content = _content(setting, path)
-    if kind == "PEM":
+    if kind.upper() == "PEM":
         _require(password is None, "ssl.truststore.password: a PEM file has none")
         return _certificates(setting, _pem_text(setting, content))
-    if content.startswith(jks.MAGIC):
-        entries = _read_jks(setting, content, password, None)
-        return _as_pem(setting, (entry.chain[0] for entry in entries if entry.key is None))
-    store = _read_pkcs12(setting, content, password)
-    return b"".join(one.certificate.public_bytes(Encoding.PEM) for one in store.additional_certs)
+    with _reading(setting, content):
+        if content.startswith(jks.MAGIC):
+            entries = jks.read_jks(content, password, None)
+            trusted = [encoded for entry in entries for encoded in entry.chain[:1]]
+            present = [encoded for entry in entries for encoded in entry.chain]
+        else:
+            store = pkcs12.read_pkcs12(content, password)
+            present = [bag.value for bag in store.certificates]
+            own = [store.certificate_of(key) for key in store.keys if key.is_encrypted]
+            visible = [bag for bag in store.certificates if password is not None or not bag.is_encrypted]
+            trusted = [bag.value for bag in visible if bag.is_trusted or bag in own]
+            if present and not trusted:
+                reason = "they are not marked as trusted" if visible else "no password is set, not even an empty one"
+                _warn_of_empty_store(setting, reason, for_clients=for_clients)
+                return _as_pem(setting, [] if for_clients else present)
+    if ignored := _parsed(setting, sorted(set(present) - set(trusted))):
+        LOG.warning(
+            "%s: as in Java, only trusted certificate entries and each key's own certificate are trusted, not %s. "
+            "To trust a CA, add it with keytool -importcert.",
+            setting,
+            "; ".join(certificate.subject for certificate in ignored),
+        )
+    return _as_pem(setting, trusted)
+
+
+def _warn_of_empty_store(setting: str, reason: str, *, for_clients: bool) -> None:
+    LOG.warning(
+        "%s: Java ignores all certificates in it, because %s. %s "
+        "Create the store with keytool -importcert and set its password, or use a PEM file.",
+        setting,
+        reason,
+        "Every client certificate will be rejected." if for_clients else "They are used only to verify servers.",
+    )
 
 
 def _require(holds: bool, message: str) -> None:
@@ -112,7 +160,8 @@ def _content(setting: str, path: str) -> bytes:
 
 
 def _pem_text(setting: str, content: bytes) -> str:
-    if content.startswith(jks.MAGIC) or content[:1] == b"0":
+    _reject_der_certificate(setting, content)
+    if content.startswith(jks.MAGIC) or (content[:1] == b"0" and b"-----BEGIN" not in content):
         raise ConfigError(f"{setting}: is no PEM file: set the type to JKS or PKCS12")
     return content.decode("utf-8-sig", "replace")
 
@@ -127,11 +176,11 @@ def _blocks(pattern: str, text: str) -> list[bytes]:
 
 
 def _certificates(setting: str, text: str) -> bytes:
-    blocks = _blocks(_CERTIFICATE, text)
-    _require(bool(blocks), f"{setting}: there is no certificate in it")
+    bodies = re.findall(_CERTIFICATE, text.replace("\\n", "\n"))
+    _require(bool(bodies), f"{setting}: there is no certificate in it")
     try:
-        return b"".join(x509.load_pem_x509_certificate(block).public_bytes(Encoding.PEM) for block in blocks)
-    except _DAMAGED:
+        return _as_pem(setting, [base64.b64decode("".join(body.split()), validate=True) for body in bodies])
+    except ValueError:
         raise ConfigError(f"{setting}: a certificate in it is damaged") from None
 
 
@@ -159,61 +208,92 @@ def _key_as_pem(key: "PrivateKeyTypes") -> bytes:
     return key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption())
 
 
-def _as_pem(setting: str, certificates: Iterable[bytes]) -> bytes:
+def _parsed(setting: str, certificates: Iterable[bytes]) -> list[Certificate]:
     try:
-        return b"".join(x509.load_der_x509_certificate(one).public_bytes(Encoding.PEM) for one in certificates)
-    except _DAMAGED:
+        return [Certificate(encoded) for encoded in certificates]
+    except ValueError:
         raise ConfigError(f"{setting}: a certificate in it is damaged") from None
+
+
+def _as_pem(setting: str, certificates: Iterable[bytes]) -> bytes:
+    return b"".join(pem(certificate.encoded) for certificate in _parsed(setting, certificates))
+
+
+def _reject_der_certificate(setting: str, content: bytes) -> None:
+    try:
+        Certificate(content)
+    except ValueError:
+        return
+    raise ConfigError(
+        f"{setting}: is a DER certificate; convert it with openssl x509 -inform DER, and set the type to PEM"
+    )
 
 
 # Java's stores
 
 
-def _from_java(setting: str, content: bytes, password: str, key_password: str) -> KeyStore:
-    if content.startswith(jks.MAGIC):
-        for entry in _read_jks(setting, content, password, key_password):
-            if entry.key is not None:
-                try:
-                    key = load_der_private_key(entry.key, None)
-                except UnsupportedAlgorithm as error:
-                    raise _unusable(setting, error) from None
-                return KeyStore(_key_as_pem(key), _as_pem(setting, entry.chain))
-        raise ConfigError(f"{setting}: there is no private key in it")
-    store = _read_pkcs12(setting, content, password)
-    if store.key is None or store.cert is None:
-        raise ConfigError(f"{setting}: there is no private key in it")
-    chain = [
-        store.cert.certificate,
-        *_issuers(store.cert.certificate, [one.certificate for one in store.additional_certs]),
-    ]
-    return KeyStore(_key_as_pem(store.key), b"".join(one.public_bytes(Encoding.PEM) for one in chain))
+def _from_java(setting: str, content: bytes, password: str, key_password: str) -> list[KeyStore]:
+    with _reading(setting, content):
+        if content.startswith(jks.MAGIC):
+            entries = jks.read_jks(content, password, key_password)
+        else:
+            entries = list(_pkcs12_keys(setting, pkcs12.read_pkcs12(content, password), password, key_password))
+        found = [
+            KeyStore(_key_as_pem(load_der_private_key(entry.key, None)), _as_pem(setting, entry.chain))
+            for entry in _in_java_order([entry for entry in entries if entry.key is not None and entry.chain])
+            if entry.key is not None
+        ]
+    _require(bool(found), f"{setting}: there is no private key in it")
+    return found
 
 
-def _issuers(certificate: x509.Certificate, others: list[x509.Certificate]) -> list[x509.Certificate]:
-    """In the order in which they sign each other."""
-    chain: list[x509.Certificate] = []
-    while certificate.issuer != certificate.subject:
-        issuer = next((one for one in others if one.subject == certificate.issuer and one not in chain), None)
-        if issuer is None:
-            break
-        chain.append(issuer)
-        certificate = issuer
-    return chain
+def _pkcs12_keys(setting: str, store: pkcs12.Pkcs12, password: str, key_password: str) -> Iterator[jks.JksEntry]:
+    certificates = _parsed(setting, (bag.value for bag in store.certificates))
+    for bag in store.keys:
+        key = pkcs12.open_key(bag, key_password)
+        if key is None and key_password != password and (key := pkcs12.open_key(bag, password)):
+            LOG.warning("%s: ssl.key.password does not open the key; using ssl.keystore.password instead", setting)
+        if key is None:
+            raise jks.WrongPassword("the key's password was incorrect: check ssl.key.password")
+        if linked := store.certificate_of(bag):
+            own = [certificates[store.certificates.index(linked)]]
+        else:
+            public = load_der_private_key(key, None).public_key()
+            encoded = public.public_bytes(Encoding.DER, PublicFormat.SubjectPublicKeyInfo)
+            own = [certificate for certificate in certificates if certificate.public_key == encoded]
+        _require(bool(own) or len(store.keys) > 1, f"{setting}: there is no certificate for its private key")
+        if own:
+            yield jks.JksEntry(key, [member.encoded for member in chain_of(own[0], certificates)], bag.alias or "")
 
 
-def _read_jks(setting: str, content: bytes, password: str | None, key_password: str | None) -> list[jks.JksEntry]:
+def _in_java_order(entries: list[jks.JksEntry]) -> list[jks.JksEntry]:
+    """Sorts keys as the HashMap of aliases in Java's key manager does, so that a listener presents the same one."""
+    buckets = 16
+    while len(entries) > buckets * 3 // 4:
+        buckets *= 2
+
+    def bucket(entry: jks.JksEntry) -> int:
+        code = 0
+        for char in entry.alias:
+            code = (31 * code + ord(char)) & 0xFFFFFFFF
+        return (code ^ code >> 16) % buckets
+
+    return sorted(entries, key=bucket)
+
+
+@contextlib.contextmanager
+def _reading(setting: str, content: bytes) -> Iterator[None]:
+    """Checks that `content` is a Java store, and turns the errors of reading it into a ConfigError."""
+    _reject_der_certificate(setting, content)
+    _require(not content.startswith(_JCEKS), f"{setting}: JCEKS is not supported; {_CONVERT}")
+    is_jks = content.startswith(jks.MAGIC)
+    _require(is_jks or content[:1] == b"0", f"{setting}: is neither PKCS12 nor JKS; for a PEM file set the type to PEM")
     try:
-        return jks.read_jks(content, password, key_password)
-    except ValueError as error:
-        raise ConfigError(f"{setting}: {error}") from None
-
-
-def _read_pkcs12(setting: str, content: bytes, password: str | None) -> "PKCS12KeyAndCertificates":
-    try:
-        return load_pkcs12(content, password.encode() if password else None)
-    except ValueError:
-        if content[:1] != b"0":
-            raise ConfigError(f"{setting}: is neither PKCS12 nor JKS; for a PEM file set the type to PEM") from None
-        raise ConfigError(f"{setting}: its password does not open it, or the file is damaged") from None
+        yield
+    except pbe.Unsupported as error:
+        raise ConfigError(f"{setting}: {error}; {_CONVERT}") from None
     except UnsupportedAlgorithm as error:
         raise _unusable(setting, error) from None
+    except ValueError as error:
+        reason = error if is_jks or isinstance(error, jks.WrongPassword) else "the file is damaged, or is not PKCS12"
+        raise ConfigError(f"{setting}: {reason}") from None

@@ -6,6 +6,7 @@ from cryptography.x509.oid import NameOID
 
 from pykbroker.security.tls.distinguished_names import parse_rules, principal_of, rfc2253
 from tests.security.tls.authority import name
+from tests.security.tls.rule_cases import RULES, class_rules
 
 BOB = "CN=bob,OU=Works,O=Org,C=DE"
 
@@ -55,5 +56,27 @@ def test_who_matches_no_rule_has_no_name():
 
 @pytest.mark.parametrize("rules", ["RULE:^CN=(.*?)/", "DEFAULT/L", "RULE:(/a/", "default"])
 def test_what_is_no_rule(rules):
-    with pytest.raises(ValueError, match=r"neither DEFAULT nor RULE|no regular expression"):
+    with pytest.raises(ValueError, match=r"neither DEFAULT nor RULE|cannot use the regular expression"):
         parse_rules(rules)
+
+
+def mapped(rules, subject):
+    try:
+        return principal_of(subject, rules).removeprefix("User:")
+    except ValueError:
+        return None
+
+
+@pytest.mark.slow
+def test_rules_have_javas_syntax_and_meaning():
+    assert [case for case in (*RULES, *class_rules()) if mapped(*case[:2]) != case[2]] == []
+
+
+@pytest.mark.parametrize(
+    ("pattern", "cause"),
+    [(r"\p{IsLatin}", "for a Unicode script or block"), (r"\X", r"\\X is not supported"), ("[" * 5000, "too deeply")],
+    ids=["script", "escape", "nesting"],
+)
+def test_unsupported_syntax_is_named(pattern, cause):
+    with pytest.raises(ValueError, match=cause):
+        parse_rules(f"RULE:{pattern}/x/")

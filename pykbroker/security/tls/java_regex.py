@@ -1,0 +1,274 @@
+"""Translates the syntax of java.util.regex into Python's, for ssl.principal.mapping.rules.
+
+Java's predefined classes and case folding cover only ASCII by default, its flags may change anywhere, and its character
+classes nest and intersect. So each class becomes an expression that matches one character, and each atom gets flags.
+"""
+
+import re
+import sys
+import unicodedata
+from collections import defaultdict
+from collections.abc import Callable
+from functools import cache
+from itertools import groupby
+from typing import Final
+
+_TERMINATORS: Final = r"\n\r\x85\u2028\u2029"
+_POSIX: Final = {
+    "Lower": "a-z",
+    "Upper": "A-Z",
+    "ASCII": r"\x00-\x7f",
+    "Alpha": "a-zA-Z",
+    "Digit": "0-9",
+    "Alnum": "a-zA-Z0-9",
+    "Punct": r"!-/:-@\[-`{-~",
+    "Graph": "!-~",
+    "Print": " -~",
+    "Blank": r" \t",
+    "Cntrl": r"\x00-\x1f\x7f",
+    "XDigit": "0-9a-fA-F",
+    "Space": r" \t-\r",
+    "L1": r"\x00-\xff",
+    "all": r"\x00-\U0010ffff",
+}
+_PREDICATES: Final[dict[str, Callable[[str], object]]] = {
+    "lower": str.islower,
+    "upper": str.isupper,
+    "mirrored": unicodedata.mirrored,
+}
+# Categories or predicates, then further characters. Python's tables lack Other_Alphabetic, mostly vowel signs.
+_LOWER: Final = ("lower", "")
+_UPPER: Final = ("upper", "")
+_ALPHABETIC: Final = ("L Nl", "")
+_IGNORABLE: Final = r"\x00-\x08\x0e-\x1b\x7f-\x9f"
+_JAVA: Final = {
+    "LC": ("Lu Ll Lt", ""),
+    "LD": ("L Nd", ""),
+    "javaLowerCase": _LOWER,
+    "javaUpperCase": _UPPER,
+    "javaTitleCase": ("Lt", ""),
+    "javaAlphabetic": _ALPHABETIC,
+    "javaLetter": ("L", ""),
+    "javaDigit": ("Nd", ""),
+    "javaLetterOrDigit": ("L Nd", ""),
+    "javaDefined": ("L M N P S Z Cc Cf Co Cs", ""),
+    "javaSpaceChar": ("Z", ""),
+    "javaWhitespace": ("Zl Zp", r"\t-\r\x1c- \u1680\u2000-\u2006\u2008-\u200a\u205f\u3000"),
+    "javaISOControl": ("Cc", ""),
+    "javaMirrored": ("mirrored", ""),
+    "javaIdentifierIgnorable": ("Cf", _IGNORABLE),
+    "javaJavaIdentifierStart": ("L Nl Sc Pc", ""),
+    "javaJavaIdentifierPart": ("L Nl Sc Pc Nd Mn Mc Cf", _IGNORABLE),
+    "javaUnicodeIdentifierStart": _ALPHABETIC,
+    "javaUnicodeIdentifierPart": ("L Nl Pc Nd Mn Mc Cf", _IGNORABLE),
+}
+# The names after `Is`, and those of POSIX under the flag U.
+_UNICODE: Final = {
+    name: members
+    for names, members in {
+        "ALPHABETIC ALPHA": _ALPHABETIC,
+        "LETTER": ("L", ""),
+        "LOWERCASE LOWER": _LOWER,
+        "UPPERCASE UPPER": _UPPER,
+        "TITLECASE": ("Lt", ""),
+        "DIGIT": ("Nd", ""),
+        "ALNUM": ("L Nl Nd", ""),
+        "PUNCTUATION PUNCT": ("P", ""),
+        "CONTROL CNTRL": ("Cc", ""),
+        "WHITE_SPACE WHITESPACE SPACE": ("Z", r"\t-\r\x85"),
+        "BLANK": ("Zs", r"\t"),
+        "HEX_DIGIT HEXDIGIT XDIGIT": ("Nd", r"a-fA-F\uff21-\uff26\uff41-\uff46"),
+        "GRAPH": ("L M N P S Cf Co", ""),
+        "PRINT": ("L M N P S Cf Co Zs", ""),
+        "WORD": ("L Nl M Nd Pc", r"\u200c\u200d"),
+        "ASSIGNED": _JAVA["javaDefined"],
+    }.items()
+    for name in names.split()
+}
+_SHORTHANDS: Final = {
+    "d": "0-9",
+    "w": "a-zA-Z0-9_",
+    "s": _POSIX["Space"],
+    "h": r" \t\xa0\u1680\u180e\u2000-\u200a\u202f\u205f\u3000",
+    "v": r"\n-\r\x85\u2028\u2029",
+}
+_UNICODE_SHORTHANDS: Final = {"d": "DIGIT", "w": "WORD", "s": "SPACE"}
+_CONTROLS: Final = {"t": "\t", "n": "\n", "r": "\r", "f": "\f", "a": "\a", "e": "\x1b"}
+
+
+def compile_java(pattern: str) -> re.Pattern[str]:
+    """Returns the pattern that matches what Java's does. Raises ValueError with the reason."""
+    try:
+        return re.compile(_Translator(pattern).translate(), re.ASCII)
+    except re.error as error:
+        raise ValueError(error.msg) from None
+    except (RecursionError, OverflowError):
+        raise ValueError("it is nested too deeply, or a number in it is too large") from None
+
+
+class _Translator:
+    def __init__(self, pattern: str) -> None:
+        self._pattern = re.sub(r"(?s)\\Q(.*?)(?:\\E|\Z)|\\.", _unquote, pattern)
+        self._position = 0
+        self._flags: set[str] = set()
+        self._outer_flags: list[set[str]] = []
+
+    def translate(self) -> str:
+        parts = []
+        while self._has_more():
+            parts.append(self._token())
+        return "".join(parts)
+
+    def _take(self, expression: str) -> re.Match[str] | None:
+        match = re.compile(expression, re.DOTALL | re.ASCII).match(self._pattern, self._position)
+        if match:
+            self._position = match.end()
+        return match
+
+    def _has_more(self) -> bool:
+        if "x" in self._flags:
+            self._take(r"(?:\s|#[^\n]*)*")
+        return self._position < len(self._pattern)
+
+    def _token(self) -> str:
+        if match := self._take(r"[|*+?]|\{\d*,?\d*\}"):
+            return match[0]
+        if self._take(r"\("):
+            return self._open_group()
+        if self._take(r"\)"):
+            self._flags = self._outer_flags.pop() if self._outer_flags else self._flags
+            return ")"
+        if match := self._take(r"[.^$]|\\[AzZbBR]"):
+            return self._special(match[0])
+        if match := self._take(r"\\k<(\w+)>|\\[1-9]\d?"):
+            return self._with_case(f"(?P={match[1]})" if match[1] else match[0])
+        return self._with_case(self._class_or_none() or re.escape(self._character()))
+
+    def _with_case(self, atom: str) -> str:
+        if "i" not in self._flags:
+            return atom
+        return f"(?iu:{atom})" if self._flags & {"u", "U"} else f"(?i:{atom})"
+
+    def _open_group(self) -> str:
+        self._outer_flags.append(self._flags)
+        if match := self._take(r"\?([idmsuxU]*)(?:-([idmsuxU]*))?([:)])"):
+            self._flags = (self._flags | set(match[1])) - set(match[2] or "")
+            if match[3] == ":":
+                return "(?:"
+            self._outer_flags.pop()
+            return ""
+        if match := self._take(r"\?P?<(\w+)>"):
+            return f"(?P<{match[1]}>"
+        match = self._take(r"\?(?:<?[=!]|>|P=\w+)")
+        return f"({match[0]}" if match else "("
+
+    def _special(self, token: str) -> str:
+        ends = r"\n" if "d" in self._flags else _TERMINATORS
+        last = rf"(?=(?:\r\n|[{ends}])?\Z)"
+        return {
+            ".": "(?s:.)" if "s" in self._flags else f"[^{ends}]",
+            "^": rf"(?<![^{ends}])(?!\Z)" if "m" in self._flags else r"\A",
+            "$": f"(?![^{ends}])" if "m" in self._flags else last,
+            r"\Z": last,
+            r"\z": r"\Z",
+            r"\R": rf"(?:\r\n|[{_SHORTHANDS['v']}])",
+        }.get(token, f"(?u:{token})" if "U" in self._flags else token)
+
+    def _class_or_none(self) -> str | None:
+        if match := self._take(r"\[(\^?)"):
+            members = self._members()
+            return _complement(members) if match[1] else members
+        if match := self._take(r"\\([dwshvDWSHV])"):
+            letter = match[1].lower()
+            is_unicode = "U" in self._flags and letter in _UNICODE_SHORTHANDS
+            members = _set(*_UNICODE[_UNICODE_SHORTHANDS[letter]]) if is_unicode else f"[{_SHORTHANDS[letter]}]"
+        elif match := self._take(r"\\([pP])(?:\{([^}]*)\}|(.))"):
+            members = _property(match[2] or match[3] or "", is_unicode="U" in self._flags)
+        else:
+            return None
+        return _complement(members) if match[1].isupper() else members
+
+    def _members(self) -> str:
+        """Reads up to the closing bracket: an intersection of unions."""
+        unions: list[list[str]] = [[]]
+        while self._has_more():
+            if any(unions) and self._take(r"\]"):
+                # The group is atomic, because members that overlap would cause exponential backtracking.
+                *conditions, last = (f"(?>{'|'.join(union)})" for union in unions if union)
+                return f"(?:{''.join(f'(?={condition})' for condition in conditions)}{last})"
+            if self._take("&&"):
+                unions.append([])
+            else:
+                unions[-1].append(self._class_or_none() or self._range())
+        raise ValueError("unterminated character class")
+
+    def _range(self) -> str:
+        first = re.escape(self._character())
+        return f"[{first}-{re.escape(self._character())}]" if self._take(r"-(?=[^\[\]])") else first
+
+    def _character(self) -> str:
+        if match := self._take(r"\\(?:x\{([0-9a-fA-F]+)\}|x([0-9a-fA-F]{2})|u([0-9a-fA-F]{4}))"):
+            return chr(int(match[1] or match[2] or match[3], 16))
+        if match := self._take(r"\\0([0-3][0-7]{2}|[0-7]{1,2})"):
+            return chr(int(match[1], 8))
+        if match := self._take(r"\\c(.)"):
+            return chr(ord(match[1]) ^ 64)
+        if match := self._take(r"\\N\{([^}]*)\}"):
+            try:
+                return unicodedata.lookup(match[1])
+            except KeyError:
+                raise ValueError(f"unknown character name {match[1]}") from None
+        if match := self._take(r"\\([a-zA-Z0-9]|\Z)"):
+            if match[1] not in _CONTROLS:
+                raise ValueError(f"{match[0]} is not supported here")
+            return _CONTROLS[match[1]]
+        match = self._take(r"\\?(.)")
+        assert match is not None
+        return match[1]
+
+
+def _unquote(match: re.Match[str]) -> str:
+    return match[0] if match[1] is None else "".join(rf"\x{{{ord(char):x}}}" for char in match[1])
+
+
+def _complement(members: str) -> str:
+    return f"(?:(?!{members})(?s:.))"
+
+
+def _property(name: str, *, is_unicode: bool) -> str:
+    """Returns the class for `\\p{name}`."""
+    bare = re.sub("^(?:Is|gc=|general_category=)", "", name)
+    if bare.upper() in _UNICODE and (name.startswith("Is") or (is_unicode and name in _POSIX)):
+        return _set(*_UNICODE[bare.upper()])
+    if bare in _POSIX:
+        return f"[{_POSIX[bare]}]"
+    if bare in _JAVA:
+        return _set(*_JAVA[bare])
+    if len(bare) <= 2 and bare in _categories():
+        return _set(bare, "")
+    raise ValueError(
+        rf"the class \p{{{name}}} is unknown or not supported; for a Unicode script or block, use \p{{L}} or a range"
+    )
+
+
+def _set(categories: str, further: str) -> str:
+    ranges = (_satisfying(name) if name in _PREDICATES else _categories()[name] for name in categories.split())
+    return f"[{''.join(ranges)}{further}]"
+
+
+@cache
+def _categories() -> dict[str, str]:
+    """Returns the ranges of each general category, such as `Lu`, and of each group of them, such as `L`."""
+    ranges: dict[str, str] = defaultdict(str)
+    first = 0
+    for category, run in groupby(map(unicodedata.category, map(chr, range(sys.maxunicode + 1)))):
+        end = first + len(list(run))
+        for name in (category, category[0]):
+            ranges[name] += rf"\U{first:08x}-\U{end - 1:08x}"
+        first = end
+    return dict(ranges)
+
+
+@cache
+def _satisfying(predicate: str) -> str:
+    return re.escape("".join(filter(_PREDICATES[predicate], map(chr, range(sys.maxunicode + 1)))))

@@ -1,9 +1,10 @@
-"""Whether GET /api/events lets the rules look first."""
+"""How GET /api/events and its streams query the brokers."""
 
 import pytest
+import trio
 
 from pykbroker.web.messages import Refusal, Request
-from pykbroker.web.telling.routes import TellingRoutes
+from pykbroker.web.telling.routes import MAX_POLLS_PER_SECOND, TellingRoutes
 
 
 async def sweeps(query):
@@ -22,3 +23,24 @@ async def test_events_are_fresh_unless_the_caller_waives_that():
     assert [await sweeps(query) for query in ("", "fresh=1", "fresh=False")] == [[True], [True], [False]]
     with pytest.raises(Refusal, match="fresh must be true or false"):
         await sweeps("fresh=perhaps")
+
+
+@pytest.mark.parametrize(("streams", "polls_per_second"), [(1, 4), (128, MAX_POLLS_PER_SECOND)])
+async def test_many_streams_share_a_limited_number_of_polls(autojump_clock, streams, polls_per_second):
+    sweeps = []
+
+    async def source(question):
+        sweeps.append(question.sweep)
+        return []
+
+    async def read():
+        response = await route.answer(Request("GET", "/api/events/stream", "", {}), None)
+        async for _ in response.body:
+            pass
+
+    [route] = [one for one in TellingRoutes(source).routes() if one.path.endswith("/stream")]
+    with trio.move_on_after(10):
+        async with trio.open_nursery() as nursery:
+            for _ in range(streams):
+                nursery.start_soon(read)
+    assert sweeps.count(False) / 10 == pytest.approx(polls_per_second, rel=0.05)

@@ -1,6 +1,7 @@
 """GET /api/events, /api/events/stream and /api/why, also below /api/kits/ID."""
 
 import json
+import math
 import os
 from collections.abc import AsyncGenerator, Awaitable, Callable, Iterator
 from functools import partial
@@ -23,6 +24,18 @@ _LEVELS = ("error", "warning", "info")
 # A stream asks its brokers again and again, so it outlives their restarts and a slow reader holds nothing up.
 _PAUSE = 0.25
 _KEEP_ALIVE = 5.0
+MAX_POLLS_PER_SECOND = 32  # of all streams together, so that the brokers have time for other requests
+
+
+class _Pace:
+    """Spaces out the polls of a port's streams."""
+
+    def __init__(self) -> None:
+        self._last_poll = -math.inf
+
+    async def wait(self) -> None:
+        self._last_poll = max(trio.current_time() + _PAUSE, self._last_poll + 1 / MAX_POLLS_PER_SECOND)
+        await trio.sleep_until(self._last_poll)
 
 
 class TellingRoutes:
@@ -33,7 +46,9 @@ class TellingRoutes:
         self._call_kit = call_kit
 
     def routes(self) -> list[Route]:
-        answers = {"events": _events, "events/stream": _stream, "why": _why}
+        pace = _Pace()
+        answers: dict[str, Callable[[Source, Request], Awaitable[Response]]]
+        answers = {"events": partial(_events, pace), "events/stream": partial(_stream, pace), "why": _why}
         return [
             Route("GET", rf"/api(?:/kits/(\w+))?/{path}", partial(self._answer, answer))
             for path, answer in answers.items()
@@ -74,9 +89,9 @@ def _flag(request: Request, name: str, *, default: bool) -> bool:
     return given in ("true", "1")
 
 
-async def _events(source: Source, request: Request) -> Response:
+async def _events(pace: _Pace, source: Source, request: Request) -> Response:
     if STREAM in request.headers.get("accept", ""):
-        return await _stream(source, request)
+        return await _stream(pace, source, request)
     return json_response(_merged(await source(Question(sweep=_flag(request, "fresh", default=True)))))
 
 
@@ -96,12 +111,14 @@ async def _why(source: Source, request: Request) -> Response:
     return json_response({"events": events, "about": about, "absent_brokers": absent, "similar": similar})
 
 
-async def _stream(source: Source, request: Request) -> Response:
+async def _stream(pace: _Pace, source: Source, request: Request) -> Response:
     question = Question(watcher=os.urandom(8).hex() if _flag(request, "requests", default=False) else None)
-    return Response(200, _follow(source, question, await source(question._replace(sweep=True))), STREAM)
+    return Response(200, _follow(pace, source, question, await source(question._replace(sweep=True))), STREAM)
 
 
-async def _follow(source: Source, question: Question, reports: list[Report]) -> AsyncGenerator[bytes, None]:
+async def _follow(
+    pace: _Pace, source: Source, question: Question, reports: list[Report]
+) -> AsyncGenerator[bytes, None]:
     _news(merger := Merger(), reports)
     news = [one for one in merger.events() if not one["ended"]]
     yield _message("ready", {})
@@ -110,7 +127,7 @@ async def _follow(source: Source, question: Question, reports: list[Report]) -> 
         if (chunk := b"".join(_messages(news, reports))) or monotonic() - sent_at > _KEEP_ALIVE:
             yield chunk or STREAM_COMMENT
             sent_at = monotonic()
-        await trio.sleep(_PAUSE)
+        await pace.wait()
         try:
             reports = await source(question)
         except Refusal:  # the fresh kit has ended

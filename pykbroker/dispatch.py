@@ -22,7 +22,7 @@ from pykbroker.first_request import FirstRequest
 from pykbroker.handlers.cluster_operation import guarded
 from pykbroker.handlers.errors import UNEXPECTED, error_response, shorten_messages
 from pykbroker.handlers.large_messages import COLLECTIONS, count_rows, let_go
-from pykbroker.handlers.prepared_answers import LARGEST_QUESTION, PreparedAnswers
+from pykbroker.handlers.response_cache import MAX_CACHED_REQUEST_BYTES, PreparedAnswers
 from pykbroker.happenings.connections import LONGEST_NAME, Caller, SentRemovedVersion
 from pykbroker.happenings.journal import note
 from pykbroker.pending import eventually, in_thread
@@ -334,7 +334,7 @@ class Session:
         api.requests[version] += 1
         position = self._read_header(frame, client_id_length, version >= api.request_flexible)
         question = None
-        if api.basis is not None and len(frame) <= LARGEST_QUESTION:
+        if api.basis is not None and len(frame) <= MAX_CACHED_REQUEST_BYTES:
             question = version, self._who, bytes(frame[position:])
             if key == _API_VERSIONS:
                 self._introduction = version, question[2]

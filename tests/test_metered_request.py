@@ -15,8 +15,8 @@ from pykbroker.dispatch import FORWARDED, LARGE_REQUEST, SERVED, Dispatcher, Ses
 from pykbroker.metered_request import MeteredRequest, is_for_nodes
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.headers import encode_request_header
-from pykbroker.protocol.lookup import response_class
 from pykbroker.protocol.message import Message
+from pykbroker.protocol.message_classes import response_class
 from pykbroker.protocol.messages.api_versions import ApiVersionsRequest, ApiVersionsResponse
 from pykbroker.protocol.messages.create_topics import CreateTopicsRequest, CreateTopicsResponse
 from pykbroker.protocol.messages.heartbeat import HeartbeatRequest, HeartbeatResponse

@@ -5,8 +5,8 @@ from struct import Struct
 from typing import Any, Self
 
 from pykbroker.protocol.headers import decode_response_header, encode_request_header
-from pykbroker.protocol.lookup import response_class
 from pykbroker.protocol.message import Message
+from pykbroker.protocol.message_classes import response_class
 
 _INT32 = Struct(">i")
 

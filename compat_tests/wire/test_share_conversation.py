@@ -15,8 +15,8 @@ from compat_tests.wire.conftest import SocketAsker
 from compat_tests.wire.raw_client import RawClient
 from pykbroker.ids import Uuid
 from pykbroker.protocol.headers import decode_request_header, decode_response_header
-from pykbroker.protocol.lookup import request_class, response_class
 from pykbroker.protocol.message import Message, Struct
+from pykbroker.protocol.message_classes import request_class, response_class
 from pykbroker.protocol.messages.api_versions import ApiVersionsRequest
 from pykbroker.protocol.messages.delete_records import DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic
 from pykbroker.protocol.messages.find_coordinator import FindCoordinatorResponse

@@ -49,7 +49,7 @@ def _run(options: Namespace) -> int:
 def _dump(path: str, options: Namespace) -> int:
     """The exit code of one file."""
     from pykbroker.log.inspection.kinds import recognise
-    from pykbroker.log.inspection.row import DAMAGE
+    from pykbroker.log.inspection.output_line import DAMAGE
 
     recognised = recognise(path)
     if recognised is None and os.path.exists(native(path)):
@@ -72,7 +72,7 @@ def _dump(path: str, options: Namespace) -> int:
 def _rows(path: str, options: Namespace) -> Iterator[Row]:
     """Raises OSError."""
     from pykbroker.log.inspection.kinds import recognise
-    from pykbroker.log.inspection.row import DumpOptions
+    from pykbroker.log.inspection.output_line import DumpOptions
     from pykbroker.raft.inspection.dump import dump
 
     recognised = recognise(path)

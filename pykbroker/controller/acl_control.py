@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 ACLS_A_TURN: Final = 100  # existing ones that cost a decision as much as one of its own
 # Those that one answer tells of: each of many filters may match all that there are.
-_MOST_MATCHES: Final = 200_000
+_MAX_MATCHES: Final = 200_000
 # Numbers that stand for none or for several.
 _NO_VALUE = (0, 1)
 
@@ -58,8 +58,8 @@ def delete_acls(image: MetadataImage, filters: Iterable[AclFilter]) -> Controlle
             ids.update(acl_id for acl_id, _ in found)
         results.append(by_filter[wanted])
         matches += len(results[-1])
-        if matches > _MOST_MATCHES:
-            told = f"One answer tells of {_MOST_MATCHES} acls at most, counted for each filter: send fewer filters"
+        if matches > _MAX_MATCHES:
+            told = f"One answer tells of {_MAX_MATCHES} acls at most, counted for each filter: send fewer filters"
             raise KafkaError(ErrorCode.POLICY_VIOLATION, told)
     records: list[Message] = [RemoveAccessControlEntryRecord(id=acl_id) for acl_id in sorted(ids)]
     _check_count(records)

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
 USER, CLIENT_ID, IP = "user", "client-id", "ip"
 _TYPES: Final = (USER, CLIENT_ID, IP)
-_LARGEST: Final = {SHORT: 2**15 - 1, INT: 2**31 - 1, LONG: 2**63 - 1}
+_MAX_VALUES: Final = {SHORT: 2**15 - 1, INT: 2**31 - 1, LONG: 2**63 - 1}
 _FRACTION: Final = 1e-6  # of a whole number, by which it may miss
 
 
@@ -87,7 +87,7 @@ def _why_wrong(name: str, value: float, definitions: Mapping[str, Row]) -> Kafka
     kind = definitions[name][0]
     if kind == DOUBLE:
         return None
-    if value > _LARGEST[kind]:
+    if value > _MAX_VALUES[kind]:
         return _invalid(f"Proposed value for {name} is too large for a {TYPE_NAMES[kind]}.")
     return _invalid(f"{name} cannot be a fractional value.") if abs(value % 1) > _FRACTION else None
 

@@ -44,7 +44,7 @@ if TYPE_CHECKING:
     from pykbroker.security.authorizer import StandardAuthorizer
 
 # How often a decision that others interrupt is begun before it is made at one go.
-PATIENCE = 3
+MAX_ATTEMPTS = 3
 MANY_RECORDS = 500  # that are replayed and written in some milliseconds
 T = TypeVar("T")
 logger = getLogger(__name__)
@@ -192,7 +192,7 @@ class Controller:
     async def execute_in_turns(self, decide: Callable[[MetadataImage], Deciding[T]]) -> T:
         """As execute(), for a decision about very many things: others have their turn where it yields. It is made anew
         when the cluster has changed by then, and at last at one go."""
-        for _ in range(PATIENCE):
+        for _ in range(MAX_ATTEMPTS):
             image, deciding = self.image, decide(self.image)
             while self.image is image:
                 try:
@@ -209,7 +209,7 @@ class Controller:
         """As execute(), for a decision about `count` things that looks at nothing but its image and what never changes:
         a thread decides about many."""
         if count > TURN:
-            for _ in range(PATIENCE):
+            for _ in range(MAX_ATTEMPTS):
                 image = self.image
                 result = await in_thread(partial(decide, image))
                 if pending := await self._submit_many(result, image):

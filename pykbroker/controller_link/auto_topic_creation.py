@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 LOG = getLogger(__name__)
 
 _NAMES_IN_A_LINE = 5
-_LEAST_SEGMENT = 1 << 20  # that a topic may have
+_MIN_SEGMENT_BYTES = 1 << 20  # that a topic may have
 _CREATED = (ErrorCode.NONE, ErrorCode.TOPIC_ALREADY_EXISTS)
 _COORDINATED = frozenset((GROUP_METADATA_TOPIC, SHARE_GROUP_STATE_TOPIC, TRANSACTION_STATE_TOPIC))
 
@@ -184,4 +184,4 @@ def _settings(name: str, config: "BrokerConfig") -> tuple[int, int, dict[str, st
 
 def _segment_bytes(size: int) -> str:
     """Kafkas before 4.0 took less, and files for them do; a topic that is refused would leave all groups waiting."""
-    return str(max(size, _LEAST_SEGMENT))
+    return str(max(size, _MIN_SEGMENT_BYTES))

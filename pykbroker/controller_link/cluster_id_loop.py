@@ -10,7 +10,7 @@ import trio
 from pykbroker.errors import KafkaError, MalformedFrame, NodeUnreachable
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.error_codes import ErrorCode
-from pykbroker.protocol.lookup import error_of
+from pykbroker.protocol.message_classes import error_of
 from pykbroker.protocol.messages.describe_cluster import DescribeClusterRequest, DescribeClusterResponse
 
 if TYPE_CHECKING:

@@ -14,7 +14,7 @@ from pykbroker.pending import at_once
 from pykbroker.protocol.apis import API_TABLE, ApiKey
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.headers import decode_response_header, encode_request_header
-from pykbroker.protocol.lookup import error_of, response_class
+from pykbroker.protocol.message_classes import error_of, response_class
 from pykbroker.request import NODE, RequestContext
 
 if TYPE_CHECKING:

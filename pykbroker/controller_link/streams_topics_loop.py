@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
 LOG = getLogger(__name__)
 
-_MOST_ERRORS: Final = 1000
+_MAX_ERRORS: Final = 1000
 _BROKER_DEFAULT: Final = -1
 
 
@@ -83,7 +83,7 @@ class StreamsTopicCreation:
         now = self._clock.monotonic()
         self._errors = {name: row for name, row in self._errors.items() if row[0] > now}
         self._errors.update((name, (now + remember_ms / 1000, message)) for name, message in errors.items())
-        while len(self._errors) > _MOST_ERRORS:
+        while len(self._errors) > _MAX_ERRORS:
             del self._errors[min(self._errors, key=self._errors.__getitem__)]
 
 

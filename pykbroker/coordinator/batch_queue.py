@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 ACKS_ALL: Final = -1
 TIMEOUT_MS: Final = 30_000
 # Those of one request, in bytes, unless a single one is larger.
-MOST: Final = 8 << 20
+MAX_REQUEST_BYTES: Final = 8 << 20
 
 
 class _Entry(NamedTuple):
@@ -45,7 +45,7 @@ class BatchQueue(BrokerQueue[_Entry]):
         size = 0
         for entry in entries:
             size += len(entry.batch)
-            fits = entry.partition not in seen and (size <= MOST or not chosen)
+            fits = entry.partition not in seen and (size <= MAX_REQUEST_BYTES or not chosen)
             (chosen if fits else left).append(entry)
             seen.add(entry.partition)
         return chosen, left

@@ -68,7 +68,7 @@ class CoordinatorRuntime(Generic[S]):
     def _kind_of_context(self) -> Callable[..., CoordinatorContext[S]]:
         if self._settings.linger <= 0:
             return CoordinatorContext
-        from pykbroker.coordinator.gathering import GatheringContext
+        from pykbroker.coordinator.batching import GatheringContext
 
         return GatheringContext
 

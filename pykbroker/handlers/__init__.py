@@ -13,7 +13,7 @@ for an error of the whole request and MAY define `def error_response(request: XR
 error_code and error_message.
 
 Where an answer hangs on the metadata image alone the module MAY define `basis`: it is encoded once then
-(prepared_answers.py). `handle_large` beside a `handle` takes requests that are too large to be handled at one go
+(response_cache.py). `handle_large` beside a `handle` takes requests that are too large to be handled at one go
 (large_messages.py).
 
 What the client may do is asked in one of two ways: `CLUSTER_OPERATION = "ALTER"` in the module keeps out who may not do

@@ -8,7 +8,7 @@ from pykbroker.protocol.message import Struct
 if TYPE_CHECKING:
     from pykbroker.protocol.message import Message
 
-LONGEST_MESSAGE = 8191  # characters, four bytes each at most: a string on the wire has 32,767
+MAX_MESSAGE_LENGTH = 8191  # characters, four bytes each at most: a string on the wire has 32,767
 UNEXPECTED = "The server experienced an unexpected error when processing the request."
 
 
@@ -34,8 +34,8 @@ def shorten_messages(response: Struct) -> bool:
     shortened = False
     for field in response.__slots__:
         value = getattr(response, field)
-        if field == "error_message" and value is not None and len(value) > LONGEST_MESSAGE:
-            setattr(response, field, value[: LONGEST_MESSAGE - 1] + "…")
+        if field == "error_message" and value is not None and len(value) > MAX_MESSAGE_LENGTH:
+            setattr(response, field, value[: MAX_MESSAGE_LENGTH - 1] + "…")
             shortened = True
         for nested in value if isinstance(value, list) else [value]:
             if isinstance(nested, Struct):

@@ -16,7 +16,7 @@ from pykbroker.services import Services
 from pykbroker.share.acknowledge import Acknowledgement, AcknowledgeType
 from pykbroker.share.share_session import RowKey
 
-LONGEST_MEMBER_ID = 36
+MAX_MEMBER_ID_LENGTH = 36
 RENEW_FROM = 2
 WITH_LEADER = (ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.FENCED_LEADER_EPOCH)
 
@@ -51,7 +51,7 @@ def require_member(
     if group_id is None:
         raise KafkaError(ErrorCode.INVALID_REQUEST, "Invalid group id in the request.")
     require_group(broker, ctx, group_id)
-    if not member_id or len(member_id) > LONGEST_MEMBER_ID:
+    if not member_id or len(member_id) > MAX_MEMBER_ID_LENGTH:
         raise KafkaError(ErrorCode.INVALID_REQUEST, "Invalid member id in the request.")
     return group_id, member_id
 

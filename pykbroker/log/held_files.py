@@ -20,7 +20,7 @@ LONG = 10.0
 _SHORTEST_PAUSE, _LONGEST_PAUSE = 0.01, 0.1
 # Who is refused again so soon is refused by the same program: nobody waits for it, nor is told of it, twice.
 _SAME = 150.0
-_MOST_TOLD = 1000
+_MAX_REPORTED_FILES = 1000
 
 Result = TypeVar("Result")
 _mood = local()
@@ -99,7 +99,7 @@ def _is_known(path: str) -> bool:
 def report(path: str) -> None:
     """Warns of a held file, once while the refusals go on."""
     is_known = _is_known(path)
-    if len(_refused) >= _MOST_TOLD:
+    if len(_refused) >= _MAX_REPORTED_FILES:
         _refused.clear()
     _refused[path] = time.monotonic()
     if not is_known:

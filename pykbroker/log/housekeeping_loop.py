@@ -22,7 +22,7 @@ from pykbroker.log.log_manager import LogManager
 from pykbroker.log.unified_log import UnifiedLog
 
 logger = getLogger(__name__)
-SHORTEST_REMOVAL_INTERVAL = 1000  # milliseconds; log.initial.task.delay.ms may be 0
+MIN_REMOVAL_INTERVAL_MS = 1000  # milliseconds; log.initial.task.delay.ms may be 0
 HELD_RETRY_MS = 1000
 SPACE_CHECK_MS = 30_000
 
@@ -75,7 +75,7 @@ class Housekeeping:
             Job(soon, schedule.log_flush_start_offset_checkpoint_interval_ms, self.checkpoint_log_start_offsets),
             Job(watermarks, watermarks, self.checkpoint_high_watermarks),
             Job(expiration, expiration, self.expire_producers),
-            Job(soon, max(soon, SHORTEST_REMOVAL_INTERVAL), self.remove_deleted),
+            Job(soon, max(soon, MIN_REMOVAL_INTERVAL_MS), self.remove_deleted),
             Job(SPACE_CHECK_MS, SPACE_CHECK_MS, self.check_space),
             *([Job(HELD_RETRY_MS, HELD_RETRY_MS, self.logs.retry_held)] if system.FILES_CAN_BE_HELD else []),
         ]

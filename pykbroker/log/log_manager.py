@@ -14,6 +14,7 @@ from pykbroker.log.closed_logs import close_all
 from pykbroker.log.descriptors import HOLDERS, SHORTAGE
 from pykbroker.log.directory import checkpoints, log_dir
 from pykbroker.log.directory.checkpoints import CorruptCheckpoint
+from pykbroker.log.directory.failures import reason
 from pykbroker.log.directory.log_copy import CopyError, LogCopy
 from pykbroker.log.directory.log_dir import DirectoryLock, LogDirError, MetaProperties
 from pykbroker.log.directory.log_directory import LogDirectory as LogDirectory
@@ -21,7 +22,6 @@ from pykbroker.log.directory.partition_metadata import CorruptPartitionMetadata,
 from pykbroker.log.directory.reused_names import Forgetting
 from pykbroker.log.directory.set_aside import SetAside
 from pykbroker.log.directory.space import note_if_full
-from pykbroker.log.directory.trouble import reason
 from pykbroker.log.files import Files
 from pykbroker.log.held_files import HeldForNow, insisting
 from pykbroker.log.log_config import LogConfig

@@ -4,7 +4,7 @@ from collections.abc import Iterable
 from typing import NamedTuple
 
 from pykbroker.log.segment import LogSegment
-from pykbroker.record.reader import LARGEST_RECORD, iterate_records
+from pykbroker.record.reader import MAX_RECORD_BYTES, iterate_records
 
 
 class TimestampOffset(NamedTuple):
@@ -14,7 +14,7 @@ class TimestampOffset(NamedTuple):
 
 
 def first_at_or_after(
-    segments: Iterable[LogSegment], timestamp: int, start_offset: int, largest_record: int = LARGEST_RECORD
+    segments: Iterable[LogSegment], timestamp: int, start_offset: int, largest_record: int = MAX_RECORD_BYTES
 ) -> TimestampOffset | None:
     """The first record at or behind `start_offset` with a timestamp of at least `timestamp` (milliseconds).
 
@@ -33,7 +33,7 @@ def first_at_or_after(
     return None
 
 
-def largest(segments: Iterable[LogSegment], largest_record: int = LARGEST_RECORD) -> TimestampOffset | None:
+def largest(segments: Iterable[LogSegment], largest_record: int = MAX_RECORD_BYTES) -> TimestampOffset | None:
     """The first record with the largest timestamp of all segments, None without records that have one (KIP-734).
 
     Raises as first_at_or_after().

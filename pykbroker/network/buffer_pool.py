@@ -3,12 +3,12 @@
 from pykbroker.system import fresh_memory
 
 SMALL = 64 * 1024  # every read starts in a buffer of this size; only a running connection holds one
-LARGEST_KEPT = 4 * 1024 * 1024
+MAX_POOLED_BYTES = 4 * 1024 * 1024
 _KEEP_BYTES = 8 * 1024 * 1024  # of one size class
 
 
 class BufferPool:
-    """Free buffers, as writable views, by size class: SMALL times a power of two, up to LARGEST_KEPT."""
+    """Free buffers, as writable views, by size class: SMALL times a power of two, up to MAX_POOLED_BYTES."""
 
     __slots__ = ("_free", "_least")
 
@@ -20,7 +20,7 @@ class BufferPool:
         """A buffer of exactly `capacity` bytes (as capacity_for gives it), with old content."""
         free = self._free.get(capacity)
         if not free:
-            return memoryview(bytearray(capacity)) if capacity <= LARGEST_KEPT else fresh_memory(capacity)
+            return memoryview(bytearray(capacity)) if capacity <= MAX_POOLED_BYTES else fresh_memory(capacity)
         buffer = free.pop()
         if len(free) < self._least[capacity]:
             self._least[capacity] = len(free)
@@ -31,7 +31,7 @@ class BufferPool:
         capacity = len(buffer)
         free = self._free.get(capacity)
         if free is None:
-            if capacity != capacity_for(capacity) or capacity > LARGEST_KEPT:
+            if capacity != capacity_for(capacity) or capacity > MAX_POOLED_BYTES:
                 return
             free = self._free[capacity] = []
             self._least[capacity] = 0
@@ -50,8 +50,8 @@ class BufferPool:
 
 
 def capacity_for(size: int) -> int:
-    """The size class that holds `size` bytes; exactly `size` above LARGEST_KEPT."""
-    if size > LARGEST_KEPT:
+    """The size class that holds `size` bytes; exactly `size` above MAX_POOLED_BYTES."""
+    if size > MAX_POOLED_BYTES:
         return size
     capacity = SMALL
     while capacity < size:

@@ -31,13 +31,13 @@ from pykbroker.network.response_writer import ResponseWriter
 from pykbroker.network.transport import Part, Transport
 from pykbroker.network.turn_loop import IDLE, MORE, WAITS, Seat, TurnLoop
 from pykbroker.network.turns import SLICE
-from pykbroker.network.unread_answers import UnreadAnswers
+from pykbroker.network.unread_responses import UnreadAnswers
 from pykbroker.observability.metrics import NetworkMetrics
 from pykbroker.observability.repeats import once
 
 LOG = logging.getLogger("pykbroker.network")
 FLUSH_AT = 256 * 1024  # bytes of answers in memory that may wait for the end of their turn; those in files cost none
-LONGEST_REASON = 500  # characters in the log of why a client is refused
+MAX_REASON_LENGTH = 500  # characters in the log of why a client is refused
 SLOW = 0.05  # seconds; requests that hold the loop longer are reported
 
 READING, HANDLING, WAITING, WRITING, MUTED = range(5)
@@ -205,7 +205,7 @@ class Connection:
                     raise
         except AuthenticationFailed as error:
             self._shared.metrics.failed_authentications += 1
-            reason = str(error)[:LONGEST_REASON]  # it may quote the client, which may have much to say
+            reason = str(error)[:MAX_REASON_LENGTH]  # it may quote the client, which may have much to say
             LOG.warning("Refused %s: %s", self.name, reason, extra=once(self._session.client_host, reason))
             if isinstance(error, TlsHandshakeFailed):
                 self._note_mistake(error.start)
@@ -429,7 +429,7 @@ class Connection:
         is_noted = JOURNAL.get() is not None if isinstance(error, VersionRemoved) else self._note_mistake(start)
         level = logging.DEBUG if is_noted else logging.INFO
         if (protocol := guess_protocol(start)) is None:
-            LOG.log(level, "Closed %s: %s", self.name, str(error)[:LONGEST_REASON])
+            LOG.log(level, "Closed %s: %s", self.name, str(error)[:MAX_REASON_LENGTH])
         else:
             reason = f"it speaks {protocol}, not the Kafka protocol"
             LOG.log(level, "Closed %s: %s", self.name, reason, extra=once(self._session.client_host, reason))

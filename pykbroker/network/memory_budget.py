@@ -12,7 +12,7 @@ from pykbroker.network.buffer_pool import SMALL
 from pykbroker.verify import check
 
 DEFAULT_LIMIT = 256 * 1024 * 1024  # where queued.max.request.bytes says "no limit", as it does by default
-PATIENCE = 10.0  # seconds that somebody may wait for memory before the oldest incomplete frame is given up
+MEMORY_WAIT_TIMEOUT = 10.0  # seconds that somebody may wait for memory before the oldest incomplete frame is given up
 
 
 class Claim:
@@ -81,10 +81,10 @@ class MemoryBudget:
         self._after_shrinking(claim, now)
 
     def to_close(self, now: float) -> Claim | None:
-        """The claim that must give up its frame, because others have waited longer than PATIENCE; None: all is well."""
-        if not self._queue or now - self._queue[0].waiting_since < PATIENCE:
+        """Returns the claim to close because others have waited for MEMORY_WAIT_TIMEOUT, or None."""
+        if not self._queue or now - self._queue[0].waiting_since < MEMORY_WAIT_TIMEOUT:
             return None
-        large = (claim for claim in self._holders if claim.held > SMALL and now - claim.since >= PATIENCE)
+        large = (claim for claim in self._holders if claim.held > SMALL and now - claim.since >= MEMORY_WAIT_TIMEOUT)
         return min(large, key=lambda claim: claim.since, default=None)
 
     def _grant(self, claim: Claim, size: int, now: float) -> None:

@@ -19,11 +19,12 @@ from pykbroker import __version__
 from pykbroker.errors import AuthenticationFailed, MalformedFrame, NodeUnreachable
 from pykbroker.ids import Endpoint
 from pykbroker.network.node_security import Login, NodeSecurity
+from pykbroker.network.open_sockets import OPEN_SOCKETS
 from pykbroker.network.transport import PlainTransport, Transport
 from pykbroker.protocol.apis import API_TABLE, ApiKey
 from pykbroker.protocol.headers import decode_response_header, encode_request_header
-from pykbroker.protocol.lookup import error_of, response_class
 from pykbroker.protocol.message import Message
+from pykbroker.protocol.message_classes import error_of, response_class
 from pykbroker.verify import ENABLED as VERIFY
 
 if TYPE_CHECKING:
@@ -299,6 +300,7 @@ async def _open_address(
     family: int, kind: int, protocol: int, address: tuple[object, ...], patience: float
 ) -> socket.socket:
     connection = socket.socket(family, kind, protocol)
+    OPEN_SOCKETS.add(connection)
     try:
         connection.setblocking(False)
         try:

@@ -13,9 +13,9 @@ from typing import Final, Generic, TypeVar
 SLICE: Final = 0.003
 HALF_LIFE: Final = 0.5  # seconds after which time used counts half: nobody is held back for what is long over
 # Seconds that everybody counts as having used: who comes for the first time is not ahead of who has waited for long.
-_LEAST: Final = 0.0005
+_MIN_SECONDS: Final = 0.0005
 _FIRST_STEP: Final = 0.0002  # seconds that a task takes by guess
-_MOST: Final = 8.0  # log2 of seconds; only a clock that was set back gets there
+_MAX_LOG2_SECONDS: Final = 8.0  # log2 of seconds; only a clock that was set back gets there
 
 
 class Account:
@@ -29,14 +29,14 @@ class Account:
     __slots__ = ("last_step", "last_turn", "rank")
 
     def __init__(self, now: float) -> None:
-        self.rank = log2(_LEAST) + now / HALF_LIFE
+        self.rank = log2(_MIN_SECONDS) + now / HALF_LIFE
         self.last_turn = 0.0  # seconds
         self.last_step = _FIRST_STEP
 
     def charge(self, seconds: float, now: float) -> None:
         half_lives = now / HALF_LIFE
-        used = 2.0 ** min(self.rank - half_lives, _MOST) + seconds
-        self.rank = log2(max(used, _LEAST)) + half_lives
+        used = 2.0 ** min(self.rank - half_lives, _MAX_LOG2_SECONDS) + seconds
+        self.rank = log2(max(used, _MIN_SECONDS)) + half_lives
 
     def went_on(self, seconds: float, now: float) -> None:
         """A step of its task."""

@@ -10,9 +10,9 @@ from pykbroker.config.listeners import SASL_PROTOCOLS
 from pykbroker.errors import KafkaError, MalformedFrame
 from pykbroker.ids import Endpoint, Uuid
 from pykbroker.log.directory.checkpoints import CorruptCheckpoint
+from pykbroker.log.directory.failures import reason
 from pykbroker.log.directory.log_dir import LogDirError
 from pykbroker.log.directory.partition_metadata import CorruptPartitionMetadata
-from pykbroker.log.directory.trouble import reason
 from pykbroker.log.log_manager import LogDirectory, LogManager
 from pykbroker.metadata.delta import ReplayError
 from pykbroker.metadata.publisher import MetadataPublisher

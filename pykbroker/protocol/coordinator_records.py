@@ -7,8 +7,8 @@ body, the value int16 version and body (org.apache.kafka.coordinator.common.runt
 from struct import Struct
 
 from pykbroker.errors import KafkaError, MalformedFrame
-from pykbroker.protocol.lookup import persisted_class
 from pykbroker.protocol.message import Message
+from pykbroker.protocol.message_classes import persisted_class
 from pykbroker.protocol.primitives import Buffer, read_int16
 from pykbroker.protocol.record_types import RECORD_TYPES
 

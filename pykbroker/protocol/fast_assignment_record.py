@@ -14,11 +14,11 @@ if TYPE_CHECKING:
     )
 
 CURRENT_ASSIGNMENT = 8  # type of the record, among those of the group coordinator
-_MOST = 31  # partitions with whose epochs the length of a tagged field takes one byte
+_MAX_PARTITIONS = 31  # partitions with whose epochs the length of a tagged field takes one byte
 
 _pack_start = Struct(">hiib").pack  # version, member epoch, the one before, state
 # Topic id, partitions; one tagged field, its tag and length; as many epochs.
-_rows = [Struct(f">16sB{count}iBBBB{count}i").pack for count in range(_MOST + 1)]
+_rows = [Struct(f">16sB{count}iBBBB{count}i").pack for count in range(_MAX_PARTITIONS + 1)]
 
 
 def frame_assignment(value: "ConsumerGroupCurrentMemberAssignmentValue") -> bytearray | None:
@@ -38,7 +38,7 @@ def _write(out: bytearray, rows: "list[TopicPartitions]") -> bool:
     for row in rows:
         partitions, epochs = row.partitions, row.assignment_epochs
         count = len(partitions)
-        if not epochs or len(epochs) != count or count > _MOST or row.unknown_tags:
+        if not epochs or len(epochs) != count or count > _MAX_PARTITIONS or row.unknown_tags:
             return False
         out += _rows[count](row.topic_id, count + 1, *partitions, 1, 0, 4 * count + 1, count + 1, *epochs)
     return True

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 OFFSET_COMMIT = 1  # type of the record, among those of the group coordinator
 VALUE_VERSION = 4
-_LONGEST_METADATA = 126  # bytes whose length takes one
+_MAX_METADATA_BYTES = 126  # bytes whose length takes one
 
 _pack_key = Struct(">hh").pack  # record type, length of the group id
 _pack_int16 = Struct(">h").pack
@@ -48,7 +48,7 @@ def frame_group_record(key: Any, value: Any, version: int) -> tuple[bytes, bytes
 
 def _plain(key: "OffsetCommitKey", value: "OffsetCommitValue") -> tuple[bytes, bytes] | None:
     metadata, topic_id = value.metadata.encode(), value.topic_id
-    if len(metadata) > _LONGEST_METADATA or topic_id == ZERO_UUID or value.unknown_tags:
+    if len(metadata) > _MAX_METADATA_BYTES or topic_id == ZERO_UUID or value.unknown_tags:
         return None
     start = _pack_value(VALUE_VERSION, value.offset, value.leader_epoch, len(metadata) + 1)
     rest = _pack_rest(value.commit_timestamp, 1, 0, 16, topic_id)

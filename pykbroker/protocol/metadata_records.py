@@ -4,8 +4,8 @@
 from functools import cache
 
 from pykbroker.errors import KafkaError, MalformedFrame
-from pykbroker.protocol.lookup import persisted_class
 from pykbroker.protocol.message import Message
+from pykbroker.protocol.message_classes import persisted_class
 from pykbroker.protocol.primitives import Buffer, read_uvarint, write_uvarint
 from pykbroker.protocol.record_types import RECORD_TYPES
 

@@ -7,8 +7,8 @@ import math
 from collections import deque
 from typing import Final, NamedTuple
 
-_LEAST: Final = 0.001  # seconds that a rate is measured over
-_MOST: Final = 2**31 - 1
+_MIN_ELAPSED_SECONDS: Final = 0.001  # seconds that a rate is measured over
+_MAX_THROTTLE_MS: Final = 2**31 - 1
 
 
 class Windows(NamedTuple):
@@ -20,7 +20,7 @@ class Windows(NamedTuple):
 
 def milliseconds(seconds: float) -> int:
     """For an answer, where no more than some weeks can be told."""
-    return min(round(1000 * seconds), _MOST)
+    return min(round(1000 * seconds), _MAX_THROTTLE_MS)
 
 
 class Rate:
@@ -53,7 +53,7 @@ class Rate:
         elapsed = now - samples[0][0] if samples else 0.0
         # A window that nothing was used in counts as well: the first use is no rate of its own.
         elapsed += max(number - 1 - elapsed // seconds, 0) * seconds
-        return max(self._total / limit - max(elapsed, _LEAST), 0.0)
+        return max(self._total / limit - max(elapsed, _MIN_ELAPSED_SECONDS), 0.0)
 
     def is_idle(self, limit: float, now: float) -> bool:
         """Whether a fresh one would say the same."""

@@ -5,7 +5,7 @@ from typing import Final, Generic, Protocol, TypeVar
 
 from pykbroker.metadata.image import QuotaEntity
 
-_MOST_FOUND: Final = 10_000  # clients whose quota is looked up once
+_MAX_CACHED_CLIENTS: Final = 10_000  # clients whose quota is looked up once
 _FIRST_SWEEP: Final = 1000  # sensors
 _NOTHING: Final[Mapping[str, float]] = {}
 
@@ -68,7 +68,7 @@ class Sensors(Generic[M]):
             sharers, limit = found
             sensor = self._sensors.get(sharers) or self._add(sharers, now)
             sensor.limit = limit
-        if len(self._found) >= _MOST_FOUND:
+        if len(self._found) >= _MAX_CACHED_CLIENTS:
             self._found.clear()
         self._found[who] = sensor
         return sensor

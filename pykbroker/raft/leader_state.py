@@ -10,9 +10,9 @@ from pykbroker.raft.metadata_log import MetadataLog
 
 # An observer that was not heard for so long is forgotten (LeaderState.OBSERVER_SESSION_TIMEOUT_MS).
 OBSERVER_SESSION_MS = 300_000
-MOST_OBSERVERS = 1000
+MAX_OBSERVERS = 1000
 # Of the log or of a snapshot in one answer, whatever is asked for: it lies in memory until it is sent.
-MOST_BYTES = 8 * 1024 * 1024
+MAX_FETCH_BYTES = 8 * 1024 * 1024
 
 
 class Observer:
@@ -95,7 +95,7 @@ class LeaderState:
 
     def _make_room(self, now_ms: int) -> None:
         """A broker with a new directory id at each start leaves ghosts behind; of too many the oldest goes."""
-        if len(self._observers) >= MOST_OBSERVERS and len(self.observers(now_ms)) >= MOST_OBSERVERS:
+        if len(self._observers) >= MAX_OBSERVERS and len(self.observers(now_ms)) >= MAX_OBSERVERS:
             del self._observers[min(self._observers, key=lambda key: self._observers[key].last_fetch_ms)]
 
     def observers(self, now_ms: int) -> list[Observer]:

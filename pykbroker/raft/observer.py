@@ -13,7 +13,7 @@ from pykbroker.errors import KafkaError, MalformedFrame
 from pykbroker.ids import METADATA_TOPIC_ID, Uuid
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.error_codes import ErrorCode
-from pykbroker.protocol.lookup import error_of
+from pykbroker.protocol.message_classes import error_of
 from pykbroker.protocol.messages.fetch import (
     FetchPartition,
     FetchRequest,

@@ -15,7 +15,7 @@ from pykbroker.protocol.messages.fetch_snapshot import (
     NodeEndpoint,
     SnapshotId,
 )
-from pykbroker.raft.leader_state import MOST_BYTES, Leader, LeaderState
+from pykbroker.raft.leader_state import MAX_FETCH_BYTES, Leader, LeaderState
 from pykbroker.raft.snapshot import BOOTSTRAP_ID
 from pykbroker.raft.snapshot import SnapshotId as SnapshotName
 from pykbroker.system.paths import native
@@ -58,7 +58,7 @@ def _read(state: LeaderState, asked: "PartitionSnapshot", max_bytes: int) -> Fet
         size = os.fstat(file.fileno()).st_size
         if not 0 <= asked.position < size:
             return FetchSnapshotResponsePartitionSnapshot(error_code=ErrorCode.POSITION_OUT_OF_RANGE)
-        length = min(max(max_bytes, 0), size - asked.position, MOST_BYTES)
+        length = min(max(max_bytes, 0), size - asked.position, MAX_FETCH_BYTES)
         piece = system.read_at(file.fileno(), length, asked.position)
     return FetchSnapshotResponsePartitionSnapshot(
         snapshot_id=SnapshotId(wanted.end_offset, wanted.epoch),

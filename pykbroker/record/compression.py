@@ -50,7 +50,7 @@ _GZIP_CHUNK = 16_384
 _GZIP_HEADER = 10
 _GZIP_MAGIC = b"\x1f\x8b\x08"
 _GZIP_TRAILER = Struct("<II")
-_GZIP_SHORTEST_MEMBER = 18
+_GZIP_MIN_MEMBER_BYTES = 18
 _SNAPPY_CHUNK = 2048
 _ZSTD_MAX_WINDOW = 1 << 27  # 128 MiB, what zstd-jni accepts by default
 
@@ -98,7 +98,7 @@ def _gunzip(data: Buffer, limit: int) -> bytes:
         if _GZIP_TRAILER.unpack(trailer) != (zlib.crc32(memoryview(out)[start:]), len(out) - start & 0xFFFFFFFF):
             raise Undecompressable("gzip: wrong checksum or size", bytes(out))
         pos += _GZIP_TRAILER.size
-        pos = _gzip_header_end(view, pos) if len(view) - pos > _GZIP_SHORTEST_MEMBER else None
+        pos = _gzip_header_end(view, pos) if len(view) - pos > _GZIP_MIN_MEMBER_BYTES else None
     return bytes(out)
 
 

@@ -24,7 +24,7 @@ Headers = list[tuple[str, bytes | None]]
 # length, attributes, timestamp delta, offset delta, key length, value length, header count: one byte each at least.
 MIN_RECORD_SIZE = 7
 # Of a record that nothing else bounds. Its size stands before it, in five bytes at most.
-LARGEST_RECORD = 0x7FFFFFFF
+MAX_RECORD_BYTES = 0x7FFFFFFF
 _SIZE_OF_SIZE = 5
 
 
@@ -40,7 +40,7 @@ class Record(NamedTuple):
 
 
 def iterate_records(
-    buf: Buffer, pos: int = 0, *, max_decompressed: int = DEFAULT_LIMIT, largest: int = LARGEST_RECORD
+    buf: Buffer, pos: int = 0, *, max_decompressed: int = DEFAULT_LIMIT, largest: int = MAX_RECORD_BYTES
 ) -> Iterator[Record]:
     """The records of the one batch at `pos`, whatever its magic; `largest`: what one of a compressed v2 batch may have.
 
@@ -56,7 +56,7 @@ def iterate_records(
         return iter(())
     payload = memoryview(buf)[pos + HEADER_SIZE : pos + size]
     data = decompress(header.codec, payload, max_decompressed)
-    return iterate_payload(header, data, largest if header.codec else LARGEST_RECORD)
+    return iterate_payload(header, data, largest if header.codec else MAX_RECORD_BYTES)
 
 
 def iterate_legacy(buf: Buffer, pos: int, size: int, max_decompressed: int) -> Iterator[Record]:
@@ -99,7 +99,7 @@ def _too_large(size: int | str, largest: int) -> InvalidRecord:
     return InvalidRecord(f"Invalid record size: {size} exceeds the configured maximum record size of {largest}.")
 
 
-def iterate_payload(header: BatchHeader, payload: Buffer, largest: int = LARGEST_RECORD) -> Iterator[Record]:
+def iterate_payload(header: BatchHeader, payload: Buffer, largest: int = MAX_RECORD_BYTES) -> Iterator[Record]:
     """The records of a v2 batch out of its decompressed payload. Raises InvalidRecord."""
     count = header.record_count
     if count < 0 or count * MIN_RECORD_SIZE > len(payload):

@@ -2,13 +2,13 @@
 
 _MASK = 0xFFFFFFFF
 _PRIME_1, _PRIME_2, _PRIME_3, _PRIME_4, _PRIME_5 = 2654435761, 2246822519, 3266489917, 668265263, 374761393
-LONGEST = 15
+MAX_INPUT_BYTES = 15
 
 
 def xxh32(data: bytes) -> int:
     """Raises ValueError for more than 15 bytes: no frame header is longer, and Python is slow at this."""
-    if len(data) > LONGEST:
-        raise ValueError(f"{len(data)} bytes are more than {LONGEST}")
+    if len(data) > MAX_INPUT_BYTES:
+        raise ValueError(f"{len(data)} bytes are more than {MAX_INPUT_BYTES}")
     value = _PRIME_5 + len(data)
     whole = len(data) // 4 * 4
     for pos in range(0, whole, 4):

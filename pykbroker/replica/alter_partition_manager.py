@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from pykbroker.ids import Uuid
 from pykbroker.protocol.error_codes import ErrorCode
-from pykbroker.protocol.lookup import error_of
+from pykbroker.protocol.message_classes import error_of
 from pykbroker.protocol.messages.alter_partition import (
     AlterPartitionRequest,
     AlterPartitionResponse,

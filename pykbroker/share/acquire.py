@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from pykbroker.share.share_partition import SharePartition
 
 # Below it no record is ever thought to be what makes its members fail.
-LEAST_THROTTLED = 2
+MIN_THROTTLED_DELIVERY_COUNT = 2
 
 
 class Wish(NamedTuple):
@@ -146,14 +146,14 @@ class _Acquisition:
         for offset, state in batch.items(first, last):
             if not state.is_acquirable:
                 continue
-            if limit > LEAST_THROTTLED and state.delivery_count == limit - 1 and taken:
+            if limit > MIN_THROTTLED_DELIVERY_COUNT and state.delivery_count == limit - 1 and taken:
                 break
             if state.delivery_count >= throttled_from and most_throttled is None:
                 most_throttled = max(1, len(batch) >> (state.delivery_count - throttled_from + 1))
             if not self._take(state, offset, offset):
                 continue
             taken.append((offset, state.delivery_count))
-            if limit > LEAST_THROTTLED and state.delivery_count == limit:
+            if limit > MIN_THROTTLED_DELIVERY_COUNT and state.delivery_count == limit:
                 break
             if len(taken) in (most, most_throttled):
                 break
@@ -162,7 +162,7 @@ class _Acquisition:
 
     @property
     def _throttled_from(self) -> int:
-        return max(LEAST_THROTTLED, ceil(self.limits.delivery_count / 2))
+        return max(MIN_THROTTLED_DELIVERY_COUNT, ceil(self.limits.delivery_count / 2))
 
     def _is_throttled(self, batch: InFlightBatch, first: int, last: int) -> bool:
         states = [batch.state] if batch.state is not None else [state for _, state in batch.items(first, last)]

@@ -29,7 +29,7 @@ LOG = logging.getLogger(__name__)
 
 ACCEPTED_CODECS: Final = (Codec.ZSTD, Codec.LZ4, Codec.GZIP, Codec.SNAPPY)  # the best first
 ALL_METRICS: Final = "*"
-LONGEST_INTERVAL_MS: Final = 300_000  # of a client that no subscription wants more often
+MAX_INTERVAL_MS: Final = 300_000  # of a client that no subscription wants more often
 MAX_INSTANCES: Final = 16_384
 EXPIRY_MS: Final = 60_000
 _SWEEP_MS: Final = 10_000
@@ -241,7 +241,7 @@ class ClientMetricsManager:
         if client.client_id is not None:
             attributes["client_id"] = client.client_id
         metrics: set[str] = set()
-        interval_ms = LONGEST_INTERVAL_MS
+        interval_ms = MAX_INTERVAL_MS
         for wanted in self._wanted:
             if all(name in attributes and fits(attributes[name]) for name, fits in wanted.match.items()):
                 metrics.update(wanted.metrics)

@@ -6,7 +6,7 @@ from typing import Any, NamedTuple
 from pykbroker.errors import KafkaError, MalformedFrame
 from pykbroker.protocol.apis import API_TABLE
 from pykbroker.protocol.headers import decode_request_header, decode_response_header
-from pykbroker.protocol.lookup import request_class, response_class
+from pykbroker.protocol.message_classes import request_class, response_class
 
 LONGEST_CLIENT_ID = 255  # rules remember thousands, and a client may send 32 kB
 

@@ -6,7 +6,7 @@ import trio
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from pykbroker.controller.controller import MANY_RECORDS, PATIENCE
+from pykbroker.controller.controller import MANY_RECORDS, MAX_ATTEMPTS
 from pykbroker.controller.result import MAX_RECORDS_PER_USER_OP, TURN, ControllerResult
 from pykbroker.errors import KafkaError
 from pykbroker.metadata.delta import ReplayError
@@ -421,7 +421,7 @@ async def test_a_decision_in_turns_counts_on_the_cluster_as_it_is_then(node, int
         return ControllerResult(topic_records("ours", [1]), len(image.topics))
 
     known = await node.controller.execute_in_turns(decide)
-    begun = min(interruptions, PATIENCE)
+    begun = min(interruptions, MAX_ATTEMPTS)
     assert len(seen) == begun + 1
     assert known == begun
     assert "ours" in node.image.topics
@@ -437,7 +437,7 @@ async def test_a_decision_in_turns_may_refuse(node):
 
 
 @pytest.mark.parametrize("records", [1, 2 * MANY_RECORDS])
-@pytest.mark.parametrize("interruptions", [0, 1, PATIENCE])
+@pytest.mark.parametrize("interruptions", [0, 1, MAX_ATTEMPTS])
 async def test_many_things_are_decided_about_in_a_thread(node, records, interruptions):
     """And on the cluster as it is when that counts."""
     threads = []
@@ -451,7 +451,7 @@ async def test_many_things_are_decided_about_in_a_thread(node, records, interrup
 
     known = await node.controller.execute_many(decide, TURN + 1)
     assert known == interruptions
-    assert [thread != get_ident() for thread in threads] == ([True] * PATIENCE + [False])[: interruptions + 1]
+    assert [thread != get_ident() for thread in threads] == ([True] * MAX_ATTEMPTS + [False])[: interruptions + 1]
     assert len(node.image.topics.get("ours").partitions) == records
     assert same_cluster(node.again().image, node.image)
 

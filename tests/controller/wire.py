@@ -5,8 +5,8 @@ from typing import Any
 from pykbroker.controller.apis import ControllerDispatcher
 from pykbroker.dispatch import Session, Suspended
 from pykbroker.protocol.headers import decode_response_header, encode_request_header
-from pykbroker.protocol.lookup import response_class
 from pykbroker.protocol.message import Message
+from pykbroker.protocol.message_classes import response_class
 from tests.controller.nodes import ControllerNode
 
 LISTENER = "CONTROLLER"

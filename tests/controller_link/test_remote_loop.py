@@ -12,8 +12,8 @@ from pykbroker.metadata.image import MetadataImage
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.headers import decode_request_header, encode_response_header
-from pykbroker.protocol.lookup import request_class
 from pykbroker.protocol.message import Message
+from pykbroker.protocol.message_classes import request_class
 from pykbroker.protocol.messages.allocate_producer_ids import AllocateProducerIdsRequest, AllocateProducerIdsResponse
 from pykbroker.protocol.messages.alter_partition import AlterPartitionRequest, AlterPartitionResponse
 from pykbroker.protocol.messages.broker_heartbeat import BrokerHeartbeatRequest, BrokerHeartbeatResponse

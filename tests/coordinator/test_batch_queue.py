@@ -2,7 +2,7 @@
 
 import pytest
 
-from pykbroker.coordinator.batch_queue import MOST, BatchQueue
+from pykbroker.coordinator.batch_queue import MAX_REQUEST_BYTES, BatchQueue
 from pykbroker.coordinator.broker_queue import BrokerRequest
 from pykbroker.errors import KafkaError
 from pykbroker.ids import TopicIdPartition, Uuid
@@ -76,7 +76,7 @@ def test_batches_of_one_partition_go_one_after_the_other() -> None:
 def test_requests_are_not_endless() -> None:
     queue = BatchQueue()
     for index in range(3):
-        queue.append(2, partition(index), bytes(MOST // 2))
+        queue.append(2, partition(index), bytes(MAX_REQUEST_BYTES // 2))
     request = next_request(queue)
     assert len(sent(request)) == 2
     request.on_response(answer(E.NONE, E.NONE, version=13))

@@ -15,8 +15,8 @@ import pytest
 
 from pykbroker.protocol.apis import API_TABLE, ApiKey
 from pykbroker.protocol.headers import decode_response_header
-from pykbroker.protocol.lookup import response_class
 from pykbroker.protocol.message import Message
+from pykbroker.protocol.message_classes import response_class
 from pykbroker.protocol.messages.create_topics import CreatableTopic, CreateTopicsRequest
 from pykbroker.protocol.messages.init_producer_id import InitProducerIdRequest
 from pykbroker.protocol.messages.join_group import JoinGroupRequest, JoinGroupRequestProtocol

@@ -15,8 +15,8 @@ import trio
 from pykbroker.dispatch import LARGEST_CONTROL_REQUEST
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.headers import decode_response_header
-from pykbroker.protocol.lookup import response_class
 from pykbroker.protocol.message import Message
+from pykbroker.protocol.message_classes import response_class
 from pykbroker.protocol.messages import consumer_group_heartbeat as consumer
 from pykbroker.protocol.messages import share_group_heartbeat as share
 from pykbroker.protocol.messages import streams_group_heartbeat as streams

@@ -5,7 +5,7 @@ from typing import Any
 import pytest
 
 from pykbroker.errors import KafkaError, MalformedFrame
-from pykbroker.handlers.errors import LONGEST_MESSAGE, error_response, shorten_messages
+from pykbroker.handlers.errors import MAX_MESSAGE_LENGTH, error_response, shorten_messages
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages.create_topics import CreatableTopicResult, CreateTopicsResponse
 from pykbroker.protocol.messages.describe_cluster import DescribeClusterResponse
@@ -41,7 +41,7 @@ def test_messages_that_quote_too_much_are_cut(character: str, version: int) -> N
     response = CreateTopicsResponse(topics=rows)
     assert shorten_messages(response)
     first, second = CreateTopicsResponse.decode(response.encode(version), version)[0].topics
-    assert first.error_message == quoted[: LONGEST_MESSAGE - 1] + "…"
+    assert first.error_message == quoted[: MAX_MESSAGE_LENGTH - 1] + "…"
     assert second.error_message == "short"
 
 

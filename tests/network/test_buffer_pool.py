@@ -2,15 +2,15 @@
 
 import pytest
 
-from pykbroker.network.buffer_pool import LARGEST_KEPT, SMALL, BufferPool, capacity_for
+from pykbroker.network.buffer_pool import MAX_POOLED_BYTES, SMALL, BufferPool, capacity_for
 
 
 def test_size_classes() -> None:
     assert capacity_for(1) == SMALL
     assert capacity_for(SMALL) == SMALL
     assert capacity_for(SMALL + 1) == 2 * SMALL
-    assert capacity_for(LARGEST_KEPT) == LARGEST_KEPT
-    assert capacity_for(LARGEST_KEPT + 1) == LARGEST_KEPT + 1
+    assert capacity_for(MAX_POOLED_BYTES) == MAX_POOLED_BYTES
+    assert capacity_for(MAX_POOLED_BYTES + 1) == MAX_POOLED_BYTES + 1
 
 
 def test_a_buffer_comes_back() -> None:
@@ -25,9 +25,9 @@ def test_a_buffer_comes_back() -> None:
 def test_odd_and_very_large_buffers_are_not_kept() -> None:
     pool = BufferPool()
     pool.give(memoryview(bytearray(100)))
-    largest = pool.take(LARGEST_KEPT + 1)
+    largest = pool.take(MAX_POOLED_BYTES + 1)
     largest[-3:] = b"end"
-    assert (len(largest), bytes(largest[-4:])) == (LARGEST_KEPT + 1, b"\0end")
+    assert (len(largest), bytes(largest[-4:])) == (MAX_POOLED_BYTES + 1, b"\0end")
     pool.give(largest)
     assert pool.free_bytes == 0
 
@@ -35,9 +35,9 @@ def test_odd_and_very_large_buffers_are_not_kept() -> None:
 @pytest.mark.slow
 def test_what_is_kept_is_bounded() -> None:
     pool = BufferPool()
-    for buffer in [pool.take(LARGEST_KEPT) for _ in range(20)]:
+    for buffer in [pool.take(MAX_POOLED_BYTES) for _ in range(20)]:
         pool.give(buffer)
-    assert pool.free_bytes <= 2 * LARGEST_KEPT
+    assert pool.free_bytes <= 2 * MAX_POOLED_BYTES
 
 
 def test_trim_drops_what_nobody_needed() -> None:

@@ -1,7 +1,7 @@
 """MemoryBudget: bounded, fair, and never stuck."""
 
 from pykbroker.network.buffer_pool import SMALL
-from pykbroker.network.memory_budget import PATIENCE, Claim, MemoryBudget
+from pykbroker.network.memory_budget import MEMORY_WAIT_TIMEOUT, Claim, MemoryBudget
 
 
 class Waiter:
@@ -106,8 +106,8 @@ def test_the_oldest_large_frame_is_given_up_when_others_wait_too_long() -> None:
     budget.take(young.claim, SMALL * 2, 2.0)
     assert budget.to_close(100.0) is None
     assert not budget.take(waiting.claim, SMALL * 3, 100.0)
-    assert budget.to_close(100.0 + PATIENCE - 1) is None
-    assert budget.to_close(100.0 + PATIENCE) is old.claim
+    assert budget.to_close(100.0 + MEMORY_WAIT_TIMEOUT - 1) is None
+    assert budget.to_close(100.0 + MEMORY_WAIT_TIMEOUT) is old.claim
     budget.release(old.claim, 110.0)
     budget.release(young.claim, 110.0)
     assert waiting.woken == 1

@@ -7,7 +7,7 @@ import pytest
 import trio
 import trio.testing
 
-from pykbroker.network.memory_budget import PATIENCE
+from pykbroker.network.memory_budget import MEMORY_WAIT_TIMEOUT
 from pykbroker.network.sweep import INTERVAL, Sweep
 from tests.network.conftest import Server, serving
 
@@ -85,7 +85,7 @@ async def test_half_a_frame_does_not_block_the_memory_for_ever() -> None:
             assert server.shared.budget.waiting
             sweep = sweep_of(server)
             for second in range(5):
-                sweep.once(trio.current_time() + PATIENCE + 1 + second)
+                sweep.once(trio.current_time() + MEMORY_WAIT_TIMEOUT + 1 + second)
                 await trio.testing.wait_all_tasks_blocked(0.01)
             assert await honest.receive() == body
         assert len(server.connections) >= 1

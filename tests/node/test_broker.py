@@ -24,8 +24,8 @@ from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.enums import AlterConfigOp, ConfigResourceType
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.headers import decode_response_header, encode_request_header
-from pykbroker.protocol.lookup import response_class
 from pykbroker.protocol.message import Message
+from pykbroker.protocol.message_classes import response_class
 from pykbroker.protocol.messages.api_versions import ApiVersionsRequest
 from pykbroker.protocol.messages.broker_registration import BrokerRegistrationRequest, Feature, Listener
 from pykbroker.protocol.messages.create_topics import CreatableTopic, CreateTopicsRequest

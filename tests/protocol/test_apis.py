@@ -12,7 +12,7 @@ from pykbroker.protocol.feature_levels import (
     METADATA_VERSIONS,
     MINIMUM_METADATA_VERSION,
 )
-from pykbroker.protocol.lookup import persisted_class
+from pykbroker.protocol.message_classes import persisted_class
 from pykbroker.protocol.record_types import RECORD_TYPES
 from tests.golden_data import golden_path
 

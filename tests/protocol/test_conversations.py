@@ -11,7 +11,7 @@ from pykbroker.protocol.headers import (
     encode_request_header,
     encode_response_header,
 )
-from pykbroker.protocol.lookup import request_class, response_class
+from pykbroker.protocol.message_classes import request_class, response_class
 from tests.golden_data import golden_lines, golden_path
 
 FRAMES = 8806

@@ -5,8 +5,8 @@ import pytest
 from pykbroker.errors import KafkaError, MalformedFrame
 from pykbroker.ids import ZERO_UUID, Uuid
 from pykbroker.protocol.error_codes import ErrorCode
-from pykbroker.protocol.lookup import message_class
 from pykbroker.protocol.message import Message
+from pykbroker.protocol.message_classes import message_class
 from pykbroker.protocol.messages.fetch import FetchRequest, FetchResponse, FetchTopic
 from pykbroker.protocol.messages.heartbeat import HeartbeatRequest
 from pykbroker.protocol.messages.metadata import MetadataRequest, MetadataRequestTopic

@@ -1,6 +1,6 @@
 """schemas.json, loaded: what the JSON form and `wire show` know of a message."""
 
-from pykbroker.protocol.lookup import request_class
+from pykbroker.protocol.message_classes import request_class
 from pykbroker.protocol.schema import NEVER_FLEXIBLE, removed_apis, schemas
 
 

@@ -4,8 +4,8 @@ from collections.abc import Iterator
 from functools import cache
 from typing import Any
 
-from pykbroker.protocol.lookup import message_class, request_class, response_class
 from pykbroker.protocol.message import Message
+from pykbroker.protocol.message_classes import message_class, request_class, response_class
 from tests.golden_data import golden_lines, golden_path
 
 LINES = 8312

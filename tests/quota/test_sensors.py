@@ -80,7 +80,7 @@ def test_what_was_used_outlives_a_change() -> None:
 
 def test_who_uses_nothing_any_more_is_forgotten(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(module, "_FIRST_SWEEP", 10)
-    monkeypatch.setattr(module, "_MOST_FOUND", 25)
+    monkeypatch.setattr(module, "_MAX_CACHED_CLIENTS", 25)
     sensors = make({(("client-id", None),): 5.0})
     busy = sensors.find("User:alice", "busy", 0.0)
     assert busy is not None

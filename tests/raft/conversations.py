@@ -4,8 +4,8 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from pykbroker.protocol.headers import decode_request_header, decode_response_header
-from pykbroker.protocol.lookup import request_class, response_class
 from pykbroker.protocol.message import Message
+from pykbroker.protocol.message_classes import request_class, response_class
 from tests.golden_data import golden_lines
 
 

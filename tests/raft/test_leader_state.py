@@ -86,7 +86,7 @@ def test_an_observer_is_forgotten_after_its_session(tmp_path: Path) -> None:
 
 
 def test_ghosts_do_not_pile_up(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("pykbroker.raft.leader_state.MOST_OBSERVERS", 3)
+    monkeypatch.setattr("pykbroker.raft.leader_state.MAX_OBSERVERS", 3)
     state = leading(tmp_path)
     for number in range(5):
         state.fetched(2, Uuid(bytes(15) + bytes([number])), 3, 1000 + number)

@@ -2,7 +2,7 @@
 
 import pytest
 
-from pykbroker.record.xxhash32 import LONGEST, xxh32
+from pykbroker.record.xxhash32 import MAX_INPUT_BYTES, xxh32
 
 
 @pytest.mark.parametrize(
@@ -22,6 +22,6 @@ def test_the_checksum_in_frame_headers(size: int, frame) -> None:
 
 
 def test_longer_data_is_refused() -> None:
-    assert xxh32(bytes(LONGEST)) >= 0
+    assert xxh32(bytes(MAX_INPUT_BYTES)) >= 0
     with pytest.raises(ValueError, match="16 bytes are more than 15"):
-        xxh32(bytes(LONGEST + 1))
+        xxh32(bytes(MAX_INPUT_BYTES + 1))

@@ -16,7 +16,7 @@ from confluent_kafka import KafkaError, Message, Producer
 from confluent_kafka.admin import AdminClient
 
 from tools.bench.clusters import BROKERS, Brokers
-from tools.bench.loads import PATIENCE, RECORDS_PER_BATCH, confluent_produce
+from tools.bench.loads import LOAD_TIMEOUT, RECORDS_PER_BATCH, confluent_produce
 from tools.bench.wire import Wire, batch_of, create_topic_error, create_topic_frame, produce_error, produce_frame
 
 NAME = "cluster"
@@ -90,10 +90,10 @@ def new_topic(brokers: Brokers, name: str, partitions: int = PARTITIONS) -> str:
 
 def _until(condition: Callable[[], bool], what: str) -> None:
     """Raises RuntimeError."""
-    deadline = time.monotonic() + PATIENCE
+    deadline = time.monotonic() + LOAD_TIMEOUT
     while not condition():
         if time.monotonic() > deadline:
-            raise RuntimeError(f"no {what} within {PATIENCE} s")
+            raise RuntimeError(f"no {what} within {LOAD_TIMEOUT} s")
         time.sleep(0.005)
 
 
@@ -150,7 +150,7 @@ def _expect(answer: memoryview) -> None:
 
 
 def metadata(brokers: Brokers) -> Any:
-    return AdminClient({"bootstrap.servers": brokers.bootstrap, "log_level": 0}).list_topics(timeout=PATIENCE)
+    return AdminClient({"bootstrap.servers": brokers.bootstrap, "log_level": 0}).list_topics(timeout=LOAD_TIMEOUT)
 
 
 def leaders(brokers: Brokers, topic: str) -> Mapping[int, tuple[str, int]]:
@@ -189,7 +189,7 @@ class Watch(threading.Thread):
             for partition in range(PARTITIONS):
                 self._producer.produce(self.topic, b"x" * 100, partition=partition, on_delivery=self._delivered)
             self._producer.poll(0)
-        self.failed += self._producer.flush(PATIENCE)
+        self.failed += self._producer.flush(LOAD_TIMEOUT)
 
     def _delivered(self, error: KafkaError | None, message: Message) -> None:
         partition = message.partition()

@@ -29,7 +29,7 @@ Figures = dict[str, float]
 BATCH_SIZE = 16_384  # as Kafka's producers fill them
 SEGMENT_SIZE = 32 * 1024 * 1024
 KEYS = 20_000
-PATIENCE = 300  # seconds
+COMPACTION_TIMEOUT = 300  # seconds
 POLL = 0.01
 CHECKPOINT = "cleaner-offset-checkpoint"
 # name → size of a record's value
@@ -70,7 +70,7 @@ class Compaction:
         written = 0
         with Wire(self.broker.address) as wire:
             for batch in self._batches(size):
-                deadline = time.monotonic() + PATIENCE
+                deadline = time.monotonic() + COMPACTION_TIMEOUT
                 while error := produce_error(wire.ask(produce_frame(topic, 0, batch))):
                     if time.monotonic() > deadline:
                         raise RuntimeError(f"a record is refused with error {error}")
@@ -90,7 +90,7 @@ class Compaction:
                 yield head + file.read((batch_length_at(head + bytes(HEADER_SIZE), 0) or 0) - LOG_OVERHEAD)
 
     def _await_clean(self, topic: str) -> None:
-        deadline = time.monotonic() + PATIENCE
+        deadline = time.monotonic() + COMPACTION_TIMEOUT
         while not any(f"\n{topic} 0 " in path.read_text() for path in self.folder.rglob(CHECKPOINT)):
             if time.monotonic() > deadline:
                 raise RuntimeError(f"{topic} was not compacted")

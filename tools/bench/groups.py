@@ -10,7 +10,7 @@ from contextlib import ExitStack
 from typing import Any, TypeVar
 
 from pykbroker.protocol.apis import ApiKey
-from pykbroker.protocol.lookup import response_class
+from pykbroker.protocol.message_classes import response_class
 from pykbroker.protocol.messages.api_versions import ApiVersionsRequest
 from pykbroker.protocol.messages.find_coordinator import FindCoordinatorRequest
 from pykbroker.protocol.messages.offset_commit import (
@@ -85,7 +85,7 @@ def first_group(broker: Broker, size: int) -> float:
     with Wire(broker.address) as wire:
         asked = frame(ApiKey.FIND_COORDINATOR, FIND, FindCoordinatorRequest(coordinator_keys=["first"]))
         while _coordinator_error(wire.ask(asked)):
-            if time.monotonic() - started > loads.PATIENCE:
+            if time.monotonic() - started > loads.LOAD_TIMEOUT:
                 raise RuntimeError("there is no coordinator")
             time.sleep(PAUSE)
     until_stable(broker, Classic.team("first", size), is_stable_generation)
@@ -122,9 +122,9 @@ def _exchange(team: Sequence[Member], wires: Sequence[Wire], under_way: set[int]
             under_way.add(number)
         while not is_over():
             now = time.monotonic()
-            if now - started > loads.PATIENCE:
+            if now - started > loads.LOAD_TIMEOUT:
                 raise RuntimeError("the group does not become stable")
-            for key, _ in selector.select(max(paused[0][0] - now, 0) if paused else loads.PATIENCE):
+            for key, _ in selector.select(max(paused[0][0] - now, 0) if paused else loads.LOAD_TIMEOUT):
                 number = key.data
                 if team[number].hear(wires[number].receive_only()):
                     wires[number].send(team[number].says())
@@ -152,7 +152,7 @@ def _without_interval(broker: Broker, group: str) -> str:
     with Wire(broker.address) as wire:
         if error := alter_config_error(wire.ask(alter_config_frame(_GROUP_CONFIGS, group, _INTERVAL, "0"))):
             raise RuntimeError(f"the group's config was not altered: error {error}")
-        deadline = time.monotonic() + loads.PATIENCE
+        deadline = time.monotonic() + loads.LOAD_TIMEOUT
         while config_value(wire.ask(describe_config_frame(_GROUP_CONFIGS, group, _INTERVAL))) != "0":
             if time.monotonic() > deadline:
                 raise RuntimeError("the group's config is not what it was set to")
@@ -170,7 +170,7 @@ def _settle_offsets_topic(broker: Broker, topic: str) -> None:
     """Its coordinators are there, for every group."""
     with Wire(broker.address) as wire:
         wire.ask(frame(ApiKey.FIND_COORDINATOR, FIND, FindCoordinatorRequest(coordinator_keys=["first"])))
-    deadline = time.monotonic() + loads.PATIENCE
+    deadline = time.monotonic() + loads.LOAD_TIMEOUT
     with Wire(broker.address) as wire:
         for number in range(50):
             asked = _commit_frame(f"first-{number}", topic)
@@ -199,13 +199,13 @@ def transact(broker: Broker, topic: str, seconds: float = 4) -> tuple[float, flo
     from confluent_kafka import Producer
 
     producer = Producer({"bootstrap.servers": broker.bootstrap, "transactional.id": _name(), "linger.ms": 0})
-    producer.init_transactions(loads.PATIENCE)
+    producer.init_transactions(loads.LOAD_TIMEOUT)
     count = 0
     cpu, started = broker.cpu_seconds(), time.monotonic()
     while time.monotonic() - started < seconds:
         producer.begin_transaction()
         producer.produce(topic, b"x" * 100, partition=count % 10)
-        producer.commit_transaction(loads.PATIENCE)
+        producer.commit_transaction(loads.LOAD_TIMEOUT)
         count += 1
     elapsed = time.monotonic() - started
     return count / elapsed, (broker.cpu_seconds() - cpu) / count

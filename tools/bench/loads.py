@@ -25,7 +25,7 @@ from tools.bench.wire import (
 RECORDS_PER_BATCH = 1000  # of 1 kB: as large as max.message.bytes allows
 CONNECTIONS = 4  # of the raw producer and fetcher; a partition for each
 WINDOW = 2  # requests under way on each
-PATIENCE = 60  # seconds
+LOAD_TIMEOUT = 60  # seconds
 
 
 def new_topic(address: Address, partitions: int) -> str:
@@ -42,7 +42,7 @@ def new_topic(address: Address, partitions: int) -> str:
 
 def _until_accepted(wire: Wire, produce: bytes) -> None:
     """Real brokers follow their controller a moment later."""
-    deadline = time.monotonic() + PATIENCE
+    deadline = time.monotonic() + LOAD_TIMEOUT
     while error := produce_error(wire.ask(produce)):
         if time.monotonic() > deadline:
             raise RuntimeError(f"a record is refused with error {error}")
@@ -150,7 +150,7 @@ def confluent_produce(bootstrap: str, topic: str, megabytes: int) -> float:
                 break
             except BufferError:
                 producer.poll(0.05)
-    if producer.flush(PATIENCE):
+    if producer.flush(LOAD_TIMEOUT):
         raise RuntimeError("not everything was acknowledged")
     return time.monotonic() - started
 
@@ -165,7 +165,7 @@ def confluent_consume(bootstrap: str, topic: str, partitions: int, megabytes: in
     wanted = megabytes * 1_000_000 // RECORD_SIZE
     found = 0
     started = 0.0
-    deadline = time.monotonic() + PATIENCE
+    deadline = time.monotonic() + LOAD_TIMEOUT
     while found < wanted:
         found += len(consumer.consume(10_000, 0.2))
         if found and not started:

@@ -42,7 +42,7 @@ TARGETS = {f"{view}: {RATE}": "≥ 0.9" for view in VIEWS}
 PARTITIONS = 10
 IN_FLIGHT = 8000  # requests of all connections, so that the broker has work while the browser has the load's core
 BURSTS = 2  # under way on each connection
-LONGEST_BURST = 500  # requests that the buffers of a socket take at once
+MAX_BURST_REQUESTS = 500  # requests that the buffers of a socket take at once
 PAUSE = 0.005  # seconds in which answers gather, so that the load needs few system calls
 WARM_UP = 1.0  # seconds
 SECONDS = 18.0  # a multiple of the page's intervals
@@ -68,7 +68,7 @@ class Loaded:
         self.topic = loads.new_topic(self.broker.address, PARTITIONS)
         self._poller = stack.enter_context(select.epoll())
         frames, answer_sizes = zip(*self._requests(), strict=True)
-        times = max(1, min(IN_FLIGHT // BURSTS // connections, LONGEST_BURST) // len(frames))
+        times = max(1, min(IN_FLIGHT // BURSTS // connections, MAX_BURST_REQUESTS) // len(frames))
         self._burst, self._burst_length = b"".join(frames) * times, len(frames) * times
         self._answers_size: int = sum(answer_sizes) * times
         self._connections = {}
@@ -98,7 +98,7 @@ class Loaded:
             connection.sendall(self._burst * BURSTS)
         while run is None or any(missing.values()):
             time.sleep(PAUSE)
-            if not (ready := self._poller.poll(loads.PATIENCE)):
+            if not (ready := self._poller.poll(loads.LOAD_TIMEOUT)):
                 raise TimeoutError("the broker does not answer")
             for number, _ in ready:
                 if not (received := self._connections[number].recv_into(buffer)):

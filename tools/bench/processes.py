@@ -14,7 +14,7 @@ from typing import Any
 from tools.oracle import cluster
 
 ROOT = Path(__file__).resolve().parents[2]
-PATIENCE = 300  # seconds that a broker may take to start or to stop
+PROCESS_TIMEOUT = 300  # seconds that a broker may take to start or to stop
 # Both get the same where Kafka's defaults would not do for a small machine.
 SETTINGS = {"group.initial.rebalance.delay.ms": "0", "offsets.topic.num.partitions": "10"}
 
@@ -124,18 +124,18 @@ class Pykbroker(Broker):
 def end(process: subprocess.Popen[Any], number: signal.Signals = signal.SIGTERM) -> None:
     """Returns when it has gone."""
     process.send_signal(number)
-    process.wait(PATIENCE)
+    process.wait(PROCESS_TIMEOUT)
     if process.stdout is not None:
         process.stdout.close()
 
 
 class Kafka(Broker):
     def __init__(self, folder: Path) -> None:
-        self.cluster = cluster.up(folder, settings=SETTINGS, patience=PATIENCE)
+        self.cluster = cluster.up(folder, settings=SETTINGS, patience=PROCESS_TIMEOUT)
         super().__init__(self.cluster.nodes[0].pid, self.cluster.bootstrap, self.cluster.ready_seconds)
 
     def stop(self) -> None:
-        self.cluster.stop(PATIENCE)
+        self.cluster.stop(PROCESS_TIMEOUT)
 
     def kill(self) -> None:
         for node in self.cluster.nodes:

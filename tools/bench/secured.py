@@ -40,7 +40,7 @@ from pykbroker.security.sasl.client import log_in
 from pykbroker.security.sasl.jaas import parse_jaas
 from pykbroker.security.tls.own_authority import AUTHORITY, CERTIFICATE, provide_certificate
 from tools.bench import loads
-from tools.bench.processes import PATIENCE, SETTINGS, Broker, end, launch
+from tools.bench.processes import PROCESS_TIMEOUT, SETTINGS, Broker, end, launch
 from tools.bench.wire import FLEXIBLE_BODY, TlsAddress, Wire, batch_of, frame, produce_frame
 from tools.oracle import cluster
 
@@ -97,10 +97,10 @@ class SecuredBroker(Broker):
         admin = AdminClient({"bootstrap.servers": self.bootstrap})
         credential = ScramCredentialInfo(ScramMechanism.SCRAM_SHA_512, 4096)
         user = UserScramCredentialUpsertion(USER, credential, PASSWORD.encode())
-        admin.alter_user_scram_credentials([user])[USER].result(PATIENCE)
+        admin.alter_user_scram_credentials([user])[USER].result(PROCESS_TIMEOUT)
         resource = ResourceType.TOPIC, "bench-", ResourcePatternType.PREFIXED
         right = AclBinding(*resource, "User:ANONYMOUS", "*", AclOperation.ALL, AclPermissionType.ALLOW)
-        admin.create_acls([right])[right].result(PATIENCE)
+        admin.create_acls([right])[right].result(PROCESS_TIMEOUT)
 
     def stop(self) -> None:
         end(self.process)
@@ -120,7 +120,7 @@ def _start_kafka(properties: Path) -> "tuple[subprocess.Popen[Any], float]":
     cluster.format_storage(properties)
     port = cluster.first_port(cluster.read_properties(properties))
     node = cluster.Node(properties, port, properties.parent)
-    node.await_port(PATIENCE)
+    node.await_port(PROCESS_TIMEOUT)
     return node.process, node.started
 
 

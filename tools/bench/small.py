@@ -62,7 +62,7 @@ def _heartbeat(broker: Broker) -> bytes:
     (member,) = Classic.team(f"small-{uuid.uuid4().hex[:8]}", 1)
     with Wire(broker.address) as wire:
         wire.ask(frame(ApiKey.FIND_COORDINATOR, FIND, FindCoordinatorRequest(coordinator_keys=[member.group])))
-        deadline = time.monotonic() + loads.PATIENCE
+        deadline = time.monotonic() + loads.LOAD_TIMEOUT
         while member.step != "beat":
             if not member.hear(wire.ask(member.says())):
                 time.sleep(PAUSE)

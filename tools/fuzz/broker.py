@@ -23,8 +23,8 @@ from pykbroker.ids import Uuid
 from pykbroker.node.broker import Broker
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.headers import decode_response_header, encode_request_header
-from pykbroker.protocol.lookup import response_class
 from pykbroker.protocol.message import Message
+from pykbroker.protocol.message_classes import response_class
 from pykbroker.protocol.messages.create_topics import CreatableTopic, CreateTopicsRequest
 from pykbroker.protocol.messages.find_coordinator import FindCoordinatorRequest
 from pykbroker.protocol.messages.join_group import JoinGroupRequest, JoinGroupRequestProtocol
@@ -36,10 +36,10 @@ from tools.fuzz.records import produced
 
 TOPICS = ("topic-a", "topic-b")
 LIFE = 2000  # inputs until a fresh broker takes over: what they left behind must not hide what comes
-PATIENCE = 1.0  # seconds until a client that waits hangs up
+RESPONSE_TIMEOUT = 1.0  # seconds until a client that waits hangs up
 RATE = 20.0  # seconds that pass in one; not all at once, as threads that write to the disk need real ones
 IN_MEMORY = "/dev/shm" if os.path.isdir("/dev/shm") else None  # nobody pulls the plug here
-LONGEST_SESSION_MS = 1_800_000
+MAX_SESSION_MS = 1_800_000
 EPOCH_MS = 1_700_000_000_000
 SETTINGS = {"group.initial.rebalance.delay.ms": "0", "log.cleaner.enable": "false", "num.partitions": "1"}
 
@@ -112,7 +112,7 @@ class Target:
     def connect(self) -> Session:
         return self._dispatcher.open_session("PLAINTEXT", "PLAINTEXT", ("127.0.0.1", 50000), ("127.0.0.1", 9092))
 
-    async def feed(self, frame: bytes, patience: float = PATIENCE) -> bytes | None:
+    async def feed(self, frame: bytes, patience: float = RESPONSE_TIMEOUT) -> bytes | None:
         """The answer; None: none, or the connection was closed. Raises Stall."""
         view = memoryview(bytearray(frame))
         try:
@@ -203,8 +203,8 @@ async def join_group(target: Target) -> str:
     protocols = [JoinGroupRequestProtocol(name="range", metadata=b"")]
     request = JoinGroupRequest(
         group_id=GROUP,
-        session_timeout_ms=LONGEST_SESSION_MS,
-        rebalance_timeout_ms=LONGEST_SESSION_MS,
+        session_timeout_ms=MAX_SESSION_MS,
+        rebalance_timeout_ms=MAX_SESSION_MS,
         protocol_type="consumer",
         protocols=protocols,
     )

@@ -9,8 +9,8 @@ from pykbroker.errors import KafkaError
 from pykbroker.ids import Uuid
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.headers import encode_request_header
-from pykbroker.protocol.lookup import request_class
 from pykbroker.protocol.message import Message, Struct
+from pykbroker.protocol.message_classes import request_class
 from tests.golden_data import golden_lines, golden_path
 
 GROUP = "group"

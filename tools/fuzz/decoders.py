@@ -6,8 +6,8 @@ from typing import Any, NamedTuple
 from pykbroker.errors import KafkaError, MalformedFrame
 from pykbroker.protocol.coordinator_records import parse_key
 from pykbroker.protocol.headers import decode_request_header, decode_response_header
-from pykbroker.protocol.lookup import message_class, request_class, response_class
 from pykbroker.protocol.message import Message
+from pykbroker.protocol.message_classes import message_class, request_class, response_class
 from pykbroker.protocol.metadata_records import parse_record
 from tests.golden_data import golden_lines, golden_path
 from tools.fuzz.findings import Finding, Stall, stopwatch

@@ -12,8 +12,8 @@ LIES = [
         *("ffffffff07", "ffffffff0f", "ffffffffff7f", "ffff7f", "8080808080808080808001", "80", "00", "01", "02", "7f"),
     )
 ]
-MOST_AT_ONCE = 4
-LONGEST_PIECE = 64
+MAX_MUTATIONS = 4
+MAX_PIECE_BYTES = 64
 
 
 class Mutator:
@@ -37,9 +37,9 @@ class Mutator:
         ]
 
     def mutate(self, data: bytes, keep: int = 0) -> bytes:
-        """Between one and MOST_AT_ONCE mutations behind the first `keep` bytes."""
+        """Between one and MAX_MUTATIONS mutations behind the first `keep` bytes."""
         changed = bytearray(data[keep:])
-        for _ in range(self.random.randint(1, MOST_AT_ONCE)):
+        for _ in range(self.random.randint(1, MAX_MUTATIONS)):
             self.random.choice(self._ways)(changed)
         return data[:keep] + bytes(changed)
 
@@ -48,7 +48,7 @@ class Mutator:
 
     def _piece(self, data: bytes | bytearray) -> tuple[int, int]:
         start = self.random.randrange(len(data) + 1)
-        return start, min(len(data), start + self.random.randint(1, LONGEST_PIECE))
+        return start, min(len(data), start + self.random.randint(1, MAX_PIECE_BYTES))
 
     def _flip_bit(self, data: bytearray) -> None:
         if data:

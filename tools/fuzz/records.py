@@ -22,7 +22,7 @@ CRC_AT, CRC_UNTIL = 17, 21
 LENGTH_AT, LENGTH_UNTIL = 8, 12
 MAGIC_AT, ATTRIBUTES_AT = 16, 22
 NOT_PLAIN = 0x30  # transactional, control
-LARGEST = 4000  # bytes of a batch: larger ones only make it slower
+MAX_BATCH_BYTES = 4000  # bytes of a batch: larger ones only make it slower
 NOW = 1_700_000_000_000
 
 
@@ -30,7 +30,7 @@ NOW = 1_700_000_000_000
 def batches() -> list[bytes]:
     """Golden batches of all magics, codecs and kinds."""
     found = [bytes.fromhex(line["hex"]) for line in golden_lines("records/batches.jsonl.gz")]
-    return [batch for batch in found if len(batch) <= LARGEST]
+    return [batch for batch in found if len(batch) <= MAX_BATCH_BYTES]
 
 
 @cache

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Final, Protocol, TypeVar
 from pykbroker.coordinator.context import Settings
 from pykbroker.coordinator.errors import client_error
 from pykbroker.coordinator.runtime_loop import CoordinatorRuntime
-from pykbroker.coordinator.share.refused import Refused
+from pykbroker.coordinator.share.errors import Refused
 from pykbroker.coordinator.share.share_partition_key import SharePartitionKey
 from pykbroker.errors import KafkaError
 from pykbroker.ids import TopicPartition

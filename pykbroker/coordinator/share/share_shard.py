@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Any, Final, cast
 
 from pykbroker.clock import age_ms
 from pykbroker.coordinator.shard import CoordinatorRecord, Outcome, Replies
-from pykbroker.coordinator.share.refused import Refused
+from pykbroker.coordinator.share.errors import Refused
 from pykbroker.coordinator.share.share_group_offset import (
     NO_OFFSET,
     ShareGroupOffset,

@@ -8,7 +8,7 @@ from pykbroker.coordinator.share.persister import Persister
 from pykbroker.coordinator.share.share_partition_key import SharePartitionKey
 from pykbroker.errors import KafkaError
 from pykbroker.pending import Pending, pause_after
-from pykbroker.protocol.lookup import response_class
+from pykbroker.protocol.message_classes import response_class
 
 if TYPE_CHECKING:
     from pykbroker.coordinator.share.share_state_queue import Answer

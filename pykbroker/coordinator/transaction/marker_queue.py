@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from pykbroker.protocol.message import Message
 
 # Markers of one request: the other broker writes them in one go.
-MOST: Final = 1000
+MAX_MARKERS_PER_REQUEST: Final = 1000
 
 
 class _Entry(NamedTuple):
@@ -48,7 +48,7 @@ class MarkerQueue(BrokerQueue[_Entry]):
             if entry.pending.done:
                 continue
             is_first = markers.setdefault(entry.marker.producer_id, entry.marker) == entry.marker
-            (chosen if is_first and len(chosen) < MOST else left).append(entry)
+            (chosen if is_first and len(chosen) < MAX_MARKERS_PER_REQUEST else left).append(entry)
         return chosen, left
 
     def request(self, entries: list[_Entry]) -> "tuple[int, int, Message]":

@@ -24,7 +24,7 @@ from pykbroker.record.batch import (
 )
 from pykbroker.record.builder import NO_TIMESTAMP, empty_batch
 from pykbroker.record.compression import compress
-from pykbroker.record.reader import LARGEST_RECORD, check_sizes, decompress_records
+from pykbroker.record.reader import MAX_RECORD_BYTES, check_sizes, decompress_records
 from pykbroker.record.varints import wrap_int64
 
 _KEPT_BITS = CODEC_MASK | LOG_APPEND_TIME_BIT | TRANSACTIONAL_BIT | CONTROL_BIT
@@ -110,7 +110,7 @@ def has_tombstone(spans: Sequence[Span]) -> bool:
     return any(not has_value for _, _, _, _, _, _, has_value in spans)
 
 
-def records_of(data: Buffer, header: BatchHeader, largest: int = LARGEST_RECORD) -> bytes:
+def records_of(data: Buffer, header: BatchHeader, largest: int = MAX_RECORD_BYTES) -> bytes:
     """The decompressed records. Raises Undecompressable, TooLargeDecompressed, InvalidRecord for one over `largest`."""
     if header.record_count == 0:
         return b""

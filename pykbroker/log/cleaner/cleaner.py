@@ -40,7 +40,7 @@ from pykbroker.record.batch import (
     parse_header,
 )
 from pykbroker.record.damage import CorruptBatch
-from pykbroker.record.reader import LARGEST_RECORD, Record
+from pykbroker.record.reader import MAX_RECORD_BYTES, Record
 from pykbroker.system.paths import native
 
 
@@ -104,7 +104,7 @@ class Cleaner:
         io_buffer_size: int,
         pace: Callable[[int], None],
         largest_segment: int,
-        largest_record: int = LARGEST_RECORD,
+        largest_record: int = MAX_RECORD_BYTES,
     ) -> None:
         """`largest_record`: a compressed one that has more bytes fails the cleaning."""
         self.stats = CleanerStats()

@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 
 logger = getLogger(__name__)
 # Seconds after which a resting thread looks whether it still has to: the rate may have changed, or the log be gone.
-LONGEST_REST = 0.5
+MAX_PAUSE_SECONDS = 0.5
 
 
 class CleanerLoop:
@@ -141,8 +141,8 @@ class CleanerLoop:
         def pace(count: int) -> None:
             rest = throttler.rest_after(count)
             rate = throttler.rate
-            while rest > 0 and throttler.rate == rate and not stop.wait(min(rest, LONGEST_REST)):
-                rest -= LONGEST_REST
+            while rest > 0 and throttler.rate == rate and not stop.wait(min(rest, MAX_PAUSE_SECONDS)):
+                rest -= MAX_PAUSE_SECONDS
             if stop.is_set() or state.generation != generation:
                 raise CleaningAborted
 

@@ -27,7 +27,7 @@ from pykbroker.system.paths import native
 logger = getLogger(__name__)
 MEGABYTE = 1024 * 1024
 # A map beyond this is more than Kafka uses for one thread.
-LARGEST_MAP = 2**31 - 1
+MAX_OFFSET_MAP_BYTES = 2**31 - 1
 
 # Jobs out, their results in.
 Steps = Generator[Callable[[], Any], Any, None]
@@ -65,7 +65,7 @@ class Cleaning:
         self._log = found.log
         self._found = found
         self._generation = found.log.cleaning.generation
-        memory = min(config.log_cleaner_dedupe_buffer_size // config.log_cleaner_threads, LARGEST_MAP)
+        memory = min(config.log_cleaner_dedupe_buffer_size // config.log_cleaner_threads, MAX_OFFSET_MAP_BYTES)
         most_keys = found.first_uncleanable - found.first_dirty
         self._cleaner = Cleaner(
             found.log.files,

@@ -13,7 +13,7 @@ from typing import NamedTuple
 from pykbroker import system
 from pykbroker.errors import KafkaError
 from pykbroker.ids import TopicPartition, Uuid
-from pykbroker.log.directory.trouble import reason
+from pykbroker.log.directory.failures import reason
 from pykbroker.log.files import Files
 from pykbroker.system.paths import native
 

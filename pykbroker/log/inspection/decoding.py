@@ -5,7 +5,7 @@ from collections.abc import Callable
 
 from pykbroker.capture.redaction import redacted_json
 from pykbroker.errors import KafkaError, MalformedFrame
-from pykbroker.log.inspection.row import Row
+from pykbroker.log.inspection.output_line import Row
 from pykbroker.protocol.coordinator_records import UnknownRecordType, parse_key, parse_value
 from pykbroker.protocol.json_form import to_json
 from pykbroker.protocol.metadata_records import parse_record

@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from pykbroker.errors import KafkaError, MalformedFrame
 from pykbroker.log.inspection.batches import BadBytes, ByteFile, FoundBatch, scan
 from pykbroker.log.inspection.decoding import decode_control, decoder_of, told
-from pykbroker.log.inspection.row import DumpOptions, Row, damage
+from pykbroker.log.inspection.output_line import DumpOptions, Row, damage
 from pykbroker.record.compression import Codec
 from pykbroker.record.legacy import parse_message
 from pykbroker.record.reader import Record, iterate_records

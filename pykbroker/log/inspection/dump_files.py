@@ -9,8 +9,8 @@ from pykbroker.log.inspection.index_files import (
     read_transaction_index,
 )
 from pykbroker.log.inspection.kinds import Kind
+from pykbroker.log.inspection.output_line import DumpOptions, Row, damage
 from pykbroker.log.inspection.report import Flaw
-from pykbroker.log.inspection.row import DumpOptions, Row, damage
 from pykbroker.log.inspection.snapshot_file import read_entries
 from pykbroker.log.inspection.text_files import (
     FlawedFile,

@@ -6,7 +6,7 @@ from pykbroker.log.files import Files
 from pykbroker.log.inspection.dump_batches import dump_batches
 from pykbroker.log.inspection.dump_files import dump_file
 from pykbroker.log.inspection.kinds import Kind, Recognised
-from pykbroker.log.inspection.row import DumpOptions, Row, damage
+from pykbroker.log.inspection.output_line import DumpOptions, Row, damage
 from pykbroker.log.inspection.text_files import FlawedFile
 from pykbroker.raft.inspection.quorum_file import read_quorum_state
 

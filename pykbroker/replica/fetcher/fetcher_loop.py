@@ -8,7 +8,7 @@ import trio
 
 from pykbroker.errors import MalformedFrame, NodeUnreachable
 from pykbroker.ids import Endpoint
-from pykbroker.protocol.lookup import response_class
+from pykbroker.protocol.message_classes import response_class
 from pykbroker.replica.fetcher.fetcher import Asked, Fetcher
 
 if TYPE_CHECKING:

@@ -29,13 +29,13 @@ if TYPE_CHECKING:
 
 BROKER_DEFAULT: Final = -1
 TIMEOUT_SECONDS: Final = 30.0
-MOST_AT_ONCE: Final = 1 << 20  # bytes of a log that copies are made from
+MAX_READ_BYTES: Final = 1 << 20  # bytes of a log that copies are made from
 CONFIGS: Final = {"errors.deadletterqueue.group.enable": "true", "message.timestamp.type": "CreateTime"}
 
 
 def dead_letter_queue(broker: "Services") -> DeadLetterQueue:
     def read(tp: TopicPartition, offset: int) -> bytes:
-        return broker.replicas.read_for_load(tp, offset, MOST_AT_ONCE)
+        return broker.replicas.read_for_load(tp, offset, MAX_READ_BYTES)
 
     return DeadLetterQueue(QueueTopics(broker), read, broker.clock)
 

@@ -23,8 +23,8 @@ LOG = logging.getLogger("pykbroker.share")
 
 ATTEMPTS: Final = 5
 # Seconds. The first pause is twice the least.
-LEAST_BACKOFF: Final = 1.0
-MOST_BACKOFF: Final = 30.0
+MIN_BACKOFF_SECONDS: Final = 1.0
+MAX_BACKOFF_SECONDS: Final = 30.0
 JITTER: Final = 0.2
 # These pass by themselves, or when the metadata are newer.
 _PASSING: Final = frozenset(
@@ -164,8 +164,8 @@ class DeadLetterQueue:
         if errand.failures >= ATTEMPTS or error.code not in _PASSING:
             self._give_up(errand, error)
             return
-        backoff = LEAST_BACKOFF * 2**errand.failures * self._random.uniform(1 - JITTER, 1 + JITTER)
-        errand.due = self._clock.monotonic() + min(backoff, MOST_BACKOFF)
+        backoff = MIN_BACKOFF_SECONDS * 2**errand.failures * self._random.uniform(1 - JITTER, 1 + JITTER)
+        errand.due = self._clock.monotonic() + min(backoff, MAX_BACKOFF_SECONDS)
         self._resting.append(errand)
 
     def _give_up(self, errand: _Errand, error: KafkaError) -> None:

@@ -5,7 +5,7 @@ from typing import Any
 from pykbroker.errors import MalformedFrame
 from pykbroker.protocol.apis import API_TABLE
 from pykbroker.protocol.json_form import from_json, to_json
-from pykbroker.protocol.lookup import response_class
+from pykbroker.protocol.message_classes import response_class
 from pykbroker.protocol.schema import MessageSchema, schemas
 from pykbroker.testing.faults.exchange import Exchange
 from pykbroker.testing.faults.rules import Match, Rule, Serve

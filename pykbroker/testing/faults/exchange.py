@@ -9,7 +9,7 @@ from pykbroker.errors import KafkaError, MalformedFrame
 from pykbroker.protocol.apis import API_TABLE, ApiKey
 from pykbroker.protocol.fast_fetch_request import decode_fetch_request
 from pykbroker.protocol.headers import RequestHeader, decode_response_header
-from pykbroker.protocol.lookup import error_of, request_class, response_class
+from pykbroker.protocol.message_classes import error_of, request_class, response_class
 from pykbroker.share.share_session import SessionKey
 from pykbroker.testing.faults.rows import ANYWHERE, Place, Rows
 from pykbroker.testing.inside.node import Node

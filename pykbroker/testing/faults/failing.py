@@ -7,7 +7,7 @@ from pykbroker.errors import KafkaError
 from pykbroker.handlers.errors import error_response
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.error_codes import ErrorCode
-from pykbroker.protocol.lookup import response_class
+from pykbroker.protocol.message_classes import response_class
 from pykbroker.protocol.messages.describe_log_dirs import DescribeLogDirsResponse, DescribeLogDirsResult
 from pykbroker.share.share_session import SessionKey, SessionRow
 from pykbroker.testing.faults.exchange import Exchange

@@ -12,7 +12,7 @@ from pykbroker.network.file_region import read_region
 from pykbroker.protocol.apis import API_TABLE
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.headers import decode_response_header, encode_request_header
-from pykbroker.protocol.lookup import response_class
+from pykbroker.protocol.message_classes import response_class
 from pykbroker.request import NODE
 
 if TYPE_CHECKING:

@@ -7,7 +7,7 @@ from pykbroker.dispatch import Answer, Session
 from pykbroker.errors import KafkaError, MalformedFrame
 from pykbroker.protocol.apis import API_TABLE, ApiKey
 from pykbroker.protocol.headers import decode_request_header, decode_response_header
-from pykbroker.protocol.lookup import request_class, response_class
+from pykbroker.protocol.message_classes import request_class, response_class
 from pykbroker.why.wire import abridged
 
 _PRODUCE = int(ApiKey.PRODUCE)

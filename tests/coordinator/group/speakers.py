@@ -19,8 +19,8 @@ from pykbroker.metadata.features import GROUP_VERSION, STREAMS_VERSION
 from pykbroker.metadata.image import GROUP_RESOURCE, ConfigsImage, FeaturesImage, MetadataImage
 from pykbroker.metadata.topics import PartitionImage, TopicImage, TopicsImage
 from pykbroker.protocol.apis import API_TABLE
-from pykbroker.protocol.lookup import request_class, response_class
 from pykbroker.protocol.message import Message, Struct
+from pykbroker.protocol.message_classes import request_class, response_class
 from pykbroker.protocol.messages.describe_configs import DescribeConfigsRequest, DescribeConfigsResource
 from pykbroker.protocol.messages.incremental_alter_configs import (
     AlterableConfig,

@@ -11,7 +11,7 @@ from pykbroker.coordinator.share.share_state_queue import ShareStateQueue
 from pykbroker.coordinator.share.share_state_router import ShareStateRouter
 from pykbroker.errors import KafkaError
 from pykbroker.protocol.error_codes import ErrorCode as E
-from pykbroker.protocol.lookup import response_class
+from pykbroker.protocol.message_classes import response_class
 from pykbroker.protocol.messages import delete_share_group_state as deleting
 from pykbroker.protocol.messages import initialize_share_group_state as initializing
 from pykbroker.protocol.messages import read_share_group_state as reading

@@ -12,7 +12,7 @@ from typing import Any
 
 import pytest
 
-from pykbroker.coordinator.share.refused import Refused
+from pykbroker.coordinator.share.errors import Refused
 from pykbroker.coordinator.share.share_partition_key import SharePartitionKey
 from pykbroker.protocol.error_codes import ErrorCode as E
 from pykbroker.protocol.messages.initialize_share_group_state import PartitionData as InitializePartition

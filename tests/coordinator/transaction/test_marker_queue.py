@@ -6,7 +6,7 @@ import pytest
 
 from pykbroker.coordinator.broker_queue import BrokerRequest
 from pykbroker.coordinator.shard import Marker
-from pykbroker.coordinator.transaction.marker_queue import MOST, MarkerQueue
+from pykbroker.coordinator.transaction.marker_queue import MAX_MARKERS_PER_REQUEST, MarkerQueue
 from pykbroker.errors import KafkaError
 from pykbroker.ids import TopicPartition
 from pykbroker.pending import Pending
@@ -148,9 +148,9 @@ def test_what_nobody_waits_for_is_not_sent() -> None:
 @pytest.mark.parametrize("more", [0, 1])
 def test_a_request_has_its_bounds(more: int) -> None:
     queue = MarkerQueue()
-    for index in range(MOST + more):
+    for index in range(MAX_MARKERS_PER_REQUEST + more):
         queue.write(2, TopicPartition("t", index), COMMIT)
     request, message = only(queue)
-    assert len(message.markers[0].topics[0].partition_indexes) == MOST
+    assert len(message.markers[0].topics[0].partition_indexes) == MAX_MARKERS_PER_REQUEST
     request.on_failure(KafkaError(E.NETWORK_EXCEPTION))
     assert len(queue.next_requests()) == more

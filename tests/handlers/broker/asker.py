@@ -18,8 +18,8 @@ from pykbroker.ids import ZERO_UUID, Uuid
 from pykbroker.metered_request import MeteredRequest
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.headers import decode_response_header, encode_request_header
-from pykbroker.protocol.lookup import response_class
 from pykbroker.protocol.message import Message
+from pykbroker.protocol.message_classes import response_class
 from pykbroker.protocol.messages.fetch import FetchPartition, FetchRequest, FetchTopic, ForgottenTopic
 from pykbroker.protocol.messages.produce import (
     PartitionProduceData,

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from pykbroker.log.inspection.dump_batches import dump_batches
-from pykbroker.log.inspection.row import DumpOptions, Row
+from pykbroker.log.inspection.output_line import DumpOptions, Row
 from tests.golden_data import golden_lines
 from tests.log.inspection.checking import flip
 from tests.log.logs import NOW, batch

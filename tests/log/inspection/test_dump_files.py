@@ -4,7 +4,7 @@ import pytest
 
 from pykbroker.log.inspection.dump_files import dump_file
 from pykbroker.log.inspection.kinds import Kind
-from pykbroker.log.inspection.row import DumpOptions, Row
+from pykbroker.log.inspection.output_line import DumpOptions, Row
 from tests.log.inspection.test_index_files import aborted, offsets, times
 
 

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from pykbroker.log.inspection.kinds import recognise
-from pykbroker.log.inspection.row import DumpOptions, Row
+from pykbroker.log.inspection.output_line import DumpOptions, Row
 from pykbroker.raft.inspection.dump import dump
 from tests.golden_data import golden_path
 

@@ -3,7 +3,7 @@
 import socket
 
 from pykbroker.protocol.headers import decode_response_header, encode_request_header
-from pykbroker.protocol.lookup import response_class
+from pykbroker.protocol.message_classes import response_class
 from pykbroker.protocol.messages.fetch import FetchPartition, FetchRequest, FetchTopic
 from pykbroker.protocol.messages.produce import PartitionProduceData, ProduceRequest, TopicProduceData
 from pykbroker.record.builder import build_batch

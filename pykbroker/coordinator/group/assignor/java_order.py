@@ -11,7 +11,7 @@ from pykbroker.ids import Uuid
 T = TypeVar("T")
 
 _MASK: Final = 0xFFFFFFFF
-_SMALLEST: Final = 16
+_MIN_CAPACITY: Final = 16
 
 
 def string_hash(text: str) -> int:
@@ -49,7 +49,7 @@ def java_order(keys: Iterable[T], hash_of: Callable[[T], int], table: int) -> li
     return sorted(keys, key=bucket)
 
 
-def grown_table(held: int, table: int = _SMALLEST) -> int:
+def grown_table(held: int, table: int = _MIN_CAPACITY) -> int:
     """Buckets after it has held so many keys; it never shrinks."""
     while held > table * 3 // 4:
         table *= 2

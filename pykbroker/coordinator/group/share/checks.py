@@ -15,11 +15,11 @@ if TYPE_CHECKING:
     from pykbroker.coordinator.group.share.member import ShareMember
     from pykbroker.protocol.messages.share_group_heartbeat import ShareGroupHeartbeatRequest
 
-LONGEST_MEMBER_ID: Final = 36  # UTF-16 code units, as Java counts
+MAX_MEMBER_ID_LENGTH: Final = 36  # UTF-16 code units, as Java counts
 
 
 def is_member_id_valid(member_id: str) -> bool:
-    return 0 < len(member_id.encode("utf-16-be", "surrogatepass")) // 2 <= LONGEST_MEMBER_ID
+    return 0 < len(member_id.encode("utf-16-be", "surrogatepass")) // 2 <= MAX_MEMBER_ID_LENGTH
 
 
 def check_share_heartbeat(request: "ShareGroupHeartbeatRequest") -> None:

@@ -51,7 +51,7 @@ from pykbroker.protocol.error_codes import ErrorCode
 if TYPE_CHECKING:
     from pykbroker.clock import Clock
     from pykbroker.coordinator.group.groups import Groups
-    from pykbroker.coordinator.group.streams.answer import Statuses
+    from pykbroker.coordinator.group.streams.response import Statuses
     from pykbroker.coordinator.timers import Timers
     from pykbroker.metadata.image import MetadataImage
     from pykbroker.protocol.messages.streams_group_heartbeat import (
@@ -108,7 +108,7 @@ class StreamsGroups:
         self, ctx: "RequestContext", request: "StreamsGroupHeartbeatRequest", told: Configured | None = None
     ) -> Outcome[HeartbeatResult]:
         """The request has been checked. `told`: what `configured` has made of its topology. Raises KafkaError."""
-        from pykbroker.coordinator.group.streams.answer import heartbeat_answer, status_rows
+        from pykbroker.coordinator.group.streams.response import heartbeat_answer, status_rows
 
         if request.member_epoch in (LEAVE, LEAVE_STATIC):
             return self._leave(request)

@@ -23,7 +23,7 @@ from pykbroker.coordinator.shard import CoordinatorRecord, Outcome
 if TYPE_CHECKING:
     from pykbroker.clock import Clock
     from pykbroker.coordinator.group.groups import Groups
-    from pykbroker.coordinator.group.streams.answer import Statuses
+    from pykbroker.coordinator.group.streams.response import Statuses
     from pykbroker.coordinator.group.streams.settings import StreamsSettings
     from pykbroker.coordinator.group.streams.timers import StreamsTimers
     from pykbroker.coordinator.timers import Timers

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from pykbroker.capture.escaping import escape_json
 from pykbroker.capture.redaction import HIDDEN, may_quote_secret, redact_field
 from pykbroker.ids import Uuid
-from pykbroker.protocol.lookup import embedded_class, error_of
+from pykbroker.protocol.message_classes import embedded_class, error_of
 from pykbroker.protocol.schema import FieldSchema, schemas
 from pykbroker.record.batch import BatchHeader
 from pykbroker.record.compression import CODEC_NAMES

@@ -5,7 +5,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
 
 from pykbroker.pending import in_thread
-from pykbroker.protocol.lookup import error_of
+from pykbroker.protocol.message_classes import error_of
 from pykbroker.testing.faults.rows import Place, Rows
 from pykbroker.web.api.wire import answers
 from pykbroker.why import words

@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 from pykbroker.errors import KafkaError
+from pykbroker.log.directory.failures import reason
 from pykbroker.log.directory.log_dir import LogDirError, explained
-from pykbroker.log.directory.trouble import reason
 from pykbroker.protocol.error_codes import ErrorCode
 
 ELSEWHERE = "choose another with --data-dir or log.dirs="

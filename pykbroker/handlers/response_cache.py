@@ -14,9 +14,9 @@ An answer that had to be waited for is not kept.
 
 from typing import Final
 
-LARGEST_QUESTION: Final = 1024  # bytes
-_LARGEST: Final = 64 * 1024  # bytes of an answer
-_MOST: Final = 1024 * 1024  # bytes of all questions and answers of one API
+MAX_CACHED_REQUEST_BYTES: Final = 1024  # bytes
+_MAX_RESPONSE_BYTES: Final = 64 * 1024  # bytes of an answer
+_MAX_CACHE_BYTES: Final = 1024 * 1024  # bytes of all questions and answers of one API
 _LASTS: Final = 1.0  # seconds; what else may change, as the addresses of this machine, shows that soon
 
 
@@ -44,10 +44,10 @@ class PreparedAnswers:
 
     def keep(self, question: object, answer: bytearray) -> None:
         """For the basis that find() was told last."""
-        if len(answer) > _LARGEST:
+        if len(answer) > _MAX_RESPONSE_BYTES:
             return
-        self._size += len(answer) + LARGEST_QUESTION
-        if self._size > _MOST:
+        self._size += len(answer) + MAX_CACHED_REQUEST_BYTES
+        if self._size > _MAX_CACHE_BYTES:
             self._answers.clear()
-            self._size = len(answer) + LARGEST_QUESTION
+            self._size = len(answer) + MAX_CACHED_REQUEST_BYTES
         self._answers[question] = answer[:]

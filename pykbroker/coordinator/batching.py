@@ -26,7 +26,7 @@ from pykbroker.protocol.error_codes import ErrorCode
 
 S = TypeVar("S", bound=Shard)
 # Bytes of records that do not wait for more: half of what a log takes by default.
-MOST: Final = 1 << 19
+MAX_BATCH_BYTES: Final = 1 << 19
 MANY = 500  # operations that are written in some milliseconds
 
 Frames = list[Any]  # (key, value, 0) of each record of an operation, encoded
@@ -70,7 +70,7 @@ class GatheringContext(CoordinatorContext[S]):
             self._due = self._clock.monotonic() + self._settings.linger
         self._gathered.append(frames)
         self._size += _size(frames)
-        if self._size > MOST or len(self._gathered) >= MANY:
+        if self._size > MAX_BATCH_BYTES or len(self._gathered) >= MANY:
             self._due = -inf
         if outcome.replay:
             self._replay_appended(base, outcome)
@@ -85,7 +85,7 @@ class GatheringContext(CoordinatorContext[S]):
             frames = [(*frame(key, value, version), 0) for key, value, version in outcome.records]
         except ValueError:
             return None
-        return frames if _size(frames) <= MOST else None
+        return frames if _size(frames) <= MAX_BATCH_BYTES else None
 
     def _append_alone(self, outcome: Outcome[Any]) -> None:
         """Behind what was gathered. Raises KafkaError."""

@@ -1,6 +1,6 @@
 """Prepared answers: the same bytes for the same question, as long as what they hang on stays the same."""
 
-from pykbroker.handlers.prepared_answers import PreparedAnswers
+from pykbroker.handlers.response_cache import PreparedAnswers
 
 
 def test_an_answer_is_found_again_and_is_the_askers_own() -> None:

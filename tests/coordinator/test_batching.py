@@ -7,9 +7,9 @@ import pytest
 import trio
 
 from pykbroker.config.broker_config import BrokerConfig
-from pykbroker.coordinator import gathering
+from pykbroker.coordinator import batching
+from pykbroker.coordinator.batching import GatheringContext
 from pykbroker.coordinator.context import Settings
-from pykbroker.coordinator.gathering import GatheringContext
 from pykbroker.coordinator.group.group_shard import GroupShard
 from pykbroker.coordinator.runtime_loop import CoordinatorRuntime
 from pykbroker.errors import KafkaError
@@ -81,7 +81,7 @@ def test_a_group_forms_with_it() -> None:
 
 
 def test_much_does_not_wait(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(gathering, "MOST", 200)
+    monkeypatch.setattr(batching, "MAX_BATCH_BYTES", 200)
     play = GatheringPlay()
     for number in range(9):
         play << commit("x", number)

@@ -4,7 +4,7 @@ import logging
 
 import pytest
 
-from pykbroker.network.unread_answers import UnreadAnswers
+from pykbroker.network.unread_responses import UnreadAnswers
 
 
 class Reader:

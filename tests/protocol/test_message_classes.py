@@ -8,7 +8,7 @@ import pytest
 from pykbroker.protocol.apis import API_TABLE, ApiKey
 from pykbroker.protocol.embedded.voters import VotersRecord
 from pykbroker.protocol.error_codes import ErrorCode
-from pykbroker.protocol.lookup import (
+from pykbroker.protocol.message_classes import (
     embedded_class,
     error_of,
     message_class,
@@ -51,7 +51,7 @@ def test_unknown_keys() -> None:
 def test_looking_up_imports_one_message_and_nothing_heavy() -> None:
     """Start-up budget: in a fresh interpreter."""
     code = (
-        "import sys; from pykbroker.protocol.lookup import request_class; request_class(12);"
+        "import sys; from pykbroker.protocol.message_classes import request_class; request_class(12);"
         "names = [n for n in sys.modules if n.startswith('pykbroker.protocol.')];"
         "print(*sorted(n.removeprefix('pykbroker.protocol.') for n in names));"
         "print(*[n for n in ('dataclasses', 'asyncio', 'inspect', 'json', 'ssl', 'trio') if n in sys.modules])"

@@ -40,14 +40,19 @@ def advertised_listeners(config: "BrokerConfig") -> dict[str, tuple[str, int]] |
     if config.advertised_listeners is None:
         return None
     controllers = controller_listener_names(config)
-    advertised = _endpoints("advertised.listeners", config.advertised_listeners, security_protocols(config))
+    advertised = advertised_endpoints(config)
     return {e.listener: (e.host, e.port) for e in advertised if e.host and e.listener not in controllers}
+
+
+def advertised_endpoints(config: "BrokerConfig") -> list[Endpoint]:
+    """Returns all entries of advertised.listeners, as they are written. Raises ConfigError."""
+    return _endpoints("advertised.listeners", config.advertised_listeners or (), security_protocols(config))
 
 
 def advertised_controllers(config: "BrokerConfig") -> dict[str, tuple[str, int]]:
     """Host and port to tell other nodes, by listener of the controller, as far as advertised.listeners says."""
     controllers = controller_listener_names(config)
-    told = _endpoints("advertised.listeners", config.advertised_listeners or (), security_protocols(config))
+    told = advertised_endpoints(config)
     return {e.listener: (e.host, e.port) for e in told if e.host and e.listener in controllers}
 
 
@@ -62,7 +67,7 @@ def advertised_controller_listener(config: "BrokerConfig") -> Endpoint | None:
     (KafkaConfig.effectiveAdvertisedControllerListeners) Raises ConfigError.
     """
     name = next((name.upper() for name in config.controller_listener_names), None)
-    told = _endpoints("advertised.listeners", config.advertised_listeners or (), security_protocols(config))
+    told = advertised_endpoints(config)
     found = next((endpoint for endpoint in (*told, *listeners(config)) if endpoint.listener == name), None)
     return found._replace(host="") if found is not None and found.host == "0.0.0.0" else found
 
@@ -71,7 +76,7 @@ def advertised_names(config: "BrokerConfig") -> list[str]:
     """The listeners that clients are told of. Raises ConfigError."""
     if config.advertised_listeners is None:
         return [endpoint.listener for endpoint in client_listeners(config)]
-    endpoints = _endpoints("advertised.listeners", config.advertised_listeners, security_protocols(config))
+    endpoints = advertised_endpoints(config)
     controllers = controller_listener_names(config)
     return [endpoint.listener for endpoint in endpoints if endpoint.listener not in controllers]
 

@@ -1,7 +1,7 @@
 """What Metadata and its kin tell of brokers and replicas (KRaftMetadataCache)."""
 
-import random
 from collections.abc import Iterable, Sequence
+from random import Random
 from typing import Final, NamedTuple
 
 from pykbroker.errors import KafkaError
@@ -12,6 +12,7 @@ from pykbroker.request import RequestContext
 from pykbroker.services import Services
 
 Endpoint = tuple[int, str, int, str | None]  # node id, host, port, rack
+_RANDOM: Final = Random()  # the global generator belongs to the test that runs the broker
 
 
 class Node(NamedTuple):
@@ -57,7 +58,7 @@ def endpoints(broker: Services, ctx: RequestContext, leaders: Iterable[int]) -> 
 def any_alive_broker(image: MetadataImage) -> int:
     """Told as the controller: every broker forwards to the real one, which clients cannot reach. -1 without any."""
     alive = [registration.id for registration in image.brokers.values() if not registration.fenced]
-    return random.choice(alive) if alive else -1
+    return _RANDOM.choice(alive) if alive else -1
 
 
 def leader_of(ctx: RequestContext, image: MetadataImage, partition: PartitionImage) -> int:

@@ -4,7 +4,7 @@ import os
 from collections.abc import Callable, Iterable, Iterator
 from itertools import chain
 from logging import getLogger
-from random import randrange
+from random import Random
 from struct import Struct
 from typing import NamedTuple
 
@@ -33,6 +33,7 @@ from pykbroker.system import is_cached
 from pykbroker.system.paths import native
 
 logger = getLogger(__name__)
+_RANDOM = Random()  # the global generator belongs to the test that runs the broker
 INT32_MAX = 0x7FFFFFFF
 _SUFFIXES = (".log", ".index", ".timeindex", ".txnindex")
 DELETED_SUFFIX = ".deleted"
@@ -104,7 +105,7 @@ class LogSegment:
         self.base_offset = base_offset
         self.config = config
         self.created_ms = now_ms
-        self.jitter_ms = randrange(min(config.segment_jitter_ms, config.segment_ms) or 1)
+        self.jitter_ms = _RANDOM.randrange(min(config.segment_jitter_ms, config.segment_ms) or 1)
         self.size = size
         stem = segment_path(directory, base_offset, "")
         self.offset_index = OffsetIndex(files, f"{stem}.index", base_offset, config.segment_index_bytes)

@@ -7,6 +7,7 @@ may be held before a frame is whole), response_writer and file_region (answers �
 connection_limits and sweep (who may come, who must go; address_quotas: how often).
 
 node_channel is the other side: our requests to other nodes, each answered before the next; node_security says how this
-node proves itself there. Imports layers 0–3 and the types of request.py and services.py only.
+node proves itself there. open_sockets lists the sockets of both sides.
+Imports layers 0–3 and the types of request.py and services.py only.
 Kafka: kafka.network.SocketServer, org.apache.kafka.common.network; KIP-72, KIP-402, KIP-612.
 """

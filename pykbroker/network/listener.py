@@ -13,6 +13,7 @@ from pykbroker import system
 from pykbroker.log.descriptors import SHORTAGE, first_spare, make_room
 from pykbroker.network.connection import Connection, Session, SharedState
 from pykbroker.network.connection_limits import ConnectionLimits
+from pykbroker.network.open_sockets import OPEN_SOCKETS
 from pykbroker.network.transport import PlainTransport, Transport
 from pykbroker.observability.repeats import once
 from pykbroker.system import ports
@@ -168,6 +169,7 @@ class Listener:
                 if error.errno in _OUT_OF_RESOURCES or error.errno == errno.EBADF:
                     raise
                 continue  # the client has gone before it was accepted
+            OPEN_SOCKETS.add(client)
             if system.SOCKETS_ARE_FILES and client.fileno() >= first_spare(2) and not make_room(first_spare(2)):
                 client.close()
                 raise OSError(errno.EMFILE, os.strerror(errno.EMFILE))
@@ -258,6 +260,7 @@ def _listen(family: int, host: str, port: int, backlog: int) -> socket.socket:
     if ports.LENDS_PORTS and port and _is_answered(family, host, port):
         raise OSError(errno.EADDRINUSE, os.strerror(errno.EADDRINUSE))
     listening = socket.socket(family, socket.SOCK_STREAM)
+    OPEN_SOCKETS.add(listening)
     try:
         listening.setblocking(False)
         listening.setsockopt(socket.SOL_SOCKET, system.ALONE_ON_A_PORT, 1)

@@ -386,6 +386,7 @@ class Broker:
         self._shared.open_directories(opened)
         if self.authorizer is not None:
             self._shared.publisher.subscribe(self.authorizer)
+        self._shared.publisher.subscribe(self.why)
         self._shared.publisher.subscribe(self.dynamic_config)
         self._source = metadata_source(self._shared)
         self._source.open(opened)
@@ -537,6 +538,10 @@ class Broker:
         self.logs.cordon(self.config.cordoned_log_dirs)
         if self._lifecycle is not None and self.logs.cordoned_directory_ids != before:
             self._lifecycle.directories_changed()
+
+    @property
+    def bound_endpoints(self) -> list[Endpoint]:
+        return [bound.endpoint for bound in self._bound]
 
     def _first_address(self) -> tuple[str, int]:
         """For people on this machine."""

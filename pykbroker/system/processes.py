@@ -4,7 +4,8 @@ import errno
 import os
 import socket
 import sys
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
+from contextlib import suppress
 from typing import Any
 
 if sys.platform == "win32":
@@ -62,6 +63,17 @@ else:
     def create_private(path: str) -> int:
         """A descriptor for writing a new file that other users cannot open. Raises OSError."""
         return os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
+
+
+def descriptors_below(folders: Iterable[str]) -> list[int]:
+    """Returns this process's descriptors of files in these folders, also of deleted ones. Only Linux reports any."""
+    prefixes = tuple(os.path.join(os.path.realpath(folder), "") for folder in folders)
+    descriptors = []
+    for number in os.listdir("/proc/self/fd") if os.path.isdir("/proc/self/fd") else ():
+        with suppress(FileNotFoundError):  # the descriptor that listdir() itself used
+            if os.readlink(f"/proc/self/fd/{number}").startswith(prefixes):
+                descriptors.append(int(number))
+    return descriptors
 
 
 def has_linux_ways() -> bool:

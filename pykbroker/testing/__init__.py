@@ -6,6 +6,7 @@ HTTP port serves the same ones. A new ability is an `@operation`, a method, and 
 kafka_broker, options   KafkaBroker and its arguments
 face/, aio              its methods, and how they become awaitable
 link                    how a method reaches the kit: thread_link with loop_thread, or process_link
+forks, monkey_patching  what keeps a kit working when the test forks, or uses gevent or eventlet
 remote/                 operations as JSON, for process_link and HTTP
 inside/, assembly       the kit on the loop: brokers, topics, groups, waits, the report
 faults/                 the list of requests, and rules that break them
@@ -14,6 +15,7 @@ versions/               the answers of older releases
 plugin, own_address     the fixtures of pytest, and an address that is known before the broker is there
 record                  Record, and what becomes of a value that a test writes
 tables, saved_topic     files that fill a topic
+batches                 new records as batches, compressed if needed
 
 All of it is imported when it is first used: pytest loads the plugin in every run.
 """
@@ -49,6 +51,8 @@ def __getattr__(name: str) -> Any:
     from importlib import import_module
 
     if name in _PLACES:
+        if name != "kafka_fixture":
+            import_module("pykbroker.testing.monkey_patching").import_trio()
         return getattr(import_module(f"pykbroker.{_PLACES[name]}"), name)
     if name.isupper() and name in import_module("pykbroker.protocol.error_codes").ErrorCode.__members__:
         return name

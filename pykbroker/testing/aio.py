@@ -1,7 +1,9 @@
 """Methods that wait, made awaitable on asyncio and Trio: each has one implementation, which then waits in a thread."""
 
+import threading
 from collections.abc import Callable, Coroutine
 from concurrent.futures import Future
+from contextvars import ContextVar
 from functools import partial, wraps
 from typing import Any, Concatenate, ParamSpec, TypeVar
 
@@ -9,10 +11,13 @@ import outcome
 import trio
 
 from pykbroker.testing.loop_thread import running_loop
+from pykbroker.testing.monkey_patching import patching_library
 
 P = ParamSpec("P")
 T = TypeVar("T")
 S = TypeVar("S")
+# A greenlet sees the asyncio loop of its thread, but a worker's wait does not block that loop.
+IS_WORKER = ContextVar("IS_WORKER", default=False)
 
 
 class AsyncFace:
@@ -48,6 +53,13 @@ async def _in_thread(work: Callable[[], T]) -> T:
         except BaseException as error:  # whoever has asked gets it
             done.set_exception(error)
 
+    def in_greenlet() -> None:
+        IS_WORKER.set(True)
+        deliver(outcome.capture(work))
+
     # Not asyncio's own threads, which are few: those who wait here would keep them from the program under test.
-    trio.lowlevel.start_thread_soon(work, deliver)
+    if patching_library():  # Trio's thread cache may mix patched threads with original locks
+        threading.Thread(target=in_greenlet, daemon=True).start()
+    else:
+        trio.lowlevel.start_thread_soon(work, deliver)
     return await asyncio.wrap_future(done)

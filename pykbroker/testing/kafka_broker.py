@@ -1,6 +1,6 @@
 """KafkaBroker: a real broker, and what tests ask of it."""
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from typing import Any, Self
 
 from pykbroker.testing.aio import awaitable
@@ -12,7 +12,8 @@ from pykbroker.testing.face.timing import AsyncTiming, Timing
 from pykbroker.testing.face.waiting import AsyncWaiting, Waiting
 from pykbroker.testing.inside import client_settings
 from pykbroker.testing.link import Link
-from pykbroker.testing.options import Options, as_texts
+from pykbroker.testing.monkey_patching import patching_library
+from pykbroker.testing.options import Options, as_texts, as_topics
 from pykbroker.testing.thread_link import ThreadLink
 
 
@@ -25,6 +26,7 @@ class KafkaBroker(Brokers, Looking, Filling, Waiting, Breaking, Timing):
         settings: Mapping[str, object] | None = None,
         users: Mapping[str, str] | None = None,
         tls: bool = False,
+        topics: Iterable[str] | Mapping[str, int] | None = None,
         version: str | None = None,
         brokers: int = 1,
         port: int = 0,
@@ -34,12 +36,15 @@ class KafkaBroker(Brokers, Looking, Filling, Waiting, Breaking, Timing):
         """`settings`: by Kafka's names. `users`: passwords by name; under an authorizer the first may do everything.
 
         `tls`: with a certificate of its own. `version`: the release of Kafka to answer as, such as "3.6".
-        `port` 0: a free one. `process`: in a process of its own, not in a thread of this one."""
+        `topics`: topics to create at the start, as names or as partitions by name. `port` 0: a free one.
+        `process`: in a process of its own, not in a thread of this one; always so under gevent and eventlet."""
         self._has_own_process = process
-        self._options = Options(as_texts(settings), dict(users or {}), tls, version, brokers, port, host)
+        self._options = Options(
+            as_texts(settings), dict(users or {}), tls, version, brokers, port, host, as_topics(topics)
+        )
 
     def _open(self) -> Link:
-        if self._has_own_process:
+        if self._has_own_process or patching_library():
             from pykbroker.testing.process_link import ProcessLink
 
             return ProcessLink(self._options)
@@ -53,22 +58,37 @@ class KafkaBroker(Brokers, Looking, Filling, Waiting, Breaking, Timing):
 
     @property
     def bootstrap_servers(self) -> str:
-        return self._running.bootstrap_servers()
+        """The addresses of all brokers on the first listener."""
+        return next(iter(self.listeners.values()))
 
-    def client_config(self, user: str | None = None) -> dict[str, Any]:
-        """Settings of confluent-kafka's clients. `user`: who logs in, by default the first of `users`."""
-        return self._call(client_settings.client_config, user)
+    @property
+    def listeners(self) -> dict[str, str]:
+        """The bootstrap servers of each listener, by its name."""
+        return self._running.listeners()
 
-    def client_kwargs(self, user: str | None = None) -> dict[str, Any]:
-        """Arguments of kafka-python's and aiokafka's clients. `user`: who logs in, by default the first of `users`."""
-        settings = self._call(client_settings.client_kwargs, user)
+    def client_config(self, user: str | None = None, listener: str | None = None) -> dict[str, Any]:
+        """Returns settings for confluent-kafka's clients.
+
+        `user`: one of `users`, by default the first; with mutual TLS, any name for the client's certificate.
+        `listener`: by default the first one, or the first that can authenticate `user`."""
+        return self._call(client_settings.client_config, user, listener)
+
+    def client_kwargs(self, user: str | None = None, listener: str | None = None) -> dict[str, Any]:
+        """Returns arguments for kafka-python's and aiokafka's clients. The parameters are those of client_config()."""
+        settings = self._call(client_settings.client_kwargs, user, listener)
         if settings["security_protocol"] == "PLAINTEXT":  # the default, and no argument of FastStream
             del settings["security_protocol"]
         if authority := settings.pop("ssl_cafile", None):  # aiokafka takes no file
             import ssl
 
-            settings["ssl_context"] = ssl.create_default_context(cafile=authority)
+            settings["ssl_context"] = context = ssl.create_default_context(cafile=authority)
+            if "ssl_certfile" in settings:
+                context.load_cert_chain(settings.pop("ssl_certfile"), settings.pop("ssl_keyfile"))
         return settings
+
+    def client_certificate(self, name: str) -> client_settings.ClientCertificate:
+        """Returns a client certificate with the subject CN=`name`, signed by the CA of `tls=True`."""
+        return self._call(client_settings.client_certificate, name)
 
     @property
     def aio(self) -> "AsyncKafkaBroker":
@@ -82,6 +102,7 @@ class AsyncKafkaBroker(AsyncBrokers, AsyncLooking, AsyncFilling, AsyncWaiting, A
     _waiting: KafkaBroker
     client_config = awaitable(KafkaBroker.client_config)
     client_kwargs = awaitable(KafkaBroker.client_kwargs)
+    client_certificate = awaitable(KafkaBroker.client_certificate)
 
     async def __aenter__(self) -> Self:
         await self.start()
@@ -92,4 +113,10 @@ class AsyncKafkaBroker(AsyncBrokers, AsyncLooking, AsyncFilling, AsyncWaiting, A
 
     @property
     def bootstrap_servers(self) -> str:
+        """The addresses of all brokers on the first listener."""
         return self._waiting.bootstrap_servers
+
+    @property
+    def listeners(self) -> dict[str, str]:
+        """The bootstrap servers of each listener, by its name."""
+        return self._waiting.listeners

@@ -3,6 +3,7 @@
 from collections.abc import Awaitable, Callable
 from typing import Concatenate, ParamSpec, Protocol, TypeVar
 
+from pykbroker.testing.aio import IS_WORKER
 from pykbroker.testing.inside.kit import Kit
 from pykbroker.testing.loop_thread import running_loop
 
@@ -15,11 +16,11 @@ class Link(Protocol):
     def call(self, operation: Operation[P, T], /, *arguments: P.args, **named: P.kwargs) -> T:
         """Returns or raises what the operation does. Any number of threads may call at once."""
 
-    def bootstrap_servers(self) -> str:
-        """As the operation. Every test needs this and check_brokers(), so a link may have a shorter way."""
+    def listeners(self) -> dict[str, str]:
+        """Returns what the operation does, without a call. Also works in a forked child."""
 
     def check_brokers(self) -> None:
-        """As the operation."""
+        """Raises what the operation does. Does nothing in a forked child."""
 
     def close(self) -> None:
         """Ends the brokers and removes their data."""
@@ -46,6 +47,6 @@ class Face:
     def _wait(self, operation: Operation[P, T], /, *arguments: P.args, **named: P.kwargs) -> T:
         """For operations that wait for a client, which may need the event loop of the caller's thread."""
         __tracebackhide__ = True
-        if loop := running_loop():
+        if (loop := running_loop()) and not IS_WORKER.get():
             raise RuntimeError(f"this wait would hold up the {loop} loop of this thread: await the same method of .aio")
         return self._call(operation, *arguments, **named)

@@ -10,9 +10,12 @@ from typing import Any, TypeVar
 import trio
 
 from pykbroker.config import loggers
+from pykbroker.testing.monkey_patching import Signal
 
 T = TypeVar("T")
 PATIENCE = 5.0  # seconds for worker threads that go on after their task is cancelled
+PAUSE_TIMEOUT = 5.0  # seconds that pause() waits for a busy loop
+PAUSE_WORKERS_TIMEOUT = 1.0  # seconds of these that it waits for the loop's worker threads
 
 
 class LoopThread:
@@ -23,7 +26,7 @@ class LoopThread:
         self._ready: Future[None] = Future()
         self._failure: BaseException | None = None
         self._token: trio.lowlevel.TrioToken
-        self._is_over = threading.Event()
+        self._is_over = Signal()
         self.nursery: trio.Nursery  # for tasks that live as long as the loop; use it in the loop's thread
 
     def start(self) -> None:
@@ -39,6 +42,35 @@ class LoopThread:
         self._is_over.wait()
         if self._failure is not None:
             raise self._ended() from self._failure
+
+    def pause(self) -> Callable[[], None]:
+        """Blocks the loop between two steps, and returns the function that resumes it."""
+        paused, resumed = Signal(), Signal()
+
+        async def block() -> None:
+            try:
+                # A worker may be importing a module, whose lock would stay taken in a forked child.
+                with trio.move_on_after(PAUSE_WORKERS_TIMEOUT):
+                    while trio.to_thread.current_default_thread_limiter().borrowed_tokens:  # noqa: ASYNC110
+                        await trio.sleep(0.001)
+            finally:
+                paused.set()
+            resumed.wait()
+
+        def begin() -> None:
+            if self.nursery.cancel_scope.cancel_called:
+                paused.set()
+            else:
+                self.nursery.start_soon(block)
+
+        try:
+            with suppress(trio.RunFinishedError):
+                self._token.run_sync_soon(begin)
+                paused.wait(PAUSE_TIMEOUT)
+        except BaseException:
+            resumed.set()
+            raise
+        return resumed.set
 
     def _run(self) -> None:
         try:

@@ -1,11 +1,13 @@
 """What a KafkaBroker is made with."""
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from typing import NamedTuple
+
+from pykbroker.config.errors import ConfigError
 
 
 class Options(NamedTuple):
-    """The arguments of KafkaBroker, with all settings as texts."""
+    """The arguments of KafkaBroker, with all settings as texts, and the topics with their partitions or None."""
 
     settings: Mapping[str, str] = {}
     users: Mapping[str, str] = {}
@@ -14,11 +16,28 @@ class Options(NamedTuple):
     brokers: int = 1
     port: int = 0
     host: str = "127.0.0.1"
+    topics: Mapping[str, int | None] = {}
 
 
 def as_texts(settings: Mapping[str, object] | None) -> dict[str, str]:
     """Settings as Kafka's files have them."""
-    return {name: _as_text(value) for name, value in (settings or {}).items()}
+    return {name.strip(): _as_text(value) for name, value in (settings or {}).items()}
+
+
+def as_topics(topics: Iterable[str] | Mapping[str, int | None] | None) -> dict[str, int | None]:
+    """Returns the partitions by topic name; None is the broker's default. Raises ConfigError."""
+    expected = 'give names, such as ["orders"], or names with their partitions, such as {"orders": 3}'
+    if topics is None:
+        return {}
+    if isinstance(topics, str) or not isinstance(topics, Iterable):
+        raise ConfigError(f"topics={topics!r}: {expected}")
+    entries = list(topics.items()) if isinstance(topics, Mapping) else [(name, None) for name in topics]
+    for name, partitions in entries:
+        if not isinstance(name, str):
+            raise ConfigError(f"topics: {name!r} is not a name: {expected}")
+        if partitions is not None and not (type(partitions) is int and 1 <= partitions < 2**31):
+            raise ConfigError(f"topics: {name!r} cannot have {partitions!r} partitions: give a number from 1")
+    return dict(entries)
 
 
 def _as_text(value: object) -> str:

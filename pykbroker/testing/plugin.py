@@ -20,8 +20,8 @@ _ENV = "pykbroker_env"
 _ADDRESS: "pytest.StashKey[OwnAddress]" = pytest.StashKey()
 _RUNNING: "pytest.StashKey[dict[KafkaBroker, str]]" = pytest.StashKey()  # with the names of their fixtures
 _MARKER = (
-    "kafka(settings=None, users=None, tls=False, ...): the broker of the fixture `kafka` is made with these arguments "
-    "of pykbroker.testing.KafkaBroker; without any the marker does nothing"
+    "kafka(settings=None, users=None, tls=False, topics=None, ...): the broker of the fixture `kafka` is made with "
+    "these arguments of pykbroker.testing.KafkaBroker; without any the marker does nothing"
 )
 
 
@@ -100,7 +100,7 @@ def kafka_cluster(request: pytest.FixtureRequest) -> "Generator[KafkaBroker]":
 
 
 def _broker(request: pytest.FixtureRequest, options: Mapping[str, Any]) -> "Generator[KafkaBroker]":
-    from pykbroker.testing.kafka_broker import KafkaBroker
+    from pykbroker.testing import KafkaBroker
 
     chosen = _marked(request, options)
     address = request.config.stash.get(_ADDRESS, None)
@@ -114,11 +114,16 @@ def _broker(request: pytest.FixtureRequest, options: Mapping[str, Any]) -> "Gene
 
 
 def _marked(request: pytest.FixtureRequest, options: Mapping[str, Any]) -> dict[str, Any]:
-    """With the arguments of the markers; those next to the test count most, and settings add up."""
+    """With the arguments of the markers; those next to the test count most, and settings and topics add up."""
+    from pykbroker.testing.options import as_topics
+
     chosen = dict(options)
     for marker in reversed(list(request.node.iter_markers("kafka"))):
         settings = {**(chosen.get("settings") or {}), **(marker.kwargs.get("settings") or {})}
+        topics = as_topics(chosen.get("topics")) | as_topics(marker.kwargs.get("topics"))
         chosen |= marker.kwargs
         if settings:
             chosen["settings"] = settings
+        if topics:
+            chosen["topics"] = topics
     return chosen

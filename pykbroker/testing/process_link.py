@@ -7,69 +7,71 @@ import json
 import os
 import subprocess
 import sys
-import threading
-from concurrent.futures import Future
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from typing import IO, Any, cast
 
 from pykbroker.node.shared_server import BrokerFailure
 from pykbroker.system.processes import python_apart
+from pykbroker.testing import forks
 from pykbroker.testing.inside import client_settings, lives
 from pykbroker.testing.link import Operation, P, T
+from pykbroker.testing.monkey_patching import Signal, native_lock, start_native_thread
 from pykbroker.testing.options import Options
 from pykbroker.testing.remote.catalog import entry_of
 from pykbroker.testing.remote.failures import revive
 from pykbroker.testing.remote.values import to_json
 
-_PATIENCE = 30.0  # seconds for the process to end by itself
-_PIPES: set[int] = set()
+_EXIT_TIMEOUT = 30.0  # seconds for the process to end by itself
 
 
-def _drop_pipes() -> None:
-    """A fork of the parent must not keep the kits alive. The descriptors stay valid for their file objects."""
-    while _PIPES:
-        with open(os.devnull, "wb") as nothing:
-            os.dup2(nothing.fileno(), _PIPES.pop(), inheritable=False)
+class _Response:
+    """`message` stays None if the process ends first."""
 
-
-if hasattr(os, "register_at_fork"):
-    os.register_at_fork(after_in_child=_drop_pipes)
+    def __init__(self) -> None:
+        self.arrived = Signal()
+        self.message: dict[str, Any] | None = None
 
 
 class ProcessLink:
+    """Uses plain pipes and a native thread, because gevent and eventlet may have patched any part of the rest."""
+
     def __init__(self, options: Options) -> None:
         """Returns when the brokers serve. Raises ConfigError, StartError."""
         python, apart = python_apart({**os.environ, "PYTHONPATH": os.pathsep.join(map(str, sys.path))})
         command = [python, "-P", "-m", "pykbroker.testing.remote.child"]
-        self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, **apart)
-        self._pipe = cast("IO[bytes]", self.process.stdin)
-        _PIPES.add(self._pipe.fileno())
+        with ExitStack() as of_child, ExitStack() as own:
+            (stdin, self._pipe), (self._lines, stdout) = _open_pipe(of_child, own), _open_pipe(own, of_child)
+            self.process = subprocess.Popen(command, stdin=stdin.fileno(), stdout=stdout.fileno(), **apart)
+            own.pop_all()
+        forks.PIPES.update((self._pipe.fileno(), self._lines.fileno()))
         self._parent = os.getpid()
         self._numbers = itertools.count()
-        self._waiting: dict[int, Future[dict[str, Any] | None]] = {}
-        self._has_ended = False
-        self._writing = threading.Lock()
-        self._reader = threading.Thread(target=self._read, name="pykbroker answers", daemon=True)
-        self._reader.start()
+        self._waiting: dict[int, _Response] = {}
+        self._has_ended = Signal()
+        self._writing = native_lock()
+        start_native_thread(self._read)
         atexit.register(self.close)
         try:
-            self._ask(options=to_json(options))
+            self._listeners: dict[str, str] = self._ask(options=to_json(options))
         except BaseException:
             self.close()
             raise
 
     def call(self, operation: Operation[P, T], /, *arguments: P.args, **named: P.kwargs) -> T:
         if os.getpid() != self._parent:
-            raise RuntimeError("this KafkaBroker belongs to the parent process: read bootstrap_servers before the fork")
+            raise forks.in_forked_child()
         _, *given = inspect.signature(operation).bind(None, *arguments, **named).arguments.items()
         result = self._ask(operation=operation.__name__, arguments=to_json(dict(given)))
+        if operation.__name__ == lives.add_broker.__name__:
+            self._listeners = self.call(client_settings.listeners)
         return cast("T", entry_of(operation).result.read(result, "result"))
 
-    def bootstrap_servers(self) -> str:
-        return self.call(client_settings.bootstrap_servers)
+    def listeners(self) -> dict[str, str]:
+        return dict(self._listeners)
 
     def check_brokers(self) -> None:
-        self.call(lives.check_brokers)
+        if os.getpid() == self._parent:
+            self.call(lives.check_brokers)
 
     def close(self) -> None:
         atexit.unregister(self.close)
@@ -77,25 +79,26 @@ class ProcessLink:
             return
         with self._writing, suppress(OSError):  # the process may have ended
             if not self._pipe.closed:
-                _PIPES.discard(self._pipe.fileno())
+                forks.PIPES.discard(self._pipe.fileno())
                 self._pipe.close()
-        self._reader.join(_PATIENCE)
-        if self._reader.is_alive():
+        if not self._has_ended.wait(_EXIT_TIMEOUT):
             self.process.kill()
-            self._reader.join()
+            self._has_ended.wait()
         self.process.wait()
 
     def _ask(self, **message: Any) -> Any:
         number = next(self._numbers)
-        self._waiting[number] = coming = Future[dict[str, Any] | None]()
+        self._waiting[number] = response = _Response()
         try:
             self._send(id=number, **message)
-            answer = None if self._has_ended else coming.result()
+            if not self._has_ended.is_set:
+                response.arrived.wait()
         except BaseException:
             self._send(cancel=number)
             raise
         finally:
             self._waiting.pop(number, None)
+        answer = response.message
         if answer is not None and "result" in answer:
             return answer["result"]
         if self._pipe.closed:
@@ -113,16 +116,24 @@ class ProcessLink:
 
     def _read(self) -> None:
         try:
-            with cast("IO[bytes]", self.process.stdout) as lines:
-                for line in lines:
-                    if line.startswith(b'{"id"') and line.endswith(b"\n"):  # a sitecustomize may have printed
-                        answer = json.loads(line)
-                        self._give(answer["id"], answer)
+            for line in self._lines:
+                if line.startswith(b'{"id"') and line.endswith(b"\n"):  # a sitecustomize may have printed
+                    answer = json.loads(line)
+                    self._give(answer["id"], answer)
         finally:
-            self._has_ended = True
+            forks.PIPES.discard(self._lines.fileno())
+            self._lines.close()
+            self._has_ended.set()
             for number in list(self._waiting):
                 self._give(number, None)
 
     def _give(self, number: int, answer: dict[str, Any] | None) -> None:
-        if coming := self._waiting.pop(number, None):
-            coming.set_result(answer)
+        if response := self._waiting.pop(number, None):
+            response.message = answer
+            response.arrived.set()
+
+
+def _open_pipe(reading: ExitStack, writing: ExitStack) -> tuple[IO[bytes], IO[bytes]]:
+    """Returns the two ends of a new pipe, which the two stacks close."""
+    read_end, write_end = os.pipe()
+    return reading.enter_context(open(read_end, "rb")), writing.enter_context(open(write_end, "wb"))

@@ -4,10 +4,13 @@ import atexit
 import os
 from functools import partial
 
+from pykbroker.testing import forks
 from pykbroker.testing.assembly import assemble
+from pykbroker.testing.inside.first_topics import create_first_topics
 from pykbroker.testing.inside.nodes import Nodes
 from pykbroker.testing.link import Operation, P, T
 from pykbroker.testing.loop_thread import LoopThread
+from pykbroker.testing.monkey_patching import patching_library
 from pykbroker.testing.options import Options
 from pykbroker.testing.timing.clock import WoundClock
 
@@ -20,26 +23,33 @@ class ThreadLink:
         self._nodes = Nodes(options)
         self._pid = os.getpid()
         thread.start()
+        forks.LOOPS[thread] = lambda: self._nodes.folder
         atexit.register(self.close)  # the data of a forgotten kit would stay in memory until the machine restarts
         try:
             self._kit = assemble(options, self._nodes, clock, thread.nursery)
             thread.run(self._nodes.start, thread.nursery, clock)
+            if options.topics:
+                thread.run(create_first_topics, self._kit)
         except BaseException:
             self.close()
             raise
 
     def call(self, operation: Operation[P, T], /, *arguments: P.args, **named: P.kwargs) -> T:
         if os.getpid() != self._pid:
+            raise forks.in_forked_child()
+        if library := patching_library():
             raise RuntimeError(
-                "this KafkaBroker runs in the parent process: a forked child can only use bootstrap_servers"
+                f"{library} patched this process after this KafkaBroker had started in a thread, which cannot work. "
+                "Patch before the start, or use KafkaBroker(process=True)"
             )
         return self._thread.run(partial(operation, self._kit, *arguments, **named))
 
-    def bootstrap_servers(self) -> str:
-        return self._nodes.bootstrap_servers()
+    def listeners(self) -> dict[str, str]:
+        return self._nodes.listeners()
 
     def check_brokers(self) -> None:
-        self._nodes.check_once()
+        if os.getpid() == self._pid:
+            self._nodes.check_once()
 
     def close(self) -> None:
         atexit.unregister(self.close)
@@ -48,4 +58,5 @@ class ThreadLink:
         try:
             self._thread.stop()
         finally:
+            forks.LOOPS.pop(self._thread, None)
             self._nodes.remove_data()

@@ -1,15 +1,16 @@
 """Kits that callers make and end. Each has a thread, since each has a clock of its own."""
 
 import math
+import re
 import secrets
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import Any, NamedTuple
 
 import trio
 
 from pykbroker.config.definitions import BROKER
 from pykbroker.testing.inside.client_settings import bootstrap_servers
-from pykbroker.testing.options import Options
+from pykbroker.testing.options import Options, as_texts, as_topics
 from pykbroker.testing.remote.call import Call
 from pykbroker.testing.thread_link import ThreadLink
 from pykbroker.web.messages import Refusal
@@ -29,7 +30,15 @@ _HARMLESS_TEXTS = {
     "log.cleanup.policy",
     "log.message.timestamp.type",
     "sasl.enabled.mechanisms",
+    "ssl.client.auth",
+    "inter.broker.listener.name",
+    "listener.security.protocol.map",
 }
+_OF_ONE_LISTENER = re.compile(r"listener\.name\.[\w-]+\.(ssl\.client\.auth|sasl\.enabled\.mechanisms)")
+# A caller chooses neither a port nor an address that other machines reach.
+_ADDRESSES = ("listeners", "advertised.listeners")
+_FREE_LOCAL_PORT = re.compile(r"[\w-]+://(127\.0\.0\.1|localhost):0")
+MAX_LISTENERS = 8
 
 
 class KitOptions(NamedTuple):
@@ -40,6 +49,7 @@ class KitOptions(NamedTuple):
     tls: bool = False
     version: str | None = None
     brokers: int = 1
+    topics: Sequence[str] | Mapping[str, int] = ()
 
 
 class FreshKit(NamedTuple):
@@ -60,15 +70,17 @@ class FreshKits:
 
     async def make(self, options: KitOptions) -> FreshKit:
         """Raises Refusal, ValueError, ConfigError, StartError."""
-        for setting in options.settings:
-            _check_setting(setting.strip())
+        settings = as_texts(options.settings)
+        for setting, text in settings.items():
+            _check_setting(setting, text)
+        chosen = Options(**options._asdict() | {"settings": settings, "topics": as_topics(options.topics)})
         if not 1 <= options.brokers <= MAX_BROKERS:
             raise ValueError(f"brokers: a fresh kit starts with 1 to {MAX_BROKERS}")
         if len(self._kits) + self._starting >= MAX_KITS:
             raise Refusal(429, f"{MAX_KITS} kits run already: GET /api/kits lists them, DELETE on its path ends one")
         self._starting += 1
         try:
-            link = await trio.to_thread.run_sync(ThreadLink, Options(**options._asdict()), limiter=self._threads)
+            link = await trio.to_thread.run_sync(ThreadLink, chosen, limiter=self._threads)
             try:
                 servers = await self._call(link, Call(bootstrap_servers, {}))
             except BaseException:  # as when the caller has gone, and would never end the kit
@@ -118,11 +130,19 @@ class FreshKits:
             await trio.to_thread.run_sync(link.close, limiter=self._threads)
 
 
-def _check_setting(name: str) -> None:
-    if name in _HARMLESS_TEXTS:
+def _check_setting(name: str, text: str) -> None:
+    if name in _HARMLESS_TEXTS or _OF_ONE_LISTENER.fullmatch(name):
+        return
+    if name in _ADDRESSES:
+        entries = text.split(",")
+        if len(entries) > MAX_LISTENERS or not all(_FREE_LOCAL_PORT.fullmatch(entry.strip()) for entry in entries):
+            raise ValueError(
+                f"this value of {name} cannot be given over HTTP: write at most {MAX_LISTENERS} entries, "
+                "each NAME://127.0.0.1:0 or NAME://localhost:0"
+            )
         return
     if name not in BROKER:
         raise ValueError(f"{name} is not a broker setting that can be given over HTTP")
     if BROKER[name][0] not in _NUMBERS_AND_SWITCHES:
-        others = ", ".join(sorted(_HARMLESS_TEXTS))
+        others = ", ".join(sorted({*_HARMLESS_TEXTS, *_ADDRESSES}))
         raise ValueError(f"{name} cannot be given over HTTP: only numbers, booleans and {others}")

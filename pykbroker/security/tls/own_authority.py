@@ -8,6 +8,7 @@ import datetime
 import ipaddress
 import os
 from collections.abc import Iterable
+from hashlib import sha256
 from typing import Final, NamedTuple
 
 from cryptography import x509
@@ -18,10 +19,13 @@ from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption,
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 from pykbroker.security.private_file import write
+from pykbroker.security.tls.distinguished_names import rfc2253
 
 AUTHORITY: Final = "ca.pem"
 AUTHORITY_KEY: Final = "ca-key.pem"
 CERTIFICATE: Final = "server.pem"  # with its key
+BROKER_NAME: Final = "pykbroker"  # the common name in that certificate
+MAX_NAME_BYTES: Final = 64  # of a common name, by RFC 5280
 # What runs out sooner is made again at the start.
 _SPARE: Final = datetime.timedelta(days=30)
 _AUTHORITY_LASTS: Final = datetime.timedelta(days=3650)
@@ -46,7 +50,33 @@ def provide_certificate(directory: str, hosts: Iterable[str], now_ms: int) -> No
     elif _serves(directory, signer, names, now):
         return
     key = ec.generate_private_key(ec.SECP256R1())
-    write(os.path.join(directory, CERTIFICATE), _key_pem(key) + _pem(_sign(signer, key, names, now)))
+    write(os.path.join(directory, CERTIFICATE), _key_pem(key) + _pem(_sign(signer, key, BROKER_NAME, names, now)))
+
+
+def provide_client_certificate(directory: str, name: str, now_ms: int) -> str:
+    """Returns the path of a PEM file with a key and a certificate for CN=`name`, signed by the CA in `directory`.
+
+    Raises OSError, and ValueError for an invalid name or a missing CA.
+    """
+    if not 1 <= len(name.encode()) <= MAX_NAME_BYTES:
+        raise ValueError(f"{name!r} cannot be the name in a certificate: use 1 to {MAX_NAME_BYTES} bytes")
+    now = datetime.datetime.fromtimestamp(now_ms / 1000, datetime.UTC)
+    signer = _known_authority(directory, now)
+    if signer is None:
+        raise ValueError(f"the CA in {directory} is missing or expires soon: restart the broker to get a new one")
+    # A new CA gets new files, and the name may have any character.
+    digest = sha256(_pem(signer.certificate) + name.encode()).hexdigest()
+    path = os.path.join(directory, f"client-{digest[:16]}.pem")
+    known = _certificate(path)
+    if known is None or not _lasts(known, now):
+        key = ec.generate_private_key(ec.SECP256R1())
+        write(path, _key_pem(key) + _pem(_sign(signer, key, name, [], now)))
+    return path
+
+
+def client_subject(name: str) -> str:
+    """Returns the subject of the certificate for `name`, as a principal has it. Raises ValueError."""
+    return rfc2253(_subject(name).public_bytes())
 
 
 def _known_authority(directory: str, now: datetime.datetime) -> _Signer | None:
@@ -105,19 +135,23 @@ def _new_authority(now: datetime.datetime) -> _Signer:
 
 
 def _sign(
-    signer: _Signer, key: ec.EllipticCurvePrivateKey, names: list[x509.GeneralName], now: datetime.datetime
+    signer: _Signer, key: ec.EllipticCurvePrivateKey, name: str, hosts: list[x509.GeneralName], now: datetime.datetime
 ) -> x509.Certificate:
+    """Returns a certificate for CN=`name`. Without `hosts` it is for a client only."""
     lasts = min(_CERTIFICATE_LASTS, signer.certificate.not_valid_after_utc - now)
     issued_by = x509.AuthorityKeyIdentifier.from_issuer_public_key(signer.key.public_key())
     # The brokers of a cluster are each other's clients.
-    uses = x509.ExtendedKeyUsage([ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH])
+    uses = x509.ExtendedKeyUsage(
+        [*([ExtendedKeyUsageOID.SERVER_AUTH] if hosts else []), ExtendedKeyUsageOID.CLIENT_AUTH]
+    )
     builder = (
-        _builder(_subject("pykbroker"), signer.certificate.subject, key, now, lasts)
+        _builder(_subject(name), signer.certificate.subject, key, now, lasts)
         .add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
-        .add_extension(x509.SubjectAlternativeName(names), critical=False)
         .add_extension(uses, critical=False)
         .add_extension(issued_by, critical=False)
     )
+    if hosts:
+        builder = builder.add_extension(x509.SubjectAlternativeName(hosts), critical=False)
     return builder.sign(signer.key, hashes.SHA256())
 
 

@@ -1,12 +1,14 @@
 """What the client libraries are given to reach a KafkaBroker: address, login, authority, and timers for tests."""
 
-from typing import TYPE_CHECKING, Any
+import os
+from collections.abc import Callable
+from typing import Any, NamedTuple
 
 from pykbroker.cli.client_files import kafka_python, librdkafka
+from pykbroker.cli.secured import Secured
 from pykbroker.testing.inside.kit import Kit, operation
-
-if TYPE_CHECKING:
-    from pykbroker.cli.secured import Secured
+from pykbroker.testing.inside.listener_security import ListenerSecurity, default_certificate_name
+from pykbroker.testing.timing.clock import MACHINE
 
 # A client looks again soon for topics that were not there, and for a broker that was away. Each library knows these
 # settings for all its clients.
@@ -19,28 +21,99 @@ _LIBRDKAFKA = {
 _KAFKA_PYTHON = {"metadata_max_age_ms": 1000, "retry_backoff_ms": 20}
 
 
+class ClientCertificate(NamedTuple):
+    """`file` has the certificate and its unencrypted key, `ca_file` the CA's certificate, both as PEM."""
+
+    subject: str
+    file: str
+    ca_file: str
+
+
 @operation
 async def bootstrap_servers(kit: Kit) -> str:
-    """The addresses of all brokers, for bootstrap.servers."""
-    return kit.nodes.bootstrap_servers()
+    """Returns the addresses of all brokers on the first listener, for bootstrap.servers."""
+    return next(iter(kit.nodes.listeners().values()))
 
 
 @operation
-async def client_config(kit: Kit, user: str | None = None) -> dict[str, Any]:
-    """Settings for librdkafka's clients: address, login, certificate authority and short timers."""
-    secured = kit.nodes.secured
-    return {**librdkafka(secured, await bootstrap_servers(kit), _known(secured, user)), **_LIBRDKAFKA}
+async def listeners(kit: Kit) -> dict[str, str]:
+    """Returns the bootstrap servers of each listener, by its name."""
+    return kit.nodes.listeners()
 
 
 @operation
-async def client_kwargs(kit: Kit, user: str | None = None) -> dict[str, Any]:
-    """Arguments for kafka-python's clients: address, login, certificate authority and short timers."""
-    secured = kit.nodes.secured
-    return {**kafka_python(secured, await bootstrap_servers(kit), _known(secured, user)), **_KAFKA_PYTHON}
+async def client_config(kit: Kit, user: str | None = None, listener: str | None = None) -> dict[str, Any]:
+    """Returns settings for librdkafka's clients: address, credentials, certificates and short timers."""
+    names = ("security.protocol", "sasl.mechanism", "ssl.certificate.location", "ssl.key.location")
+    return _settings(kit, user, listener, librdkafka, names) | _LIBRDKAFKA
 
 
-def _known(secured: "Secured", user: str | None) -> str | None:
-    if user is not None and user not in secured.users:
-        known = f"there are {', '.join(map(repr, secured.users))}" if secured.users else "it has no users"
-        raise ValueError(f"this KafkaBroker has no user {user!r}: {known}; name them with users={{name: password}}")
-    return user
+@operation
+async def client_kwargs(kit: Kit, user: str | None = None, listener: str | None = None) -> dict[str, Any]:
+    """Returns arguments for kafka-python's clients: address, credentials, certificates and short timers."""
+    names = ("security_protocol", "sasl_mechanism", "ssl_certfile", "ssl_keyfile")
+    return _settings(kit, user, listener, kafka_python, names) | _KAFKA_PYTHON
+
+
+@operation
+async def client_certificate(kit: Kit, name: str) -> ClientCertificate:
+    """Returns the files of a client certificate with the subject CN=name, for mutual TLS."""
+    return _certificate(kit.nodes.secured, name)
+
+
+def _settings(
+    kit: Kit,
+    user: str | None,
+    listener: str | None,
+    for_library: Callable[[Secured, str, str | None], dict[str, str]],
+    names: tuple[str, str, str, str],
+) -> dict[str, Any]:
+    """Returns a client's settings. `names`: the library's names of protocol, mechanism, certificate and key."""
+    protocol, mechanism, certificate, key = names
+    security = _choose_listener(kit, user, listener)
+    settings = for_library(
+        security.secured, kit.nodes.listeners()[security.name], user if security.secured.users else None
+    )
+    settings[protocol] = security.protocol
+    if mechanism in settings and settings[mechanism] not in security.mechanisms:
+        settings[mechanism] = security.mechanisms[0]
+    if security.takes_kit_certificates:
+        name = default_certificate_name(kit.nodes.secured)
+        if user is not None and security.identifies_by_certificate:
+            name = user
+        settings[certificate] = settings[key] = _certificate(kit.nodes.secured, name).file
+    return settings
+
+
+def _choose_listener(kit: Kit, user: str | None, listener: str | None) -> ListenerSecurity:
+    """Returns the named listener, or else the first that can authenticate `user`. Raises ValueError."""
+    secured, node = kit.nodes.secured, next(iter(kit.nodes.all.values()))
+    # The kit has no folder if it has adopted the broker of `pykbroker serve`.
+    chosen = kit.options.settings if kit.nodes.folder else node.config.texts
+    candidates = [ListenerSecurity(endpoint, secured, chosen) for endpoint in node.endpoints]
+    if listener is not None:
+        known = ", ".join(each.name for each in candidates)
+        if not (candidates := [each for each in candidates if each.name == listener.upper()]):
+            raise ValueError(f"this KafkaBroker has no listener {listener!r}: its listeners are {known}")
+    if user is None:
+        return candidates[0]
+    by_password = [each for each in candidates if user in each.secured.users]
+    if able := by_password or [each for each in candidates if each.identifies_by_certificate]:
+        return able[0]
+    if user in secured.users:
+        raise ValueError(
+            f"listener {candidates[0].name} ({candidates[0].protocol}) does not authenticate the users of this "
+            "KafkaBroker: leave out the user, or name another listener"
+        )
+    known = f"there are {', '.join(map(repr, secured.users))}" if secured.users else "it has no users"
+    raise ValueError(f"this KafkaBroker has no user {user!r}: {known}; name them with users={{name: password}}")
+
+
+def _certificate(secured: Secured, name: str) -> ClientCertificate:
+    if not secured.has_tls:
+        raise ValueError("this KafkaBroker has no CA that could sign a client certificate: start it with tls=True")
+    with MACHINE.for_certificates() as now_ms:
+        from pykbroker.security.tls.own_authority import AUTHORITY, client_subject, provide_client_certificate
+
+        file = provide_client_certificate(secured.directory, name, now_ms)
+    return ClientCertificate(client_subject(name), file, os.path.join(secured.directory, AUTHORITY))

@@ -5,12 +5,15 @@ from typing import TYPE_CHECKING, Protocol
 
 import trio
 
+from pykbroker.config.listeners import WILDCARDS, advertised_listeners
+from pykbroker.config.sources.hosts import is_here, is_number
+from pykbroker.ids import Endpoint
 from pykbroker.log.files import Files
 from pykbroker.node.broker import Broker
 from pykbroker.node.shared_server import BrokerFailure, StartError
 from pykbroker.testing.inside.arrivals import Arrivals, Changes, Watcher
 from pykbroker.testing.inside.inside_client import InsideClient
-from pykbroker.testing.inside.node_settings import on_port
+from pykbroker.testing.inside.node_settings import host_and_port, on_ports
 
 if TYPE_CHECKING:
     from pykbroker.config.broker_config import BrokerConfig
@@ -43,6 +46,8 @@ class Node:
     def __init__(self, nodes: Cluster, config: "BrokerConfig", host: str, files: Files) -> None:
         self.number = config.node_id
         self.host, self.port = host, 0
+        self.endpoints: list[Endpoint] = []  # the listeners for clients, with the ports that they got
+        self.addresses: dict[str, str] = {}  # where clients connect, by listener
         self.files = files
         self.is_serving = False
         self.is_stopped_by_test = False
@@ -51,7 +56,7 @@ class Node:
         self.broker: Broker
         self.client: InsideClient
         self._nodes = nodes
-        self._config = config
+        self.config = config
         self._scope = trio.CancelScope()
         self._ended = trio.Event()
         self._starting = trio.Lock()
@@ -67,7 +72,7 @@ class Node:
                 await self._ended.wait()
             if self.is_serving:
                 return
-            config = on_port(self._config, self.port) if self.port else self._config
+            config = on_ports(self.config, self.endpoints)
             self._begin(Broker(config, self._nodes.clock, files=self.files), trio.CancelScope())
             try:
                 await self._nodes.nursery.start(self._run)
@@ -88,12 +93,20 @@ class Node:
 
     def _serves(self, port: int) -> None:
         nodes, broker = self._nodes, self.broker
-        self.port = port
+        self.port, self.endpoints = port, broker.bound_endpoints
+        self.addresses = {each.listener: host_and_port(self._host_of(each), each.port) for each in self.endpoints}
         self.client = InsideClient(broker.dispatcher, (self.host, port), nodes.spread)
         self.is_serving = True
         if nodes.has_test:
             self.watch_appends()
         broker.follow_metadata(self)
+
+    def _host_of(self, endpoint: Endpoint) -> str:
+        """Returns the advertised host, unless the advertised address belongs to a proxy or another machine."""
+        host, port = (advertised_listeners(self.config) or {}).get(endpoint.listener, ("", 0))
+        if port not in (0, endpoint.port) or (is_number(host) and not is_here(host)):
+            host = ""
+        return next((each for each in (host, endpoint.host, self.host) if each not in WILDCARDS), "127.0.0.1")
 
     def watch_appends(self) -> None:
         nodes = self._nodes

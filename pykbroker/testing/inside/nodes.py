@@ -60,7 +60,7 @@ class Nodes:
         self.nursery: trio.Nursery
         self.clock: WoundClock
         self._options = options
-        self._folder: str | None = None
+        self.folder: str | None = None
         self._controller_port = 0
         self._settings: NodeSettings
 
@@ -69,8 +69,8 @@ class Nodes:
     async def start(self, nursery: trio.Nursery, clock: "WoundClock") -> None:
         """Returns when all brokers serve and know each other. Raises ConfigError, StartError."""
         self.nursery, self.clock = nursery, clock
-        self._folder = make_scratch_folder("pykbroker-")
-        self._settings = NodeSettings(self._options, self.secured, self._folder)
+        self.folder = make_scratch_folder("pykbroker-")
+        self._settings = NodeSettings(self._options, self.secured, self.folder)
         if self._options.brokers > 1:
             await nursery.start(self._run_controller)
         await together(Node.start, [self.add() for _ in range(self._options.brokers)])
@@ -122,8 +122,8 @@ class Nodes:
         await together(Node.stop, self.serving())
 
     def remove_data(self) -> None:
-        if self._folder is not None:
-            shutil.rmtree(self._folder, ignore_errors=True)
+        if self.folder is not None:
+            shutil.rmtree(self.folder, ignore_errors=True)
 
     # Failures that no test has asked for
 
@@ -169,10 +169,10 @@ class Nodes:
 
     # Finding brokers
 
-    def bootstrap_servers(self) -> str:
-        """Any thread may ask."""
-        known = [node for node in list(self.all.values()) if node.port]
-        return ",".join(f"{f'[{node.host}]' if ':' in node.host else node.host}:{node.port}" for node in known)
+    def listeners(self) -> dict[str, str]:
+        """Returns the addresses of all brokers by listener, in the order of the setting. Any thread may call this."""
+        known = [node.addresses for node in list(self.all.values()) if node.addresses]
+        return {name: ",".join(addresses[name] for addresses in known) for name in known[0]}
 
     def serving(self) -> list[Node]:
         return [node for node in self.all.values() if node.is_serving]

@@ -1,6 +1,7 @@
 """The program that process=True runs: a kit that lives until its standard input ends.
 
 Each line is JSON. In: {id, options}, then {id, operation, arguments} or {cancel}. Out: {id, result} or {id, failure}.
+The first result is the kit's listeners.
 """
 
 import json
@@ -36,7 +37,7 @@ class _Child:
             self._fail(first["id"], error)
             return
         with closing(link):
-            self._send(id=first["id"], result=None)
+            self._send(id=first["id"], result=link.listeners())
             for message in messages:
                 if "operation" in message:
                     self._begin(link, message["id"], message["operation"], message["arguments"])

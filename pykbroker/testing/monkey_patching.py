@@ -1,0 +1,91 @@
+"""Detects the monkey patching of gevent and eventlet, and offers a thread and a signal that work with and without it.
+
+Trio cannot run in a patched process, so the brokers then get a process of their own.
+"""
+
+import _thread
+import math
+import select
+import sys
+from collections.abc import Callable
+from contextlib import suppress
+from importlib import import_module
+from typing import Any
+
+_FIRST_POLL_SECONDS, _MAX_POLL_SECONDS = 0.0002, 0.005
+
+
+def patching_library() -> str:
+    """Returns "gevent" or "eventlet" if that library has replaced sockets, select or threads, otherwise ""."""
+    for library, module, function in (
+        ("gevent", "gevent.monkey", "is_module_patched"),
+        ("eventlet", "eventlet.patcher", "is_monkey_patched"),
+    ):
+        is_patched = getattr(sys.modules.get(module), function, None)
+        if is_patched and any(map(is_patched, ("socket", "select", "threading", "thread"))):
+            return library
+    return ""
+
+
+def _original(module: str, name: str) -> Any:
+    """Returns an attribute of a standard module as it was before the patching."""
+    match patching_library():
+        case "gevent":
+            return sys.modules["gevent.monkey"].get_original(module, name)
+        case "eventlet":
+            return getattr(sys.modules["eventlet.patcher"].original(module), name)
+        case _:
+            return getattr(sys.modules[module], name)
+
+
+def import_trio() -> None:
+    """Imports Trio in a patched process. Except on Linux, the import fails if the patching has removed kqueue."""
+    if "trio" in sys.modules or not patching_library():
+        return
+    removed = [name for name in ("epoll", "kqueue", "kevent") if not hasattr(select, name)]
+    try:
+        for name in removed:
+            with suppress(AttributeError):  # this system does not have it
+                setattr(select, name, _original("select", name))
+        import_module("trio")
+    finally:
+        for name in removed:
+            vars(select).pop(name, None)
+
+
+def start_native_thread(work: Callable[[], None]) -> None:
+    """Starts a daemon thread of the operating system, never a greenlet."""
+    _original("_thread", "start_new_thread")(work, ())
+
+
+def native_lock() -> _thread.LockType:
+    """Returns a lock for threads of the operating system. A greenlet must not yield while it holds the lock."""
+    lock: _thread.LockType = _original("_thread", "allocate_lock")()
+    return lock
+
+
+class Signal:
+    """Like threading.Event, but any thread may set it for any greenlet, whenever the process was patched."""
+
+    def __init__(self) -> None:
+        self.is_set = False
+        self._first = native_lock()
+        self._gate = native_lock()
+        self._gate.acquire()
+
+    def set(self) -> None:
+        self.is_set = True
+        if self._first.acquire(blocking=False):
+            self._gate.release()
+
+    def wait(self, seconds: float = math.inf) -> bool:
+        """Returns whether the signal is set. Other greenlets run meanwhile: they may be the clients of the broker."""
+        if library := patching_library():
+            pause = _FIRST_POLL_SECONDS
+            while not self.is_set and seconds > 0:
+                sys.modules[library].sleep(pause)
+                seconds -= pause
+                pause = min(2 * pause, _MAX_POLL_SECONDS)
+        elif not self.is_set and self._gate.acquire(timeout=-1 if seconds == math.inf else seconds):
+            self._gate.release()
+        return self.is_set

@@ -217,7 +217,7 @@ class CoordinatorContext(Generic[S]):
         deliver(self.shard.on_unloaded())
 
     def _reload(self, why: str) -> None:
-        logger.error("The coordinator of %s is loaded again: %s", self.tp, why)
+        logger.error("Reloading the coordinator of %s: %s", self.tp, why)
         self._unload()
         self.start_loading()
 
@@ -378,7 +378,7 @@ class CoordinatorContext(Generic[S]):
                     self.computations.append(outcome.computation)
         except Exception:
             logger.exception("A timer of the coordinator of %s failed", self.tp)
-            self._reload("its state is not trusted any more")
+            self._reload("its in-memory state may be inconsistent")
 
     def computed(self, shard: S, computation: Computation, result: object) -> None:
         """Of a shard that is not this coordinator's any more it means nothing."""
@@ -387,8 +387,8 @@ class CoordinatorContext(Generic[S]):
         try:
             self.apply_quietly(computation.store(result))
         except Exception:
-            logger.exception("What was computed for the coordinator of %s can't be stored", self.tp)
-            self._reload("its state is not trusted any more")
+            logger.exception("Failed to store a computed result in the coordinator of %s", self.tp)
+            self._reload("its in-memory state may be inconsistent")
 
 
 def deliver(replies: Replies) -> None:

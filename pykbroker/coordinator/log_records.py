@@ -99,7 +99,7 @@ def decode_record(folder: str, key: bytes | None, value: bytes | None) -> Coordi
     try:
         parsed = parse_key(folder, key)
     except UnknownRecordType as error:
-        logger.warning("Ignored a record of the %s coordinator, type %d", folder, error.record_type)
+        logger.warning("The %s coordinator skipped a record of unknown type %d", folder, error.record_type)
         return None
     if value is None:
         return CoordinatorRecord(parsed, None)

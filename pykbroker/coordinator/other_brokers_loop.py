@@ -175,7 +175,7 @@ class QueueSender:
             return
         self._complaints[request.broker_id] = why
         name = API_TABLE[request.api_key].name
-        logger.info("%s has no answer to %s from broker %d: %s", self._client_id, name, request.broker_id, why)
+        logger.info("%s got no response to %s from broker %d: %s", self._client_id, name, request.broker_id, why)
 
     async def _ask(self, request: BrokerRequest) -> "Message":
         """Raises NodeUnreachable, MalformedFrame, KafkaError UNSUPPORTED_VERSION."""
@@ -184,14 +184,16 @@ class QueueSender:
         first, last = known.get(request.api_key, (0, -1))
         version = min(last, API_TABLE[request.api_key].max_version)
         if version < max(first, request.lowest):
-            raise KafkaError(ErrorCode.UNSUPPORTED_VERSION, f"broker {request.broker_id} knows versions {first}-{last}")
+            raise KafkaError(
+                ErrorCode.UNSUPPORTED_VERSION, f"broker {request.broker_id} supports versions {first}-{last}"
+            )
         return await channel.send(request.api_key, version, request.message, timeout=self._timeout)
 
     def _channel(self, broker_id: int) -> "NodeChannel":
         """Raises NodeUnreachable."""
         endpoint = self._where(broker_id)
         if endpoint is None:
-            raise NodeUnreachable(f"broker {broker_id} is fenced, or not registered with the listener of brokers")
+            raise NodeUnreachable(f"broker {broker_id} is fenced, or has no inter-broker listener")
         found = self._channels.get(broker_id)
         if found is not None and found[0] == endpoint:
             return found[1]

@@ -182,7 +182,7 @@ async def test_a_broker_that_is_away_is_told_once(autojump_clock: MockClock, cap
     with caplog.at_level("INFO"):
         await run(network, play)
     assert [record.getMessage() for record in caplog.records] == [
-        "me has no answer to WriteTxnMarkers from broker 2: away"
+        "me got no response to WriteTxnMarkers from broker 2: away"
     ] * 2
 
 

@@ -47,5 +47,5 @@ def _without_padding(text: str) -> str:
 def _int32(text: str) -> int:
     value = int(text) if _INT32.fullmatch(text) and len(text) <= 32 else _LAST_INT32 + 1
     if not -_LAST_INT32 - 1 <= value <= _LAST_INT32:
-        raise ValueError(f"{text!r} is no partition")
+        raise ValueError(f"{text!r} is not a valid partition number")
     return value

@@ -73,7 +73,7 @@ class ShareStateQueue(BrokerQueue[_Entry]):
         for entry in entries:
             found = answers.get((entry.topic_id, entry.row.partition))
             if found is None:
-                entry.pending.try_fail(KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, "the answer has no such partition"))
+                entry.pending.try_fail(KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, "partition missing in response"))
             else:
                 entry.pending.try_complete(found)
 

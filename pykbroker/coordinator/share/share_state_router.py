@@ -105,7 +105,7 @@ class ShareStateRouter:
                 _put(results, answer.result, topic_id, answer.row)
             except KafkaError as error:
                 logger.info(
-                    "The state of partition %d of topic %s is not known now: %s", row.partition, topic_id, error
+                    "Share state of partition %d of topic %s is unavailable: %s", row.partition, topic_id, error
                 )
                 unanswered.setdefault(topic_id, []).append(row)
         for result in (await self._ask_here(method, request, unanswered)).results:

@@ -169,7 +169,7 @@ class MarkerLoop:
             if not pending.done and self._clock.monotonic() < deadline:
                 return False
             del telling.in_flight[tp]
-            pending.try_fail(KafkaError(ErrorCode.REQUEST_TIMED_OUT, "too few replicas have it"))
+            pending.try_fail(KafkaError(ErrorCode.REQUEST_TIMED_OUT, "the marker was not committed in time"))
             pending.result()
         except KafkaError as error:
             return self._is_over(telling, tp, error)
@@ -183,7 +183,7 @@ class MarkerLoop:
             return True
         if telling.complaint != error.code:
             telling.complaint = error.code
-            logger.info("No marker of %s in %s yet: %s", telling.metadata.transactional_id, tp, error)
+            logger.info("Will retry the marker of %s for %s: %s", telling.metadata.transactional_id, tp, error)
         return False
 
     def _on_answer(self, pending: Pending[None]) -> None:

@@ -93,5 +93,5 @@ class MarkerQueue(BrokerQueue[_Entry]):
 def _error(code: int) -> KafkaError:
     if code == ErrorCode.UNKNOWN_TOPIC_OR_PARTITION:
         # It exists as far as this broker knows; that one may hear of it later, or has heard already that it is gone.
-        return KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "its leader does not know it yet, or not any more")
+        return KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "the leader does not know the partition")
     return KafkaError(code)

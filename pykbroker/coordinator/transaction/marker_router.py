@@ -41,5 +41,5 @@ class MarkerRouter:
         if leader is None:
             raise KafkaError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
         if leader < 0:
-            raise KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "it has no leader now")
+            raise KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "the partition has no leader")
         return self._elsewhere().write(leader, tp, marker)

@@ -171,5 +171,5 @@ class TransactionMetadata(NamedTuple):
     def _to(self, state: int, **changes: object) -> "TransactionMetadata":
         if state not in TRANSITIONS[self.state]:
             way = f"from {STATE_NAMES[self.state]} to {STATE_NAMES[state]}"
-            raise RuntimeError(f"transactional id {self.transactional_id}: there is no way {way}")
+            raise RuntimeError(f"transactional id {self.transactional_id}: invalid state transition {way}")
         return self._replace(state=state, previous_producer_id=self.producer_id, **changes)  # type: ignore[arg-type]

@@ -56,7 +56,7 @@ def test_no_way_but_those_of_the_table(state: int, target: int) -> None:
         after = attempt(state, target)
         assert (after.state, after.previous_producer_id) == (target, 7)
     else:
-        with pytest.raises(RuntimeError, match="there is no way from"):
+        with pytest.raises(RuntimeError, match="invalid state transition from"):
             attempt(state, target)
 
 

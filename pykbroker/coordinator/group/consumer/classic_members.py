@@ -213,7 +213,7 @@ def _member(group: ConsumerGroup, member_id: str, instance_id: str | None) -> Co
 
 def _classic(member: ConsumerMember) -> ClassicMetadata:
     if member.classic is None:
-        raise RuntimeError(f"{member.member_id} is no classic member")
+        raise RuntimeError(f"{member.member_id} is not a classic member")
     return member.classic
 
 
@@ -232,7 +232,7 @@ def _subscription(request: JoinGroupRequest) -> "ConsumerProtocolSubscription":
     try:
         return parse_subscription(bytes(request.protocols[0].metadata))
     except MalformedFrame as error:
-        raise KafkaError(ErrorCode.INCONSISTENT_GROUP_PROTOCOL, f"a subscription that is none: {error}") from error
+        raise KafkaError(ErrorCode.INCONSISTENT_GROUP_PROTOCOL, f"Malformed subscription: {error}") from error
 
 
 def _updated(

@@ -319,7 +319,7 @@ class ConsumerGroups:
         out.records.append(group_epoch_record(group.group_id, epoch, self._hash(group, left)))
         if not left:  # nobody's heartbeat would bring the assignment up to it; the next member's comes at once
             out.records.append(target_epoch_record(group.group_id, epoch, 0))
-        logger.info("Group %s goes on in epoch %d without %s", group.group_id, epoch, sorted(gone))
+        logger.info("Bumped epoch of group %s to %d after removing members %s", group.group_id, epoch, sorted(gone))
 
     # -- deadlines and loading
 

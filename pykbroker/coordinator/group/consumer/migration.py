@@ -163,7 +163,7 @@ class Migration:
         settings = self._consumers.settings
         allowed = settings.allows_downgrade and size <= settings.classic_max_size
         if not allowed:
-            logger.info("Consumer group %s can't become a classic group: too large, or disabled", group.group_id)
+            logger.info("Cannot downgrade consumer group %s: it is too large, or downgrade is disabled", group.group_id)
         return allowed
 
     def _become_classic(
@@ -234,7 +234,7 @@ def _consumer_member(classic: ClassicGroup, member: ClassicMember, target: Parti
 
 def _classic_member(group_id: str, member: ConsumerMember) -> ClassicMember:
     if member.classic is None:
-        raise RuntimeError(f"{member.member_id} is no classic member")
+        raise RuntimeError(f"{member.member_id} is not a classic member")
     return ClassicMember(
         group_id,
         member.member_id,
@@ -270,8 +270,8 @@ def _check_given_once(classic: ClassicGroup, topic_id: Uuid, twice: frozenset[in
     """Kafka too refuses with this error, and would not load such a group (ConsumerGroup.addPartitionEpochs)."""
     if twice:
         logger.warning(
-            "Cannot upgrade classic group %s: its leader gave partitions %s of topic %s to several members; "
-            "another assignor of the clients helps, or stopping all of them",
+            "Cannot upgrade classic group %s: its leader assigned partitions %s of topic %s to several members. "
+            "Configure another assignor in the clients, or stop all of them first.",
             classic.group_id,
             sorted(twice),
             topic_id,

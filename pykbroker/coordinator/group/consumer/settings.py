@@ -21,7 +21,7 @@ def configured_assignors(names: list[str]) -> dict[str, Assignor]:
     known = [CONSUMER_ASSIGNORS.get(name, name) for name in names]
     for name in known:
         if name not in ASSIGNORS:
-            logger.warning("group.consumer.assignors: no such assignor here, passed over: %s", name)
+            logger.warning("group.consumer.assignors: ignoring unsupported assignor %s", name)
     return {name: ASSIGNORS[name] for name in known if name in ASSIGNORS} or {"uniform": ASSIGNORS["uniform"]}
 
 

@@ -68,7 +68,7 @@ class DelayedAssignments:
         self.end(group.group_id, out)
         if found is not None and self._groups.get(group.group_id) is group and group.epochs.assignment < epoch:
             out.records = records(found, epoch)
-            logger.info("Group %s has the target assignment of epoch %d", group.group_id, epoch)
+            logger.info("Computed the target assignment of group %s for epoch %d", group.group_id, epoch)
         return out
 
     def end(self, group_id: str, out: Outcome[Any]) -> None:

@@ -62,7 +62,7 @@ class GroupReplay(Generic[G]):
         if not create:
             return None
         if existing is not None and not self._may_replace(existing):
-            logger.error("A %s record of group %s is passed over: it is %r", self.prefix, group_id, existing)
+            logger.error("Skipped a %s record: group %s already exists as %r", self.prefix, group_id, existing)
             return None
         group = self._new_group(group_id, timeline)
         groups.put(group)

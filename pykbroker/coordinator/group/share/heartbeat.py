@@ -214,7 +214,7 @@ class ShareGroups:
         self._timers.cancel((SHARE_SESSION, group_id, member.member_id))
         timeout = TIMER_RETRY_MS if is_timed_out else self.settings.session_timeout_ms(group_id)
         out.when_failed(partial(self._restart_session, group_id, member.member_id, timeout))
-        logger.info("Share group %s goes on in epoch %d without %s", group_id, epoch, member.member_id)
+        logger.info("Bumped epoch of share group %s to %d after removing %s", group_id, epoch, member.member_id)
 
     # -- deadlines and loading
 

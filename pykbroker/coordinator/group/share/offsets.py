@@ -171,7 +171,7 @@ class ShareOffsets:
         for topic_id in states.deleting:
             topic = self._image().topics.by_id(topic_id)
             if topic is None:
-                logger.warning("Share group %s: topic %s, to be deleted, does not exist", group.group_id, topic_id)
+                logger.warning("Share group %s: cannot delete the state of unknown topic %s", group.group_id, topic_id)
             else:
                 halfway[topic_id] = TopicState(topic.name, frozenset(topic.partitions), -1)
         doomed = merge(doomed, halfway)

@@ -28,7 +28,7 @@ class ShareSettings(GroupSettings):
         super().__init__(config, image, current)
         for name in config.group_share_assignors:
             if name not in SHARE_ASSIGNORS:
-                logger.warning("group.share.assignors: no such assignor here, passed over: %s", name)
+                logger.warning("group.share.assignors: ignoring unsupported assignor %s", name)
 
     @property
     def max_size(self) -> int:

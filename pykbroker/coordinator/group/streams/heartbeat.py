@@ -306,7 +306,10 @@ class StreamsGroups:
         timeout = TIMER_RETRY_MS if is_timed_out else self.settings.session_timeout_ms(group.group_id)
         out.when_failed(partial(self.timers.restart_session, group.group_id, member.member_id, timeout))
         logger.info(
-            "Streams group %s goes on in epoch %d without %s", group.group_id, epochs.group + 1, member.member_id
+            "Bumped epoch of streams group %s to %d after removing %s",
+            group.group_id,
+            epochs.group + 1,
+            member.member_id,
         )
 
     # -- deadlines and loading
@@ -402,7 +405,7 @@ def _take_offsets(group: StreamsGroup, request: "StreamsGroupHeartbeatRequest") 
 
 def _request_shutdown(group: StreamsGroup, member_id: str) -> None:
     if group.shutdown_requested_by is None:
-        logger.info("Member %s of group %s asks for the end of the application", member_id, group.group_id)
+        logger.info("Member %s of group %s requested an application shutdown", member_id, group.group_id)
         group.shutdown_requested_by = member_id
 
 

@@ -30,7 +30,7 @@ class StreamsSettings(GroupSettings):
         self._assignors = streams_assignors(config)
         for name in config.group_streams_assignors:
             if name not in STREAMS_ASSIGNORS:
-                logger.warning("group.streams.assignors: no such assignor here, passed over: %s", name)
+                logger.warning("group.streams.assignors: ignoring unsupported assignor %s", name)
 
     @property
     def max_size(self) -> int:

@@ -93,8 +93,8 @@ def test_a_disk_that_fills_up_loses_nothing(
     )
     disk.fill()
     assert refusal(broker) == (
-        f"pykbroker: the data directory {data} cannot be used: no space is left on its disk; make room there and "
-        "start again"
+        f"pykbroker: the data directory {data} cannot be used: no space is left on its disk; free some space and "
+        "restart"
     )
     disk.make_room()
     broker.start()

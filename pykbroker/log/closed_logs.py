@@ -122,7 +122,11 @@ class ClosedLogs:
         try:
             self._write(logs)
         except OSError as error:
-            logger.warning("The next start reads all logs of %s: %s", self._directory, error)
+            logger.warning(
+                "Cannot write closed-logs-checkpoint, so the next start reads all logs of %s: %s",
+                self._directory,
+                error,
+            )
 
     def _write(self, logs: Iterable[UnifiedLog]) -> None:
         _, before = self._load()

@@ -70,7 +70,7 @@ def make_room(below: int = 0) -> bool:
 @cache  # once is enough
 def _tell() -> None:
     logger.warning(
-        "%d open files are all that this broker may have: it opens the same ones again and again, and may refuse "
-        "connections. Allow it more before it starts, by `ulimit -n 65536` or LimitNOFILE= of its service",
+        "The limit of %d open files is too low: the broker must reopen segment files repeatedly and may refuse "
+        "connections. Raise the limit with `ulimit -n 65536`, or LimitNOFILE= in the service file, and restart",
         system.open_files_limit(),
     )

@@ -104,7 +104,7 @@ def _checked(log: UnifiedLog, records: Buffer, leader_epoch: int) -> list[BatchH
         if header.last_offset <= last_offset:
             raise KafkaError(
                 ErrorCode.UNKNOWN_SERVER_ERROR,
-                f"Out of order offsets found in append to {log.topic_partition}: {header.last_offset} behind "
+                f"Out of order offsets found in append to {log.topic_partition}: {header.last_offset} after "
                 f"{last_offset}",
             )
         if not _is_sound(records, position, header):
@@ -149,7 +149,9 @@ def _note_epochs(log: UnifiedLog, headers: Sequence[BatchHeader]) -> None:
         if header.magic >= CURRENT_MAGIC:
             epochs.assign(header.partition_leader_epoch, header.base_offset)
         elif epochs.latest_epoch() is not None:
-            logger.warning("Clearing the leader epochs of %s: a message of format v%d", log.directory, header.magic)
+            logger.warning(
+                "Clearing the leader epochs of %s: found a message of format v%d", log.directory, header.magic
+            )
             epochs.clear()
 
 

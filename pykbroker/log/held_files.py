@@ -104,7 +104,7 @@ def report(path: str) -> None:
     _refused[path] = time.monotonic()
     if not is_known:
         logger.warning(
-            "Another program has %s open, such as a virus scanner or a backup, and lets nobody change it: the broker "
-            "goes on, and tries again later",
+            "Another program has %s open, such as a virus scanner or a backup, so the file cannot be changed. The "
+            "broker will retry later",
             path,
         )

@@ -347,8 +347,8 @@ class LogManager:
             if other.directory.lower() == path.lower() and log_dir.is_another_name(path, other.directory):
                 raise KafkaError(
                     ErrorCode.KAFKA_STORAGE_ERROR,
-                    f"{tp} has no directory of its own: this file system takes {path} for {other.directory}. Delete "
-                    "one of the topics, or move the data to a file system that tells upper from lower case",
+                    f"{tp} has no directory of its own: {path} and {other.directory} differ only in case. Delete "
+                    "one of the topics, or move the data to a case-sensitive file system",
                 )
 
     def forget_earlier(self, partitions: Collection[TopicPartition]) -> Iterator[Callable[[], None]]:
@@ -493,7 +493,7 @@ class LogManager:
             raise CopyError(final, error) from error
         if (new.log_start_offset, new.log_end_offset) != (old.log_start_offset, old.log_end_offset):
             self.doom(new, directory)
-            raise CopyError(final, ValueError(f"it ends at {new.log_end_offset}, the log at {old.log_end_offset}"))
+            raise CopyError(final, ValueError(f"copy ends at {new.log_end_offset}, source at {old.log_end_offset}"))
         new.update_high_watermark(old.high_watermark)
         new.cleaning.moved_from(old.cleaning)
         source = self._directory_of[tp]

@@ -85,7 +85,7 @@ def load_log(
         end, _ = end_of(segments[-1])
     if end < start and was_clean and 0 < recovery_point == end:
         # All that was there is there: it is the start offset that is wrong. Kafka deletes the log for it.
-        logger.warning("%s ends at %d as it did: its log start offset %d is not believed", directory, end, start)
+        logger.warning("%s is intact and ends at %d: ignoring its invalid log start offset %d", directory, end, start)
         log_start_offset = start = segments[0].base_offset
     if end < start:
         # The checkpoint knows more than the files: what was there is gone, the log goes on where it said.
@@ -253,7 +253,7 @@ class Recovery:
             end = batch.last_offset + 1
         cut = segment.size - valid
         if cut:
-            logger.warning("Cutting %d bytes at %d of %s: no whole valid batch there", cut, valid, segment.path(".log"))
+            logger.warning("Truncating %d invalid bytes at position %d of %s", cut, valid, segment.path(".log"))
             drop(self._files, behind)
             segment.truncate_bytes(valid)
         segment.seal_indexes()
@@ -290,7 +290,7 @@ def is_sane(segment: LogSegment) -> bool:
 def drop(files: Files, segments: Sequence[LogSegment]) -> None:
     """The last one first, and for good: what is left of them when that is interrupted must have no hole before it."""
     for segment in reversed(segments):
-        logger.warning("Dropping %s: the segment before it was cut short", segment.path(".log"))
+        logger.warning("Dropping %s: an earlier segment was truncated", segment.path(".log"))
         for path in segment.mark_deleted():
             files.unlink(path)
     if segments:
@@ -327,7 +327,7 @@ def end_of(segment: LogSegment) -> tuple[int, bool]:
         for batch in segment.batches(position):
             end, position = batch.last_offset + 1, batch.position + batch.size
     except KafkaError as error:
-        logger.warning("No batch ends %s: %s", segment.path(".log"), error)
+        logger.warning("%s does not end with a valid batch: %s", segment.path(".log"), error)
         return end, False
     is_misled = last is not None and end <= segment.base_offset + last[0]
     return end, position >= segment.size and not is_misled

@@ -193,7 +193,7 @@ def _snappy_block(block: memoryview, limit: int) -> bytes:
         announced = snappy.decompress_raw_len(block)
         # A token makes at most 64 bytes of three: an announced size beyond that is a lie, allocate nothing for it.
         if announced > 32 * len(block) + 64:
-            raise Undecompressable("snappy: the announced size cannot come out of so few bytes")
+            raise Undecompressable("snappy: the declared size is too large for the compressed block")
         if announced > limit:
             raise TooLargeDecompressed(limit)
         return bytes(snappy.decompress_raw(block))
@@ -233,7 +233,7 @@ def _unlz4(data: Buffer, limit: int) -> bytes:
         word = int.from_bytes(view[pos : pos + 4], "little")
         size = word & ~_LZ4_STORED
         if len(view) < pos + 4 or size > min(block_limit, len(view) - pos - 4):
-            raise Undecompressable("lz4: a block is longer than the data or than blocks may be", bytes(out))
+            raise Undecompressable("lz4: a block is longer than the data or the maximum block size", bytes(out))
         if size == 0:
             if flags & _LZ4_CONTENT_CHECKSUM and len(view) < pos + 8:  # Kafka does not verify it
                 raise Undecompressable("lz4: the data ends too early", bytes(out))
@@ -262,9 +262,9 @@ def _lz4_header(view: memoryview) -> tuple[int, int, int]:
     flags, block = view[4], view[5]
     end = 14 if flags & _LZ4_CONTENT_SIZE else 6
     if flags >> 6 != 1 or flags & 0x03 or not flags & _LZ4_INDEPENDENT or block & 0x8F or not 4 <= block >> 4 <= 7:
-        raise Undecompressable("lz4: flags that Kafka does not know")
+        raise Undecompressable("lz4: unsupported frame flags")
     if len(view) <= end or view[end] != xxh32(bytes(view[4:end])) >> 8 & 0xFF:
-        raise Undecompressable("lz4: the frame's header has another checksum")
+        raise Undecompressable("lz4: wrong frame header checksum")
     return end + 1, flags, 1 << 2 * (block >> 4) + 8
 
 

@@ -62,7 +62,7 @@ def test_torn_logs_are_told_and_are_no_defects(run: Run, tmp_path: Path) -> None
     torn = [line for line in lines if "plain-0" in line]
     assert torn == [
         f"needs recovery: {path}/plain-0/00000000000000000111.log, byte 2247, offset 144: torn: a batch of 148 bytes, "
-        "but only 141 are left in the file; the next start cuts the log there, 141 bytes"
+        "but only 141 are left in the file; the next start truncates the log there, removing 141 bytes"
     ]
 
 

@@ -143,6 +143,6 @@ def test_a_disk_without_room_for_notes(
 
     monkeypatch.setattr(closed_logs.ClosedLogs, "_write", full)
     stand.restart()
-    assert "The next start reads all logs of" in caplog.text
+    assert "the next start reads all logs of" in caplog.text
     assert stand.failed == []
     assert recovered == [TP, OTHER]

@@ -110,7 +110,7 @@ def test_recovery_ends_the_log_before_a_damaged_batch_and_says_so(
     flip_last_bit(log, 1)
     recovered = open_log(tmp_path / "t-0", clean=False)
     assert recovered.log_end_offset == 3
-    assert "Cutting" in caplog.text
+    assert "invalid bytes at" in caplog.text
     assert f"{3:020d}.log" in caplog.text
 
 

@@ -86,7 +86,7 @@ def test_of_an_answer_with_a_corrupt_batch_nothing_is_stored(log: UnifiedLog, po
 
 
 def test_offsets_out_of_order(log: UnifiedLog) -> None:
-    with pytest.raises(KafkaError, match="Out of order offsets found in append to t-0: 3 behind 4"):
+    with pytest.raises(KafkaError, match="Out of order offsets found in append to t-0: 3 after 4"):
         append_as_follower(log, batch(base_offset=4) + batch(base_offset=3), NOW)
     assert log.log_end_offset == 0
 

@@ -38,7 +38,7 @@ def test_a_flipped_bit_ends_the_log_there(seed: int, folder: Path, caplog: pytes
     log_file(folder).write_bytes(data)
     found = names(open_log(folder))
     assert found == BATCHES[: len(found)]
-    assert is_outside_the_checksum(place, data) or "Cutting" in caplog.text
+    assert is_outside_the_checksum(place, data) or "invalid bytes at" in caplog.text
 
 
 def is_outside_the_checksum(place: int, data: bytes) -> bool:

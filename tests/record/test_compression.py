@@ -170,7 +170,7 @@ class TestLz4:
     def test_a_header_with_another_checksum(self) -> None:
         damaged = bytearray(compress(Codec.LZ4, DATA))
         damaged[6] ^= 1
-        with pytest.raises(Undecompressable, match="another checksum"):
+        with pytest.raises(Undecompressable, match="wrong frame header checksum"):
             decompress(Codec.LZ4, damaged)
 
     def test_what_follows_the_frame_is_ignored(self) -> None:

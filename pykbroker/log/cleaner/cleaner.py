@@ -310,7 +310,7 @@ class Cleaner:
         size = batch_length_at(chunk, 0)
         left = segment.size - position
         if size is None or size > left or size <= wanted:
-            raise CorruptBatch(f"{segment.path} at {position}: {left} bytes are left, too few for a batch")
+            raise CorruptBatch(f"{segment.path} at {position}: incomplete batch, only {left} bytes are left")
         return size
 
 

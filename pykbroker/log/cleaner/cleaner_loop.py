@@ -114,7 +114,7 @@ class CleanerLoop:
         except CleaningAborted:
             logger.info("Cleaning of %s was aborted", log.topic_partition)
         except HeldForNow as error:
-            logger.info("Cleaning of %s is put off: %s", log.topic_partition, error)
+            logger.info("Cleaning of %s is postponed: %s", log.topic_partition, error)
             await trio.sleep(self._config().log_cleaner_backoff_ms / 1000)
         except OSError as error:
             if log.cleaning.generation == generation:

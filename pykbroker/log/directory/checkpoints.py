@@ -42,14 +42,14 @@ def read_entries(files: Files, path: str, parse: Callable[[str], Entry]) -> list
     try:
         version, count = int(lines[0]), int(lines[1])
         if version != _VERSION:
-            raise CorruptCheckpoint(f"{path}: unknown version {version}; {_VERSION} is known")
+            raise CorruptCheckpoint(f"{path}: unknown version {version}, expected {_VERSION}")
         entries = [parse(line) for line in lines[2:]]
     except (ValueError, IndexError) as error:
         raise CorruptCheckpoint(f"{path}: malformed: {error}") from None
     if not text.endswith("\n"):
-        raise CorruptCheckpoint(f"{path}: it ends within a line")
+        raise CorruptCheckpoint(f"{path}: the last line is incomplete")
     if len(entries) != count:
-        raise CorruptCheckpoint(f"{path}: {count} entries announced, {len(entries)} found")
+        raise CorruptCheckpoint(f"{path}: expected {count} entries, found {len(entries)}")
     return entries
 
 

@@ -13,11 +13,11 @@ _ELSEWHERE = "choose another with --data-dir or log.dirs="
 def reason(directory: str, error: OSError) -> str:
     """Goes on behind "the data directory ... cannot be used: "."""
     if error.errno == errno.ENOSPC:
-        return "no space is left on its disk; make room there and start again"
+        return "no space is left on its disk; free some space and restart"
     if error.errno == errno.EDQUOT:
-        return "the quota of its disk is used up; make room there and start again"
+        return "its disk quota is exceeded; free some space and restart"
     if error.errno == errno.EROFS:
-        return f"its disk is mounted for reading only; mount it for writing, or {_ELSEWHERE}"
+        return f"its disk is mounted read-only; mount it read-write, or {_ELSEWHERE}"
     where = plain(os.fsdecode(error.filename)) if isinstance(error.filename, str | bytes) else directory
     if isinstance(error, FileHeld):
         return f"another program keeps {where} open, or access to it is denied; close that program and start again"
@@ -26,7 +26,7 @@ def reason(directory: str, error: OSError) -> str:
         way = f"chown -R {user} {directory}"
         if not os.path.isdir(native(directory)):
             way = f"mkdir -p {directory} && {way}"
-        return f"user {user} may not use {where}; `{way}` as root allows it, or {_ELSEWHERE}"
+        return f"user {user} has no access to {where}; run `{way}` as root, or {_ELSEWHERE}"
     if error.errno in (errno.ENOTDIR, errno.EEXIST):
         return f"{_file_on_the_way(where)} is a file; {_ELSEWHERE}"
     text = f"{error.strerror or error}; {_ELSEWHERE}"

@@ -78,7 +78,7 @@ def read_meta_properties(files: Files, directory: str) -> MetaProperties | None:
     lines = (line.split("=", 1) for line in text.splitlines() if "=" in line and not line.startswith("#"))
     fields = {name.strip(): value.strip() for name, value in lines}
     if fields.get("version") != "1":
-        raise LogDirError(f"{path}: version {fields.get('version')} is not known; only 1 (KRaft) is")
+        raise LogDirError(f"{path}: unsupported version {fields.get('version')}, expected 1 (KRaft)")
     try:
         directory_id = Uuid.parse(fields["directory.id"]) if "directory.id" in fields else Uuid.random()
         properties = MetaProperties(fields["cluster.id"], int(fields["node.id"]), directory_id)
@@ -215,4 +215,4 @@ def prepare(directory: str) -> None:
     try:
         Path(native(directory)).mkdir(parents=True, exist_ok=True)
     except OSError as error:
-        raise LogDirError(f"the data directory {directory} cannot be made: {reason(directory, error)}") from None
+        raise LogDirError(f"the data directory {directory} cannot be created: {reason(directory, error)}") from None

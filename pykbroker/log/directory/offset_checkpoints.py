@@ -63,7 +63,7 @@ class OffsetCheckpoints:
         try:
             found = read_offsets(self._files, self._path(name))
         except CorruptCheckpoint as error:
-            logger.warning("%s; going on without it", error)
+            logger.warning("%s; ignoring the file", error)
             found = {}
         self._note(name, found)
         return found

@@ -39,4 +39,4 @@ class OffsetIndex(SparseIndex):
         """Raises CorruptIndex unless the file is whole and its last entry points into the segment."""
         last = self.checked_last()
         if last is not None and not (last[0] >= 0 and 0 <= last[1] < segment_size):
-            raise CorruptIndex(f"{self.path}: the last entry {last} is not of a segment of {segment_size} bytes")
+            raise CorruptIndex(f"{self.path}: the last entry {last} is invalid for a segment of {segment_size} bytes")

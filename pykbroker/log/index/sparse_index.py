@@ -131,7 +131,7 @@ class SparseIndex:
         except FileNotFoundError:
             raise CorruptIndex(f"{self.path} is missing") from None
         if size % self.layout.size:
-            raise CorruptIndex(f"{self.path}: {size} bytes are no multiple of {self.layout.size}")
+            raise CorruptIndex(f"{self.path}: size {size} is not a multiple of {self.layout.size}")
         last = self._last_of_file(size)
         is_full_size = self._entries is not None and len(self._entries) < size
         if is_full_size or (last == (0, 0) and size > self.layout.size):

@@ -44,4 +44,4 @@ class TimeIndex(SparseIndex):
         """Raises CorruptIndex unless the file is whole and its last entry can be one."""
         last = self.checked_last()
         if last is not None and (last[0] < 0 or last[1] < 0):
-            raise CorruptIndex(f"{self.path}: the last entry {last} is none that can be")
+            raise CorruptIndex(f"{self.path}: the last entry {last} has a negative timestamp or offset")

@@ -41,11 +41,11 @@ class TransactionIndex:
         except FileNotFoundError:
             return []
         if len(data) % _ENTRY.size:
-            raise CorruptIndex(f"{self.path}: {len(data)} bytes are no multiple of {_ENTRY.size}")
+            raise CorruptIndex(f"{self.path}: size {len(data)} is not a multiple of {_ENTRY.size}")
         entries = []
         for version, *fields in _ENTRY.iter_unpack(data):
             if version > 0:
-                raise CorruptIndex(f"{self.path}: entry of version {version}; 0 is the highest known")
+                raise CorruptIndex(f"{self.path}: unknown entry version {version}, expected 0")
             entries.append(AbortedTransaction(*fields))
             if entries[-1].last_offset < self.base_offset:
                 raise CorruptIndex(f"{self.path}: {entries[-1]} ended before base offset {self.base_offset}")

@@ -126,7 +126,7 @@ def _batch_at(file: ByteFile, position: int, base_offset: int, last_offset: int)
     head = file.read(position, HEADER_SIZE)
     left = file.size - position
     if left >= HEADER_SIZE and not any(head):
-        raise _Bad("zeros", f"{left} bytes are left that begin with zeros, no batch")
+        raise _Bad("zeros", f"found zeros instead of a batch, with {left} bytes left in the file")
     try:
         size = batch_length_at(head, 0)
     except KafkaError as error:
@@ -141,7 +141,7 @@ def _batch_at(file: ByteFile, position: int, base_offset: int, last_offset: int)
     if not last_offset < batch.base_offset <= batch.last_offset <= base_offset + INT32_MAX:
         raise _Bad(
             "offsets",
-            f"a batch of offsets {batch.base_offset} to {batch.last_offset} behind offset {last_offset}",
+            f"a batch of offsets {batch.base_offset} to {batch.last_offset} is out of order after offset {last_offset}",
             size=size,
             offset=offset,
         )
@@ -177,7 +177,7 @@ def _check_sum(batch: FoundBatch, head: bytes) -> None:
         computed = crc32c(piece, computed) if batch.header is not None else zlib.crc32(piece, computed)
         at += len(piece) or end
     if computed != stored:
-        message = f"checksum of {batch.size} bytes is {computed:#010x}, the batch says {stored:#010x}"
+        message = f"checksum of {batch.size} bytes is {computed:#010x}, but the batch stores {stored:#010x}"
         raise _Bad("checksum", message, size=batch.size, offset=batch.base_offset)
 
 

@@ -60,7 +60,7 @@ class Checkpoints:
         found: Lines = {}
         for line in lines:
             if line.topic_partition in found:
-                self._tell(Severity.DEFECT, name, line, "is named twice")
+                self._tell(Severity.DEFECT, name, line, "is listed twice")
             found[line.topic_partition] = line
         return found
 
@@ -87,11 +87,11 @@ class Checkpoints:
         path = f"{self._directory}/{name}"
         if name in self._missing:
             if results:
-                self._report.add(severity, "checkpoint", path, "there is no such file, or no good one")
+                self._report.add(severity, "checkpoint", path, "the file is missing or invalid")
             return
         if self._is_clean:
             for tp in sorted(results.keys() - self._files[name].keys()):
-                self._report.defect("checkpoint", path, f"{tp} is not named")
+                self._report.defect("checkpoint", path, f"{tp} is not listed")
 
     def _compare(self, name: str, line: OffsetLine, result: PartitionResult, facts: ClusterFacts | None) -> None:
         told = f"has {_MEANING[name]} {line.offset}"
@@ -102,7 +102,7 @@ class Checkpoints:
             severity = Severity.DEFECT if is_loss else Severity.RECOVERY
             self._tell(severity, name, line, f"{told}, but the log ends at {end}")
         elif self._is_clean and line.offset != end and self._must_be_the_end(name, line, facts):
-            self._tell(Severity.DEFECT, name, line, f"{told}, but the log, stopped in order, ends at {end}")
+            self._tell(Severity.DEFECT, name, line, f"{told}, but after a clean shutdown the log ends at {end}")
         elif self._is_clean and name == HIGH_WATERMARK and line.offset < result.first_offset:
             self._tell(Severity.DEFECT, name, line, f"{told}, but the log begins at {result.first_offset}")
 

@@ -93,7 +93,7 @@ def _control_message(kind: ControlType, value: bytes) -> Row:
     version = int.from_bytes(value[:2], signed=True)
     message, end = schemas()[_CONTROL_MESSAGES[kind]].message_class().decode(value, version)
     if end != len(value):
-        raise MalformedFrame(f"{len(value) - end} bytes left over behind {_CONTROL_MESSAGES[kind]}", end)
+        raise MalformedFrame(f"{len(value) - end} bytes left over after {_CONTROL_MESSAGES[kind]}", end)
     return {"version": version, "data": redacted_json(message, version)}
 
 

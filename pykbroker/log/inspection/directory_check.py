@@ -60,22 +60,24 @@ class DirectoryCheck:
         for name in sorted(os.listdir(native(self.path))):
             path = f"{self.path}/{name}"
             if log_dir.is_doomed(name):
-                self._report.note("leftover", path, "of a deleted topic; the next start removes it")
+                self._report.note("leftover", path, "belongs to a deleted topic; the next start removes it")
             elif name.endswith(log_dir.STRAY_SUFFIX):
-                self._report.note("leftover", path, "put aside, for the metadata log did not know it; yours to remove")
+                self._report.note("leftover", path, "a stray partition, not in the metadata log; remove it by hand")
             elif name in self.contents.futures:
-                self._report.note("leftover", path, "a copy under way between directories; it begins anew")
+                self._report.note(
+                    "leftover", path, "an unfinished move between directories; the next start restarts it"
+                )
             elif name.endswith(".tmp"):
-                self._report.note("leftover", path, "left by an interrupted write; nobody reads it")
+                self._report.note("leftover", path, "left by an interrupted write; it is never read")
             elif name not in self.contents.partitions and name not in _ROOT_FILES:
-                self._report.note("unknown file", path, "nothing that Kafka writes here")
+                self._report.note("unknown file", path, "not a file that Kafka writes here")
 
     def _meta_properties(self) -> dict[str, Property]:
         path = f"{self.path}/{log_dir.META_PROPERTIES}"
         try:
             return read_meta_properties(Files().read_bytes(path))
         except FileNotFoundError:
-            self._report.defect("meta.properties", path, "the file is missing: the broker would take this for fresh")
+            self._report.defect("meta.properties", path, "the file is missing: the directory looks unformatted")
         except FlawedFile as error:
             self._report.defect("meta.properties", path, str(error), position=error.flaw.position)
         return {}
@@ -155,7 +157,7 @@ class DirectoryCheck:
         topic = facts.topics.get(tp.topic)
         if topic is None or tp.partition not in topic.replicas:
             severity = Severity.DEFECT if self.is_clean else Severity.RECOVERY
-            message = "the metadata log does not know this partition: the next start puts it aside"
+            message = "the partition is not in the metadata log: the next start renames it to -stray"
             self._report.add(severity, "stray", place.directory, message)
         elif result.topic_id is not None and result.topic_id != topic.topic_id:
             message = f"topic id {result.topic_id}, but the metadata log has {topic.topic_id} for {tp.topic}"

@@ -24,7 +24,7 @@ class EpochCheck:
         if epoch < 0:
             return
         if epoch < self.latest_of_batches:
-            message = f"leader epoch {epoch} behind a batch of epoch {self.latest_of_batches}"
+            message = f"leader epoch {epoch} after a batch of epoch {self.latest_of_batches}"
             self._tell(segment_path, batch, epoch, -2, message, severity)
         self.latest_of_batches = max(self.latest_of_batches, epoch)
         index = bisect_right(self._starts, batch.base_offset) - 1
@@ -36,7 +36,7 @@ class EpochCheck:
         if known == -1:
             self._tell_missing(batch, epoch, severity)
             return
-        message = f"the batch bears leader epoch {epoch}, {self._path.rpartition('/')[2]} has epoch {known} there"
+        message = f"the batch has leader epoch {epoch}, but {self._path.rpartition('/')[2]} has epoch {known} there"
         self._tell(segment_path, batch, epoch, known, message, severity)
 
     def _tell(self, path: str, batch: FoundBatch, epoch: int, known: int, message: str, severity: Severity) -> None:
@@ -47,7 +47,7 @@ class EpochCheck:
     def _tell_missing(self, batch: FoundBatch, epoch: int, severity: Severity) -> None:
         if (epoch, -1) not in self._told:
             self._told.add((epoch, -1))
-            message = f"no epoch there, where the log has a batch of leader epoch {epoch}"
+            message = f"no epoch covers this offset, but the log has a batch of leader epoch {epoch}"
             self._report.add(severity, "leader epoch", self._path, message, offset=batch.base_offset)
 
     def finish(self, end_offset: int, severity: Severity) -> None:

@@ -31,7 +31,7 @@ class OffsetIndexCheck:
         entry = self._pending
         if entry is not None and batch.last_offset >= entry.first:
             if batch.last_offset != entry.first:
-                self._flaw(entry, f"the batch there or behind it ends at offset {batch.last_offset}")
+                self._flaw(entry, f"the batch at or after that position ends at offset {batch.last_offset}")
             elif batch.position != entry.second:
                 self._late.append(entry)
             self._pending = None

@@ -54,7 +54,7 @@ def read_time_index(data: bytes, base_offset: int) -> IndexContent:
     last: Entry | None = None
     for entry in entries:
         if entry.second < base_offset:
-            content.flaws.append(Flaw(entry.position, f"offset {entry.second} lies before base offset {base_offset}"))
+            content.flaws.append(Flaw(entry.position, f"offset {entry.second} is before base offset {base_offset}"))
         elif last is not None and (entry.first <= last.first or entry.second < last.second):
             content.flaws.append(
                 Flaw(
@@ -71,7 +71,7 @@ def _read(data: bytes, layout: Struct) -> IndexContent:
     width = layout.size
     flaws = []
     if len(data) % width:
-        flaws.append(Flaw(len(data) - len(data) % width, f"{len(data)} bytes are no multiple of {width}"))
+        flaws.append(Flaw(len(data) - len(data) % width, f"size {len(data)} is not a multiple of {width}"))
     whole = len(data) // width
     used = (len(data.rstrip(b"\0")) + width - 1) // width
     # A single entry of zeros may be real: timestamp 0 at the base offset.
@@ -95,13 +95,13 @@ def _transaction_flaws(data: bytes, base_offset: int) -> Iterator[Flaw]:
     for position in range(0, len(data) - width + 1, width):
         version, producer_id, first, last, stable = TRANSACTION_LAYOUT.unpack_from(data, position)
         if version != 0:
-            yield Flaw(position, f"version {version} of an aborted transaction; 0 is known")
+            yield Flaw(position, f"unknown version {version} of an aborted transaction, expected 0")
         elif last <= previous or not 0 <= first <= last or producer_id < 0 or not 0 <= stable <= last + 1:
             yield Flaw(
                 position,
-                f"aborted transaction of producer {producer_id} from {first} to {last}, stable {stable}, behind offset "
-                f"{previous}",
+                f"invalid aborted transaction of producer {producer_id} from {first} to {last}, stable {stable}, "
+                f"after offset {previous}",
             )
         previous = last
     if len(data) % width:
-        yield Flaw(len(data) - len(data) % width, f"{len(data)} bytes are no multiple of {width}")
+        yield Flaw(len(data) - len(data) % width, f"size {len(data)} is not a multiple of {width}")

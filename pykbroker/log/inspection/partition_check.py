@@ -127,7 +127,7 @@ def _name_leftovers(place: PartitionPlace, names: list[str], bases: set[int], re
     orphans = Severity.RECOVERY if is_swapping else Severity.DEFECT
     deleted = [name for name in names if name.endswith(DELETED)]
     if deleted:
-        message = f"{len(deleted)} files were replaced or deleted, and go with the next start: {deleted[0]} …"
+        message = f"{len(deleted)} files were replaced or deleted; the next start removes them: {deleted[0]} …"
         report.note("leftover", place.directory, message)
     for name in names:
         if name.endswith(DELETED):
@@ -135,12 +135,12 @@ def _name_leftovers(place: PartitionPlace, names: list[str], bases: set[int], re
         path = f"{place.directory}/{name}"
         if name.endswith((*LEFT, _PARTLY_WRITTEN)):
             severity = Severity.RECOVERY if name.endswith(SWAP) else Severity.NOTE
-            report.add(severity, "leftover", path, "left by an interrupted operation; the next start tidies up")
+            report.add(severity, "leftover", path, "left by an interrupted operation; the next start cleans it up")
         elif name.endswith(INDEXES) and base_offset_of(name) is not None and len(name) > DIGITS:
             if base_offset_of(name) not in bases:
                 report.add(orphans, "orphan", path, "an index without its segment: the .log file is missing")
         elif not _is_expected(name):
-            report.note("unknown file", path, "no file that Kafka writes here")
+            report.note("unknown file", path, "not a file that Kafka writes here")
 
 
 def _is_expected(name: str) -> bool:
@@ -157,5 +157,5 @@ def _check_snapshot_names(place: PartitionPlace, names: list[str], end_offset: i
             continue
         offset, path = int(name[:DIGITS]), f"{place.directory}/{name}"
         if offset > end_offset:
-            message = f"a snapshot behind the log's end, {end_offset}"
+            message = f"the snapshot is beyond the log end offset {end_offset}"
             report.add(severity, "producer snapshot", path, message, offset=offset)

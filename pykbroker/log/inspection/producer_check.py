@@ -97,7 +97,7 @@ class ProducerCheck:
     def _compare_aborted(self, path: str, entries: list[tuple[int, AbortedTransaction]], severity: Severity) -> None:
         for (position, entry), expected in zip(entries, self._aborted, strict=False):
             if entry != expected:
-                message = f"{_told(entry)}, but by the log it is {_told(expected)}"
+                message = f"{_told(entry)}, but the log has {_told(expected)}"
                 self._report.add(
                     severity, "transaction index", path, message, position=position, offset=expected.last_offset
                 )
@@ -115,7 +115,7 @@ class ProducerCheck:
         if marker is None:
             return f"{_told(entry)} has no marker in the log" if self.is_exact else None
         if not marker.is_abort or marker.producer_id != entry.producer_id:
-            return f"{_told(entry)}, but the marker there is another's"
+            return f"{_told(entry)}, but the marker there is not that producer's abort marker"
         return None
 
     # Snapshots
@@ -146,18 +146,18 @@ class ProducerCheck:
         for producer in self._state.active():
             if producer.first_offset != NO_TRANSACTION and producer.producer_id not in told:
                 is_same = False
-                message = f"producer {producer.producer_id} is missing, whose transaction is open"
+                message = f"producer {producer.producer_id} is missing, although its transaction is open"
                 self._report.add(severity, "producer snapshot", path, message, offset=producer.first_offset)
         return is_same
 
     def _difference(self, entry: SnapshotEntry, offset: int) -> str | None:
         who = f"producer {entry.producer_id}"
         if entry.last_offset >= offset:
-            return f"{who} wrote offset {entry.last_offset}, behind the snapshot's"
+            return f"{who} wrote offset {entry.last_offset}, which is not before the snapshot's offset"
         known = self._state.producers.get(entry.producer_id)
         if known is None:
             # Compaction removes what a producer wrote.
-            return f"{who} is in no batch before" if self.is_exact else None
+            return f"{who} has no batch before the snapshot" if self.is_exact else None
         expected = _as_entry(known)
         if not self.is_exact:
             is_same_batch = known.batches and entry.last_offset == expected.last_offset
@@ -167,7 +167,7 @@ class ProducerCheck:
         for name in names:
             if getattr(entry, name) != getattr(expected, name):
                 told = name.replace("_", " ")
-                return f"{who} has {told} {getattr(entry, name)}, but by the log {getattr(expected, name)}"
+                return f"{who} has {told} {getattr(entry, name)}, but the log has {getattr(expected, name)}"
         return None
 
     def _adopt(self, entries: list[SnapshotEntry]) -> None:

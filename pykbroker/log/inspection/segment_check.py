@@ -99,7 +99,7 @@ class SegmentCheck:
 
     def _take(self, place: Place, path: str, batch: FoundBatch) -> None:
         if batch.base_offset < self.end_offset:
-            message = f"offset {batch.base_offset} is in the segment before too, which ends at {self.end_offset}"
+            message = f"offset {batch.base_offset} is also in the previous segment, which ends at {self.end_offset}"
             self._report.defect("offsets", path, message, position=batch.position, offset=batch.base_offset)
         elif batch.header is not None:
             self._look_for_gaps(path, batch, batch.header)
@@ -123,7 +123,9 @@ class SegmentCheck:
         if not is_gap:
             return
         if self._is_sure_of_next:
-            message = f"no batch holds offsets {self.end_offset} to {batch.base_offset - 1}, of a topic not compacted"
+            message = (
+                f"no batch holds offsets {self.end_offset} to {batch.base_offset - 1}, and the topic is not compacted"
+            )
             self._report.defect("gap", path, message, position=batch.position, offset=self.end_offset)
         self._producers.lose()
 
@@ -132,11 +134,11 @@ class SegmentCheck:
         message = bad.message
         severity = Severity.DEFECT
         if not place.is_flushed:
-            message += f"; the next start cuts the log there, {size - bad.position} bytes"
+            message += f"; the next start truncates the log there, removing {size - bad.position} bytes"
             if is_tail:
                 severity = Severity.RECOVERY
             else:
-                message += ", and the good batches behind go too"
+                message += ", including the valid batches that follow"
         elif bad.position + bad.length < size:
             message += f"; a good batch follows at byte {bad.position + bad.length}"
         offset = bad.offset if bad.offset >= 0 else self.end_offset
@@ -155,7 +157,7 @@ class SegmentCheck:
         content = read(data, place.base_offset)
         if content.preallocated and not (place.is_last and not place.is_closed):
             position = len(data) - content.preallocated
-            message = f"{content.preallocated} bytes of zeros behind the entries"
+            message = f"{content.preallocated} bytes of zeros after the entries"
             self._report.add(place.severity, kind, path, message, position=position)
         self.is_preallocated |= bool(content.preallocated)
         return content

@@ -32,11 +32,11 @@ def read_entries(data: bytes) -> list[SnapshotEntry]:
         raise FlawedFile(len(data), f"{len(data)} bytes are too few for a header of {_HEADER.size}")
     version, stored, count = _HEADER.unpack_from(data)
     if version != _VERSION:
-        raise FlawedFile(0, f"version {version}; {_VERSION} is known")
+        raise FlawedFile(0, f"unknown version {version}, expected {_VERSION}")
     computed = crc32c(memoryview(data)[_CHECKED_FROM:])
     if len(data) != _HEADER.size + count * _ENTRY.size:
         raise FlawedFile(_CHECKED_FROM, f"{count} entries do not fit the file of {len(data)} bytes")
     if computed != stored:
-        raise FlawedFile(2, f"checksum is {computed:#010x}, the file says {stored:#010x}")
+        raise FlawedFile(2, f"checksum is {computed:#010x}, but the file stores {stored:#010x}")
     positions = range(_HEADER.size, len(data), _ENTRY.size)
     return [SnapshotEntry(position, *_ENTRY.unpack_from(data, position)) for position in positions]

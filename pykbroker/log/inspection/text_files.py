@@ -36,7 +36,7 @@ class Line(NamedTuple):
     def number(self, field: bytes) -> int:
         """Raises FlawedFile."""
         if not _NUMBER.fullmatch(field):
-            raise FlawedFile(self.position, f"{_shown(field)} is no number")
+            raise FlawedFile(self.position, f"{_shown(field)} is not a number")
         return int(field)
 
 
@@ -56,15 +56,15 @@ def read_checkpoint(data: bytes, parse: Callable[[Line], Value]) -> list[Value]:
     if not lines:
         return []
     if lines[0].number(lines[0].text) != 0:
-        raise FlawedFile(0, f"unknown version {_shown(lines[0].text)}; 0 is known")
+        raise FlawedFile(0, f"unknown version {_shown(lines[0].text)}, expected 0")
     if len(lines) < 2:
         raise FlawedFile(len(data), "the file ends before the number of entries")
     count = lines[1].number(lines[1].text)
     entries = [parse(line) for line in lines[2:]]
     if len(entries) != count:
-        raise FlawedFile(lines[1].position, f"{count} entries announced, {len(entries)} found")
+        raise FlawedFile(lines[1].position, f"expected {count} entries, found {len(entries)}")
     if not data.endswith(b"\n"):
-        raise FlawedFile(len(data), "the last line does not end")
+        raise FlawedFile(len(data), "the last line is incomplete")
     return entries
 
 
@@ -78,7 +78,7 @@ def parse_offset_line(line: Line) -> OffsetLine:
     """topic partition offset. Raises FlawedFile."""
     topic, partition, offset = line.fields(3)
     if not _TOPIC.fullmatch(topic):
-        raise FlawedFile(line.position, f"{_shown(topic)} is no topic's name")
+        raise FlawedFile(line.position, f"{_shown(topic)} is not a valid topic name")
     tp = TopicPartition(topic.decode(), line.number(partition))
     return OffsetLine(line.position, tp, line.number(offset))
 
@@ -124,7 +124,7 @@ def parse_uuid(position: int, text: bytes) -> Uuid:
     except ValueError as error:
         raise FlawedFile(position, str(error)) from None
     if str(uuid).encode() != text:
-        raise FlawedFile(position, f"{_shown(text)} is not how a uuid is written")
+        raise FlawedFile(position, f"{_shown(text)} is not a uuid in canonical form")
     return uuid
 
 
@@ -141,18 +141,18 @@ def read_meta_properties(data: bytes) -> dict[str, Property]:
             continue
         key, equals, value = line.text.decode("latin-1").partition("=")
         if not equals:
-            raise FlawedFile(line.position, f"{_shown(line.text)} is no property")
+            raise FlawedFile(line.position, f"{_shown(line.text)} is not a key=value property")
         found[key.strip()] = Property(line.position, value.strip())
     if not data.endswith(b"\n"):
-        raise FlawedFile(len(data), "the last line does not end")
+        raise FlawedFile(len(data), "the last line is incomplete")
     for name in ("version", "cluster.id", "node.id"):
         if name not in found:
             raise FlawedFile(len(data), f"{META_PROPERTIES} has no {name}")
     version, node = found["version"], found["node.id"]
     if version.value != "1":
-        raise FlawedFile(version.position, f"version {version.value!r}; 1 is known")
+        raise FlawedFile(version.position, f"unknown version {version.value!r}, expected 1")
     if not node.value.isdigit():
-        raise FlawedFile(node.position, f"node.id {node.value!r} is no number")
+        raise FlawedFile(node.position, f"node.id {node.value!r} is not a number")
     if "directory.id" in found:
         parse_uuid(found["directory.id"].position, found["directory.id"].value.encode("latin-1"))
     unknown = found.keys() - {"version", "cluster.id", "node.id", "directory.id"}
@@ -167,7 +167,7 @@ def read_clean_shutdown(data: bytes) -> int:
         return -1
     fields = read_json(data)
     if fields.get("version") != 0 or type(fields.get("brokerEpoch")) is not int:
-        raise FlawedFile(0, f"no version 0 with a brokerEpoch: {_shown(data)}")
+        raise FlawedFile(0, f"expected version 0 and a brokerEpoch, found {_shown(data)}")
     return int(fields["brokerEpoch"])
 
 

@@ -188,7 +188,7 @@ class ProducerStateManager:
             try:
                 entries = read_snapshot(self._files, self.snapshot_path(offset))
             except CorruptSnapshot as error:
-                logger.warning("%s; going on without it", error)
+                logger.warning("%s; ignoring the file", error)
                 self._delete_snapshots(offset.__eq__)
                 continue
             self.restore(entries, now_ms)

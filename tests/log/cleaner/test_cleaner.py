@@ -353,7 +353,7 @@ def test_a_file_that_ends_early(log: UnifiedLog) -> None:
     put(log, (b"a", b"1" * 60))
     seal(log)
     os.truncate(log.segments[0].path(".log"), 50)
-    with pytest.raises(CorruptBatch, match="too few for a batch"):
+    with pytest.raises(CorruptBatch, match="incomplete batch"):
         clean(log)
 
 

@@ -90,7 +90,7 @@ def test_a_start_offset_behind_an_end_that_is_known_is_not_believed(
     lines = [f"{line}9" if line[:1].isalpha() else line for line in path.read_text().splitlines()]
     path.write_text("".join(f"{line}\n" for line in lines))
     found = logs_of(golden)
-    assert "not believed" in caplog.text
+    assert "invalid log start offset" in caplog.text
     for tp, batches in whole.items():
         assert found[tp][len(found[tp]) - len(batches) :] == batches, tp
 

@@ -17,13 +17,13 @@ ELSEWHERE = "choose another with --data-dir or log.dirs="
 @pytest.mark.parametrize(
     ("number", "file", "told"),
     [
-        (errno.ENOSPC, None, "no space is left on its disk; make room there and start again"),
-        (errno.EDQUOT, None, "the quota of its disk is used up; make room there and start again"),
-        (errno.EROFS, "/d/.lock", f"its disk is mounted for reading only; mount it for writing, or {ELSEWHERE}"),
+        (errno.ENOSPC, None, "no space is left on its disk; free some space and restart"),
+        (errno.EDQUOT, None, "its disk quota is exceeded; free some space and restart"),
+        (errno.EROFS, "/d/.lock", f"its disk is mounted read-only; mount it read-write, or {ELSEWHERE}"),
         (
             errno.EACCES,
             "/d/.lock",
-            f"user {{}} may not use /d/.lock; `mkdir -p /d && chown -R {{}} /d` as root allows it, or {ELSEWHERE}",
+            f"user {{}} has no access to /d/.lock; run `mkdir -p /d && chown -R {{}} /d` as root, or {ELSEWHERE}",
         ),
         (errno.EIO, "/d/.lock", f"/d/.lock: Input/output error; {ELSEWHERE}"),
         (errno.EIO, None, f"Input/output error; {ELSEWHERE}"),
@@ -35,7 +35,7 @@ def test_what_is_wrong_and_what_to_do(number: int, file: str | None, told: str) 
 
 def test_a_directory_of_another_user_is_to_be_given_away(tmp_path: Path) -> None:
     told = reason(str(tmp_path), PermissionError(errno.EACCES, "", f"{tmp_path}/.lock"))
-    assert f"may not use {tmp_path}/.lock; `chown -R {os.getuid()} {tmp_path}` as root allows it" in told
+    assert f"has no access to {tmp_path}/.lock; run `chown -R {os.getuid()} {tmp_path}` as root" in told
 
 
 def test_a_file_on_the_way_is_named(tmp_path: Path) -> None:

@@ -49,7 +49,7 @@ class TestMetaProperties:
     @pytest.mark.parametrize(
         ("text", "message"),
         [
-            ("version=0\nbroker.id=1\n", "version 0 is not known"),
+            ("version=0\nbroker.id=1\n", "unsupported version 0"),
             ("", "version None"),
             ("version=1\nnode.id=1\n", "cluster.id"),
             ("version=1\ncluster.id=c\n", "node.id"),
@@ -126,7 +126,7 @@ def test_making_the_directory(tmp_path: Path) -> None:
     log_dir.prepare(f"{tmp_path}/a/b")
     assert (tmp_path / "a" / "b").is_dir()
     (tmp_path / "file").touch()
-    with pytest.raises(LogDirError, match=r"file/x cannot be made: .*/file is a file; choose another with --data-dir"):
+    with pytest.raises(LogDirError, match=r"file/x cannot be created: .*/file is a file; choose another with --data"):
         log_dir.prepare(f"{tmp_path}/file/x")
 
 

@@ -124,7 +124,7 @@ def test_a_missing_file(tmp_path: Path) -> None:
 
 def test_a_file_that_ends_within_an_entry(tmp_path: Path) -> None:
     (tmp_path / "0.index").write_bytes(bytes.fromhex("000000010000000a 00"))
-    with pytest.raises(CorruptIndex, match="9 bytes are no multiple of 8"):
+    with pytest.raises(CorruptIndex, match="size 9 is not a multiple of 8"):
         offset_index(tmp_path).checked_last()
     assert list(offset_index(tmp_path)) == [(1, 10)]
     assert offset_index(tmp_path).last() == (1, 10)

@@ -74,7 +74,7 @@ def test_truncation_keeps_what_is_below(tmp_path: Path) -> None:
 def test_a_last_entry_that_cannot_be(entry: bytes, tmp_path: Path) -> None:
     index = index_of(tmp_path)
     Path(index.path).write_bytes(entry)
-    with pytest.raises(CorruptIndex, match="none that can be"):
+    with pytest.raises(CorruptIndex, match="negative timestamp or offset"):
         TimeIndex(Files(), index.path, BASE, 1200).sanity_check()
 
 

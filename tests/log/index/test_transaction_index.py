@@ -96,7 +96,7 @@ def test_damage_is_told(tmp_path: Path) -> None:
     index = index_of(tmp_path, *ABORTED)
     whole = Path(index.path).read_bytes()
     Path(index.path).write_bytes(whole[:-1])
-    with pytest.raises(CorruptIndex, match="no multiple of 34"):
+    with pytest.raises(CorruptIndex, match="not a multiple of 34"):
         _ = index_of(tmp_path).entries
     Path(index.path).write_bytes(b"\0\1" + whole[2:])
     with pytest.raises(CorruptIndex, match="version 1"):

@@ -73,7 +73,7 @@ def test_after_a_kill(folder: Folder) -> None:
 
 def test_partitions_that_are_not_there_or_not_named(folder: Folder) -> None:
     folder.write(RECOVERY_POINT, "s 0 50")
-    assert [finding.message for finding in folder.check()] == ["s-0 has no directory here", "t-0 is not named"]
+    assert [finding.message for finding in folder.check()] == ["s-0 has no directory here", "t-0 is not listed"]
 
 
 def test_missing_and_broken_files(folder: Folder) -> None:

@@ -102,7 +102,7 @@ def test_damage_in_the_middle_is_a_defect_even_after_a_kill(written: Written) ->
     finding = next(finding for finding in findings if finding.kind == "checksum")
     assert finding.severity is Severity.DEFECT
     assert (finding.path, finding.position) == (str(last), 0)
-    assert "good batches behind" in finding.message
+    assert "valid batches that follow" in finding.message
 
 
 def test_a_torn_tail_needs_recovery(written: Written) -> None:

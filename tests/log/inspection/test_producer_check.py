@@ -30,13 +30,13 @@ def test_a_snapshot_that_says_something_else(written: Written) -> None:
     rewrite(path, entries)
     finding = written.findings().defects[0]
     assert (finding.kind, finding.path, finding.position) == ("producer snapshot", str(path), 56)
-    assert finding.message == "producer 2 has producer epoch 1, but by the log 0"
+    assert finding.message == "producer 2 has producer epoch 1, but the log has 0"
 
 
 def test_a_snapshot_with_an_unknown_producer(written: Written) -> None:
     path = segments(written.path, ".snapshot")[0]
     rewrite(path, [*read_snapshot(Files(), str(path)), ProducerEntry(99, 0)])
-    assert written.findings().only().message == "producer 99 is in no batch before"
+    assert written.findings().only().message == "producer 99 has no batch before the snapshot"
 
 
 def test_expired_producers_are_not_in_a_snapshot(written: Written) -> None:

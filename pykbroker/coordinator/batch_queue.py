@@ -1,4 +1,4 @@
-"""Record batches of this broker's own for partitions that other brokers lead. Sans-I/O."""
+"""Queues record batches that this broker produces to partitions led by other brokers. Sans-I/O."""
 
 from typing import TYPE_CHECKING, Final, NamedTuple, cast
 
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 ACKS_ALL: Final = -1
 TIMEOUT_MS: Final = 30_000
-# Those of one request, in bytes, unless a single one is larger.
+# Limit on the batches in one Produce request. A single larger batch is still sent.
 MAX_REQUEST_BYTES: Final = 8 << 20
 
 
@@ -32,13 +32,13 @@ class _Entry(NamedTuple):
 
 class BatchQueue(BrokerQueue[_Entry]):
     def append(self, broker_id: int, partition: TopicIdPartition, batch: bytes | bytearray) -> Pending[None]:
-        """Done when that broker has written and committed it; fails with a KafkaError, when it may have done so too."""
+        """Queues a batch. The result completes on commit. After a KafkaError the batch may still have been written."""
         entry = _Entry(partition, batch, Pending())
         self.put(broker_id, entry)
         return entry.pending
 
     def choose(self, entries: list[_Entry]) -> tuple[list[_Entry], list[_Entry]]:
-        """A request has room for one batch of each partition."""
+        """Selects at most one batch per partition for the next Produce request."""
         chosen: list[_Entry] = []
         left: list[_Entry] = []
         seen: set[TopicIdPartition] = set()
@@ -51,7 +51,7 @@ class BatchQueue(BrokerQueue[_Entry]):
         return chosen, left
 
     def request(self, entries: list[_Entry]) -> "tuple[int, int, Message]":
-        """Topics by id or by name, as the version has it."""
+        """Builds the Produce request, with both topic ids and names so that any version can be used."""
         topics: dict[Uuid, TopicProduceData] = {}
         for entry in entries:
             topic_id, name, index = entry.partition

@@ -1,7 +1,7 @@
-"""A shard whose operations are written together: group. and share.coordinator.append.linger.ms (CoordinatorBatch).
+"""Batches coordinator writes for group. and share.coordinator.append.linger.ms (CoordinatorBatch).
 
-State changes at once, as elsewhere; the records of all operations within the time go into one append, and the answers
-wait for it. Imported when somebody asks for it: alone on a machine each append is cheap, and waiting only costs time.
+State changes immediately. The records of all operations within the linger time go into one append, and the responses
+wait for it. Imported only if a linger time is set, because on a single broker appends are cheap.
 """
 
 from collections.abc import Callable
@@ -25,15 +25,15 @@ from pykbroker.ids import TopicPartition
 from pykbroker.protocol.error_codes import ErrorCode
 
 S = TypeVar("S", bound=Shard)
-# Bytes of records that do not wait for more: half of what a log takes by default.
+# A batch above this size is written without lingering. Half of the default max.message.bytes.
 MAX_BATCH_BYTES: Final = 1 << 19
-MANY = 500  # operations that are written in some milliseconds
+MANY = 500  # maximum operations per batch; writing that many takes a few milliseconds
 
 Frames = list[Any]  # (key, value, 0) of each record of an operation, encoded
 
 
 class GatheringContext(CoordinatorContext[S]):
-    """Offsets are given before anything is written: nobody else writes to the partition."""
+    """A context that batches appends. It assigns offsets before writing, because it is the partition's only writer."""
 
     __slots__ = ("_due", "_gathered", "_size", "_written")
 
@@ -56,7 +56,7 @@ class GatheringContext(CoordinatorContext[S]):
         self._due = inf
 
     def _unload(self) -> None:
-        self._forget()  # nobody was told of it
+        self._forget()  # safe to drop: these writes were never acknowledged
         super()._unload()
 
     def _append(self, outcome: Outcome[Any]) -> None:
@@ -77,7 +77,7 @@ class GatheringContext(CoordinatorContext[S]):
         timeline.offset = base + len(frames)
 
     def _frame(self, outcome: Outcome[Any]) -> Frames | None:
-        """None: it must be written by itself, or cannot be written, which the usual way finds out again."""
+        """Encodes the outcome's records for batching. Returns None if they need their own append or are invalid."""
         if outcome.marker is not None or outcome.producer is not None or outcome.encoded is not None:
             return None
         frame = self._settings.frame
@@ -88,7 +88,7 @@ class GatheringContext(CoordinatorContext[S]):
         return frames if _size(frames) <= MAX_BATCH_BYTES else None
 
     def _append_alone(self, outcome: Outcome[Any]) -> None:
-        """Behind what was gathered. Raises KafkaError."""
+        """Writes the pending batch, then appends `outcome` separately. Raises KafkaError."""
         try:
             self._write_gathered()
         except KafkaError as error:
@@ -105,12 +105,12 @@ class GatheringContext(CoordinatorContext[S]):
             try:
                 self._write_gathered()
             except KafkaError:
-                return  # everyone who waited was told
+                return  # all waiting operations have already received the error
             self._advance()
         super().on_deadline()
 
     def _write_gathered(self) -> None:
-        """Raises KafkaError when it was not written; then the shard is loaded again, without it."""
+        """Writes the pending batch. On failure, reloads the shard and raises KafkaError."""
         gathered = self._gathered
         if not gathered:
             return
@@ -133,7 +133,7 @@ class GatheringContext(CoordinatorContext[S]):
             raise KafkaError(ErrorCode.NOT_COORDINATOR)
 
     def _write_batches(self, gathered: list[Frames]) -> int:
-        """The end of the log. As few batches as it accepts, each operation in one."""
+        """Writes as few batches as possible, never splitting an operation. Returns the log end offset."""
         records = [record for frames in gathered for record in frames]
         batch = encode_batch(records, self._clock.wall_ms(), self._settings.codec, None, _as_it_is)
         try:

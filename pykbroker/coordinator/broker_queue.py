@@ -1,5 +1,7 @@
-"""What waits to be asked of other brokers: one request at a time to each, with all that came meanwhile. Sans-I/O;
-`other_brokers_loop.py` sends. (InterBrokerSendThread, RequestAndCompletionHandler)
+"""Queues requests to other brokers, with at most one in flight per broker. Sans-I/O.
+
+Entries that arrive meanwhile are combined into the next request. `other_brokers_loop.py` sends the requests.
+Kafka: InterBrokerSendThread, RequestAndCompletionHandler.
 """
 
 from abc import ABC, abstractmethod
@@ -16,8 +18,11 @@ E = TypeVar("E")
 
 
 class BrokerRequest(NamedTuple):
-    """`lowest`: the first version that says it all. Exactly one of the two is called: with the response, or with what
-    there is instead: NETWORK_EXCEPTION when the broker is not reached or does not answer, UNSUPPORTED_VERSION."""
+    """A request to another broker. `lowest` is the lowest API version that can carry `message`.
+
+    Exactly one callback is called. `on_failure` gets UNSUPPORTED_VERSION, or NETWORK_EXCEPTION if the broker is
+    unreachable or does not respond.
+    """
 
     broker_id: int
     api_key: int
@@ -28,7 +33,7 @@ class BrokerRequest(NamedTuple):
 
 
 class BrokerQueue(ABC, Generic[E]):
-    """`on_work` is called when there may be a request to send."""
+    """Base class of the per-broker queues. Calls `on_work` when there may be a request to send."""
 
     def __init__(self) -> None:
         self.on_work: Callable[[], object] = _nothing
@@ -40,7 +45,7 @@ class BrokerQueue(ABC, Generic[E]):
         self.on_work()
 
     def next_requests(self) -> list[BrokerRequest]:
-        """To brokers that nothing is under way to."""
+        """Returns the next request for each broker that has queued entries and no request in flight."""
         requests = []
         for broker_id in [each for each in self._waiting if each not in self._busy]:
             chosen, left = self.choose(self._waiting.pop(broker_id))
@@ -51,7 +56,7 @@ class BrokerQueue(ABC, Generic[E]):
         return requests
 
     def next_time(self) -> float:
-        """When there is something to ask again, in seconds of the sender's time."""
+        """Returns the time of the next retry, in seconds on the sender's clock."""
         return inf
 
     def _request(self, broker_id: int, entries: list[E]) -> BrokerRequest:
@@ -70,15 +75,15 @@ class BrokerQueue(ABC, Generic[E]):
 
         return BrokerRequest(broker_id, api_key, lowest, message, on_response, on_failure)
 
-    # What each kind of question decides
+    # -- implemented by each subclass
 
     @abstractmethod
     def choose(self, entries: list[E]) -> tuple[list[E], list[E]]:
-        """What goes into the next request, and what must wait; who is not interested any more is in neither."""
+        """Returns (entries for the next request, entries that must wait). Abandoned entries are dropped."""
 
     @abstractmethod
     def request(self, entries: list[E]) -> "tuple[int, int, Message]":
-        """API key, lowest version, message."""
+        """Builds the request for `entries`. Returns (API key, lowest version, message)."""
 
     @abstractmethod
     def answer(self, entries: list[E], response: "Message") -> None: ...

@@ -1,4 +1,4 @@
-"""One partition of an internal topic and its shard: load, decide → append → replay → answer at commit, unload.
+"""Manages the shard of one internal topic partition: loads it, appends and replays its records, and unloads it.
 
 Synchronous and without tasks; `runtime_loop.py` drives it (CoordinatorRuntime.CoordinatorContext).
 """
@@ -33,7 +33,7 @@ ACTIVE: Final = "active"
 FAILED: Final = "failed"
 CLOSED: Final = "closed"
 
-# After these the log is surely unchanged, so the shard need not be loaded again.
+# Append errors that leave the log unchanged, so the shard does not need a reload.
 _REFUSED: Final = frozenset(
     {
         ErrorCode.NOT_LEADER_OR_FOLLOWER,
@@ -51,18 +51,18 @@ _REFUSED: Final = frozenset(
     }
 )
 TOO_LARGE: Final = frozenset({ErrorCode.MESSAGE_TOO_LARGE, ErrorCode.RECORD_LIST_TOO_LARGE})
-# Records replayed between two looks at the other tasks: a millisecond or two.
+# Records to replay before yielding to other tasks (1 or 2 ms of work).
 _LOAD_SLICE: Final = 100
-# Not of the first ones: a broker that knows few groups knows them when it begins to serve.
+# The first records are loaded without yielding, so small shards are ready when the broker starts serving.
 _LOADED_AT_ONCE: Final = 500
 
 
 class _Unencodable(KafkaError):
-    """A client's string has no room in its record. Nothing was written."""
+    """A string from a client is too long for its record field. Nothing was written."""
 
 
 class Waiter(Protocol):
-    """Who waits for a commit: a Pending."""
+    """A future that completes when a write is committed. Implemented by Pending."""
 
     def try_complete(self, value: None) -> bool: ...
     def try_fail(self, error: BaseException) -> bool: ...
@@ -76,8 +76,11 @@ class _Deferred(NamedTuple):
 
 
 class Settings(NamedTuple):
-    """What all shards of a runtime share. `folder`: of the persisted messages; times in seconds and bytes; `frame`: an
-    encoder that knows its records better; `linger`: how long writes wait for more, see gathering.py."""
+    """Settings shared by all shards of a runtime. Times are in seconds.
+
+    `folder` names the package of the record schemas. `frame` encodes a record. `linger` is how long a write waits for
+    further writes (see batching.py).
+    """
 
     folder: str
     codec: int
@@ -88,8 +91,10 @@ class Settings(NamedTuple):
 
 
 class CoordinatorContext(Generic[S]):
-    """`epoch` is the leader epoch under which the partition is led. `computations` wait for who runs them: their
-    results go to `computed`."""
+    """Holds one partition's shard and its uncommitted operations. `epoch` is the partition's leader epoch.
+
+    The runtime runs the queued `computations` and passes their results to `computed`.
+    """
 
     __slots__ = (
         "_appending",
@@ -136,14 +141,14 @@ class CoordinatorContext(Generic[S]):
     # -- loading
 
     def start_loading(self) -> None:
-        """A fresh shard; `load_step` fills it."""
+        """Creates an empty shard, which `load_step` then fills from the log."""
         self.computations.clear()
         self.shard = self._new_shard()
         self.state = LOADING
         self._loading: Iterator[bool] | None = self._load()
 
     def load_step(self) -> bool:
-        """A few milliseconds of loading. False: nothing more to do, the state is ACTIVE or FAILED."""
+        """Loads for a few milliseconds. Returns False once loading has finished or failed."""
         if self.state != LOADING or self._loading is None:
             return False
         try:
@@ -201,7 +206,7 @@ class CoordinatorContext(Generic[S]):
     # -- unloading
 
     def close(self) -> None:
-        """Everyone who waits is told to look elsewhere."""
+        """Unloads the shard and fails all waiting operations, so that clients find the new coordinator."""
         self._unload()
         self.state = CLOSED
 
@@ -224,7 +229,7 @@ class CoordinatorContext(Generic[S]):
     # -- operations
 
     def require_active(self) -> S:
-        """The shard. Raises KafkaError COORDINATOR_LOAD_IN_PROGRESS, NOT_COORDINATOR."""
+        """Returns the loaded shard. Raises KafkaError COORDINATOR_LOAD_IN_PROGRESS, NOT_COORDINATOR."""
         if self.state == ACTIVE:
             return self.shard
         if self.state == LOADING:
@@ -232,7 +237,10 @@ class CoordinatorContext(Generic[S]):
         raise KafkaError(ErrorCode.NOT_COORDINATOR)
 
     def apply(self, outcome: Outcome[Any]) -> Waiter | None:
-        """Appends, replays and answers. None: committed; else whom to await. Raises KafkaError, as the log has it."""
+        """Appends and replays the outcome's records. Returns a waiter for the commit, or None if already committed.
+
+        Raises KafkaError with the log's error code, not mapped for clients.
+        """
         if outcome.replies:
             deliver(outcome.replies)
         if outcome.records and not outcome.atomic:
@@ -252,14 +260,14 @@ class CoordinatorContext(Generic[S]):
         return waiter
 
     def write_eventually(self, operation: Callable[[S], Outcome[Any]]) -> None:
-        """For nobody who waits; as soon as the shard is loaded."""
+        """Runs `operation` as soon as the shard is loaded, without waiting for the commit."""
         if self.state == ACTIVE:
             self.apply_quietly(operation(self.shard))
         elif self.state == LOADING:
             self._when_loaded.append(operation)
 
     def _append_parts(self, outcome: Outcome[Any], records: list[CoordinatorRecord]) -> None:
-        """As few batches as the log accepts."""
+        """Appends `records`, splitting them into smaller batches if the log rejects them as too large."""
         part: Outcome[Any] = Outcome(records=records)
         part.replay = outcome.replay
         part.producer = outcome.producer
@@ -291,7 +299,7 @@ class CoordinatorContext(Generic[S]):
             self._reload(f"the log ends at {end}, not at {expected}")
             raise KafkaError(ErrorCode.NOT_COORDINATOR)
         if self._high_watermark >= end:
-            timeline.commit(end)  # before it is replayed, so that nothing is noted for a revert that can't come
+            timeline.commit(end)  # commit first, so that the replay keeps no undo information
         if outcome.replay:
             self._replay_appended(base, outcome)
         timeline.offset = end
@@ -335,7 +343,7 @@ class CoordinatorContext(Generic[S]):
             raise KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR) from error
 
     def apply_quietly(self, outcome: Outcome[Any]) -> None:
-        """For nobody who waits."""
+        """Applies `outcome` without waiting for the commit. Logs errors instead of raising them."""
         try:
             self.apply(outcome)
         except KafkaError as error:
@@ -362,12 +370,12 @@ class CoordinatorContext(Generic[S]):
     # -- deadlines
 
     def next_deadline(self) -> float:
-        """Seconds of clock.monotonic; never too late."""
+        """Returns when to call `on_deadline` next, in monotonic seconds. May be early, but never late."""
         deadline = self.shard.next_deadline()
         return min(deadline, self._deferred[0].deadline) if self._deferred else deadline
 
     def on_deadline(self) -> None:
-        """Runs what is due."""
+        """Times out overdue commits and runs the shard's expired timers."""
         now = self._clock.monotonic()
         while self._deferred and self._deferred[0].deadline <= now:
             fail_deferred(self._deferred.popleft(), ErrorCode.REQUEST_TIMED_OUT)
@@ -381,7 +389,7 @@ class CoordinatorContext(Generic[S]):
             self._reload("its in-memory state may be inconsistent")
 
     def computed(self, shard: S, computation: Computation, result: object) -> None:
-        """Of a shard that is not this coordinator's any more it means nothing."""
+        """Stores the result of a computation, unless `shard` has been unloaded or replaced meanwhile."""
         if self.state != ACTIVE or self.shard is not shard:
             return
         try:

@@ -1,4 +1,4 @@
-"""Tells a coordinator which partitions of its topic this broker leads (BrokerMetadataPublisher.updateCoordinator)."""
+"""Notifies a coordinator of leadership changes in its topic (BrokerMetadataPublisher.updateCoordinator)."""
 
 from collections.abc import Iterable
 from functools import partial
@@ -15,8 +15,10 @@ if TYPE_CHECKING:
 
 
 class Coordinator(Protocol):
-    """What follows the elections, e.g. GroupCoordinatorService. `shard_module`: imported before the first of them, in a
-    thread."""
+    """A receiver of leadership changes, e.g. GroupCoordinatorService.
+
+    `shard_module` is imported in a thread before the first election.
+    """
 
     shard_module: str
 
@@ -26,7 +28,7 @@ class Coordinator(Protocol):
 
 
 class Elections:
-    """A subscriber of the metadata publisher, after the ReplicaManager: whoever is elected can append."""
+    """Subscribes to metadata updates. Runs after the ReplicaManager, so that a newly elected coordinator can append."""
 
     def __init__(self, topic: str, coordinator: Coordinator, node_id: int) -> None:
         self._topic = topic
@@ -55,7 +57,7 @@ class Elections:
                 yield None
 
     def _concerns(self, delta: "MetadataDelta", image: "MetadataImage") -> bool:
-        """Most changes are of other topics."""
+        """Returns whether `delta` changes or deletes the coordinator's topic."""
         if any(topic.name == self._topic for topic in delta.deleted_topics.values()):
             return True
         topic = image.topics.get(self._topic)

@@ -1,4 +1,4 @@
-"""Errors of the log, as clients of a coordinator hear them (CoordinatorOperationExceptionHelper)."""
+"""Maps log errors to the errors that a coordinator returns to clients (CoordinatorOperationExceptionHelper)."""
 
 from typing import Final
 
@@ -19,10 +19,10 @@ _FOR_CLIENTS: Final[dict[int, ErrorCode]] = {
 
 
 def client_error(code: int) -> int:
-    """What to answer when an operation failed with `code`."""
+    """Returns the error code to send to the client when an operation failed with `code`."""
     return _FOR_CLIENTS.get(code, code)
 
 
 def error_for_client(error: KafkaError) -> KafkaError:
-    """The same with its message: what the log says is not meant for clients."""
+    """Returns the error to send to the client. The message of a log error is internal, so it is dropped."""
     return KafkaError(client_error(error.code), None if error.code in _FOR_CLIENTS else error.message)

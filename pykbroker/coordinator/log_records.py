@@ -18,7 +18,7 @@ from pykbroker.record.reader import iterate_records
 logger = logging.getLogger(__name__)
 NO_PRODUCER_EPOCH = -1
 
-# Of a record's key, value and the value's version: the bytes of both.
+# Encodes (key, value, value version) into (key bytes, value bytes).
 FrameRecord: TypeAlias = "Callable[[Message, Message | None, int], tuple[bytes, bytes | bytearray | None]]"
 
 
@@ -29,7 +29,7 @@ class EndTransaction(NamedTuple):
 
 
 class EncodedBatch:
-    """Implements EncodedRecords: `records` whose batch was made beforehand."""
+    """Records together with their already encoded batch. Implements EncodedRecords."""
 
     __slots__ = ("batch", "count", "records")
 
@@ -45,7 +45,7 @@ class EncodedBatch:
 
 
 class LogEntry(NamedTuple):
-    """One record of the log; None: a record of a kind that this version does not know."""
+    """One decoded log record. `content` is None for an unknown record type and at the end of a batch."""
 
     offset: int
     next_offset: int
@@ -60,7 +60,7 @@ def encode_batch(
     producer: Producer | None = None,
     frame: FrameRecord = frame_record,
 ) -> bytearray:
-    """One batch with all records, in the transaction of `producer` if there is one.
+    """Encodes `records` as one batch, which is transactional if `producer` is given.
 
     Raises ValueError when a string does not fit its field.
     """
@@ -80,7 +80,7 @@ def encode_batch(
 
 
 def decode_batches(folder: str, buffer: bytes) -> Iterator[LogEntry]:
-    """The records of whole batches, in order; `folder` of persisted messages. Raises MalformedFrame, KafkaError."""
+    """Yields the records in `buffer`, decoded with the schemas in `folder`. Raises MalformedFrame, KafkaError."""
     for header, position in iterate_batches(buffer):
         if not crc_is_valid(buffer, position, header):
             raise CorruptBatch(f"The batch at offset {header.base_offset} of the {folder} coordinator is damaged")
@@ -93,7 +93,7 @@ def decode_batches(folder: str, buffer: bytes) -> Iterator[LogEntry]:
 
 
 def decode_record(folder: str, key: bytes | None, value: bytes | None) -> CoordinatorRecord | None:
-    """None: a kind of record that this version does not know, left over by a newer one. Raises MalformedFrame."""
+    """Decodes a record. Returns None for an unknown type, written by a newer version. Raises MalformedFrame."""
     if key is None:
         raise MalformedFrame("coordinator record without key")
     try:

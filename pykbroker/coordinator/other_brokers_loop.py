@@ -1,5 +1,6 @@
-"""Asks other brokers what the queues hold, over a connection of its own per broker and kind of question.
-(InterBrokerSendThread, NetworkUtils.buildNetworkClient)
+"""Sends queued requests to other brokers, over one connection per broker and queue.
+
+Kafka: InterBrokerSendThread, NetworkUtils.buildNetworkClient.
 """
 
 import logging
@@ -29,8 +30,10 @@ logger = logging.getLogger(__name__)
 
 
 class OtherBrokers:
-    """Each kind of question is made and started when first used. A subscriber of the metadata publisher: who is fenced
-    is not waited for. `where`: how a broker is reached by brokers, None when it is not alive; `timeout`: seconds.
+    """Owns the queues of requests to other brokers, and starts each on first use.
+
+    Subscribes to metadata updates, to fail requests to fenced brokers immediately. `where` returns a broker's
+    inter-broker endpoint, or None if the broker is not alive. `timeout` is in seconds.
     """
 
     def __init__(
@@ -114,7 +117,7 @@ class OtherBrokers:
 
 
 class QueueSender:
-    """Sends the requests of one queue, those to different brokers side by side."""
+    """Sends the requests of one queue. Requests to different brokers run concurrently."""
 
     def __init__(
         self,
@@ -130,7 +133,7 @@ class QueueSender:
         self._client_id = client_id
         self._timeout = timeout
         self._channels: dict[int, tuple[Endpoint, NodeChannel]] = {}
-        # What each broker that does not answer was last said to lack, so that it is logged once.
+        # Last error of each unreachable broker, so that a repeated error is logged only once.
         self._complaints: dict[int, str] = {}
         self._wake = trio.Event()
         queue.on_work = self._on_work
@@ -139,7 +142,7 @@ class QueueSender:
         self._wake.set()
 
     async def run(self) -> None:
-        """Until cancelled."""
+        """Sends requests until cancelled."""
         try:
             async with trio.open_nursery() as nursery:
                 while True:
@@ -153,7 +156,7 @@ class QueueSender:
                 self.forget(broker_id)
 
     def forget(self, broker_id: int) -> None:
-        """Who waits for it is told at once that it did not answer."""
+        """Closes the connection to a broker, which immediately fails any request in flight."""
         _, channel = self._channels.pop(broker_id, (None, None))
         if channel is not None:
             channel.close()
@@ -178,7 +181,10 @@ class QueueSender:
         logger.info("%s got no response to %s from broker %d: %s", self._client_id, name, request.broker_id, why)
 
     async def _ask(self, request: BrokerRequest) -> "Message":
-        """Raises NodeUnreachable, MalformedFrame, KafkaError UNSUPPORTED_VERSION."""
+        """Sends a request and returns the response. Raises NodeUnreachable, MalformedFrame, KafkaError.
+
+        The KafkaError is UNSUPPORTED_VERSION.
+        """
         channel = self._channel(request.broker_id)
         known = await channel.api_versions(timeout=self._timeout)
         first, last = known.get(request.api_key, (0, -1))
@@ -190,7 +196,7 @@ class QueueSender:
         return await channel.send(request.api_key, version, request.message, timeout=self._timeout)
 
     def _channel(self, broker_id: int) -> "NodeChannel":
-        """Raises NodeUnreachable."""
+        """Returns the channel to a broker, creating it if needed. Raises NodeUnreachable."""
         endpoint = self._where(broker_id)
         if endpoint is None:
             raise NodeUnreachable(f"broker {broker_id} is fenced, or has no inter-broker listener")

@@ -1,4 +1,4 @@
-"""The shards of one internal topic that this broker leads: elections, operations, one task (CoordinatorRuntime)."""
+"""Runs the shards of one internal topic that this broker leads, in a single task (CoordinatorRuntime)."""
 
 import logging
 from collections.abc import Callable, Iterable, Iterator
@@ -23,11 +23,11 @@ logger = logging.getLogger(__name__)
 
 S = TypeVar("S", bound=Shard)
 T = TypeVar("T")
-_TRIES = 3  # of a decision beside the loop, where what it rests on changes all the time
+_TRIES = 3  # attempts to run an operation in a thread, before write_large runs it on the event loop
 
 
 class CoordinatorRuntime(Generic[S]):
-    """Operations run to their end without a checkpoint, except for the wait for the commit."""
+    """Runs operations on shards. An operation yields to other tasks only while it waits for the commit."""
 
     def __init__(
         self,
@@ -49,7 +49,7 @@ class CoordinatorRuntime(Generic[S]):
     # -- elections
 
     def elect(self, partition: int, leader_epoch: int) -> None:
-        """This broker leads the partition now. What can be loaded at once is; the rest is loaded by `run`."""
+        """Becomes the partition's coordinator. Starts loading the shard now, and `run` loads the rest."""
         context = self._contexts.get(partition)
         if context is None:
             tp = TopicPartition(self.topic, partition)
@@ -73,14 +73,14 @@ class CoordinatorRuntime(Generic[S]):
         return GatheringContext
 
     def resign(self, partition: int, leader_epoch: int | None) -> None:
-        """Another broker leads since `leader_epoch`; None: the replica is gone."""
+        """Unloads the shard after losing leadership in `leader_epoch`, which is None if the replica was deleted."""
         context = self._contexts.get(partition)
         if context is not None and (leader_epoch is None or context.epoch < leader_epoch):
             del self._contexts[partition]
             context.close()
 
     def close(self) -> None:
-        """Unloads everything: clients are told to look for another coordinator."""
+        """Unloads all shards, so that clients look for another coordinator."""
         contexts, self._contexts = self._contexts, {}
         for context in contexts.values():
             context.close()
@@ -88,11 +88,11 @@ class CoordinatorRuntime(Generic[S]):
     # -- operations
 
     def shard(self, partition: int) -> S:
-        """The loaded shard, for reading. Raises KafkaError COORDINATOR_LOAD_IN_PROGRESS, NOT_COORDINATOR."""
+        """Returns the loaded shard for reading. Raises KafkaError COORDINATOR_LOAD_IN_PROGRESS, NOT_COORDINATOR."""
         return self._context(partition).require_active()
 
     def shards(self) -> list[S]:
-        """All loaded shards. Raises KafkaError COORDINATOR_LOAD_IN_PROGRESS while one is being loaded."""
+        """Returns all loaded shards. Raises KafkaError COORDINATOR_LOAD_IN_PROGRESS while any shard is loading."""
         return [context.require_active() for context in self._contexts.values() if context.state != FAILED]
 
     def partitions(self) -> list[int]:
@@ -103,25 +103,25 @@ class CoordinatorRuntime(Generic[S]):
         return context is not None and context.state == ACTIVE
 
     def epoch(self, partition: int) -> int:
-        """The leader epoch under which this broker leads the partition. Raises KafkaError NOT_COORDINATOR."""
+        """Returns the partition's leader epoch. Raises KafkaError NOT_COORDINATOR."""
         return self._context(partition).epoch
 
     async def write(self, partition: int, operation: Callable[[S], Outcome[T]]) -> T | None:
-        """The operation's response, once everything written is committed. Raises KafkaError, as the log has it."""
+        """Runs an operation and returns its response once committed. Raises KafkaError, not mapped for clients."""
         outcome, waiter = self.begin(partition, operation)
         if waiter is not None:
             await waiter.wait()
         return outcome.response
 
     def begin(self, partition: int, operation: Callable[[S], Outcome[T]]) -> "tuple[Outcome[T], Pending[None] | None]":
-        """Runs an operation: its outcome, and what to wait for before anyone hears of it; None: committed already.
+        """Runs an operation. Returns its outcome and a waiter for the commit, which is None if already committed.
 
-        Raises KafkaError, as the log has it.
+        Raises KafkaError, not mapped for clients.
         """
         context = self._contexts.get(partition) or self._context(partition)
         try:
             outcome = operation(context.shard if context.state == ACTIVE else context.require_active())
-            waiter: Any = context.apply(outcome)  # a Pending: its kind was given when the context was made
+            waiter: Any = context.apply(outcome)  # always a Pending, because `elect` passes that class to the context
         finally:
             if context.next_deadline() < self._sleeping_until or context.state == LOADING:
                 self._wake()
@@ -130,15 +130,18 @@ class CoordinatorRuntime(Generic[S]):
     async def write_large(
         self, partition: int, operation: Callable[[S], Outcome[T]], basis: Callable[[S], object]
     ) -> T | None:
-        """As write, for what takes long: a thread decides and encodes the records. `operation` only reads there, values
-        that are replaced and never changed; `basis` gives them. Are they others afterwards, it decides anew."""
+        """Works like `write`, but runs a slow `operation` and encodes its records in a thread.
+
+        `operation` may only read immutable values, which `basis` returns. If they are replaced while the thread runs,
+        the operation is retried.
+        """
         for _ in range(_TRIES):
             shard = self.shard(partition)
             before = basis(shard)
             outcome = await in_thread(partial(self._decide, shard, operation))
             context = self._contexts.get(partition)
             if context is not None and context.shard is shard and basis(shard) == before:
-                # mypy knows no type of a function that binds a value by a default.
+                # mypy cannot infer the type of a lambda with a default argument.
                 return await self.write(partition, lambda _, outcome=outcome: outcome)  # type: ignore[misc]
         return await self.write(partition, operation)
 
@@ -146,13 +149,13 @@ class CoordinatorRuntime(Generic[S]):
         outcome = operation(shard)
         if outcome.records:
             settings = self._settings
-            with suppress(ValueError):  # which the usual way finds out again
+            with suppress(ValueError):  # `write` encodes the records again and reports the error
                 batch = encode_batch(outcome.records, self._clock.wall_ms(), settings.codec, None, settings.frame)
                 outcome.encoded, outcome.records = EncodedBatch(outcome.records, batch), []
         return outcome
 
     def write_all(self, operation: Callable[[S], Outcome[T]]) -> None:
-        """On every shard, for nobody who waits; on those being loaded, afterwards."""
+        """Runs `operation` on every shard, without waiting for commits. Shards that are loading run it afterwards."""
         for context in list(self._contexts.values()):
             context.write_eventually(operation)
         self._wake()
@@ -160,7 +163,10 @@ class CoordinatorRuntime(Generic[S]):
     def write_all_in_parts(
         self, whole: Callable[[S], Outcome[Any]], parts: Callable[[S], Iterable[Outcome[Any]]]
     ) -> Iterator[None]:
-        """The same for what may take long: a part a step. A shard that is loaded, or loaded again, gets the whole."""
+        """Works like `write_all` for a slow operation, yielding after each of its `parts`.
+
+        A shard that is loading, or is reloaded meanwhile, runs `whole` instead.
+        """
         for context in list(self._contexts.values()):
             shard = context.shard
             if context.state == ACTIVE:
@@ -183,7 +189,7 @@ class CoordinatorRuntime(Generic[S]):
     # -- the loop
 
     async def run(self) -> None:
-        """Loads shards, runs their timers and what they have computed until cancelled; then unloads them."""
+        """Loads shards and runs their timers and computations until cancelled, then unloads them."""
         async with trio.open_nursery() as nursery:
             try:
                 while True:
@@ -207,8 +213,7 @@ class CoordinatorRuntime(Generic[S]):
         self._wake()
 
     def step(self) -> bool:
-        """Runs what is due and a slice of what has to be loaded, of one shard after the other. False: nothing left but
-        to sleep."""
+        """Runs expired timers and loads a slice of one shard. Returns False if no shard is loading."""
         now = self._clock.monotonic()
         loading = None
         for context in list(self._contexts.values()):

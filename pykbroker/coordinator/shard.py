@@ -1,4 +1,4 @@
-"""What the runtime and a shard say to each other: records, outcomes, the Shard protocol (CoordinatorResult)."""
+"""The interface between the runtime and a shard: records, outcomes and the Shard protocol (CoordinatorResult)."""
 
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, Final, Generic, NamedTuple, Protocol, TypeAlias, TypeVar
@@ -15,7 +15,7 @@ NO_PRODUCER_ID = -1
 
 
 class CoordinatorRecord(NamedTuple):
-    """A record of an internal topic. `version` is the value's; without value it is a tombstone."""
+    """A record of an internal topic. `version` is the value's schema version. A `value` of None is a tombstone."""
 
     key: "Message"
     value: "Message | None"
@@ -23,7 +23,7 @@ class CoordinatorRecord(NamedTuple):
 
 
 class Producer(NamedTuple):
-    """For whom records are written as part of a transaction. `guard`: the proof that it has the partition."""
+    """The producer of transactional records. `guard` proves that the partition is part of its transaction."""
 
     producer_id: int
     epoch: int
@@ -31,7 +31,7 @@ class Producer(NamedTuple):
 
 
 class Marker(NamedTuple):
-    """How a transaction ends, for one partition. `transaction_version` is its client's (KIP-1228)."""
+    """A commit or abort marker for one partition. `transaction_version` is the client's version (KIP-1228)."""
 
     producer_id: int
     epoch: int
@@ -41,7 +41,7 @@ class Marker(NamedTuple):
 
 
 class Reply(Protocol[T_contra]):
-    """Where an answer goes: a Pending, or a list in tests."""
+    """Receives a response. Implemented by Pending, or by a list in tests."""
 
     def try_complete(self, value: T_contra) -> bool: ...
 
@@ -49,39 +49,41 @@ class Reply(Protocol[T_contra]):
 Replies: TypeAlias = list[tuple[Reply[Any], Any]]
 
 
-# A timer whose records could not be written comes again after so long (CoordinatorTimerImpl).
+# Delay before retrying a timer whose records could not be written (CoordinatorTimerImpl).
 TIMER_RETRY_MS: Final = 500
 
 
 class EncodedRecords(Protocol):
-    """Records that exist as a batch only."""
+    """Records that are already encoded as a batch."""
 
     @property
     def count(self) -> int: ...
     @property
     def batch(self) -> bytearray: ...
     def replay(self, shard: Any, offset: int) -> None:
-        """As replay() of `shard` for each of them; `offset` is the first one's."""
+        """Applies each record to `shard`, like `shard.replay`. `offset` is the offset of the first record."""
 
 
 class Computation(NamedTuple):
-    """What would hold the loop for long. `compute` runs in a thread and reads only what nobody changes; what `store`
-    decides about its result is applied as the outcome of any operation. None as result: it failed."""
+    """Work that is too slow for the event loop.
+
+    `compute` runs in a thread and may only read immutable data. `store` turns its result, which is None on failure,
+    into an outcome to apply.
+    """
 
     compute: Callable[[], Any]
     store: "Callable[[Any], Outcome[Any]]"
 
 
 class Outcome(Generic[T]):
-    """What an operation decided; filled while it decides.
+    """The result of a coordinator operation: records to write and responses to send.
 
-    `records` are appended as one batch (as several, if they must, when not `atomic`), replayed (unless `replay` is
-    false: the shard changed already, or changes in `on_committed`), and `response` is given when all that was written
-    is committed. `replies` go out at once, whatever becomes of the records. `on_failed` hears the error code of a
-    failed append or of a commit that took too long, not yet mapped for clients. Both may return further replies.
-    `encoded` stands for `records` that are written all the time.
-    `producer`: the records belong to its transaction. `marker`: the end of a transaction is written, and no record.
-    `computation`: begins afterwards; only timers have one.
+    `records` are appended as one batch, or as several if needed when `atomic` is false. They are then replayed, unless
+    `replay` is false because the shard has already changed or changes in `on_committed`.
+    `response` is returned once all writes are committed. `replies` are sent immediately, even if the write fails.
+    `on_failed` gets the unmapped error code of a failed append or a commit timeout. Both callbacks may return replies.
+    `encoded` replaces `records` on hot paths. `producer` makes the records transactional.
+    `marker` writes a transaction marker instead of records. `computation` starts afterwards; only timers set it.
     """
 
     __slots__ = (
@@ -115,7 +117,7 @@ class Outcome(Generic[T]):
         self.replies.append((reply, answer))
 
     def when_failed(self, undo: Callable[[], None]) -> None:
-        """Called beside `on_failed`."""
+        """Registers `undo` to run if the write fails, in addition to `on_failed`."""
         others = self.on_failed
 
         def failed(code: int) -> Replies:
@@ -126,25 +128,25 @@ class Outcome(Generic[T]):
 
 
 class Shard(Protocol):
-    """State of one partition of an internal topic. Does no I/O, knows no tasks."""
+    """The state of one partition of an internal topic. Does no I/O and starts no tasks."""
 
     @property
     def timeline(self) -> Timeline: ...
 
     def replay(self, offset: int, producer_id: int, record: CoordinatorRecord) -> None:
-        """Applies a record of the log, or one just appended."""
+        """Applies a record that was loaded from the log or just appended."""
 
     def replay_end_transaction(self, producer_id: int, committed: bool) -> None:
         """Applies a transaction marker of the log."""
 
     def on_loaded(self) -> list[Outcome[Any]]:
-        """All of the log is replayed: timers start. What must be written at once is returned."""
+        """Starts the timers after the log has been replayed. Returns outcomes to write immediately."""
 
     def on_unloaded(self) -> Replies:
-        """Not the coordinator any more: answers for all who wait."""
+        """Returns the replies for all waiting requests when this broker stops being the coordinator."""
 
     def next_deadline(self) -> float:
-        """Seconds of clock.monotonic; infinity when nothing is due."""
+        """Returns the time of the next timer in monotonic seconds, or infinity if there is none."""
 
     def on_deadline(self) -> Outcome[Any] | None:
-        """Runs one timer that is due. None: no more are."""
+        """Runs one expired timer and returns its outcome. Returns None if no timer has expired."""

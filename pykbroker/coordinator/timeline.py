@@ -1,4 +1,4 @@
-"""A dict with two views: what was written, and what is committed (below the high watermark). TimelineHashMap."""
+"""A dict with two views: the latest state, and the committed state below the high watermark (TimelineHashMap)."""
 
 from collections import deque
 from collections.abc import Callable, ItemsView, Iterator
@@ -11,9 +11,9 @@ _ABSENT: Final = object()
 
 
 class Timeline:
-    """The clock of one shard's tables: the offset being written and the committed one (SnapshotRegistry).
+    """Tracks the offset being written and the committed offset for one shard's tables (SnapshotRegistry).
 
-    A change made while `offset` is o is committed as soon as `committed` > o.
+    A change made at offset o is committed once `committed` > o.
     """
 
     __slots__ = ("_journal", "committed", "offset")
@@ -27,7 +27,7 @@ class Timeline:
         self._journal.append((self.offset, table, key))
 
     def commit(self, offset: int) -> None:
-        """Everything written below `offset` is committed now."""
+        """Marks all changes below `offset` as committed."""
         if offset <= self.committed:
             return
         self.committed = offset
@@ -37,7 +37,7 @@ class Timeline:
             table.forget(key)
 
     def revert(self, offset: int) -> None:
-        """Undoes what was written at `offset` and later; must not be committed."""
+        """Undoes the changes at `offset` and later, which must not be committed yet."""
         journal = self._journal
         while journal and journal[-1][0] >= offset:
             _, table, key = journal.pop()
@@ -45,16 +45,16 @@ class Timeline:
 
     @property
     def uncommitted(self) -> int:
-        """How many changes wait for their commit."""
+        """Returns the number of uncommitted changes."""
         return len(self._journal)
 
 
 class TimelineDict(Generic[K, V]):
-    """`[]`, `get`, iteration: as written. `committed_*`: as committed. Keeps insertion order."""
+    """An ordered dict. `[]`, `get` and iteration include uncommitted changes, and `committed_*` exclude them."""
 
     __slots__ = ("_now", "_older", "_timeline", "get")
 
-    # The dict's own method: it is asked several times a request.
+    # Bound directly to dict.get for speed, because every request calls it several times.
     get: "Callable[[K], V | None]"
 
     def __init__(self, timeline: Timeline) -> None:
@@ -70,7 +70,7 @@ class TimelineDict(Generic[K, V]):
         self._now[key] = value
 
     def pop(self, key: K) -> V | None:
-        """Removes a key; returns its value, None when it is not there."""
+        """Removes a key and returns its value, or None if it is missing."""
         if key not in self._now:
             return None
         if self._timeline.offset >= self._timeline.committed:
@@ -78,7 +78,7 @@ class TimelineDict(Generic[K, V]):
         return self._now.pop(key)
 
     def _note(self, key: K) -> None:
-        """Of a change that is not committed already, as most are when they are loaded or just appended."""
+        """Saves the current value of `key` before an uncommitted change, for reverts and committed reads."""
         self._older.setdefault(key, []).append(self._now.get(key, _ABSENT))
         self._timeline.note(self, key)
 

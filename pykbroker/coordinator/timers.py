@@ -1,4 +1,4 @@
-"""Deadlines by key, for one shard: O(1) to put off, as heartbeats do all the time (EventBasedCoordinatorTimer)."""
+"""Keyed timers for one shard (EventBasedCoordinatorTimer). Postponing is O(1), because every heartbeat does it."""
 
 from collections.abc import Hashable
 from heapq import heapify, heappop, heappush
@@ -15,13 +15,13 @@ class Timers:
 
     def __init__(self) -> None:
         self._deadlines: dict[Hashable, float] = {}
-        # the earliest heap entry of a key; later ones are not needed, it is put back when it comes up too early
+        # key → time of its earliest heap entry. An entry that pops too early is pushed again with the new deadline.
         self._queued: dict[Hashable, float] = {}
         self._heap: list[tuple[float, int, Hashable]] = []
         self._sequence = count()
 
     def schedule(self, key: Hashable, deadline: float) -> None:
-        """Replaces an earlier deadline of the same key."""
+        """Sets the deadline of `key`, replacing any previous one."""
         self._deadlines[key] = deadline
         queued = self._queued.get(key)
         if queued is None or deadline < queued:
@@ -29,16 +29,16 @@ class Timers:
             self._maybe_compact()
 
     def cancel(self, key: Hashable) -> None:
-        """Nothing happens when it is not there."""
+        """Cancels the timer of `key`, if there is one."""
         if self._deadlines.pop(key, None) is not None:
             self._maybe_compact()
 
     def next_deadline(self) -> float:
-        """When `pop_due` should be called next: never too late, sometimes too early; infinity without timers."""
+        """Returns when to call `pop_due` next, or infinity without timers. May be early, but never late."""
         return self._heap[0][0] if self._heap else inf
 
     def pop_due(self, now: float) -> Hashable | None:
-        """One key whose deadline has come, removed; None when there is none."""
+        """Removes and returns one key whose deadline has passed, or None."""
         heap = self._heap
         while heap and heap[0][0] <= now:
             queued, _, key = heappop(heap)
@@ -69,7 +69,7 @@ class Timers:
         return self._deadlines.get(key)
 
     def postpone(self, key: Hashable, seconds: float) -> None:
-        """Nothing happens when it is not there."""
+        """Delays the timer of `key` by `seconds`, if there is one."""
         if key in self._deadlines:
             self._deadlines[key] += seconds
 

@@ -1,7 +1,7 @@
-"""What the state of a share partition does not allow. Told as it is, unlike errors of the log."""
+"""Validation errors of the share coordinator. Unlike log errors, they are returned to the client unchanged."""
 
 from pykbroker.errors import KafkaError
 
 
 class Refused(KafkaError):
-    """FENCED_LEADER_EPOCH, FENCED_STATE_EPOCH, INVALID_REQUEST, UNKNOWN_TOPIC_OR_PARTITION."""
+    """A rejected request: FENCED_LEADER_EPOCH, FENCED_STATE_EPOCH, INVALID_REQUEST or UNKNOWN_TOPIC_OR_PARTITION."""

@@ -1,4 +1,4 @@
-"""Where the state of share partitions is kept: five questions, in the words of the wire (Persister, KIP-932)."""
+"""The interface for storing share partition state, with one method per RPC (Persister, KIP-932)."""
 
 from typing import TYPE_CHECKING, Protocol
 
@@ -26,11 +26,11 @@ if TYPE_CHECKING:
 
 
 class Persister(Protocol):
-    """Answers when what it says is committed. Never raises KafkaError: every partition has its own error code.
+    """Stores share partition state. Methods return after the commit and report errors per partition, never by raising.
 
-    Each topic and partition that was asked for is in the response, in any order. Offsets and counts of -1: unknown.
-    Errors are FENCED_LEADER_EPOCH, FENCED_STATE_EPOCH, INVALID_REQUEST, UNKNOWN_TOPIC_OR_PARTITION, and those that
-    pass by themselves: COORDINATOR_NOT_AVAILABLE, COORDINATOR_LOAD_IN_PROGRESS, NOT_COORDINATOR.
+    The response has every requested partition, in any order. An offset or count of -1 means unknown.
+    Permanent errors: FENCED_LEADER_EPOCH, FENCED_STATE_EPOCH, INVALID_REQUEST, UNKNOWN_TOPIC_OR_PARTITION.
+    Retriable errors: COORDINATOR_NOT_AVAILABLE, COORDINATOR_LOAD_IN_PROGRESS, NOT_COORDINATOR.
     """
 
     async def initialize_state(
@@ -38,7 +38,7 @@ class Persister(Protocol):
     ) -> "InitializeShareGroupStateResponse": ...
 
     async def read_state(self, request: "ReadShareGroupStateRequest") -> "ReadShareGroupStateResponse":
-        """For the broker that leads the partition: its leader epoch is remembered, and older ones are fenced."""
+        """Reads the state for a partition's leader. Stores its leader epoch, which fences older leaders."""
 
     async def write_state(self, request: "WriteShareGroupStateRequest") -> "WriteShareGroupStateResponse": ...
 

@@ -1,4 +1,4 @@
-"""StatePersister: asks the share coordinator until it answers, and creates its topic (DefaultStatePersister)."""
+"""Retries share coordinator requests, and creates `__share_group_state` if needed (DefaultStatePersister)."""
 
 from collections.abc import Awaitable, Callable
 from typing import TYPE_CHECKING, Any, Final, Protocol, TypeVar
@@ -37,23 +37,23 @@ Response = TypeVar("Response")
 _PASSING: Final = frozenset(
     (ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, ErrorCode.COORDINATOR_NOT_AVAILABLE, ErrorCode.NOT_COORDINATOR)
 )
-# Kafka waits 1, 2, 4 and 8 s between five attempts; where the coordinator is near it is worth asking sooner.
+# Kafka waits 1, 2, 4 and 8 s between five attempts. We retry sooner, because the coordinator is often local.
 FIRST_BACKOFF_SECONDS: Final = 0.1
 ATTEMPTS: Final = 8
 
 
 class StateTopic(Protocol):
-    """`__share_group_state`."""
+    """Checks for and creates the topic `__share_group_state`."""
 
     @property
     def exists(self) -> bool: ...
 
     async def create(self) -> None:
-        """Returns when it exists or the controller refused it."""
+        """Creates the topic. Returns once it exists or the controller has rejected the request."""
 
 
 class StatePersister:
-    """Implements Persister. What still fails after the last attempt is answered with its error."""
+    """A Persister that retries. A partition that still fails after the last attempt keeps its error in the response."""
 
     def __init__(self, coordinator: "Persister", topic: StateTopic) -> None:
         self._coordinator = coordinator
@@ -95,7 +95,7 @@ class StatePersister:
         return await method(request)
 
 
-# Requests and responses of the five APIs are built alike: topics, partitions; results, partitions.
+# All five share state APIs have the same layout: request.topics[].partitions and response.results[].partitions.
 
 
 def _failed(response: Any) -> "set[tuple[Uuid, int]]":
@@ -117,7 +117,7 @@ def _only(request: Any, partitions: "set[tuple[Uuid, int]]") -> Any:
 
 
 def _replace(response: Any, again: Any) -> None:
-    """The rows of `again` in the place of those that failed before."""
+    """Replaces the failed partition results in `response` with those from the retry `again`."""
     news = {(topic.topic_id, row.partition): row for topic in again.results for row in topic.partitions}
     for topic in response.results:
         topic.partitions = [news.get((topic.topic_id, row.partition), row) for row in topic.partitions]

@@ -1,6 +1,6 @@
-"""ShareCoordinatorService: share partition → partition of `__share_group_state` → shard. A Persister for whom it leads.
+"""Routes share state requests to the shards of `__share_group_state` on this broker (ShareCoordinatorService).
 
-A request may name many share partitions; each is decided by itself and has its own error.
+Each share partition in a request is handled separately and has its own error code.
 """
 
 import logging
@@ -72,21 +72,23 @@ _MESSAGES: Final[dict[int, str]] = {
 
 
 class PartitionRow(Protocol):
-    """PartitionData of any request."""
+    """The PartitionData of any share state request."""
 
     partition: int
 
 
 class TopicRow(Protocol[P]):
-    """The rows of one topic in any request."""
+    """A topic and its partitions in any share state request."""
 
     topic_id: "Uuid"
     partitions: list[P]
 
 
 class ShareCoordinatorService:
-    """Implements Persister. `partitions` tells how many partitions `__share_group_state` has, None while it does not
-    exist. `runtime.run()` must run in a nursery."""
+    """Implements Persister for the shards on this broker. `runtime.run()` must run in a nursery.
+
+    `partitions` returns the partition count of `__share_group_state`, or None if the topic does not exist.
+    """
 
     shard_module = "pykbroker.coordinator.share.share_shard"
 
@@ -105,7 +107,7 @@ class ShareCoordinatorService:
         self._partitions: int | None = None
         self._image = image
         self._writer = writer
-        self._pruned: dict[int, int] = {}  # partition → its log start offset, as far as we moved it
+        self._pruned: dict[int, int] = {}  # partition → offset up to which its log was pruned
         settings = Settings(
             "share",
             config.share_coordinator_state_topic_compression_codec,
@@ -118,7 +120,7 @@ class ShareCoordinatorService:
         )
 
     def _new_shard(self) -> "ShareCoordinatorShard":
-        # Most brokers never see a share group.
+        # Imported lazily, because most brokers never see a share group.
         from pykbroker.coordinator.share.share_shard import ShareCoordinatorShard
 
         return ShareCoordinatorShard(self._config, self._clock, self._partition_count)
@@ -142,18 +144,18 @@ class ShareCoordinatorService:
         return ()
 
     def partition_for(self, key: SharePartitionKey) -> int:
-        """The number of partitions is fixed once the topic is seen: adding some must not move states."""
+        """Returns the state topic partition for `key`. The partition count is cached, so that keys never move."""
         if self._partitions is None:
             self._partitions = self._topic_partitions()
         return partition_for_id(str(key), self._partitions or self._config.share_coordinator_state_topic_num_partitions)
 
-    # -- upkeep of the log
+    # -- log maintenance
 
     def snapshot_cold_partitions(self) -> None:
         self.runtime.write_all(lambda shard: shard.snapshot_cold_partitions())
 
     async def prune(self) -> None:
-        """Deletes the records in front of the oldest snapshot that counts, in every partition that is loaded."""
+        """Deletes the records before the oldest snapshot that is still needed, in every loaded partition."""
         for partition in self.runtime.partitions():
             try:
                 await self._prune(partition)
@@ -280,7 +282,7 @@ class ShareCoordinatorService:
         answer: Callable[[P, T | None], R],
         refuse: Callable[[int, int, str], R],
     ) -> "Iterable[tuple[Uuid, list[R]]]":
-        """All are begun before one is waited for. Of several rows for a share partition the last is answered."""
+        """Starts `operation` for every partition, then waits for all. A duplicate partition gets the last result."""
         if not group_id:
             return []
         begun: dict[Uuid, dict[int, Callable[[], Awaitable[R]]]] = {}
@@ -288,7 +290,7 @@ class ShareCoordinatorService:
         for topic in topics:
             for row in topic.partitions:
                 count += 1
-                await pause_after(8 * count)  # each may be appended to the log by itself
+                await pause_after(8 * count)  # yield more often, because each partition may need its own append
                 key = SharePartitionKey(group_id, topic.topic_id, row.partition)
                 finish = self._begin(doing, key, row, operation, answer, refuse)
                 begun.setdefault(topic.topic_id, {})[row.partition] = finish
@@ -296,7 +298,7 @@ class ShareCoordinatorService:
         for topic_id, rows in begun.items():
             answers = []
             for partition in list(rows):
-                answers.append(await rows.pop(partition)())  # a hundred thousand are not let go of at one go
+                answers.append(await rows.pop(partition)())  # pop, to free a huge request gradually
                 count += 1
                 await pause_after(count)
             answered.append((topic_id, answers))
@@ -318,7 +320,7 @@ class ShareCoordinatorService:
             outcome, waiter = self.runtime.begin(self.partition_for(key), lambda shard: operation(shard, key, row))
             response = outcome.response
         except KafkaError as caught:
-            error = caught.with_traceback(None)  # which would hold this frame, which holds the error
+            error = caught.with_traceback(None)  # avoids a reference cycle through this frame
 
         async def finish() -> R:
             problem = error
@@ -335,12 +337,12 @@ class ShareCoordinatorService:
 
 
 def _complete(topics: list[Any]) -> list[Any]:
-    """None at all when one of them is without partitions."""
+    """Returns `topics`, or an empty list if any topic has no partitions."""
     return topics if all(topic.partitions for topic in topics) else []
 
 
 def _told(doing: str, error: KafkaError) -> tuple[int, str]:
-    """Error code and message, as the client hears them."""
+    """Returns the error code and message to send to the client."""
     message = error.message or _MESSAGES.get(error.code, str(error))
     if isinstance(error, Refused):
         return error.code, message

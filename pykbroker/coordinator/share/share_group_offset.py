@@ -1,4 +1,4 @@
-"""The state of one share partition, as its records add up to it (ShareGroupOffset)."""
+"""The state of one share partition, built from its snapshot and update records (ShareGroupOffset)."""
 
 from typing import TYPE_CHECKING, Final, NamedTuple
 
@@ -9,14 +9,14 @@ if TYPE_CHECKING:
     from pykbroker.protocol.persisted.share.share_update import ShareUpdateValue
 
 UNKNOWN_LEADER_EPOCH: Final = -1
-NO_EPOCH: Final = -(2**31)  # lower than any that a request may have
+NO_EPOCH: Final = -(2**31)  # lower than any epoch in a request
 NO_OFFSET: Final = -1
 _DEFAULT_EPOCH: Final = 0
 _NO_TIMESTAMP: Final = 0
 
 
 class ShareGroupOffset(NamedTuple):
-    """What a ShareSnapshot says, plus the ShareUpdates after it. Timestamps are milliseconds since 1970."""
+    """A ShareSnapshot with the later ShareUpdates applied. Timestamps are milliseconds since 1970."""
 
     snapshot_epoch: int
     state_epoch: int
@@ -42,7 +42,7 @@ class ShareGroupOffset(NamedTuple):
 
     @classmethod
     def from_update(cls, value: "ShareUpdateValue") -> "ShareGroupOffset":
-        """Without a snapshot: the log begins behind it, and a later one follows."""
+        """Builds the state from an update whose snapshot was pruned. A newer snapshot follows in the log."""
         return cls(
             value.snapshot_epoch,
             _DEFAULT_EPOCH,
@@ -66,15 +66,15 @@ class ShareGroupOffset(NamedTuple):
 
     @property
     def is_cold(self) -> bool:
-        """The latest snapshot was taken because nothing had changed for long."""
+        """Returns whether the latest snapshot was written only because the partition was idle."""
         return self.create_timestamp != self.write_timestamp
 
 
 class SharePartitionState(NamedTuple):
-    """`leader_epoch`, `state_epoch`: the highest ever heard of, so that older ones are fenced.
+    """A share partition's state plus the shard's bookkeeping for it.
 
-    `updates`: how many came since the count began anew, which only a full number lets happen.
-    `snapshot_offset`: where in the log the latest snapshot is.
+    `leader_epoch` and `state_epoch` are the highest seen, used for fencing. `updates` counts update records, and a
+    snapshot resets it only if it has reached the limit. `snapshot_offset` is the log offset of the latest snapshot.
     """
 
     offset: ShareGroupOffset

@@ -1,4 +1,4 @@
-"""SharePartitionKey: which share partition, and its text form, by which the share coordinator is found."""
+"""The key of a share partition. Its string form determines the share coordinator (SharePartitionKey)."""
 
 import re
 from typing import NamedTuple
@@ -6,10 +6,10 @@ from typing import NamedTuple
 from pykbroker.ids import Uuid
 
 _UNPADDED = 22
-# Integer.parseInt takes a sign, and nothing around the digits.
+# Like Java's Integer.parseInt: allows a sign, but no whitespace.
 _INT32 = re.compile(r"[+-]?[0-9]+")
 _LAST_INT32 = 2**31 - 1
-# What String.trim takes away.
+# The characters that Java's String.trim removes.
 _BLANK = "".join(map(chr, range(0x21)))
 
 
@@ -19,14 +19,14 @@ class SharePartitionKey(NamedTuple):
     partition: int
 
     def __str__(self) -> str:
-        """What is hashed (asCoordinatorKey)."""
+        """Returns the string that is hashed to find the coordinator (asCoordinatorKey)."""
         return f"{self.group_id}:{self.topic_id}:{self.partition}"
 
     @classmethod
     def parse(cls, text: str) -> "SharePartitionKey":
-        """groupId:topicId:partition; colons in the group id are its own. Raises ValueError."""
+        """Parses groupId:topicId:partition. The group id may contain colons. Raises ValueError."""
         parts = text.split(":")
-        while parts and not parts[-1]:  # String.split knows no empty parts at the end
+        while parts and not parts[-1]:  # Java's String.split drops trailing empty parts
             parts.pop()
         if len(parts) < 3:
             raise ValueError(f"{text!r} is not groupId:topicId:partition")
@@ -37,7 +37,7 @@ class SharePartitionKey(NamedTuple):
 
 
 def _without_padding(text: str) -> str:
-    """Raises ValueError when it is padded by half."""
+    """Strips the base64 padding from a uuid. Raises ValueError if the padding is malformed."""
     padding = text[_UNPADDED:]
     if padding not in ("", "=="):
         raise ValueError(f"{text!r} is not a Kafka uuid")

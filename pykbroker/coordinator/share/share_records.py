@@ -24,7 +24,7 @@ def share_snapshot(key: SharePartitionKey, offset: ShareGroupOffset) -> Coordina
 
 
 def share_update(key: SharePartitionKey, offset: ShareGroupOffset) -> CoordinatorRecord:
-    """Has no room for the state epoch and the timestamps."""
+    """Builds a ShareUpdate record, which has no fields for the state epoch and the timestamps."""
     value = ShareUpdateValue(
         offset.snapshot_epoch,
         offset.leader_epoch,

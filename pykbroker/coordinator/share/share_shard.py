@@ -35,9 +35,9 @@ _NO_COUNT: Final = -1
 
 
 class ShareCoordinatorShard:
-    """Decides on what was written, committed or not; answers wait for the commit.
+    """Handles share state operations on the latest state, even if uncommitted. Responses wait for the commit.
 
-    `partition_count`: of a topic id, in the newest metadata; None: there is no such topic.
+    `partition_count` returns the partition count of a topic id, or None if the topic does not exist.
     """
 
     __slots__ = ("_clock", "_config", "_last_tombstone", "_partition_count", "table", "timeline")
@@ -75,7 +75,7 @@ class ShareCoordinatorShard:
     def _updates_per_snapshot(self) -> int:
         return self._config.share_coordinator_snapshot_update_records_per_snapshot
 
-    # -- life
+    # -- lifecycle
 
     def on_loaded(self) -> list[Outcome[Any]]:
         return []
@@ -92,7 +92,7 @@ class ShareCoordinatorShard:
     # -- operations; all raise Refused
 
     def initialize_state(self, key: SharePartitionKey, asked: "InitializePartition") -> Outcome[SharePartitionState]:
-        """A snapshot without batches, whatever there was before."""
+        """Replaces any existing state with a snapshot that has no batches."""
         _check_partition(key)
         _check_not_negative("state", asked.state_epoch)
         state = self.table.get(key)
@@ -113,7 +113,7 @@ class ShareCoordinatorShard:
         return Outcome(records=[share_snapshot(key, offset)])
 
     def read_state(self, key: SharePartitionKey, asked: "ReadPartition") -> Outcome[ShareGroupOffset]:
-        """The state before the call. A leader epoch not heard of before is written down, so that older ones end."""
+        """Returns the current state. Also stores a new leader epoch, which fences older leaders."""
         _check_partition(key)
         _check_not_negative("leader", asked.leader_epoch)
         state = self._initialized(key, "Read")
@@ -142,27 +142,30 @@ class ShareCoordinatorShard:
         return Outcome(records=[self._record(key, state, asked, state.offset.leader_epoch)])
 
     def read_summary(self, key: SharePartitionKey) -> Outcome[ShareGroupOffset]:
-        """No response: there is no state."""
+        """Returns the share partition's state. The response is None if it has no state."""
         _check_partition(key)
         self._check_topic(key)
         state = self.table.get(key)
         return Outcome(None if state is None else state.offset)
 
     def delete_state(self, key: SharePartitionKey) -> Outcome[None]:
-        """Nothing happens when there is none."""
+        """Deletes the share partition's state, if there is any."""
         _check_partition(key)
         self._check_topic(key)
         return Outcome(records=[share_tombstone(key)] if key in self.table else None)
 
     def delete_state_of_topics(self, topic_ids: "Collection[Uuid]") -> Outcome[None]:
-        """The topics are gone (maybeCleanupShareState)."""
+        """Deletes the state of all share partitions of deleted topics (maybeCleanupShareState)."""
         out: Outcome[None] = Outcome(records=[share_tombstone(key) for key in self.table if key.topic_id in topic_ids])
         out.atomic = False
         return out
 
     def snapshot_cold_partitions(self) -> Outcome[None]:
-        """New snapshots of what has had none for share.coordinator.cold.partition.snapshot.interval.ms, so that the
-        log before them can be pruned. Nothing, when all have had such a one."""
+        """Writes new snapshots of idle share partitions, so that older records can be pruned.
+
+        Idle means no snapshot for share.coordinator.cold.partition.snapshot.interval.ms. Does nothing if all partitions
+        already have such a snapshot.
+        """
         out: Outcome[None] = Outcome()
         if all(state.offset.is_cold for _, state in self.table.items()):
             return out
@@ -177,17 +180,17 @@ class ShareCoordinatorShard:
         return out
 
     def last_redundant_offset(self) -> Outcome[int]:
-        """Below it no record is needed; no response: nothing to prune (ShareCoordinatorOffsetsManager)."""
+        """Returns the offset below which the log can be pruned, or no response (ShareCoordinatorOffsetsManager)."""
         snapshots = (state.snapshot_offset for _, state in self.table.items() if state.snapshot_offset != NO_OFFSET)
         offset = min(snapshots, default=self._last_tombstone)
         return Outcome(offset if offset > 0 else None)
 
-    # -- decisions
+    # -- building records
 
     def _record(
         self, key: SharePartitionKey, state: SharePartitionState, asked: WritePartition, leader_epoch: int
     ) -> CoordinatorRecord:
-        """An update, or a snapshot after so many of them."""
+        """Returns a ShareUpdate record, or a ShareSnapshot once the update limit is reached."""
         current, new = state.offset, from_wire(asked.state_batches)
         start, complete_count = _later_start(current, asked)
         if state.updates < self._updates_per_snapshot:
@@ -239,7 +242,7 @@ def _check_leader_epoch(state: SharePartitionState, leader_epoch: int) -> None:
 
 
 def _later_start(current: ShareGroupOffset, asked: WritePartition) -> tuple[int, int]:
-    """(start offset, records done from there on): a start offset never goes back, and its count goes with it."""
+    """Returns the new (start offset, delivery complete count). The start offset never decreases."""
     if asked.start_offset < current.start_offset:
         return current.start_offset, current.delivery_complete_count
     if asked.start_offset > current.start_offset:

@@ -1,6 +1,6 @@
-"""Questions about states of share partitions that other brokers keep (PersisterStateManager). Sans-I/O.
+"""Queues share state requests for coordinators on other brokers (PersisterStateManager). Sans-I/O.
 
-The five APIs are built alike: group, topics, partitions; results, partitions.
+All five APIs have the same layout: request.topics[].partitions and response.results[].partitions.
 """
 
 from typing import TYPE_CHECKING, Any, NamedTuple
@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 
 class Answer(NamedTuple):
-    """`result`: the struct that holds the rows of a topic in this response."""
+    """The result for one partition (`row`). `result` is the class of the response's per-topic struct."""
 
     result: type[Any]
     row: Any
@@ -32,19 +32,19 @@ class _Entry(NamedTuple):
 
     @property
     def kind(self) -> tuple[int, str]:
-        """What fits into one request."""
+        """Returns (API key, group id). Only entries of the same kind can share a request."""
         return self.request.API_KEY, self.group_id
 
 
 class ShareStateQueue(BrokerQueue[_Entry]):
     def ask(self, broker_id: int, request: Any, topic: Any, row: Any) -> Pending[Answer]:
-        """One row of a topic of a request. Fails with a KafkaError when that broker does not answer it."""
+        """Queues one partition of `request`. The result fails with a KafkaError if there is no response for it."""
         entry = _Entry(type(request), type(topic), request.group_id, topic.topic_id, row, Pending())
         self.put(broker_id, entry)
         return entry.pending
 
     def choose(self, entries: list[_Entry]) -> tuple[list[_Entry], list[_Entry]]:
-        """One question about each partition of one group."""
+        """Selects entries of the same API and group, at most one per partition."""
         chosen: list[_Entry] = []
         left: list[_Entry] = []
         seen: set[tuple[Uuid, int]] = set()

@@ -1,4 +1,4 @@
-"""Asks of each share partition the broker that keeps its state, here or elsewhere. (PersisterStateManager)"""
+"""Routes each partition of a share state request to its local or remote coordinator (PersisterStateManager)."""
 
 import logging
 from collections.abc import Awaitable, Callable
@@ -41,21 +41,21 @@ Method = Callable[[Any], Awaitable[Any]]
 
 
 class Here(Persister, Protocol):
-    """ShareCoordinatorService."""
+    """The local share coordinator. Implemented by ShareCoordinatorService."""
 
     def partition_for(self, key: SharePartitionKey) -> int: ...
 
 
 class Elsewhere(Protocol):
-    """ShareStateQueue."""
+    """Sends requests to remote share coordinators. Implemented by ShareStateQueue."""
 
     def ask(self, broker_id: int, request: Any, topic: Any, row: Any) -> "Pending[Answer]": ...
 
 
 class ShareStateRouter:
-    """Implements Persister. `leader_of`: who leads a partition of the state topic, if it is another broker.
+    """Implements Persister. `leader_of` returns the leader of a state topic partition, if that is another broker.
 
-    What has no coordinator, or cannot reach it, is asked here, where it is answered NOT_COORDINATOR: it may pass.
+    A partition without a reachable coordinator goes to the local one, which returns the retriable NOT_COORDINATOR.
     """
 
     def __init__(self, here: Here, leader_of: Callable[[int], int | None], elsewhere: Callable[[], Elsewhere]) -> None:

@@ -1,4 +1,4 @@
-"""Delivery states of ranges of offsets, and how new ones join old ones (PersisterStateBatch, its Combiner)."""
+"""Delivery states of offset ranges, and how they are merged (PersisterStateBatch, PersisterStateBatchCombiner)."""
 
 from collections.abc import Iterable
 from heapq import heappop, heappush
@@ -8,7 +8,7 @@ KEEP_START_OFFSET: Final = -1
 
 
 class PersisterStateBatch(NamedTuple):
-    """Offsets first to last, both included. In this order batches are sorted, and of two the greater delivery wins."""
+    """The delivery state of an inclusive offset range. The field order defines how batches sort and which one wins."""
 
     first_offset: int
     last_offset: int
@@ -24,7 +24,7 @@ Batches: TypeAlias = tuple[PersisterStateBatch, ...]
 
 
 class WireBatch(Protocol):
-    """StateBatch of any message."""
+    """The StateBatch struct of any request or record."""
 
     first_offset: int
     last_offset: int
@@ -40,11 +40,11 @@ def from_wire(batches: Iterable[WireBatch]) -> Batches:
 
 
 def combine(so_far: Batches, new: Batches, start_offset: int) -> Batches:
-    """Both, sorted and without overlap, from `start_offset` on; KEEP_START_OFFSET: all.
+    """Merges batches into a sorted sequence without overlaps, from `start_offset` on (KEEP_START_OFFSET keeps all).
 
-    Where they overlap the higher (delivery count, delivery state) counts. Neighbours that are alike become one, but
-    not always: what is written must be what Kafka writes, and its combiner does not look back. Batches that end
-    before they begin say nothing and are left out; Kafka's combiner may never end on two of them.
+    In an overlap, the higher (delivery count, delivery state) wins. Adjacent batches with equal state are merged only
+    where Kafka merges them, so that the records are identical. Batches that end before they begin are dropped, because
+    Kafka's combiner can loop forever on them.
     """
     batches = [batch for batch in (*so_far, *new) if batch[1] >= batch[0]]
     if start_offset != KEEP_START_OFFSET:
@@ -57,10 +57,10 @@ def _cut(batch: PersisterStateBatch, start_offset: int) -> PersisterStateBatch:
 
 
 class _Combiner:
-    """Takes the smallest batch again and again. What two that overlap become is put back, to meet those behind."""
+    """Merges batches in ascending order. The pieces of two overlapping batches are put back and merged again."""
 
     def __init__(self, batches: list[PersisterStateBatch]) -> None:
-        self._waiting = sorted(batches, reverse=True)  # two runs as a rule: little to do
+        self._waiting = sorted(batches, reverse=True)  # cheap: the input is usually two sorted runs
         self._put_back: list[PersisterStateBatch] = []
 
     def run(self) -> Batches:
@@ -83,7 +83,7 @@ class _Combiner:
         return tuple(done)
 
     def _take(self) -> PersisterStateBatch:
-        """The smallest batch. Something was put back."""
+        """Removes and returns the smallest batch. Requires that `_put_back` is not empty."""
         put_back, waiting = self._put_back, self._waiting
         if waiting and waiting[-1] < put_back[0]:
             return waiting.pop()
@@ -91,7 +91,7 @@ class _Combiner:
 
 
 def _resolve(previous: PersisterStateBatch, candidate: PersisterStateBatch) -> list[PersisterStateBatch]:
-    """What two batches become that meet; `candidate` is the greater one of them."""
+    """Merges or splits two overlapping or adjacent batches. `candidate` sorts after `previous`."""
     if candidate.delivery == previous.delivery:
         return [previous._replace(last_offset=max(previous.last_offset, candidate.last_offset))]
     if candidate.delivery < previous.delivery:

@@ -1,6 +1,6 @@
-"""Keeps `__share_group_state` short: snapshots of what rests, deletion of records that nobody needs any more.
+"""Keeps `__share_group_state` short: snapshots idle share partitions and prunes obsolete records.
 
-ShareCoordinatorService.setupRecordPruning, setupSnapshotColdPartitions.
+Kafka: ShareCoordinatorService.setupRecordPruning, setupSnapshotColdPartitions.
 """
 
 from collections.abc import Awaitable, Callable
@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 
 class UpkeepLoop:
-    """`is_enabled`: whether share groups are, by the finalized share.version."""
+    """Prunes and snapshots periodically. `is_enabled` returns whether share.version enables share groups."""
 
     def __init__(
         self, coordinator: "ShareCoordinatorService", config: "BrokerConfig", is_enabled: Callable[[], bool]
@@ -25,7 +25,7 @@ class UpkeepLoop:
         self._is_enabled = is_enabled
 
     async def run(self) -> None:
-        """Until cancelled."""
+        """Runs both periodic jobs until cancelled."""
         async with trio.open_nursery() as nursery:
             nursery.start_soon(self._every, self._prune_seconds, self._coordinator.prune)
             nursery.start_soon(self._every, self._snapshot_seconds, self._snapshot)

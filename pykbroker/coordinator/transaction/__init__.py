@@ -1,9 +1,10 @@
-"""The transaction coordinator: all transactional ids of `__transaction_state`, their states, the markers that end them.
+"""The transaction coordinator: stores transactional ids in `__transaction_state` and writes transaction markers.
 
-transaction_metadata one transactional id and the table of its transitions   init_producer_id, end_transaction decisions
-transaction_shard    one partition of the topic: replay, timers              transaction_records   state ↔ records
-service              transactional id → shard; errors common to all APIs     marker_loop, marker_writer   commit, abort
-marker_router        the leader of a partition; marker_queue what waits for other brokers
-add_partitions_manager   verification of transactions that other brokers coordinate (KIP-890)
+service                  routes a transactional id to its shard; errors common to all APIs
+transaction_shard        one partition of the topic: replay, timers, operations
+transaction_metadata     the state machine of one transactional id; transaction_records encodes it
+init_producer_id, end_transaction   the logic of InitProducerId and EndTxn
+marker_loop              sends markers through marker_router to marker_writer (local) or marker_queue (remote)
+add_partitions_manager   verifies transactions that other brokers coordinate (KIP-890)
 Kafka: org.apache.kafka.coordinator.transaction, kafka.coordinator.transaction. KIP-98, 360, 447, 588, 664, 890, 1228.
 """

@@ -1,4 +1,4 @@
-"""Partitions of transactions that other brokers coordinate, led here (AddPartitionsToTxnManager, KIP-890). Sans-I/O."""
+"""Verifies or adds partitions at remote transaction coordinators (AddPartitionsToTxnManager, KIP-890). Sans-I/O."""
 
 from collections.abc import Collection, Mapping
 from typing import TYPE_CHECKING, NamedTuple, cast
@@ -20,7 +20,7 @@ from pykbroker.protocol.messages.add_partitions_to_txn import (
 if TYPE_CHECKING:
     from pykbroker.protocol.message import Message
 
-# Clients' versions end before it.
+# First version of AddPartitionsToTxn for brokers. Clients use older versions.
 LOWEST = 4
 Errors = Mapping[TopicPartition, int]
 
@@ -38,7 +38,7 @@ class _Entry(NamedTuple):
 
 
 class AddPartitionsManager(BrokerQueue[_Entry]):
-    """At most one question of each transactional id waits for a broker."""
+    """Queues AddPartitionsToTxn requests, at most one per transactional id and broker."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -53,14 +53,14 @@ class AddPartitionsManager(BrokerQueue[_Entry]):
         *,
         adds: bool,
     ) -> Pending[Errors]:
-        """The errors of those that are not in the transaction; `adds`: which they are to be then."""
+        """Returns an error code for each partition that is not in the transaction. With `adds`, adds them first."""
         entry = _Entry(broker_id, transactional_id, producer, tuple(partitions), adds, Pending())
         before = self._latest.get((broker_id, transactional_id))
         if before is not None:
             if before.producer.epoch > producer.epoch:
                 entry.refuse(ErrorCode.INVALID_PRODUCER_EPOCH)
                 return entry.pending
-            # Another try of the same client, whose answer must let it try once more; or it is fenced.
+            # The queued request is superseded: it gets a retriable error if the epoch is the same, else it is fenced.
             is_retry = before.producer.epoch == producer.epoch
             before.refuse(ErrorCode.NETWORK_EXCEPTION if is_retry else ErrorCode.INVALID_PRODUCER_EPOCH)
         self._latest[broker_id, transactional_id] = entry
@@ -79,7 +79,7 @@ class AddPartitionsManager(BrokerQueue[_Entry]):
     def answer(self, entries: list[_Entry], response: "Message") -> None:
         answered = cast(AddPartitionsToTxnResponse, response)
         if answered.error_code:
-            # Clients must not hear that brokers are not authorized.
+            # Hide an authorization failure between brokers from the client.
             is_hidden = answered.error_code == ErrorCode.CLUSTER_AUTHORIZATION_FAILED
             self._refuse(entries, ErrorCode.INVALID_TXN_STATE if is_hidden else answered.error_code)
             return
@@ -102,7 +102,7 @@ class AddPartitionsManager(BrokerQueue[_Entry]):
         if error.code != ErrorCode.UNSUPPORTED_VERSION:
             self._refuse(entries, error.code)
             return
-        for entry in entries:  # a coordinator that knows nothing of verification; clients of it have added theirs
+        for entry in entries:  # the coordinator is too old to verify, so its clients add their partitions themselves
             entry.pending.try_complete({})
 
     def _refuse(self, entries: list[_Entry], code: int) -> None:

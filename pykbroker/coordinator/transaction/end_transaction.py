@@ -1,12 +1,12 @@
-"""EndTxn, and the abort of a transaction whose producer is gone: decisions (TransactionCoordinator.endTransaction).
+"""State transitions for EndTxn and for fencing a producer (TransactionCoordinator.endTransaction).
 
-With transactions v2 (KIP-890) the epoch tells a retry from the next transaction. What then happens where there is no
-open transaction, for a request with the epoch before (retry) or with the current one:
+With transactions v2 (KIP-890), a retry has the previous epoch and a new request ("now") has the current one.
+The result when no transaction is open:
 
-                  abort retry   abort now   commit retry  commit now
-  Empty           fenced        new epoch   fenced        invalid
-  CompleteAbort   done          new epoch   invalid       invalid
-  CompleteCommit  invalid       new epoch   done          invalid
+                abort retry   abort now   commit retry  commit now
+Empty           fenced        new epoch   fenced        invalid
+CompleteAbort   done          new epoch   invalid       invalid
+CompleteCommit  invalid       new epoch   done          invalid
 """
 
 from collections.abc import Callable
@@ -32,7 +32,10 @@ from pykbroker.protocol.error_codes import ErrorCode
 
 
 def check_producer(current: TransactionMetadata, producer: ProducerIdentity, client_version: int) -> None:
-    """Raises KafkaError INVALID_PRODUCER_ID_MAPPING, PRODUCER_FENCED for one who may not end anything here."""
+    """Checks that `producer` may end the transaction.
+
+    Raises KafkaError INVALID_PRODUCER_ID_MAPPING, PRODUCER_FENCED.
+    """
     bumps = client_version >= EPOCH_BUMP
     is_renewed = bumps and _is_renewed(current, producer)
     if producer.producer_id != current.producer_id and not is_renewed:
@@ -57,9 +60,9 @@ def end(
     new_producer_id: Callable[[], int],
     now_ms: int,
 ) -> TransactionMetadata | None:
-    """What to write, in state PREPARE_COMMIT or PREPARE_ABORT; None: it has ended so already.
+    """Returns the PREPARE_COMMIT or PREPARE_ABORT state to write, or None for a retry of a completed EndTxn.
 
-    The producer is checked. Raises KafkaError CONCURRENT_TRANSACTIONS, INVALID_TXN_STATE.
+    Call check_producer first. Raises KafkaError CONCURRENT_TRANSACTIONS, INVALID_TXN_STATE.
     """
     bumps = client_version >= EPOCH_BUMP
     if current.state != ONGOING:
@@ -79,7 +82,7 @@ def end(
 
 
 def fence(current: TransactionMetadata, server_version: int, now_ms: int) -> TransactionMetadata:
-    """Aborts an open transaction under a new epoch, which shuts its producer out."""
+    """Aborts an open transaction with a bumped epoch, which fences its producer."""
     bumps = server_version >= EPOCH_BUMP
     return current.ending(
         commit=False,
@@ -92,12 +95,15 @@ def fence(current: TransactionMetadata, server_version: int, now_ms: int) -> Tra
 
 
 def _is_renewed(current: TransactionMetadata, producer: ProducerIdentity) -> bool:
-    """The producer used its last epoch, and has not heard of its new producer id."""
+    """Returns whether the producer exhausted its epochs and has not yet received its new producer id."""
     return current.epoch == 0 and producer.epoch == LAST_EPOCH and current.previous_producer_id == producer.producer_id
 
 
 def _require_same_end(current: TransactionMetadata, commit: bool, is_retry: bool) -> None:
-    """Raises CONCURRENT_TRANSACTIONS while it ends as asked, INVALID_TXN_STATE when it did not end so."""
+    """Checks that the request retries a completed commit or abort.
+
+    Raises CONCURRENT_TRANSACTIONS if it is still in progress, and INVALID_TXN_STATE on a mismatch.
+    """
     if current.state == (PREPARE_COMMIT if commit else PREPARE_ABORT):
         raise KafkaError(ErrorCode.CONCURRENT_TRANSACTIONS)
     if not is_retry or current.state != (COMPLETE_COMMIT if commit else COMPLETE_ABORT):

@@ -1,4 +1,4 @@
-"""InitProducerId of a transactional id: decisions (TransactionCoordinator.prepareInitProducerIdTransit). KIP-360."""
+"""State transitions for InitProducerId (TransactionCoordinator.prepareInitProducerIdTransit, KIP-360)."""
 
 from collections.abc import Callable
 
@@ -24,9 +24,10 @@ def initialize(
     new_producer_id: Callable[[], int],
     now_ms: int,
 ) -> TransactionMetadata:
-    """EMPTY under the identity to answer with, or PREPARE_ABORT: an open transaction must end before.
+    """Returns the state to write: EMPTY with the new identity, or PREPARE_ABORT if a transaction is still open.
 
-    `expected`: who the client believes to be. `server_version`: the finalized transaction.version. Raises KafkaError.
+    `expected` is the producer id and epoch in the request. `server_version` is the finalized transaction.version.
+    Raises KafkaError.
     """
     if expected is not None and not _may_be(current, expected):
         raise KafkaError(ErrorCode.PRODUCER_FENCED)
@@ -41,8 +42,11 @@ def initialize(
 
 
 def _may_be(current: TransactionMetadata, expected: ProducerIdentity) -> bool:
-    """The producer of now (its epoch is looked at later), or the one before, when its last epoch ended it: then this
-    is a retry whose first answer was lost. Nobody is wrong about an id that was never initialized."""
+    """Returns whether the request's producer id is acceptable. The epoch is checked later.
+
+    The previous id is accepted if its epochs were exhausted, because the request is then a retry. Any id is accepted if
+    the transactional id was never initialized.
+    """
     if current.epoch == NO_EPOCH or expected.producer_id == current.producer_id:
         return True
     return expected.producer_id == current.previous_producer_id and expected.epoch >= LAST_EPOCH
@@ -56,6 +60,6 @@ def _next_epoch(
     if current.epoch in (NO_EPOCH, expected.epoch):
         return current.with_epoch(current.epoch + 1, current.epoch, timeout_ms, now_ms)
     if expected.epoch == current.last_epoch:
-        # A retry. Nobody else has initialized since: that would have forgotten the last epoch.
+        # This is a retry: if another producer had initialized since, `last_epoch` would have been reset.
         return current.with_epoch(current.epoch, current.last_epoch, timeout_ms, now_ms)
     raise KafkaError(ErrorCode.PRODUCER_FENCED)

@@ -1,7 +1,6 @@
-"""Carries decided ends of transactions to their partitions, then records that (TransactionMarkerChannelManager).
+"""Writes commit and abort markers, then completes the transaction (TransactionMarkerChannelManager).
 
-What is led here is done at once, in `step`, a few milliseconds of it; what is left, fails or waits for other brokers is
-`run`'s.
+`step` writes local markers immediately, for a few milliseconds. `run` handles the rest, retries and remote markers.
 """
 
 import logging
@@ -23,57 +22,57 @@ if TYPE_CHECKING:
 logger = logging.getLogger(__name__)
 
 RETRY_SECONDS: Final = 0.1
-# So much longer than the timeout is waited: another broker's answer that it has timed out there is on its way.
+# Added to the request timeout, so that the remote broker's own timeout error can arrive first.
 GRACE_SECONDS: Final = 1.0
-# Markers written between two looks at the other tasks: a few milliseconds.
+# Markers to write before yielding to other tasks (a few milliseconds of work).
 SLICE: Final = 100
-# The partition needs no marker: it was deleted, or what the marker ends is over there; a marker of this epoch may have
-# been written before the coordinator was loaded again.
+# Errors that mean no marker is needed: the partition was deleted, or the transaction has already ended there, e.g.
+# through a marker written before the coordinator was reloaded.
 _OVER: Final = frozenset((ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, ErrorCode.INVALID_PRODUCER_EPOCH))
 
 
 class Transactions(Protocol):
-    """TransactionCoordinatorService."""
+    """The source of transactions that need markers. Implemented by TransactionCoordinatorService."""
 
     def ended(self, transactional_id: str) -> tuple[TransactionMetadata, int, bool] | None:
-        """A transaction whose end is decided, its coordinator's epoch, whether the decision is committed.
+        """Returns (metadata, coordinator epoch, whether the record is committed) for a transaction in a PREPARE state.
 
-        None: it is completed, or another broker's business now.
+        Returns None if the transaction is complete or has moved to another coordinator.
         """
 
     def complete(self, metadata: TransactionMetadata) -> None:
-        """Writes that all partitions know. Raises KafkaError."""
+        """Writes COMPLETE_COMMIT or COMPLETE_ABORT after all markers are written. Raises KafkaError."""
 
 
 class Writer(Protocol):
-    """MarkerRouter, or MarkerWriter where all partitions are led here."""
+    """Writes markers. Implemented by MarkerRouter, or by MarkerWriter if all partitions are local."""
 
     def write(self, tp: TopicPartition, marker: Marker) -> Pending[None] | None:
-        """None: committed; else fails with a KafkaError or is done when it is. Raises KafkaError."""
+        """Writes a marker. Returns a Pending for the commit, or None if committed. Raises or fails with KafkaError."""
 
 
 class _Telling:
-    """How far the partitions of one transaction have been told."""
+    """Tracks which partitions of one transaction still need their marker."""
 
     __slots__ = ("complaint", "in_flight", "metadata", "remaining")
 
     def __init__(self, metadata: TransactionMetadata) -> None:
         self.metadata = metadata
         self.remaining = sorted(metadata.partitions)
-        # And until when each has time, in monotonic seconds.
+        # partition → (pending marker write, its deadline in monotonic seconds)
         self.in_flight: dict[TopicPartition, tuple[Pending[None], float]] = {}
         # The latest error, so that it is logged once.
         self.complaint: int = ErrorCode.NONE
 
     def drop(self) -> None:
-        """What has not been sent yet is not sent any more."""
+        """Cancels the markers that have not been sent yet."""
         for pending, _ in self.in_flight.values():
             pending.try_complete(None)
 
 
 class MarkerLoop:
     def __init__(self, transactions: Transactions, writer: Writer, clock: "Clock", timeout: float) -> None:
-        """`timeout`: what is not committed in so many seconds is written again (request.timeout.ms)."""
+        """`timeout` is request.timeout.ms in seconds. A marker that is not committed by then is written again."""
         self._transactions = transactions
         self._writer = writer
         self._clock = clock
@@ -83,7 +82,7 @@ class MarkerLoop:
         self._budget = 0
 
     def add(self, transactional_id: str) -> None:
-        """Its end is decided. The next `step` tells the partitions."""
+        """Queues a transaction in a PREPARE state. The next `step` writes its markers."""
         self._tellings.setdefault(transactional_id, None)
         self._wakeup.set()
 
@@ -91,7 +90,7 @@ class MarkerLoop:
         return len(self._tellings)
 
     async def run(self) -> None:
-        """Tries again what could not be done at once, until cancelled."""
+        """Writes remaining markers and retries failed ones, until cancelled."""
         while True:
             await trio.lowlevel.checkpoint()
             self.step()
@@ -102,7 +101,7 @@ class MarkerLoop:
             self._wakeup = trio.Event()
 
     def step(self) -> None:
-        """Does what can be done now, but no more than a slice of it."""
+        """Writes up to SLICE markers, and completes the transactions that have all their markers."""
         self._budget = SLICE
         for transactional_id in list(self._tellings):
             try:
@@ -114,7 +113,7 @@ class MarkerLoop:
                 self._drop(self._tellings.pop(transactional_id, None))
 
     def _advance(self, transactional_id: str) -> bool:
-        """True: there is nothing left to do. Raises KafkaError: try again."""
+        """Writes a transaction's markers and returns whether it is finished. Raises KafkaError if a retry is needed."""
         found = self._transactions.ended(transactional_id)
         if found is None:
             return True
@@ -156,7 +155,7 @@ class MarkerLoop:
             telling.drop()
 
     def _tell(self, telling: _Telling, tp: TopicPartition, marker: Marker) -> bool:
-        """Whether the partition knows. Raises _Fenced."""
+        """Writes or polls one partition's marker, and returns whether the partition is done. Raises _Fenced."""
         try:
             if tp not in telling.in_flight:
                 self._budget -= 1
@@ -176,7 +175,7 @@ class MarkerLoop:
         return True
 
     def _is_over(self, telling: _Telling, tp: TopicPartition, error: KafkaError) -> bool:
-        """False: try again. Raises _Fenced."""
+        """Returns whether `error` means that the partition needs no marker. Raises _Fenced."""
         if error.code == ErrorCode.TRANSACTION_COORDINATOR_FENCED:
             raise _Fenced(str(error)) from error
         if error.code in _OVER:
@@ -191,4 +190,4 @@ class MarkerLoop:
 
 
 class _Fenced(Exception):
-    """A later coordinator has written to the partition."""
+    """A coordinator with a newer epoch has written to the partition."""

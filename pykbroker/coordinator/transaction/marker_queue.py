@@ -1,4 +1,4 @@
-"""Ends of transactions for partitions that other brokers lead (TransactionMarkerChannelManager). Sans-I/O."""
+"""Queues transaction markers for partitions that other brokers lead (TransactionMarkerChannelManager). Sans-I/O."""
 
 from typing import TYPE_CHECKING, Final, NamedTuple, cast
 
@@ -19,7 +19,7 @@ from pykbroker.protocol.messages.write_txn_markers import (
 if TYPE_CHECKING:
     from pykbroker.protocol.message import Message
 
-# Markers of one request: the other broker writes them in one go.
+# Limited because the receiving broker writes all markers of a request without yielding.
 MAX_MARKERS_PER_REQUEST: Final = 1000
 
 
@@ -30,17 +30,19 @@ class _Entry(NamedTuple):
 
 
 class MarkerQueue(BrokerQueue[_Entry]):
-    """Any error may pass; whoever asked decides, and asks again where the leader is then."""
+    """Queues WriteTxnMarkers requests. Does not retry: the caller does, after looking up the leader again."""
 
     def write(self, broker_id: int, tp: TopicPartition, marker: Marker) -> Pending[None]:
-        """Done when that broker has written and committed it; fails with a KafkaError. Who loses interest completes it
-        themselves: what is not sent yet is not sent then."""
+        """Queues a marker. The result completes when the marker is committed, or fails with a KafkaError.
+
+        To cancel a marker that is not sent yet, the caller completes the result itself.
+        """
         pending: Pending[None] = Pending()
         self.put(broker_id, _Entry(tp, marker, pending))
         return pending
 
     def choose(self, entries: list[_Entry]) -> tuple[list[_Entry], list[_Entry]]:
-        """An answer names producer and partition only: two markers of one producer go one after the other."""
+        """Selects one distinct marker per producer, because the response identifies only producer and partition."""
         chosen: list[_Entry] = []
         left: list[_Entry] = []
         markers: dict[int, Marker] = {}
@@ -92,6 +94,6 @@ class MarkerQueue(BrokerQueue[_Entry]):
 
 def _error(code: int) -> KafkaError:
     if code == ErrorCode.UNKNOWN_TOPIC_OR_PARTITION:
-        # It exists as far as this broker knows; that one may hear of it later, or has heard already that it is gone.
+        # The partition exists in our metadata, so the leader's metadata is older or newer. Return a retriable error.
         return KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "the leader does not know the partition")
     return KafkaError(code)

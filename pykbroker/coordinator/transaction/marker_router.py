@@ -1,4 +1,4 @@
-"""Markers to whoever leads the partition, here or elsewhere (addTxnMarkersToBrokerQueue)."""
+"""Routes each transaction marker to the partition's local or remote leader (addTxnMarkersToBrokerQueue)."""
 
 from collections.abc import Callable
 from typing import Protocol
@@ -12,13 +12,13 @@ from pykbroker.protocol.error_codes import ErrorCode
 
 
 class Elsewhere(Protocol):
-    """MarkerQueue."""
+    """Sends markers to other brokers. Implemented by MarkerQueue."""
 
     def write(self, broker_id: int, tp: TopicPartition, marker: Marker) -> Pending[None]: ...
 
 
 class MarkerRouter:
-    """`leader_of`: a node id, negative when there is none now; None: there is no such partition."""
+    """Routes markers. `leader_of` returns a node id, a negative id if leaderless, or None for an unknown partition."""
 
     def __init__(
         self,
@@ -33,8 +33,10 @@ class MarkerRouter:
         self._elsewhere = elsewhere
 
     def write(self, tp: TopicPartition, marker: Marker) -> Pending[None] | None:
-        """None: committed; else fails with a KafkaError or is done when it is. Raises KafkaError:
-        UNKNOWN_TOPIC_OR_PARTITION only when it has been deleted."""
+        """Writes a marker. Returns a Pending for the commit, or None if committed.
+
+        Raises or fails with KafkaError. UNKNOWN_TOPIC_OR_PARTITION means that the partition was deleted.
+        """
         leader = self._leader_of(tp)
         if leader == self._node_id:
             return self._here.write(tp, marker)

@@ -1,4 +1,4 @@
-"""Writes the end of a transaction into one partition led here (KafkaApis.handleWriteTxnMarkersRequest)."""
+"""Writes a transaction marker to a partition that this broker leads (KafkaApis.handleWriteTxnMarkersRequest)."""
 
 from typing import Protocol
 
@@ -9,24 +9,24 @@ from pykbroker.metadata.topic_names import GROUP_METADATA_TOPIC
 from pykbroker.pending import Pending
 from pykbroker.protocol.error_codes import ErrorCode
 
-# The coordinator that sent the marker knows leaders, but no group coordinators.
+# Group coordinator errors that become NOT_LEADER_OR_FOLLOWER, because the marker's sender only tracks leaders.
 _LEADER_MOVED = frozenset(
     (ErrorCode.COORDINATOR_NOT_AVAILABLE, ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, ErrorCode.NOT_COORDINATOR)
 )
 
 
 class Partitions(Protocol):
-    """ReplicaManager."""
+    """Writes markers to ordinary partitions. Implemented by ReplicaManager."""
 
     def write_marker(self, tp: TopicPartition, marker: Marker) -> Pending[None] | None:
-        """None: committed; else fails with a KafkaError or is done when it is. Raises KafkaError."""
+        """Writes a marker. Returns a Pending for the commit, or None if committed. Raises or fails with KafkaError."""
 
 
 class Groups(Protocol):
-    """GroupCoordinatorService."""
+    """Writes markers to `__consumer_offsets`. Implemented by GroupCoordinatorService."""
 
     def write_marker(self, partition: int, marker: Marker) -> Pending[None] | None:
-        """The same for a partition of `__consumer_offsets`, whose state it keeps."""
+        """Writes a marker to a partition of `__consumer_offsets`, and applies it to the pending offsets."""
 
 
 class MarkerWriter:
@@ -35,7 +35,7 @@ class MarkerWriter:
         self._groups = groups
 
     def write(self, tp: TopicPartition, marker: Marker) -> Pending[None] | None:
-        """None: committed; else fails with a KafkaError or is done when it is. Raises KafkaError."""
+        """Writes a marker. Returns a Pending for the commit, or None if committed. Raises or fails with KafkaError."""
         if tp.topic != GROUP_METADATA_TOPIC:
             return self._partitions.write_marker(tp, marker)
         try:

@@ -1,4 +1,4 @@
-"""TransactionCoordinatorService: transactional id → partition → shard, the errors common to all transaction APIs."""
+"""Routes transaction requests to the shard of their transactional id, and handles errors common to all APIs."""
 
 from collections.abc import Callable, Collection, Iterable, Mapping
 from typing import TYPE_CHECKING, Final, NamedTuple, Protocol, TypeVar
@@ -40,17 +40,20 @@ NO_COORDINATOR: Final = -1
 
 
 class ProducerIds(Protocol):
-    """ProducerIdManager."""
+    """Allocates producer ids. Implemented by ProducerIdManager."""
 
     def take(self) -> int | None:
-        """A producer id never given before, if one is at hand."""
+        """Returns an unused producer id, or None if none is available now."""
 
     async def reserve(self) -> None:
-        """Sees to it that there is one. Raises KafkaError COORDINATOR_LOAD_IN_PROGRESS: try again."""
+        """Waits until a producer id is available. Raises the retriable KafkaError COORDINATOR_LOAD_IN_PROGRESS."""
 
 
 class Elsewhere(NamedTuple):
-    """`leader_of`: a node id, negative when there is none now; None: there is no such partition."""
+    """Gives access to other brokers.
+
+    `leader_of` returns a node id, a negative id if leaderless, or None for an unknown partition.
+    """
 
     node_id: int
     leader_of: Callable[[TopicPartition], int | None]
@@ -58,10 +61,10 @@ class Elsewhere(NamedTuple):
 
 
 class TransactionCoordinatorService:
-    """`partitions` tells how many partitions `__transaction_state` has, None while it does not exist.
+    """The transaction coordinator's API. Raises KafkaError, already mapped for clients.
 
-    `elsewhere`: where other brokers lead partitions and coordinate transactions; None: all is here. `runtime.run()` and
-    `markers.run()` must run in a nursery. Errors are raised as KafkaError, as clients hear them.
+    `partitions` returns the partition count of `__transaction_state`, or None if the topic does not exist. `elsewhere`
+    is None if there are no other brokers. `runtime.run()` and `markers.run()` must run in a nursery.
     """
 
     shard_module = "pykbroker.coordinator.transaction.transaction_shard"
@@ -96,7 +99,7 @@ class TransactionCoordinatorService:
         )
 
     def _new_shard(self) -> "TransactionShard":
-        # Most brokers never see a transaction.
+        # Imported lazily, because most brokers never see a transaction.
         from pykbroker.coordinator.transaction.transaction_shard import TransactionShard
 
         return TransactionShard(self._config, self._clock, self)
@@ -110,21 +113,21 @@ class TransactionCoordinatorService:
         self.runtime.resign(partition, leader_epoch)
 
     def on_topics_deleted(self, topics: Iterable[tuple[str, "Uuid"]]) -> Iterable[None]:
-        """Their partitions need no marker, as the MarkerLoop sees when it gets there."""
+        """Does nothing, because the MarkerLoop skips deleted partitions by itself."""
         return ()
 
     def partition_for(self, transactional_id: str) -> int:
-        """The number of partitions is fixed once the topic is seen: adding some must not move transactions."""
+        """Returns the id's state topic partition. The partition count is cached, so that ids never move."""
         if self._partitions is None:
             self._partitions = self._topic_partitions()
         return partition_for_id(transactional_id, self._partitions or self._config.transaction_state_log_num_partitions)
 
     @property
     def has_coordinators(self) -> bool:
-        """Somebody has asked for one before: `__transaction_state` exists."""
+        """Returns whether `__transaction_state` exists. It is created when a client first looks for a coordinator."""
         return self._topic_partitions() is not None
 
-    # -- what clients ask for
+    # -- client requests
 
     async def init_producer_id(
         self,
@@ -167,7 +170,7 @@ class TransactionCoordinatorService:
     def missing_partitions(
         self, transactional_id: str, producer: ProducerIdentity, partitions: Collection[TopicPartition]
     ) -> set[TopicPartition]:
-        """Those that are not in the transaction."""
+        """Returns those `partitions` that are not in the transaction."""
         _require_id(transactional_id)
         shard = self.runtime.shard(self.partition_for(transactional_id))
         return shard.missing_partitions(transactional_id, producer, partitions)
@@ -180,8 +183,10 @@ class TransactionCoordinatorService:
         *,
         adds: bool,
     ) -> Mapping[TopicPartition, int]:
-        """The errors of those that are not in the transaction, whoever coordinates it; `adds`: which they are to be
-        then. Raises nothing."""
+        """Returns an error code for each partition that is not in the transaction. With `adds`, adds them first.
+
+        The coordinator may be local or remote. Never raises.
+        """
         coordinator = self._coordinator_of(transactional_id)
         if coordinator is None:
             return await self._admit_here(transactional_id, producer, partitions, adds)
@@ -203,7 +208,7 @@ class TransactionCoordinatorService:
         return dict.fromkeys(missing, ErrorCode.TRANSACTION_ABORTABLE)
 
     def _coordinator_of(self, transactional_id: str) -> int | None:
-        """None: this broker; negative: there is none now."""
+        """Returns the coordinator's broker id, None for this broker, or a negative id if there is no coordinator."""
         if not self.has_coordinators:
             return NO_COORDINATOR
         if self._elsewhere is None:
@@ -217,7 +222,7 @@ class TransactionCoordinatorService:
     async def end(
         self, transactional_id: str, producer: ProducerIdentity, *, commit: bool, client_version: int
     ) -> ProducerIdentity:
-        """The identity for the next transaction."""
+        """Commits or aborts the transaction. Returns the producer id and epoch for the next one."""
         _require_id(transactional_id)
         identity = await self._write(
             transactional_id,
@@ -239,7 +244,7 @@ class TransactionCoordinatorService:
         return metadata
 
     def all(self) -> list[TransactionMetadata]:
-        """Every transactional id that this broker coordinates."""
+        """Returns the metadata of every transactional id that this broker coordinates."""
         return [metadata for shard in self.runtime.shards() for metadata in shard.committed()]
 
     async def _write(self, transactional_id: str, operation: "Callable[[TransactionShard], Outcome[T]]") -> T | None:
@@ -251,12 +256,12 @@ class TransactionCoordinatorService:
             except KafkaError as error:
                 raise error_for_client(error) from error
             else:
-                # What is led here is told before the client hears of it: its next transaction begins without delay.
+                # Write local markers before responding, so that the client's next transaction can start immediately.
                 if self.markers:
                     self.markers.step()
                 return response
 
-    # -- what shards ask for (Surroundings)
+    # -- called by shards (Surroundings)
 
     def new_producer_id(self) -> int:
         producer_id = self._producer_ids().take()
@@ -267,12 +272,12 @@ class TransactionCoordinatorService:
     def end_transaction(self, transactional_id: str) -> None:
         self.markers.add(transactional_id)
 
-    # -- what the MarkerLoop asks for
+    # -- called by the MarkerLoop
 
     def ended(self, transactional_id: str) -> tuple[TransactionMetadata, int, bool] | None:
         partition = self.partition_for(transactional_id)
         if not self.runtime.is_active(partition):
-            return None  # whoever loads it tells the partitions
+            return None  # the coordinator that loads the partition writes the markers
         shard = self.runtime.shard(partition)
         metadata = shard.ended(transactional_id)
         if metadata is None:

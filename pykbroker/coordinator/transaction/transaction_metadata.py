@@ -1,8 +1,8 @@
-"""One transactional id: who produces under it, what state its transaction is in, how that may change.
+"""The state of one transactional id: its producer, its transaction and the allowed transitions.
 
-(TransactionMetadata, TransactionState, TxnTransitMetadata; KIP-98, KIP-360, KIP-890.) Values are immutable: a
-transition gives a new one, which counts once its record is in the log. As long as that record is not committed the
-transition is pending, and nobody else may begin one.
+Values are immutable. A transition returns a new value, which takes effect once its record is in the log. Until that
+record is committed, the transition is pending and blocks other transitions.
+Kafka: TransactionMetadata, TransactionState, TxnTransitMetadata. KIP-98, KIP-360, KIP-890.
 """
 
 from collections.abc import Iterable, Mapping
@@ -10,7 +10,7 @@ from typing import Final, NamedTuple
 
 from pykbroker.ids import TopicPartition
 
-# As in the log. Kafka has two more in memory, for what is about to be written: that is what `pending` says here.
+# State ids as stored in the log. Kafka's two in-memory states are pending transitions here.
 EMPTY: Final = 0
 ONGOING: Final = 1
 PREPARE_COMMIT: Final = 2
@@ -18,8 +18,8 @@ PREPARE_ABORT: Final = 3
 COMPLETE_COMMIT: Final = 4
 COMPLETE_ABORT: Final = 5
 
-# State → states it may go to; anything else is our bug. From a state without transaction to PREPARE_ABORT: only with
-# transactions v2, where an abort must bump the epoch even if no partition was added.
+# State → allowed next states. PREPARE_ABORT without an open transaction occurs only with transactions v2, where an
+# abort must bump the epoch even if no partition was added.
 TRANSITIONS: Final[Mapping[int, frozenset[int]]] = {
     EMPTY: frozenset((EMPTY, ONGOING, PREPARE_ABORT)),
     ONGOING: frozenset((ONGOING, PREPARE_COMMIT, PREPARE_ABORT)),
@@ -37,23 +37,23 @@ STATE_NAMES: Final[Mapping[int, str]] = {
     COMPLETE_ABORT: "CompleteAbort",
 }
 ENDING: Final = frozenset((PREPARE_COMMIT, PREPARE_ABORT))
-# Without an open transaction: these expire, and a new transaction may start from them.
+# States without an open transaction. In these, the id can expire or a new transaction can start.
 AT_REST: Final = frozenset((EMPTY, COMPLETE_COMMIT, COMPLETE_ABORT))
 
 NO_PRODUCER_ID: Final = -1
 NO_EPOCH: Final = -1
 NO_TIMESTAMP: Final = -1
-# A transaction that an outside coordinator decides about never times out (KIP-939).
+# Timeout of two-phase commit transactions, which never time out (KIP-939).
 NEVER_MS: Final = 2**31 - 1
-# The highest epoch a client gets. One more is left for fencing it.
+# The highest epoch given to a client. The next one is reserved for fencing that client.
 LAST_EPOCH: Final = 32766
-# The client's transaction version: from this one on every transaction has an epoch of its own (KIP-890).
+# First client transaction version that bumps the epoch with every transaction (KIP-890).
 EPOCH_BUMP: Final = 2
 NO_PARTITIONS: Final[frozenset[TopicPartition]] = frozenset()
 
 
 class NoProducerId(Exception):
-    """No producer id is at hand. Nothing was decided yet."""
+    """No producer id is available now. The operation has changed nothing and can be retried."""
 
 
 class ProducerIdentity(NamedTuple):
@@ -65,10 +65,10 @@ NO_IDENTITY: Final = ProducerIdentity(NO_PRODUCER_ID, NO_EPOCH)
 
 
 class TransactionMetadata(NamedTuple):
-    """Times in wall milliseconds. `last_epoch` is known only to the coordinator that wrote it, not to the log.
+    """The state of a transactional id. Timestamps are wall-clock milliseconds.
 
-    `previous_producer_id` is that before the latest transition; `next_producer_id` takes over when the transaction
-    that exhausted the epochs has ended.
+    `last_epoch` is kept only in memory. `previous_producer_id` is the id before the latest transition.
+    `next_producer_id` replaces the id after the transaction that exhausted its epochs.
     """
 
     transactional_id: str
@@ -90,7 +90,7 @@ class TransactionMetadata(NamedTuple):
 
     @property
     def next_identity(self) -> ProducerIdentity:
-        """That of the next transaction, when this one is ending."""
+        """Returns the producer id and epoch for the transaction after the one that is ending."""
         if self.next_producer_id == NO_PRODUCER_ID:
             return self.identity
         return ProducerIdentity(self.next_producer_id, 0)
@@ -100,19 +100,19 @@ class TransactionMetadata(NamedTuple):
         return self.epoch >= LAST_EPOCH
 
     def is_timed_out(self, age_ms: float) -> bool:
-        """`age_ms`: of the transaction."""
+        """Returns whether a transaction is open and its `age_ms` exceeds the timeout."""
         return age_ms > self.timeout_ms and self.state == ONGOING and self.timeout_ms != NEVER_MS
 
     # -- transitions
 
     def with_epoch(self, epoch: int, last_epoch: int, timeout_ms: int, now_ms: int) -> "TransactionMetadata":
-        """A producer has begun anew under this epoch."""
+        """Returns the state after InitProducerId has assigned `epoch`."""
         return self._initialized(self.producer_id, epoch, last_epoch, timeout_ms, now_ms)
 
     def with_producer_id(
         self, producer_id: int, last_epoch: int, timeout_ms: int, now_ms: int
     ) -> "TransactionMetadata":
-        """The epochs of the old producer id are used up."""
+        """Returns the state with a new producer id, used when the old id's epochs are exhausted."""
         return self._initialized(producer_id, 0, last_epoch, timeout_ms, now_ms)
 
     def _initialized(
@@ -132,7 +132,7 @@ class TransactionMetadata(NamedTuple):
     def with_partitions(
         self, partitions: Iterable[TopicPartition], client_version: int, now_ms: int
     ) -> "TransactionMetadata":
-        """Begins a transaction if there is none."""
+        """Returns the state with `partitions` added. Begins a transaction if none is open."""
         return self._to(
             ONGOING,
             partitions=self.partitions.union(partitions),
@@ -144,7 +144,7 @@ class TransactionMetadata(NamedTuple):
     def ending(
         self, *, commit: bool, epoch: int, last_epoch: int, next_producer_id: int, client_version: int, now_ms: int
     ) -> "TransactionMetadata":
-        """Decided; what is left is to tell the partitions."""
+        """Returns the PREPARE_COMMIT or PREPARE_ABORT state, in which the markers are written."""
         return self._to(
             PREPARE_COMMIT if commit else PREPARE_ABORT,
             epoch=epoch,
@@ -156,7 +156,7 @@ class TransactionMetadata(NamedTuple):
         )
 
     def completed(self, now_ms: int) -> "TransactionMetadata":
-        """All partitions have their marker."""
+        """Returns the COMPLETE_COMMIT or COMPLETE_ABORT state, once all markers are written."""
         state = COMPLETE_COMMIT if self.state == PREPARE_COMMIT else COMPLETE_ABORT
         producer_id, epoch = self.next_identity
         return self._to(

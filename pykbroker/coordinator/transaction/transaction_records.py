@@ -12,12 +12,12 @@ from pykbroker.protocol.persisted.transaction.transaction_log import (
     TransactionLogValue,
 )
 
-# Only a value of this version has room for the transaction version and for the producer ids before and after.
+# First value version with fields for the transaction version and the previous and next producer ids.
 FLEXIBLE_VERSION: Final = 1
 
 
 def value_version(transaction_version: int) -> int:
-    """The version to write at this level of the feature transaction.version."""
+    """Returns the record value version to write at this level of the feature transaction.version."""
     return FLEXIBLE_VERSION if transaction_version >= 1 else 0
 
 
@@ -55,7 +55,7 @@ def _topics(metadata: TransactionMetadata) -> list[PartitionsSchema] | None:
 
 
 def metadata_from(transactional_id: str, value: TransactionLogValue) -> TransactionMetadata:
-    """Raises MalformedFrame for a state that no Kafka writes."""
+    """Converts a record value to metadata. Raises MalformedFrame for an unknown transaction state."""
     if value.transaction_status not in STATE_NAMES:
         raise MalformedFrame(f"transactional id {transactional_id} in unknown state {value.transaction_status}")
     return TransactionMetadata(

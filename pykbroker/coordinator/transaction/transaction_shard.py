@@ -42,21 +42,23 @@ EXPIRATION_TIMER: Final = "expire transactional ids"
 
 
 class Surroundings(Protocol):
-    """What a shard needs of the service that it belongs to."""
+    """The methods of TransactionCoordinatorService that a shard calls."""
 
     def transaction_version(self) -> int:
-        """The finalized level of transaction.version."""
+        """Returns the finalized level of transaction.version."""
 
     def new_producer_id(self) -> int:
-        """Raises NoProducerId: get some, and decide again."""
+        """Returns an unused producer id. After NoProducerId, the service reserves ids and retries the operation."""
 
     def end_transaction(self, transactional_id: str) -> None:
-        """Its end is decided: once that is committed, the partitions are to be told."""
+        """Schedules the transaction's markers, to be written once its PREPARE record is committed."""
 
 
 class TransactionShard:
-    """Decides on what is committed, or was in the log when it was loaded. A transition whose record is not committed
-    is pending: nobody may begin another."""
+    """Handles transaction operations, based on the committed or loaded state.
+
+    A transition whose record is not committed yet is pending, and blocks other transitions of that id.
+    """
 
     __slots__ = (
         "_begun",
@@ -78,10 +80,10 @@ class TransactionShard:
         self._surroundings = surroundings
         self._timers = Timers()
         self._timed_out: list[str] = []
-        # Of open transactions: their start by the clock of the log, and by the monotonic one. No transaction ages by
-        # hours when the machine has slept, nor lives on when the clock was set back.
+        # transactional id → (start timestamp, start on the monotonic clock) of its open transaction. Timeouts use the
+        # monotonic time, so that a suspend or a wall clock change does not affect them.
         self._begun: dict[str, tuple[int, float]] = {}
-        # The value about to be written and what it stands for: the log has no room for the last epoch.
+        # The record value being written and its metadata. Replay needs this because records lack `last_epoch`.
         self._decided: tuple[Message, TransactionMetadata] | None = None
 
     # -- replay
@@ -98,11 +100,13 @@ class TransactionShard:
     def replay_end_transaction(self, producer_id: int, committed: bool) -> None:
         raise RuntimeError("there are no transactions in __transaction_state")
 
-    # -- life
+    # -- lifecycle
 
     def on_loaded(self) -> list[Outcome[Any]]:
-        """All that is in the log counts, as in Kafka's TransactionStateManager: a new leader's high watermark may be
-        behind what the leader before has acknowledged."""
+        """Treats the whole log as committed, starts the timers and resumes unfinished commits and aborts.
+
+        As in Kafka's TransactionStateManager: a new leader's high watermark may lag behind acknowledged writes.
+        """
         self.timeline.commit(self.timeline.offset)
         now = self._clock.monotonic()
         self._timers.schedule(ABORT_TIMER, now + self._abort_interval)
@@ -145,13 +149,13 @@ class TransactionShard:
         return Outcome()
 
     def check_now(self) -> Outcome[None]:
-        """Looks for what has timed out or expired without waiting for the check intervals."""
+        """Checks for timed-out transactions and expired ids now, without waiting for the check intervals."""
         for key in (ABORT_TIMER, EXPIRATION_TIMER):
             self._timers.schedule(key, self._clock.monotonic())
         return Outcome()
 
     def _note_open(self) -> None:
-        """Those that were noted already stay as they are."""
+        """Records the start time of each open transaction, keeping those already recorded."""
         open_ones = ((key, metadata) for key, metadata in self.table.items() if metadata.state == ONGOING)
         self._begun = {key: self._begin_of(metadata) for key, metadata in open_ones}
 
@@ -173,7 +177,7 @@ class TransactionShard:
         return self._write(fence(metadata, self._surroundings.transaction_version(), self._clock.wall_ms()), None)
 
     def expire(self) -> Outcome[None]:
-        """Tombstones for transactional ids that nobody has used for transactional.id.expiration.ms."""
+        """Returns tombstones for transactional ids that were unused for transactional.id.expiration.ms."""
         latest = self._clock.wall_ms() - self._config.transactional_id_expiration_ms
         out: Outcome[None] = Outcome()
         out.atomic = False
@@ -187,7 +191,7 @@ class TransactionShard:
     def init_producer_id(
         self, transactional_id: str, timeout_ms: int, expected: ProducerIdentity | None
     ) -> Outcome[ProducerIdentity]:
-        """The identity to work under; NO_IDENTITY: an open transaction is being aborted, ask again.
+        """Returns the producer's id and epoch, or NO_IDENTITY if it must retry while a transaction is aborted.
 
         Raises KafkaError, NoProducerId.
         """
@@ -215,7 +219,7 @@ class TransactionShard:
         partitions: Iterable["TopicPartition"],
         client_version: int,
     ) -> Outcome[None]:
-        """Raises KafkaError."""
+        """Adds partitions to the producer's transaction. Raises KafkaError."""
         current = self._require(transactional_id, producer)
         if self._is_pending(transactional_id) or current.state in ENDING:
             raise KafkaError(ErrorCode.CONCURRENT_TRANSACTIONS)
@@ -228,7 +232,7 @@ class TransactionShard:
     def missing_partitions(
         self, transactional_id: str, producer: ProducerIdentity, partitions: Iterable["TopicPartition"]
     ) -> set["TopicPartition"]:
-        """Those that are not in the transaction of the producer. Raises KafkaError."""
+        """Returns those `partitions` that are not in the producer's transaction. Raises KafkaError."""
         current = self._require(transactional_id, producer)
         if current.state in ENDING:
             raise KafkaError(ErrorCode.CONCURRENT_TRANSACTIONS)
@@ -237,7 +241,7 @@ class TransactionShard:
     def end_transaction(
         self, transactional_id: str, producer: ProducerIdentity, *, commit: bool, client_version: int
     ) -> Outcome[ProducerIdentity]:
-        """The identity for the next transaction. Raises KafkaError, NoProducerId."""
+        """Prepares a commit or abort, and returns the next producer id and epoch. Raises KafkaError, NoProducerId."""
         current = self.table.committed_get(transactional_id)
         if current is None:
             raise KafkaError(ErrorCode.INVALID_PRODUCER_ID_MAPPING)
@@ -257,13 +261,13 @@ class TransactionShard:
         return self._write(decided, decided.next_identity)
 
     def complete(self, ended: TransactionMetadata) -> Outcome[None]:
-        """All partitions know how `ended` ended; nothing to do when it is not the latest state any more."""
+        """Completes a transaction whose markers are all written, unless its state has changed meanwhile."""
         if self.table.get(ended.transactional_id) is not ended:
             return Outcome()
         return self._write(ended.completed(self._clock.wall_ms()), None)
 
     def _require(self, transactional_id: str, producer: ProducerIdentity) -> TransactionMetadata:
-        """What is committed, if this is its producer. Raises KafkaError."""
+        """Returns the committed metadata. Raises KafkaError if the producer id or epoch does not match."""
         current = self.table.committed_get(transactional_id)
         if current is None or current.producer_id != producer.producer_id:
             raise KafkaError(ErrorCode.INVALID_PRODUCER_ID_MAPPING)
@@ -281,7 +285,7 @@ class TransactionShard:
         out: Outcome[Any] = Outcome(response, [record])
         if metadata.state in ENDING:
             out.on_committed = self._tell_end(metadata.transactional_id)
-            # What took too long to commit may be committed later: who tells the partitions sees whether and when.
+            # A record may still be committed after a timeout, so the MarkerLoop must keep watching it.
             out.on_failed = self._tell_end(metadata.transactional_id)
         return out
 
@@ -292,10 +296,10 @@ class TransactionShard:
 
         return tell
 
-    # -- questions
+    # -- queries
 
     def ended(self, transactional_id: str) -> TransactionMetadata | None:
-        """The transaction, if its end is decided but not all partitions have been told."""
+        """Returns the transaction's metadata if it is in a PREPARE state, else None."""
         metadata = self.table.get(transactional_id)
         return metadata if metadata is not None and metadata.state in ENDING else None
 

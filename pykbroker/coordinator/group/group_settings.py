@@ -1,4 +1,4 @@
-"""Settings of groups: the broker's, and what a group's own configs override (GroupConfigManager)."""
+"""Group settings: broker defaults, overridden by each group's configs (GroupConfigManager)."""
 
 from collections.abc import Callable
 from typing import TYPE_CHECKING
@@ -9,7 +9,7 @@ if TYPE_CHECKING:
 
 
 class GroupSettings:
-    """Times in milliseconds. Only the assignment intervals of a broker may change while it runs (KIP-1263)."""
+    """Base class of group settings. Of the broker defaults, only assignment intervals are dynamic (KIP-1263)."""
 
     __slots__ = ("_config", "_current", "_image")
 
@@ -19,7 +19,7 @@ class GroupSettings:
         image: "Callable[[], MetadataImage]",
         current: "Callable[[], BrokerConfig] | None" = None,
     ) -> None:
-        """`config`: as the broker was started; `current`: with its dynamic configs."""
+        """`config` is the broker's startup config. `current` returns it with dynamic configs applied."""
         self._config = config
         self._image = image
         self._current = current or (lambda: config)

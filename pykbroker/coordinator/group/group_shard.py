@@ -48,19 +48,19 @@ EXPIRATION_TIMER: Final = ("expiration", "")
 LEGACY_OFFSET_COMMIT: Final = 0
 FIRST_DESCRIBE_VERSION_WITH_NOT_FOUND: Final = 6
 _MINUTE_MS: Final = 60_000
-# Offsets looked at in one go, a few milliseconds, and seconds until the next go.
+# Offsets to check for expiration in one slice (a few milliseconds), and the seconds between slices.
 _EXPIRATION_SLICE: Final = 2000
 _EXPIRATION_PAUSE: Final = 0.02
 
 
 def random_id() -> str:
-    """A random uuid as Java prints it."""
+    """Returns a random UUID in Java's string format."""
     text = os.urandom(16).hex()
     return f"{text[:8]}-{text[8:12]}-4{text[13:16]}-{'89ab'[int(text[16], 16) & 3]}{text[17:20]}-{text[20:]}"
 
 
 class GroupShard:
-    """Wires groups and offsets together and routes records and timers to them."""
+    """Holds one partition's groups and offsets, and dispatches records and timers to them."""
 
     __slots__ = (
         "_check_interval",
@@ -91,7 +91,7 @@ class GroupShard:
         current: "Callable[[], BrokerConfig] | None" = None,
         authorizer: "StandardAuthorizer | None" = None,
     ) -> None:
-        """`config`: as the broker was started; `current`: with its dynamic configs."""
+        """`config` is the broker's startup config. `current` returns it with dynamic configs applied."""
         self.timeline = Timeline()
         self._image = image
         self._clock = clock
@@ -143,7 +143,7 @@ class GroupShard:
 
     def replay(self, offset: int, producer_id: int, record: CoordinatorRecord) -> None:
         key = record.key
-        value: Any = record.value  # of the kind that belongs to the key
+        value: Any = record.value  # its class depends on the key's class
         if isinstance(key, OffsetCommitKey):
             self._replay_offset(offset, producer_id, key, value)
         elif isinstance(key, GroupMetadataKey):
@@ -177,7 +177,7 @@ class GroupShard:
         self.offsets.commit(group_id, tp, committed, producer_id)
 
     def add_simple_group(self, group_id: str) -> None:
-        """Offsets committed without membership make one."""
+        """Creates a simple group, which has committed offsets but no members."""
         self.groups.put(ClassicGroup(group_id, self._clock.wall_ms()))
 
     def replay_end_transaction(self, producer_id: int, committed: bool) -> None:
@@ -187,7 +187,7 @@ class GroupShard:
     def timers(self) -> Timers:
         return self._timers
 
-    # -- life
+    # -- lifecycle
 
     def on_loaded(self) -> list[Outcome[Any]]:
         self._schedule_expiration(self._check_interval)
@@ -233,7 +233,7 @@ class GroupShard:
     # -- expiration and deletion
 
     def expire_offsets(self) -> Outcome[None]:
-        """Tombstones for offsets past their retention, and for empty groups without offsets; some groups at a time."""
+        """Returns tombstones for expired offsets and for empty groups without offsets, for one slice of the groups."""
         if not self._expiring:
             self._expiring = self.groups.ids()[::-1]
         out: Outcome[None] = Outcome()
@@ -250,7 +250,7 @@ class GroupShard:
         return out
 
     def topics_deleted(self, topics: Iterable[tuple[str, Uuid]]) -> Outcome[None]:
-        """Their offsets go, so that a new topic of the same name starts afresh; share groups forget them."""
+        """Deletes the offsets and share group state of deleted topics, so that a recreated topic starts clean."""
         out: Outcome[None] = Outcome()
         for part in self.topics_deleted_in_parts(topics):
             out.records.extend(part.records)
@@ -258,7 +258,7 @@ class GroupShard:
         return out
 
     def topics_deleted_in_parts(self, topics: Iterable[tuple[str, Uuid]]) -> Iterator[Outcome[None]]:
-        """The same, each to be applied before the next is asked for."""
+        """Yields the records of `topics_deleted` in parts. Apply each part before requesting the next."""
         deleted = list(topics)
         for records in self._writer.topics_deleted(deleted):
             out: Outcome[None] = Outcome(records=records)
@@ -300,22 +300,24 @@ class GroupShard:
         return rows
 
     def describe_share_group(self, group_id: str) -> "DescribedShareGroup":
-        """Raises KafkaError GROUP_ID_NOT_FOUND."""
+        """Describes a share group. Raises KafkaError GROUP_ID_NOT_FOUND."""
         from pykbroker.coordinator.group.share.describe import described_share
 
         return described_share(self.groups.require_share(group_id), self._image().topics)
 
     def describe_streams_group(self, group_id: str) -> "DescribedStreamsGroup":
-        """Raises KafkaError GROUP_ID_NOT_FOUND."""
+        """Describes a streams group. Raises KafkaError GROUP_ID_NOT_FOUND."""
         from pykbroker.coordinator.group.streams.describe import described_streams
 
         return described_streams(self.groups.require_streams(group_id), self.streams.settings.assignor(group_id))
 
-    # -- questions
+    # -- queries
 
     def list_groups(self, states: frozenset[str], types: frozenset[str]) -> Iterator["ListedGroup"]:
-        """Of the groups of now, each as it is when it comes to it. Filters are lower case; an empty one lets everything
-        pass."""
+        """Yields the groups that match the lower-case filters. An empty filter matches every group.
+
+        The set of groups is fixed at the start, but each group's state is read when it is yielded.
+        """
         from pykbroker.protocol.messages.list_groups import ListedGroup
 
         for group in self.groups.committed():
@@ -349,7 +351,7 @@ def _listed_state(group: "Group") -> str:
 
 
 def _filtered_as(state: str) -> str:
-    """How a filter names a state (StreamsGroupState.toLowerCaseString)."""
+    """Returns the name of `state` in a ListGroups filter (StreamsGroupState.toLowerCaseString)."""
     return "not_ready" if state == NOT_READY else state.lower()
 
 
@@ -370,7 +372,7 @@ def group_tombstones(group: "Group") -> list[CoordinatorRecord]:
 
 
 def _modernized(value: "LegacyOffsetCommitValue | None") -> OffsetCommitValue | None:
-    """Offsets as Kafka 0.8 wrote them have an offset, metadata and a timestamp only."""
+    """Converts a Kafka 0.8 offset record, which has only an offset, metadata and a timestamp."""
     if value is None:
         return None
     return OffsetCommitValue(offset=value.offset, metadata=value.metadata, commit_timestamp=value.commit_timestamp)

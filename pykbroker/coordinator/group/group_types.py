@@ -1,7 +1,7 @@
-"""What tells groups apart before the code of their kind is loaded (Group.GroupType)."""
+"""Group type names, usable without importing the code of each type (Group.GroupType)."""
 
 from typing import Final
 
 SHARE: Final = "share"
 STREAMS: Final = "streams"
-NOT_READY: Final = "NotReady"  # a state of streams groups, which filters spell in their own way
+NOT_READY: Final = "NotReady"  # a streams group state; ListGroups filters spell it "not_ready"

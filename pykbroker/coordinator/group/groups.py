@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
 
 class Groups:
-    """Looked up as written; `committed` only what is committed."""
+    """A shard's groups by id. Lookups include uncommitted changes, unless they are marked as committed."""
 
     __slots__ = ("_table", "get")
 
@@ -29,7 +29,7 @@ class Groups:
         self.get = self._table.get
 
     def require(self, group_id: str, *, committed: bool = False) -> "Group":
-        """Raises KafkaError GROUP_ID_NOT_FOUND."""
+        """Returns a group of any type. Raises KafkaError GROUP_ID_NOT_FOUND."""
         group = self._table.committed_get(group_id) if committed else self._table.get(group_id)
         if group is None:
             raise KafkaError(ErrorCode.GROUP_ID_NOT_FOUND, f"Group {group_id} not found.")
@@ -40,28 +40,28 @@ class Groups:
         return group if isinstance(group, ClassicGroup) else None
 
     def require_classic(self, group_id: str) -> ClassicGroup:
-        """A committed classic group. Raises KafkaError GROUP_ID_NOT_FOUND."""
+        """Returns a committed classic group. Raises KafkaError GROUP_ID_NOT_FOUND."""
         group = self.require(group_id, committed=True)
         if not isinstance(group, ClassicGroup):
             raise KafkaError(ErrorCode.GROUP_ID_NOT_FOUND, f"Group {group_id} is not a classic group.")
         return group
 
     def require_consumer(self, group_id: str) -> ConsumerGroup:
-        """A committed consumer group. Raises KafkaError GROUP_ID_NOT_FOUND."""
+        """Returns a committed consumer group. Raises KafkaError GROUP_ID_NOT_FOUND."""
         group = self.require(group_id, committed=True)
         if not isinstance(group, ConsumerGroup):
             raise KafkaError(ErrorCode.GROUP_ID_NOT_FOUND, f"Group {group_id} is not a consumer group.")
         return group
 
     def require_share(self, group_id: str) -> "ShareGroup":
-        """A committed share group. Raises KafkaError GROUP_ID_NOT_FOUND."""
+        """Returns a committed share group. Raises KafkaError GROUP_ID_NOT_FOUND."""
         group = self.require(group_id, committed=True)
         if group.group_type != SHARE:
             raise KafkaError(ErrorCode.GROUP_ID_NOT_FOUND, f"Group {group_id} is not a share group.")
         return group
 
     def require_streams(self, group_id: str) -> "StreamsGroup":
-        """A committed streams group. Raises KafkaError GROUP_ID_NOT_FOUND."""
+        """Returns a committed streams group. Raises KafkaError GROUP_ID_NOT_FOUND."""
         group = self.require(group_id, committed=True)
         if group.group_type != STREAMS:
             raise KafkaError(ErrorCode.GROUP_ID_NOT_FOUND, f"Group {group_id} is not a streams group.")

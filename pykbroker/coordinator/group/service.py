@@ -1,4 +1,4 @@
-"""GroupCoordinatorService: group id → partition → shard, the checks and errors common to all group APIs."""
+"""Routes group requests to the shard of their group id, and handles checks and errors common to all group APIs."""
 
 from collections.abc import Callable, Collection, Iterable, Iterator
 from functools import partial
@@ -52,20 +52,19 @@ U = TypeVar("U")
 MANY_TOPICS: Final = 100
 MANY_SUBTOPOLOGIES: Final = 20
 OFFSETS_TOPIC: Final = "__consumer_offsets"
-_ANSWER_BODY: Final = 9  # bytes of the frame in front of it
-# OffsetFetch clients look for the coordinator again where others would wait (handleOffsetFetchException).
+_ANSWER_BODY: Final = 9  # position of the body in an encoded OffsetCommit response frame
+# Errors that OffsetFetch maps to NOT_COORDINATOR, so clients rediscover the coordinator (handleOffsetFetchException).
 _NOT_COORDINATOR_FOR_FETCH: Final = frozenset(
     {ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, ErrorCode.NOT_ENOUGH_REPLICAS, ErrorCode.REQUEST_TIMED_OUT}
 )
 
 
 class GroupCoordinatorService:
-    """`offsets_partitions` tells how many partitions `__consumer_offsets` has, None while it does not exist.
+    """The group coordinator's API. `runtime.run()` must run in a nursery.
 
-    `image`: the metadata, in which consumer groups find their topics. `current`: `config` with its dynamic part.
-    `authorizer`: says which topics a pattern may find.
-
-    `runtime.run()` must run in a nursery. The async methods answer every Kafka error in their response.
+    `offsets_partitions` returns the partition count of `__consumer_offsets`, or None if the topic does not exist.
+    `image` returns the metadata. `current` returns `config` with dynamic configs applied. `authorizer` limits the
+    topics that a regex subscription matches. Methods return errors in the response, unless documented to raise.
     """
 
     shard_module = "pykbroker.coordinator.group.group_shard"
@@ -84,7 +83,7 @@ class GroupCoordinatorService:
         self._config = config
         self._offsets_partitions = offsets_partitions
         self._partitions: int | None = None
-        # Batches that are neither compressed nor gathered can be made before they are written.
+        # The fast path for offset commits encodes its batch in advance, so it cannot compress or linger.
         self.takes_plain_commits = not (
             config.offsets_topic_compression_codec or config.group_coordinator_append_linger_ms > 0
         )
@@ -108,15 +107,15 @@ class GroupCoordinatorService:
     # -- elections and topics, from the metadata image
 
     def on_elected(self, partition: int, leader_epoch: int) -> None:
-        """This broker leads a partition of `__consumer_offsets`."""
+        """Loads the shard when this broker becomes the leader of a `__consumer_offsets` partition."""
         self.runtime.elect(partition, leader_epoch)
 
     def on_resigned(self, partition: int, leader_epoch: int | None) -> None:
-        """Another broker leads it since `leader_epoch`, or (None) the replica is gone."""
+        """Unloads the shard after losing leadership in `leader_epoch`, which is None if the replica was deleted."""
         self.runtime.resign(partition, leader_epoch)
 
     def on_topics_deleted(self, topics: Iterable[tuple[str, Uuid]]) -> Iterator[None]:
-        """Offsets committed for these topics (name, id) are deleted in steps, in shards being loaded too."""
+        """Deletes the committed offsets of `topics` (name, id) in steps, also in shards that are still loading."""
         deleted = list(topics)
         if deleted:
             yield from self.runtime.write_all_in_parts(
@@ -124,13 +123,13 @@ class GroupCoordinatorService:
             )
 
     def partition_for(self, group_id: str) -> int:
-        """The number of partitions is fixed once the topic is seen: adding some must not move groups."""
+        """Returns the group's offsets topic partition. The partition count is cached, so that groups never move."""
         if self._partitions is None:
             self._partitions = self._offsets_partitions()
         return partition_for_id(group_id, self._partitions or self._config.offsets_topic_num_partitions)
 
     async def _write(self, group_id: str, operation: "Callable[[GroupShard], Outcome[T]]") -> T | None:
-        """As runtime.write, without a coroutine more: every request of a member comes through here."""
+        """Runs an operation on the group's shard. Inlines runtime.write, to save a coroutine on this hot path."""
         outcome, waiter = self.runtime.begin(self.partition_for(group_id), operation)
         if waiter is not None:
             await waiter.wait()
@@ -139,7 +138,7 @@ class GroupCoordinatorService:
     def _answer(
         self, group_id: str, operation: "Callable[[GroupShard], Outcome[T]]", refused: Callable[[int], T]
     ) -> "NowOrLater[T]":
-        """As _write, for what is asked often; `refused` makes the answer of an error code."""
+        """Works like `_write`, but synchronously if possible. `refused` builds the response for an error code."""
         try:
             outcome, waiter = self.runtime.begin(self.partition_for(group_id), operation)
         except KafkaError as error:
@@ -187,7 +186,7 @@ class GroupCoordinatorService:
         return self._answer(request.group_id, lambda shard: shard.classic.heartbeat(request), _heartbeat_refused)
 
     async def leave_group(self, ctx: "RequestContext", request: "LeaveGroupRequest") -> "LeaveGroupResponse":
-        """`request` in the form of version 3 and newer: with `members`."""
+        """Handles LeaveGroup. `request` must list its `members`, as in version 3 and later."""
         from pykbroker.protocol.messages.leave_group import LeaveGroupResponse, MemberResponse
 
         if not request.group_id:
@@ -208,7 +207,7 @@ class GroupCoordinatorService:
     async def consumer_group_heartbeat(
         self, ctx: "RequestContext", request: "ConsumerGroupHeartbeatRequest"
     ) -> "ConsumerGroupHeartbeatResponse":
-        """Raises KafkaError."""
+        """Handles ConsumerGroupHeartbeat. Raises KafkaError."""
         self._check_consumer_heartbeat(request, ctx.api_version)
         try:
             names = request.subscribed_topic_names
@@ -231,14 +230,16 @@ class GroupCoordinatorService:
     async def learn(
         self, group_id: str, hasher: "Callable[[GroupShard], MetadataHasher]", names: Collection[str]
     ) -> frozenset[str] | None:
-        """Many topics are looked at beside the loop, so that a heartbeat that names them finds their hash known; they
-        are returned. None: there are few. Raises KafkaError."""
+        """Hashes a large subscription in a thread, so that the heartbeat finds the hash cached.
+
+        Returns `names` as a set, or None if there are only a few. Raises KafkaError.
+        """
         if len(names) <= MANY_TOPICS:
             return None
         return await in_thread(partial(_learn, hasher(self.runtime.shard(self.partition_for(group_id))), names))
 
     def _assigned(self, group_id: str, kind: str) -> Pending[None] | None:
-        """Done when the assignment of a large group is there, for which who joins waits. Raises KafkaError."""
+        """Returns a Pending for the group's background assignment, or None if none is running. Raises KafkaError."""
         shard = self.runtime.shard(self.partition_for(group_id))
         pending: Pending[None] | None = getattr(shard, kind).assignments.running(group_id)
         return pending
@@ -246,7 +247,7 @@ class GroupCoordinatorService:
     async def streams_group_heartbeat(
         self, ctx: "RequestContext", request: "StreamsGroupHeartbeatRequest"
     ) -> "HeartbeatResult":
-        """Raises KafkaError."""
+        """Handles StreamsGroupHeartbeat. Raises KafkaError."""
         from pykbroker.coordinator.group.streams.checks import check_heartbeat
 
         check_heartbeat(request)
@@ -261,7 +262,7 @@ class GroupCoordinatorService:
             raise error_for_client(error) from error
 
     def _check_consumer_heartbeat(self, request: "ConsumerGroupHeartbeatRequest", version: int) -> None:
-        """Raises KafkaError INVALID_REQUEST, UNSUPPORTED_ASSIGNOR."""
+        """Validates the request. Raises KafkaError INVALID_REQUEST, UNSUPPORTED_ASSIGNOR."""
         if self._check_heartbeat is None:
             from pykbroker.coordinator.group.consumer.checks import check_heartbeat
             from pykbroker.coordinator.group.consumer.settings import configured_assignors
@@ -275,7 +276,7 @@ class GroupCoordinatorService:
     def offset_commit(
         self, ctx: "RequestContext", request: "OffsetCommitRequest"
     ) -> "NowOrLater[OffsetCommitResponse]":
-        """Topics exist and carry name and id."""
+        """Handles OffsetCommit. The request's topics must exist and have both name and id set."""
         return self._answer(
             request.group_id,
             lambda shard: shard.commit_offsets(ctx.api_version, request),
@@ -285,7 +286,7 @@ class GroupCoordinatorService:
     def offset_commit_plain(
         self, version: int, committer: "Committer", rows: "list[Place]", answer: bytearray
     ) -> "NowOrLater[bytearray | OffsetCommitResponse]":
-        """The same of what read_plain_commit() found, as long as this service `takes_plain_commits`."""
+        """Commits offsets parsed by read_plain_commit(). This fast path requires `takes_plain_commits`."""
         try:
             _, waiter = self.runtime.begin(
                 self.partition_for(committer.group_id),
@@ -300,7 +301,7 @@ class GroupCoordinatorService:
     async def offset_fetch(
         self, ctx: "RequestContext", request: "OffsetFetchRequestGroup", require_stable: bool
     ) -> "OffsetFetchResponseGroup":
-        """One group; topics carry a name, and an id where it is known. Raises KafkaError for the whole group."""
+        """Fetches one group's offsets. Topics need a name and may have an id. Raises KafkaError for group errors."""
         from pykbroker.coordinator.shard import Outcome
 
         if not require_stable:
@@ -318,7 +319,10 @@ class GroupCoordinatorService:
     async def txn_offset_commit(
         self, ctx: "RequestContext", request: "TxnOffsetCommitRequest", guard: object | None
     ) -> "TxnOffsetCommitResponse":
-        """Topics exist; `guard` proves that the partition of the group is in the transaction. Raises KafkaError."""
+        """Handles TxnOffsetCommit. The request's topics must exist. Raises KafkaError.
+
+        `guard` proves that the group's offsets partition is in the transaction.
+        """
         try:
             response = await self._write(
                 request.group_id, lambda shard: shard.commit_transactional_offsets(ctx.api_version, request, guard)
@@ -328,11 +332,11 @@ class GroupCoordinatorService:
             raise error_for_client(error) from error
 
     def write_marker(self, partition: int, marker: "Marker") -> "Pending[None] | None":
-        """A transaction that has committed offsets ends. None: committed; else what to wait for. Raises KafkaError."""
+        """Writes a transaction marker. Returns a Pending for the commit, or None if committed. Raises KafkaError."""
         return self.runtime.begin(partition, lambda _: _marker(marker))[1]
 
     async def offset_delete(self, ctx: "RequestContext", request: "OffsetDeleteRequest") -> "OffsetDeleteResponse":
-        """Topics exist."""
+        """Handles OffsetDelete. The request's topics must exist."""
         from pykbroker.protocol.messages.offset_delete import OffsetDeleteResponse
 
         if not request.group_id:
@@ -343,7 +347,7 @@ class GroupCoordinatorService:
         except KafkaError as error:
             return OffsetDeleteResponse(error_code=client_error(error.code))
 
-    # -- groups as a whole
+    # -- listing, describing and deleting groups
 
     async def list_groups(self, ctx: "RequestContext", request: "ListGroupsRequest") -> "ListGroupsResponse":
         from pykbroker.protocol.messages.list_groups import ListGroupsResponse
@@ -362,7 +366,7 @@ class GroupCoordinatorService:
         return response
 
     async def describe_groups(self, ctx: "RequestContext", group_ids: Iterable[str]) -> "list[DescribedGroup]":
-        """In the order asked for."""
+        """Describes classic groups, in request order."""
         from pykbroker.protocol.messages.describe_groups import DescribedGroup
 
         rows: list[DescribedGroup] = []
@@ -376,7 +380,7 @@ class GroupCoordinatorService:
         return rows
 
     async def describe_consumer_groups(self, group_ids: Iterable[str]) -> "list[DescribedConsumerGroup]":
-        """In the order asked for."""
+        """Describes consumer groups, in request order."""
         from pykbroker.protocol.messages.consumer_group_describe import DescribedGroup
 
         rows: list[DescribedGroup] = []
@@ -392,7 +396,7 @@ class GroupCoordinatorService:
         return rows
 
     async def describe_streams_groups(self, group_ids: Iterable[str]) -> "list[DescribedStreamsGroup]":
-        """In the order asked for."""
+        """Describes streams groups, in request order."""
         from pykbroker.protocol.messages.streams_group_describe import DescribedGroup
 
         rows: list[DescribedGroup] = []
@@ -410,7 +414,7 @@ class GroupCoordinatorService:
         return rows
 
     async def delete_groups(self, ctx: "RequestContext", group_ids: Iterable[str]) -> "list[DeletableGroupResult]":
-        """One operation per partition; `group_ids` are distinct."""
+        """Deletes groups, with one operation per offsets partition. `group_ids` must be distinct."""
         from pykbroker.protocol.messages.delete_groups import DeletableGroupResult
 
         by_partition: dict[int, list[str]] = {}
@@ -434,7 +438,7 @@ def _new_shard(
     current: "Callable[[], BrokerConfig] | None",
     authorizer: "StandardAuthorizer | None",
 ) -> "GroupShard":
-    """Imported for the first group: a broker without groups starts sooner."""
+    """Creates a shard. Imports its module lazily, so that a broker without groups starts faster."""
     from pykbroker.coordinator.group.group_shard import GroupShard
     from pykbroker.metadata.image import MetadataImage
 
@@ -451,7 +455,7 @@ def _learn(hasher: "MetadataHasher", names: Collection[str]) -> frozenset[str]:
 
 
 def _is_large(topology: "Topology") -> bool:
-    """Whether looking at its topics takes longer than a few milliseconds."""
+    """Returns whether configuring the topology's topics would take more than a few milliseconds."""
     from pykbroker.coordinator.group.streams.topology import sizes
 
     return len(topology.subtopologies) > MANY_SUBTOPOLOGIES or any(size > MANY_TOPICS for size in sizes(topology))
@@ -460,7 +464,7 @@ def _is_large(topology: "Topology") -> bool:
 def _next_heartbeat(
     request: "ConsumerGroupHeartbeatRequest", response: "ConsumerGroupHeartbeatResponse"
 ) -> "ConsumerGroupHeartbeatRequest":
-    """What the member would say in its next one, having nothing yet."""
+    """Builds the heartbeat that the member would send after joining, while it owns no partitions."""
     from pykbroker.protocol.messages.consumer_group_heartbeat import ConsumerGroupHeartbeatRequest
 
     return ConsumerGroupHeartbeatRequest(
@@ -517,12 +521,12 @@ def _heartbeat_error(code: int) -> "HeartbeatResponse":
 
 
 def _heartbeat_refused(code: int) -> "HeartbeatResponse":
-    """While the group is being loaded its members keep calm."""
+    """Builds an error response. COORDINATOR_LOAD_IN_PROGRESS becomes success, so that members do not rejoin."""
     return _heartbeat_error(0 if code == ErrorCode.COORDINATOR_LOAD_IN_PROGRESS else code)
 
 
 def _refused(answer: bytearray, version: int, code: int) -> "OffsetCommitResponse":
-    """What would have answered a commit, with the same error for every partition."""
+    """Decodes a pre-encoded OffsetCommit response and sets `code` on every partition."""
     from pykbroker.protocol.messages.offset_commit import OffsetCommitResponse
 
     response, _ = OffsetCommitResponse.decode(answer, version, _ANSWER_BODY)
@@ -533,7 +537,7 @@ def _refused(answer: bytearray, version: int, code: int) -> "OffsetCommitRespons
 
 
 def commit_error(request: "OffsetCommitRequest", code: int) -> "OffsetCommitResponse":
-    """The same error for every partition, which is where OffsetCommit has room for it."""
+    """Builds a response with `code` for every partition, because OffsetCommit has no top-level error field."""
     from pykbroker.protocol.messages.offset_commit import (
         OffsetCommitResponse,
         OffsetCommitResponsePartition,
@@ -556,5 +560,5 @@ def commit_error(request: "OffsetCommitRequest", code: int) -> "OffsetCommitResp
 
 
 async def _names(wanted: list[str]) -> frozenset[str]:
-    """Of a filter, as groups tell theirs."""
+    """Normalizes the names in a ListGroups filter to lower case."""
     return await compute(lambda: frozenset(name.strip().lower() for name in wanted), len(wanted))

@@ -1,4 +1,4 @@
-"""Who gets which partitions or tasks: pure functions of members and topics (KIP-848, 932, 1071).
+"""Server-side assignors: pure functions that assign partitions or tasks to members (KIP-848, 932, 1071).
 
-Their answers are those of Kafka to the last partition, for which java_order.py and java_queue.py stand in.
+The results equal Kafka's exactly. For that, java_order.py and java_queue.py emulate the order of Java's collections.
 """

@@ -1,6 +1,6 @@
-"""The order in which Java's HashMap and HashSet hand out what they hold: by bucket, then by when it came.
+"""Emulates the iteration order of Java's HashMap and HashSet: by bucket, then by insertion.
 
-Assignors go through such maps, so who gets what depends on it. Buckets that Java turns into trees are left aside.
+Kafka's assignments depend on this order. Buckets that Java converts to trees are not emulated.
 """
 
 from collections.abc import Callable, Iterable
@@ -15,7 +15,7 @@ _MIN_CAPACITY: Final = 16
 
 
 def string_hash(text: str) -> int:
-    """String.hashCode, unsigned; over UTF-16 code units."""
+    """Returns Java's String.hashCode (over UTF-16 code units), unsigned."""
     value = 0
     data = text.encode("utf-16-be", "surrogatepass")
     for index in range(0, len(data), 2):
@@ -24,13 +24,13 @@ def string_hash(text: str) -> int:
 
 
 def uuid_hash(uuid: Uuid) -> int:
-    """Kafka's Uuid.hashCode, unsigned."""
+    """Returns Kafka's Uuid.hashCode, unsigned."""
     folded = int.from_bytes(uuid[:8], "big") ^ int.from_bytes(uuid[8:], "big")
     return (folded >> 32) ^ (folded & _MASK)
 
 
 def partition_hash(key: tuple[Uuid, int]) -> int:
-    """That of the record TopicIdPartition, unsigned."""
+    """Returns the hashCode of Kafka's TopicIdPartition record, unsigned."""
     return (31 * uuid_hash(key[0]) + key[1]) & _MASK
 
 
@@ -39,7 +39,7 @@ def int_hash(value: int) -> int:
 
 
 def java_order(keys: Iterable[T], hash_of: Callable[[T], int], table: int) -> list[T]:
-    """Distinct keys, which come in the order in which they were added. `table`: the number of buckets."""
+    """Returns `keys` (distinct, in insertion order) as a HashMap with `table` buckets iterates them."""
     mask = table - 1
 
     def bucket(key: T) -> int:
@@ -50,12 +50,12 @@ def java_order(keys: Iterable[T], hash_of: Callable[[T], int], table: int) -> li
 
 
 def grown_table(held: int, table: int = _MIN_CAPACITY) -> int:
-    """Buckets after it has held so many keys; it never shrinks."""
+    """Returns the bucket count of a HashMap that has held up to `held` keys."""
     while held > table * 3 // 4:
         table *= 2
     return table
 
 
 def sized_table(held: int, expected: int) -> int:
-    """Of one that was made for so many keys (AssignorHelpers.newHashMap), which are `held` at most."""
+    """Returns the bucket count of AssignorHelpers.newHashMap(`expected`) after it has held `held` keys."""
     return grown_table(held, 1 << int((expected + 1) / 0.75).bit_length())

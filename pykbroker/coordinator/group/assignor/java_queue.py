@@ -1,4 +1,4 @@
-"""Java's PriorityQueue: which of several equally light elements comes first depends on how it keeps its heap."""
+"""Emulates Java's PriorityQueue, whose heap layout decides the order of elements with equal priority."""
 
 from collections.abc import Callable, Iterable
 from typing import Generic, TypeVar
@@ -7,7 +7,7 @@ T = TypeVar("T")
 
 
 class JavaQueue(Generic[T]):
-    """The weight of what is inside may not change."""
+    """A min-heap ordered by `weight`. An element's weight must not change while it is queued."""
 
     __slots__ = ("_heap", "_weight")
 
@@ -30,7 +30,7 @@ class JavaQueue(Generic[T]):
         heap[at] = element
 
     def poll(self) -> T | None:
-        """The lightest one, removed; None when there is none."""
+        """Removes and returns the element with the lowest weight, or None if the queue is empty."""
         heap = self._heap
         if not heap:
             return None

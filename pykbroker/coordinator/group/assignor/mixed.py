@@ -1,13 +1,14 @@
 """The uniform assignor for members with different subscriptions (UniformHeterogeneousAssignmentBuilder).
 
-Everyone keeps what it has and still subscribes to; what is free goes to the least loaded subscriber; then, topic by
-topic, partitions move from the most to the least loaded one until loads differ by one at most, or nothing changes.
+Members keep their partitions of topics they still subscribe to. Unassigned partitions go to the least loaded
+subscriber. Then, topic by topic, partitions move from the most to the least loaded subscriber, until loads differ by at
+most one or nothing changes.
 """
 
 from pykbroker.coordinator.group.assignor.spec import Assignment, GroupSpec
 from pykbroker.ids import Uuid
 
-# Rounds over all topics; each brings the loads closer, and almost always the second one finds nothing to do.
+# Limit on balancing passes over all topics. The second pass almost always moves nothing.
 _MAX_ROUNDS = 16
 
 
@@ -45,7 +46,7 @@ class _Builder:
         return result
 
     def _topic_order(self, topic_id: Uuid) -> tuple[float, int, Uuid]:
-        """Most partitions per subscriber first: what is left afterwards can even things out."""
+        """Returns a sort key that puts topics with the most partitions per subscriber first, for better balance."""
         count = len(self._subscribers[topic_id])
         return -self._spec.sizes[topic_id] / count, count, topic_id
 
@@ -69,13 +70,13 @@ class _Builder:
         self._load[member_id] += 1
 
     def _fill(self, topic_id: Uuid) -> None:
-        """Free partitions, level by level as water fills a vessel."""
+        """Assigns each unassigned partition of the topic to the least loaded subscriber."""
         free = [partition for partition, owner in enumerate(self._owners[topic_id]) if owner is None]
         for partition, member_id in zip(free, self._lowest(topic_id, len(free)), strict=True):
             self._give(topic_id, partition, member_id)
 
     def _lowest(self, topic_id: Uuid, count: int) -> list[str]:
-        """Who gets the next `count` partitions, each time the least loaded."""
+        """Returns the recipients of the next `count` partitions, each time picking the least loaded subscriber."""
         if not count:
             return []
         members = sorted(self._subscribers[topic_id], key=self._by_load)
@@ -89,10 +90,10 @@ class _Builder:
         return order[:count]
 
     def _balance(self, topic_id: Uuid) -> int:
-        """Moves partitions of one topic; how many."""
+        """Moves partitions of one topic to less loaded subscribers, and returns how many were moved."""
         loads = [self._load[member_id] for member_id in self._subscribers[topic_id]]
         if max(loads) - min(loads) <= 1:
-            return 0  # as nearly always, with thousands of topics
+            return 0  # already balanced: the usual case, which must be fast with thousands of topics
         members = sorted(self._subscribers[topic_id], key=self._by_load)
         held: dict[str, list[int]] = {}
         for partition, owner in enumerate(self._owners[topic_id]):

@@ -1,4 +1,4 @@
-"""A process of a Kafka Streams application while its tasks are assigned: its members, their loads (ProcessState)."""
+"""Tracks the members and load of one Kafka Streams process during task assignment (ProcessState)."""
 
 from typing import NamedTuple
 
@@ -12,7 +12,7 @@ class TaskId(NamedTuple):
 
 
 class ProcessState:
-    """`counts`: member → number of its tasks, in the order in which members came; `load`: tasks per member."""
+    """The tasks of one process. `counts` maps each member to its task count. `load` is the average per member."""
 
     __slots__ = ("_by_load", "_tasks", "active", "counts", "process_id", "standby")
 
@@ -37,12 +37,12 @@ class ProcessState:
         self.standby[member_id] = set()
 
     def add(self, member_id: str, task: TaskId, *, active: bool) -> int:
-        """How many tasks the member has then."""
+        """Assigns `task` to the member, and returns the member's new task count."""
         self._by_load = None
         return self._add(member_id, task, active)
 
     def add_to_least_loaded(self, task: TaskId, *, active: bool) -> int:
-        """How many tasks that member has then."""
+        """Assigns `task` to the least loaded member, and returns that member's new task count."""
         queue = self._by_load
         if queue is None:
             members = java_order(self.counts, string_hash, grown_table(len(self.counts)))

@@ -1,6 +1,6 @@
-"""The range assignor: of each topic every subscriber gets a run of neighbouring partitions (RangeAssignor of 4.x).
+"""The range assignor: each subscriber gets a contiguous range of each topic's partitions (RangeAssignor of 4.x).
 
-Topics with equally many partitions and the same subscribers are shared out alike, which joins need.
+Topics with the same partition count and subscribers are co-partitioned, as joins require.
 """
 
 from pykbroker.coordinator.group.assignor.spec import Assignment, GroupSpec, SpecMember
@@ -26,6 +26,6 @@ def assign_range(spec: GroupSpec) -> Assignment:
 
 
 def _order(row: tuple[str, SpecMember]) -> tuple[bool, str]:
-    """Static members come first, by their instance ids, which outlive the members."""
+    """Returns a sort key that puts static members first, ordered by instance id, which survives restarts."""
     member_id, member = row
     return member.instance_id is None, member.instance_id or member_id

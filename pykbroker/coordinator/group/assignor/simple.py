@@ -1,7 +1,7 @@
-"""The assignor of share groups: every partition goes to as many members as there are members for it (SimpleAssignor).
+"""The assignor of share groups. Members share partitions if there are more members than partitions (SimpleAssignor).
 
-Balance first, then what everybody has stays. When all subscribe to the same topics, all partitions are spread at once
-(SimpleHomogeneousAssignmentBuilder), else each topic for itself (SimpleHeterogeneousAssignmentBuilder).
+Balance takes priority over stickiness. If all members subscribe to the same topics, all partitions are distributed
+together (SimpleHomogeneousAssignmentBuilder), else topic by topic (SimpleHeterogeneousAssignmentBuilder).
 """
 
 from collections.abc import Callable, Iterable, Mapping
@@ -25,15 +25,15 @@ SIMPLE: Final = "simple"
 
 
 def assign_simple(spec: GroupSpec, assignable: Mapping[Uuid, frozenset[int]], *, alike: bool) -> Assignment:
-    """Only `assignable` partitions are given to anyone. `alike`: all subscribe to the same names.
+    """Assigns the `assignable` partitions. `alike` means that all members subscribe to the same topic names.
 
-    Members and sizes come in the order of Kafka's maps of them.
+    `spec.members` and `spec.sizes` must be in the iteration order of Kafka's maps.
     """
     members = list(spec.members.values())
     subscribed = frozenset[Uuid]().union(*(member.topics for member in members))
     if not subscribed:
         return {member_id: {} for member_id in spec.members}
-    # Where topics are looked at one by one, one that nobody is subscribed to any more is passed over, as in Kafka.
+    # With differing subscriptions, partitions of topics without any subscriber are left untouched, as in Kafka.
     kept = [{key: None for key in _held(member.target) if not alike or key[0] in subscribed} for member in members]
     if alike:
         targets = [key for topic_id in spec.sizes for key in _targets(topic_id, spec, assignable)]
@@ -77,7 +77,7 @@ def _index_hash(key: Key) -> int:
 
 
 class _Spreading:
-    """Changes what everyone has of some partitions; `members` are those who may have some, by their number."""
+    """Rebalances the `targets` partitions among `members`, which are indexes into `kept`. Updates `kept` in place."""
 
     def __init__(
         self, kept: list[dict[Key, None]], members: list[int], targets: list[Key], hash_of: Callable[[Key], int]
@@ -85,7 +85,7 @@ class _Spreading:
         self.kept = kept
         self.targets = targets
         self.hash_of = hash_of
-        # How many members each partition should have, and how many partitions each member.
+        # `sharing` is the desired number of members per partition, `quotas` the number of partitions per member.
         self.sharing = -(-len(members) // len(targets)) if targets else 0
         each = self.sharing * len(targets) / len(members)
         self.quotas = {member: ceil(each * (n + 1)) - ceil(each * n) for n, member in enumerate(members)}
@@ -119,13 +119,14 @@ class _Spreading:
                     del members[member]
 
     def _assign_remaining(self) -> None:
-        """In turns. A partition that everyone with room left has already stays shared less, as in Kafka.
+        """Assigns partitions round-robin to members below their quota.
 
-        So does one that the turns come round with: who got it just now counts once more, as in Kafka.
+        As in Kafka, a partition can get fewer members than desired: if all remaining members already have it, or if the
+        round wraps around and counts a member twice.
         """
         unfilled = sorted(member for member, quota in self.quotas.items() if len(self.kept[member]) < quota)
         position, gave = 0, False
-        # HashMap.computeIfAbsent puts what is new first into its bucket.
+        # Reversed, because Java's HashMap.computeIfAbsent inserts at the head of a bucket.
         table = sized_table(len(self.holders), len(self.targets))
         for key in java_order(reversed(self.holders), self.hash_of, table):
             members = self.holders[key]

@@ -1,4 +1,4 @@
-"""What a server-side assignor is told, and what it answers (GroupSpec, SubscribedTopicDescriber, GroupAssignment)."""
+"""Input and output types of server-side assignors (GroupSpec, SubscribedTopicDescriber, GroupAssignment)."""
 
 from collections.abc import Callable, Mapping
 from typing import NamedTuple
@@ -8,7 +8,7 @@ from pykbroker.ids import Uuid
 
 
 class SpecMember(NamedTuple):
-    """A member as an assignor sees it; `target` is what it has been assigned so far."""
+    """The assignor's input for one member. `target` is its previous target assignment."""
 
     topics: frozenset[Uuid]
     target: Partitions
@@ -17,14 +17,14 @@ class SpecMember(NamedTuple):
 
 
 class GroupSpec(NamedTuple):
-    """`members` by id; `sizes`: number of partitions of each topic that is subscribed to, all of which exist."""
+    """The assignor's input: `members` by id, and in `sizes` the partition count of each existing subscribed topic."""
 
     members: Mapping[str, SpecMember]
     sizes: Mapping[Uuid, int]
 
     @property
     def is_homogeneous(self) -> bool:
-        """Everyone subscribes to the same topics."""
+        """Returns whether all members subscribe to the same topics."""
         return len({member.topics for member in self.members.values()}) <= 1
 
 

@@ -1,6 +1,7 @@
-"""The sticky assignor of streams groups: tasks stay where they or their state are, evenly (StickyTaskAssignor).
+"""The sticky assignor of streams groups (StickyTaskAssignor).
 
-It takes its steps in Kafka's order, so that both assign alike.
+Balances tasks, preferring members that already have the task or its state. Follows Kafka's order of steps, so that the
+results are identical.
 """
 
 import logging
@@ -18,7 +19,7 @@ logger = logging.getLogger(__name__)
 
 
 class StreamsSpecMember(NamedTuple):
-    """`held`: what it has; `offsets`: how far the state of its tasks has come, also of those it no longer has."""
+    """The assignor's input for one member: the tasks it holds, and the state offsets of its current and former tasks."""
 
     process_id: str
     held: Tasks
@@ -37,7 +38,7 @@ class _Member(NamedTuple):
 def assign_sticky(
     members: Mapping[str, StreamsSpecMember], subtopologies: Mapping[str, ConfiguredSubtopology], standby_replicas: int
 ) -> dict[str, Tasks]:
-    """What each member should have. `subtopologies` by id, sorted."""
+    """Returns the target tasks of each member. `subtopologies` must be sorted by id."""
     ordered = java_order(members, string_hash, grown_table(len(members)))
     assignment = _Assignment({name: members[name] for name in ordered}, subtopologies, standby_replicas)
     assignment.assign_active()
@@ -47,7 +48,7 @@ def assign_sticky(
 
 
 class _Quota:
-    """How many tasks a member may keep, so that all get about as many."""
+    """Computes how many tasks a member may keep in a balanced assignment."""
 
     def __init__(self, tasks: int, members: int) -> None:
         self._tasks = tasks
@@ -56,14 +57,14 @@ class _Quota:
         self._divide()
 
     def used(self, count: int) -> None:
-        """A member has so many tasks now; who has its quota leaves the division of the rest."""
+        """Notes that a member now has `count` tasks. If that fills its quota, recomputes the quota for the others."""
         if count == self.per_member:
             self._members -= 1
             self._tasks -= count
             self._divide()
 
     def _divide(self) -> None:
-        # Truncates towards zero, rounds up what is left over, as Java does.
+        # Uses Java's integer division (truncation towards zero), plus one if there is a positive remainder.
         if self._members == 0:
             self.per_member = 0
             return
@@ -96,7 +97,7 @@ class _Assignment:
             for task, rank in _standby_ranks(row).items():
                 with_state.setdefault(task, []).append((rank, member))
         self._had_standby = {task: _by_rank(candidates) for task, candidates in with_state.items()}
-        # HashMap.computeIfAbsent puts what is new at the head of its bucket, and grows only when the next key comes.
+        # Java's HashMap.computeIfAbsent inserts at the head of a bucket, and resizes only on the next insertion.
         table = grown_table(processes_before, _table_for(len(members)))
         latest_first = list(reversed(self._processes))
         self._ordered = [self._processes[key] for key in java_order(latest_first, string_hash, table)]
@@ -104,7 +105,7 @@ class _Assignment:
     # -- active tasks
 
     def assign_active(self) -> None:
-        """To who had it, else to who has its state, else to the least loaded."""
+        """Assigns each active task to its previous owner, else to a member with its state, else by lowest load."""
         tasks = sorted(self._active, key=_by_partition)
         tasks = [task for task in tasks if not self._keep_active(task, self._had_active.get(task))]
         tasks = [task for task in tasks if not self._keep_active(task, _least_loaded(self._had_standby.get(task)))]
@@ -150,7 +151,7 @@ class _Assignment:
                     break
 
     def _keep_standby(self, task: TaskId) -> bool:
-        """With who had the task, or another one of its standbys."""
+        """Tries to assign a standby to the task's previous owner, else to a member with its state. Returns success."""
         member = self._had_active.get(task)
         if member is None or member.process.has(task) or not self._has_room(member):
             member = _least_loaded(self._had_standby.get(task), without=task)
@@ -175,7 +176,7 @@ class _Assignment:
         queue.add(process)
         return found
 
-    # -- the whole
+    # -- load order and result
 
     def _by_load(self) -> JavaQueue[ProcessState]:
         return JavaQueue(lambda process: process.load, self._ordered)
@@ -189,8 +190,7 @@ class _Assignment:
 
 
 def _standby_ranks(member: StreamsSpecMember) -> dict[TaskId, tuple[bool, int]]:
-    """Tasks of which it has some state, and how good a place it is for them, the lowest best: as a standby before as
-    anything else, then by how far the state has come."""
+    """Ranks the member for each task whose state it has. Lower is better: standbys first, then higher offsets."""
     ranks = {}
     for task in _ids(member.held.standby):
         ranks[task] = False, -member.offsets.get(task.subtopology_id, {}).get(task.partition, 0)
@@ -205,8 +205,10 @@ def _by_rank(candidates: list[tuple[tuple[bool, int], _Member]]) -> list[_Member
 
 
 def _least_loaded(members: list[_Member] | None, without: TaskId | None = None) -> _Member | None:
-    """Only who is less loaded in both ways, as a process and as a member, comes before the first one. Processes that
-    have the task `without` do not count."""
+    """Returns the least loaded member, skipping processes that already have the task `without`.
+
+    A later member wins only if both its process load and its own task count are lower.
+    """
     least = None
     for member in members or ():
         if without is not None and member.process.has(without):
@@ -232,5 +234,5 @@ def _rows(tasks: Iterable[TaskId]) -> dict[str, frozenset[int]]:
 
 
 def _table_for(expected: int) -> int:
-    """Buckets of a HashMap made with an initial capacity (HashMap.tableSizeFor)."""
+    """Returns the bucket count of a HashMap with the initial capacity `expected` (HashMap.tableSizeFor)."""
     return 1 << max(expected - 1, 0).bit_length()

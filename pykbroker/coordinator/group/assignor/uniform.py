@@ -1,6 +1,6 @@
-"""The uniform assignor: partitions are spread evenly, and stay where they are as far as that allows (UniformAssignor).
+"""The uniform assignor: spreads partitions evenly and moves as few as possible (UniformAssignor).
 
-When everyone subscribes to the same topics: UniformHomogeneousAssignmentBuilder; else `mixed.py`.
+This file handles identical subscriptions (UniformHomogeneousAssignmentBuilder), and `mixed.py` the rest.
 """
 
 from collections.abc import Iterable
@@ -39,7 +39,7 @@ def _assign_alike(spec: GroupSpec) -> Assignment:
         kept = result[member_id]
         for topic_id, partition in _present(member.target.items(), topics, spec):
             if (topic_id, partition) not in assigned:
-                continue  # another member had it as well, and came first
+                continue  # an earlier member's target has this partition too
             assigned.remove((topic_id, partition))
             if left:
                 kept.setdefault(topic_id, set()).add(partition)

@@ -1,4 +1,4 @@
-"""OffsetCommit, OffsetDelete and the end of offsets (OffsetMetadataManager, its writes). KIP-211, 496, 848."""
+"""Commits, deletes and expires offsets (the write side of OffsetMetadataManager). KIP-211, 496, 848."""
 
 from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
@@ -56,16 +56,16 @@ if TYPE_CHECKING:
     from pykbroker.coordinator.group.share.group import ShareGroup
     from pykbroker.coordinator.group.streams.group import StreamsGroup
 
-Written: TypeAlias = Iterator[tuple[str, Uuid, int]]  # topic, its id, partition
+Written: TypeAlias = Iterator[tuple[str, Uuid, int]]  # (topic name, topic id, partition)
 
-# From this version on, clients know the errors of KIP-848.
+# From these versions on, clients understand the error codes of KIP-848.
 FIRST_VERSION_WITH_GROUP_NOT_FOUND: Final = 9
 FIRST_TRANSACTIONAL_VERSION_WITH_EPOCHS: Final = 6
 DEFAULT_RETENTION: Final = -1
 
 
 class OffsetWriter:
-    """Decides what is written about offsets. Without state of its own."""
+    """Validates offset operations and builds their records. Stateless."""
 
     __slots__ = ("_clock", "_groups", "_max_metadata", "_rebalancer", "_retention_ms", "_table")
 
@@ -89,7 +89,7 @@ class OffsetWriter:
     # -- OffsetCommit
 
     def commit(self, api_version: int, request: OffsetCommitRequest) -> Outcome[OffsetCommitResponse]:
-        """Topics are known to exist and carry name and id. Raises KafkaError for all of them."""
+        """Handles OffsetCommit. Topics must exist and have name and id set. Raises KafkaError for group errors."""
         self._validate(api_version, request, self._written(request))
         now_ms = self._clock.wall_ms()
         expires = NO_EXPIRATION
@@ -126,21 +126,21 @@ class OffsetWriter:
         return OffsetCommitResponseTopic(topic.name, topic.topic_id, rows)
 
     def _is_too_large(self, partition: OffsetCommitRequestPartition | TxnOffsetCommitRequestPartition) -> bool:
-        """Kafka counts UTF-16 units, as Java's String.length does."""
+        """Returns whether the offset metadata exceeds the limit, counted in UTF-16 units as in Kafka."""
         metadata = partition.committed_metadata
         if not metadata or len(metadata) * 2 <= self._max_metadata:
             return False
         return len(metadata.encode("utf-16-le", "surrogatepass")) // 2 > self._max_metadata
 
     def commit_plain(self, api_version: int, committer: Committer, rows: list[Place]) -> Outcome[None]:
-        """As commit(), of offsets without metadata; its answer is no news. Raises KafkaError."""
+        """Commits offsets without metadata (fast path). The caller builds the response. Raises KafkaError."""
         self._validate(api_version, committer, ((topic.name, topic.id, index) for topic, index, _, _ in rows))
         out: Outcome[None] = Outcome()
         out.encoded = PlainCommit(committer.group_id, rows, self._clock.wall_ms())
         return out
 
     def _written(self, request: OffsetCommitRequest | TxnOffsetCommitRequest) -> Written:
-        """Those that are not refused for their metadata."""
+        """Yields the request's partitions, except those whose metadata is too large."""
         return (
             (topic.name, topic.topic_id, row.partition_index)
             for topic in request.topics
@@ -152,7 +152,7 @@ class OffsetWriter:
         group = self._groups.get(request.group_id)
         if group is None:
             if request.generation_id_or_member_epoch < 0:
-                return  # a simple group, which replaying the first commit creates
+                return  # replaying the first commit creates a simple group
             if api_version >= FIRST_VERSION_WITH_GROUP_NOT_FOUND:
                 raise KafkaError(ErrorCode.GROUP_ID_NOT_FOUND, f"Group {request.group_id} not found.")
             raise KafkaError(ErrorCode.ILLEGAL_GENERATION)
@@ -178,12 +178,12 @@ class OffsetWriter:
         if generation < 0 and group.state == EMPTY:
             return
         if generation < 0 and not member_id and request.group_instance_id is None:
-            raise KafkaError(ErrorCode.UNKNOWN_MEMBER_ID)  # only members commit while there are any
+            raise KafkaError(ErrorCode.UNKNOWN_MEMBER_ID)  # only members may commit to a non-empty group
         member = group.validate_member(member_id, request.group_instance_id)
         if generation != group.generation_id:
             raise KafkaError(ErrorCode.ILLEGAL_GENERATION)
         if group.state == COMPLETING_REBALANCE:
-            # It missed the rebalance, or has not asked for its assignment: what it holds may be another's by now.
+            # The member has not received its new assignment yet, so its partitions may have moved.
             raise KafkaError(ErrorCode.REBALANCE_IN_PROGRESS)
         if group.state in (STABLE, PREPARING_REBALANCE):
             self._rebalancer.restart_session(member)
@@ -193,9 +193,9 @@ class OffsetWriter:
     def commit_transactional(
         self, api_version: int, request: TxnOffsetCommitRequest, guard: object | None
     ) -> Outcome[TxnOffsetCommitResponse]:
-        """Offsets that count once the transaction of their producer commits. Raises KafkaError.
+        """Writes offsets that become visible when the producer's transaction commits. Raises KafkaError.
 
-        Topics exist and carry name and id.
+        Topics must exist and have name and id set.
         """
         self._validate_transactional(api_version, request)
         out: Outcome[TxnOffsetCommitResponse] = Outcome()
@@ -237,7 +237,7 @@ class OffsetWriter:
         return TxnOffsetCommitResponsePartition(partition_index=row.partition_index, error_code=code)
 
     def _validate_transactional(self, api_version: int, request: TxnOffsetCommitRequest) -> None:
-        """Old clients don't say whose offsets they are; those that do must be members of this generation (KIP-447)."""
+        """Checks that the committer is a member of the current generation (KIP-447). Old clients send no member id."""
         knows_epochs = api_version >= FIRST_TRANSACTIONAL_VERSION_WITH_EPOCHS
         group = self._groups.get(request.group_id)
         if group is None:
@@ -301,7 +301,7 @@ class OffsetWriter:
     # -- OffsetDelete
 
     def delete(self, request: OffsetDeleteRequest) -> Outcome[OffsetDeleteResponse]:
-        """Raises KafkaError GROUP_ID_NOT_FOUND, NON_EMPTY_GROUP."""
+        """Handles OffsetDelete. Raises KafkaError GROUP_ID_NOT_FOUND, NON_EMPTY_GROUP."""
         group = self._groups.require(request.group_id)
         if isinstance(group, ClassicGroup) and not group.is_empty and not group.uses_consumer_protocol:
             raise KafkaError(ErrorCode.NON_EMPTY_GROUP)
@@ -328,18 +328,18 @@ class OffsetWriter:
         return self._table.offsets.get(group_id, tp) is not None or self._table.is_pending(group_id, tp)
 
     def delete_all(self, group_id: str) -> list[CoordinatorRecord]:
-        """Tombstones of all offsets of a group, those in open transactions too."""
+        """Returns tombstones for all offsets of a group, including those in open transactions."""
         return [offset_tombstone(group_id, tp.topic, tp.partition) for tp in self._table.known_partitions(group_id)]
 
     def topics_deleted(self, topics: Iterable[tuple[str, Uuid]]) -> Iterator[list[CoordinatorRecord]]:
-        """Tombstones of the offsets of topics (name, id) that do not exist any more, some at a time."""
+        """Yields tombstones for the offsets of deleted `topics` (name, id), in parts."""
         for part in self._table.of_topics(topics):
             yield [offset_tombstone(group_id, tp.topic, tp.partition) for group_id, tp in part]
 
     # -- expiration
 
     def expire(self, group: "Group", records: list[CoordinatorRecord]) -> bool:
-        """Adds tombstones of expired offsets; whether no offset is left then, so that an empty group may go."""
+        """Adds tombstones for the group's expired offsets to `records`. Returns whether no offsets remain."""
         group_id = group.group_id
         offsets = self._table.offsets.of_group(group_id)
         if offsets is None:
@@ -368,7 +368,7 @@ class OffsetWriter:
 
 
 def expiration_base(group: "Group", offset: OffsetAndMetadata) -> int | None:
-    """From when retention counts, wall milliseconds; None: nothing expires now (OffsetExpirationCondition)."""
+    """Returns the timestamp at which retention starts, or None if it cannot expire now (OffsetExpirationCondition)."""
     if not isinstance(group, ClassicGroup):
         return offset.commit_timestamp
     if group.protocol_type is None:
@@ -381,7 +381,7 @@ def expiration_base(group: "Group", offset: OffsetAndMetadata) -> int | None:
 
 
 def _int64(value: int) -> int:
-    """Absurd retention times overflow as in Java."""
+    """Wraps `value` to a signed 64-bit integer, so that huge retention times overflow as in Java."""
     return (value + 2**63) % 2**64 - 2**63
 
 

@@ -19,7 +19,7 @@ from pykbroker.protocol.messages.offset_fetch import (
 
 
 class OffsetReader:
-    """Reads what is committed; with `require_stable` what is written, where no transaction is open."""
+    """Reads committed offsets. With `require_stable`, reads the latest offsets that have no open transaction."""
 
     __slots__ = ("_groups", "_table")
 
@@ -28,7 +28,7 @@ class OffsetReader:
         self._table = table
 
     def fetch(self, request: OffsetFetchRequestGroup, *, require_stable: bool) -> OffsetFetchResponseGroup:
-        """Offsets of the topics asked for (name and, if known, id), or of all when they are null."""
+        """Returns the offsets of the requested topics, or of all topics if `request.topics` is None."""
         offsets = self._offsets(request, require_stable)
         if request.topics is None:
             topics = self._all_topics(request.group_id, offsets, require_stable)
@@ -37,12 +37,15 @@ class OffsetReader:
         return OffsetFetchResponseGroup(group_id=request.group_id, topics=topics)
 
     def _offsets(self, request: OffsetFetchRequestGroup, require_stable: bool) -> GroupOffsets | None:
-        """Raises KafkaError UNKNOWN_MEMBER_ID, STALE_MEMBER_EPOCH, ILLEGAL_GENERATION for a member that is none now."""
+        """Validates the member and returns the group's offsets, if any.
+
+        Raises KafkaError UNKNOWN_MEMBER_ID, STALE_MEMBER_EPOCH, ILLEGAL_GENERATION.
+        """
         group_id = request.group_id
         try:
             group = self._groups.require(group_id, committed=not require_stable)
         except KafkaError:
-            return None  # as if it had no offsets, which is what clients expect
+            return None  # clients expect an unknown group to look like a group without offsets
         if isinstance(group, ConsumerGroup):
             check_fetch(group, request.member_id, request.member_epoch, committed=not require_stable)
         elif group.group_type == STREAMS:

@@ -10,7 +10,10 @@ NO_EXPIRATION = -1
 
 
 class OffsetAndMetadata(NamedTuple):
-    """`record_offset` is where it stands in `__consumer_offsets`, -1 before. Timestamps: wall milliseconds, -1 none."""
+    """A committed offset. `record_offset` is its record's offset in `__consumer_offsets`, or -1 if unwritten.
+
+    Timestamps are wall-clock milliseconds, or -1 if unset.
+    """
 
     offset: int
     leader_epoch: int = NO_EPOCH
@@ -21,5 +24,5 @@ class OffsetAndMetadata(NamedTuple):
     record_offset: int = -1
 
     def is_of(self, topic_id: Uuid) -> bool:
-        """Whether it belongs to this topic and not to one that had the name before; unknown ids do."""
+        """Returns whether the offset belongs to `topic_id`, not to an older topic of that name. Zero ids match."""
         return self.topic_id == topic_id or self.topic_id == ZERO_UUID or topic_id == ZERO_UUID

@@ -6,7 +6,7 @@ from pykbroker.coordinator.group.offset.offset_and_metadata import OffsetAndMeta
 from pykbroker.coordinator.timeline import Timeline, TimelineDict
 from pykbroker.ids import TopicPartition, Uuid
 
-PART = 5000  # offsets that are looked at in some milliseconds; one that goes costs as much as ten
+PART = 5000  # offsets to scan before yielding (a few milliseconds); a deleted offset counts as ten
 GroupOffsets = TimelineDict[TopicPartition, OffsetAndMetadata]
 
 
@@ -47,15 +47,15 @@ class Offsets:
 
 
 class GroupOffsetTable:
-    """What replaying the log makes of offset commits: plain ones count at once, transactional ones at their marker."""
+    """Offsets built by replay. Plain commits apply immediately, and transactional ones at their commit marker."""
 
     __slots__ = ("_open", "_pending", "_timeline", "offsets")
 
     def __init__(self, timeline: Timeline) -> None:
         self._timeline = timeline
         self.offsets = Offsets(timeline)
-        self._pending: TimelineDict[int, Offsets] = TimelineDict(timeline)  # producer id → its open transaction
-        # group → partition → the producers that have it in an open transaction
+        self._pending: TimelineDict[int, Offsets] = TimelineDict(timeline)  # producer id → its uncommitted offsets
+        # group → partition → ids of the producers with an offset for it in an open transaction
         self._open: TimelineDict[str, TimelineDict[TopicPartition, frozenset[int]]] = TimelineDict(timeline)
 
     # -- replay
@@ -71,7 +71,7 @@ class GroupOffsetTable:
         self._set_open(group_id, tp, self._producers(group_id, tp) | {producer_id})
 
     def tombstone(self, group_id: str, tp: TopicPartition) -> None:
-        """The offset is gone, in open transactions too."""
+        """Removes the offset, also from open transactions."""
         self.offsets.remove(group_id, tp)
         for producer_id in self._producers(group_id, tp):
             pending = self._pending.get(producer_id)
@@ -80,7 +80,7 @@ class GroupOffsetTable:
         self._set_open(group_id, tp, frozenset())
 
     def end_transaction(self, producer_id: int, committed: bool) -> None:
-        """A marker: what the transaction committed becomes visible, unless a later plain commit came before it."""
+        """Applies a transaction marker. On commit, its offsets become visible, unless newer offsets exist."""
         pending = self._pending.pop(producer_id)
         if pending is None:
             return
@@ -104,25 +104,26 @@ class GroupOffsetTable:
         elif partitions is not None and partitions.pop(tp) is not None and not len(partitions):
             self._open.pop(group_id)
 
-    # -- questions
+    # -- queries
 
     def is_pending(self, group_id: str, tp: TopicPartition) -> bool:
-        """An open transaction has committed this offset."""
+        """Returns whether an open transaction has an offset for this group and partition."""
         return bool(self._producers(group_id, tp))
 
     def has_open_transactions(self, group_id: str) -> bool:
         return group_id in self._open
 
     def known_partitions(self, group_id: str) -> list[TopicPartition]:
-        """All partitions with an offset, committed or pending."""
+        """Returns all partitions for which the group has a committed or pending offset."""
         known = dict.fromkeys(self.offsets.of_group(group_id) or ())
         known.update(dict.fromkeys(self._open.get(group_id) or ()))
         return list(known)
 
     def of_topics(self, topics: Iterable[tuple[str, Uuid]]) -> Iterator[list[tuple[str, TopicPartition]]]:
-        """(group, partition) of every offset, committed or pending, of these topics as they were with these ids.
+        """Yields (group, partition) for every committed or pending offset of `topics` (name, id), in parts.
 
-        Some at a time: what was found may go, and others have their turn, between two parts."""
+        Between parts, the caller may delete the offsets and let other tasks run.
+        """
         ids = dict(topics)
         found: dict[tuple[str, TopicPartition], None] = {}
         seen = 0

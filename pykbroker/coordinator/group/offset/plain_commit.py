@@ -1,6 +1,6 @@
-"""Offsets without metadata, as clients commit them all the time: their batch is made with the decision.
+"""Fast path for the usual offset commit, which has no metadata: encodes the record batch directly.
 
-The records are those of records.offset_record, byte for byte, and so is what they change.
+The records and their effect are identical to those of records.offset_record.
 """
 
 from functools import lru_cache
@@ -17,19 +17,19 @@ from pykbroker.record.builder import append_record
 if TYPE_CHECKING:
     from pykbroker.coordinator.group.group_shard import GroupShard
 
-# Topic, partition, offset, leader epoch.
+# (topic, partition, offset, leader epoch)
 Place: TypeAlias = tuple[TopicImage, int, int, int]
 
-# Version, offset, leader epoch, no metadata, commit timestamp; one tagged field, tag 0, 16 bytes: the topic id. Behind
-# it the record has no headers.
+# Record value: version, offset, leader epoch, empty metadata, commit timestamp, one tagged field (tag 0, 16 bytes of
+# topic id). The last byte is the record's header count of 0.
 _VALUE: Final = Struct(">hqiBqBBB16sB")
 _pack_value = _VALUE.pack
-# A named tuple's own constructor costs a call more.
+# Faster than a named tuple's own constructor, which costs an extra call.
 _new = tuple.__new__
 
 
 class PlainCommit:
-    """Implements EncodedRecords."""
+    """The encoded batch of one offset commit. Implements EncodedRecords."""
 
     __slots__ = ("_group_id", "_now_ms", "_rows", "batch", "count")
 
@@ -58,7 +58,7 @@ class PlainCommit:
 
 @lru_cache(maxsize=1024)
 def _start(group_id: str, topic: str, partition: int, offset_delta: int) -> tuple[bytes, TopicPartition]:
-    """The record up to its value; groups commit the same partitions again and again."""
+    """Encodes the record up to its value. Cached, because groups commit the same partitions repeatedly."""
     out = bytearray()
     append_record(out, (offset_key(group_id, topic, partition), bytes(_VALUE.size - 1), (), 0), offset_delta, 0)
     return bytes(out[: -_VALUE.size]), TopicPartition(topic, partition)

@@ -8,7 +8,7 @@ from pykbroker.ids import ZERO_UUID, Uuid
 from pykbroker.protocol.persisted.group.offset_commit import OffsetCommitKey, OffsetCommitValue
 
 OFFSET_COMMIT_VERSION: Final = 4
-# Only this version has room for an expire timestamp, which OffsetCommit 2–4 may ask for.
+# The only value version with an expire timestamp, which OffsetCommit versions 2–4 can request.
 OFFSET_COMMIT_EXPIRING_VERSION: Final = 1
 
 
@@ -24,12 +24,12 @@ def offset_record(
     expires_at: int = NO_EXPIRATION,
     topic_id: Uuid = ZERO_UUID,
 ) -> CoordinatorRecord:
-    """What OffsetAndMetadata is of it; milliseconds of wall time."""
+    """Builds the record of a committed offset. Timestamps are wall-clock milliseconds."""
     version = OFFSET_COMMIT_VERSION
     if expires_at != NO_EXPIRATION:
-        # The version that can expire has no room for these; memory shall not know more than the log.
+        # This version has no leader epoch or topic id. Drop them here too, so that memory matches the log.
         version, leader_epoch, topic_id = OFFSET_COMMIT_EXPIRING_VERSION, NO_EPOCH, ZERO_UUID
-    # Not by keywords, which messages take at twice the cost: clients commit all the time.
+    # Positional arguments, because keywords cost twice as much on this hot path.
     value = OffsetCommitValue(offset, leader_epoch, metadata, committed_at, expires_at, topic_id)
     return CoordinatorRecord(OffsetCommitKey(group_id, topic, partition), value, version)
 

@@ -19,7 +19,7 @@ logger = logging.getLogger(__name__)
 
 
 class StreamsSpecMember(NamedTuple):
-    """The assignor's input for one member: the tasks it holds, and the state offsets of its current and former tasks."""
+    """The assignor's input for one member: its tasks, and the state offsets of its current and former tasks."""
 
     process_id: str
     held: Tasks

@@ -1,5 +1,5 @@
-"""Classic groups: their members assign the partitions. JoinGroup, SyncGroup, Heartbeat, LeaveGroup.
+"""Classic groups, in which the members assign the partitions: JoinGroup, SyncGroup, Heartbeat, LeaveGroup.
 
-protocol.py decides, join.py and rebalance.py for it; group.py has the states as one table.
+protocol.py handles the requests, using join.py and rebalance.py. group.py defines the states.
 Kafka: ClassicGroup, GroupMetadataManager. KIP-345 (static members), 394 (member id required), 814.
 """

@@ -1,11 +1,11 @@
-"""How a classic group looks in DescribeGroups (ClassicGroup.describe)."""
+"""Builds the DescribeGroups entry of a classic group (ClassicGroup.describe)."""
 
 from pykbroker.coordinator.group.classic.group import STABLE, ClassicGroup
 from pykbroker.protocol.messages.describe_groups import DescribedGroup, DescribedGroupMember
 
 
 def described(group: ClassicGroup) -> DescribedGroup:
-    """Protocol and subscriptions are told of a stable group only."""
+    """Describes the group. The protocol and subscriptions are included only if the group is stable."""
     stable = group.state == STABLE
     return DescribedGroup(
         group_id=group.group_id,

@@ -1,4 +1,4 @@
-"""A member of a classic group: what it said in JoinGroup, and the replies it waits for (ClassicGroupMember)."""
+"""A member of a classic group: its JoinGroup data and its waiting requests (ClassicGroupMember)."""
 
 from collections.abc import Container
 from typing import TYPE_CHECKING
@@ -13,7 +13,7 @@ Protocols = tuple[tuple[str, bytes], ...]
 
 
 class ClassicMember:
-    """Timeouts are milliseconds. `is_new`: it joined in the rebalance going on, so it has no session yet."""
+    """A classic member. `is_new` is true if it joined during the current rebalance and has no session yet."""
 
     __slots__ = (
         "assignment",
@@ -61,15 +61,15 @@ class ClassicMember:
 
     @property
     def has_satisfied_heartbeat(self) -> bool:
-        """A member that waits for us can't heartbeat, and is not expected to."""
+        """Returns whether the member is exempt from heartbeats, because it is waiting in JoinGroup or SyncGroup."""
         return not self.is_new and (self.awaiting_join is not None or self.awaiting_sync is not None)
 
     def metadata(self, protocol: str | None) -> bytes | None:
-        """What it said about a protocol; None when it does not support it."""
+        """Returns the member's metadata for `protocol`, or None if it does not support that protocol."""
         return next((metadata for name, metadata in self.protocols if name == protocol), None)
 
     def vote(self, candidates: Container[str]) -> str:
-        """Its first choice among protocols that all members support."""
+        """Returns the member's most preferred protocol among `candidates`."""
         return next(name for name, _ in self.protocols if name in candidates)
 
     def __repr__(self) -> str:

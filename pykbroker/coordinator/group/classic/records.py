@@ -1,4 +1,4 @@
-"""State of classic groups → their records (GroupCoordinatorRecordHelpers)."""
+"""Builds the records of classic groups (GroupCoordinatorRecordHelpers)."""
 
 from collections.abc import Mapping
 from typing import Final
@@ -11,7 +11,7 @@ GROUP_METADATA_VERSION: Final = 3
 
 
 def classic_group_record(group: ClassicGroup, assignments: Mapping[str, bytes]) -> CoordinatorRecord:
-    """The whole group as it shall be loaded; `assignments` by member id."""
+    """Builds the record of the group and all its members. `assignments` is keyed by member id."""
     members = [
         MemberMetadata(
             member_id=member.member_id,
@@ -37,7 +37,7 @@ def classic_group_record(group: ClassicGroup, assignments: Mapping[str, bytes]) 
 
 
 def new_classic_group_record(group: ClassicGroup) -> CoordinatorRecord:
-    """A group that exists since now, without members whatever it has in memory."""
+    """Builds the record of a newly created group. It lists no members, even if some have already joined."""
     value = GroupMetadataValue(
         protocol_type="",
         generation=0,

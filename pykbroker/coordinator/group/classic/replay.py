@@ -1,4 +1,4 @@
-"""Records of classic groups → groups (GroupMetadataManager.replay, its classic part)."""
+"""Rebuilds classic groups from their records (GroupMetadataManager.replay, classic part)."""
 
 from typing import TYPE_CHECKING
 
@@ -10,7 +10,7 @@ if TYPE_CHECKING:
 
 
 def loaded_group(group_id: str, value: "GroupMetadataValue") -> ClassicGroup:
-    """The group that a record describes: Stable, or Empty without members."""
+    """Builds a group from its record. The state is Stable, or Empty if there are no members."""
     group = ClassicGroup(group_id, value.current_state_timestamp, STABLE if value.members else EMPTY)
     group.generation_id = value.generation
     group.protocol_type = value.protocol_type or None

@@ -1,4 +1,4 @@
-"""The consumer protocol, which classic members speak among themselves: what the coordinator reads and writes of it."""
+"""Parses and encodes the subscriptions and assignments of the classic consumer protocol (ConsumerProtocol)."""
 
 from collections.abc import Iterable
 from struct import Struct
@@ -23,7 +23,7 @@ _INT16: Final = Struct(">h")
 
 
 def subscribed_topics(subscriptions: Iterable[bytes | None]) -> frozenset[str] | None:
-    """All topics of the members' subscriptions; None when one of them is not a subscription."""
+    """Returns the topics of all `subscriptions`, or None if any of them is malformed."""
     topics: set[str] = set()
     try:
         for subscription in subscriptions:
@@ -37,12 +37,12 @@ def _topics(subscription: bytes) -> list[str]:
     from pykbroker.protocol.embedded.consumer_protocol import ConsumerProtocolSubscription
 
     _, position = _version(subscription)
-    # Version 0 is the common prefix of all versions, and all that is asked here.
+    # Decode as version 0, which is a prefix of all versions and contains the topics.
     return ConsumerProtocolSubscription.decode(subscription, 0, position)[0].topics
 
 
 def parse_subscription(data: bytes) -> "ConsumerProtocolSubscription":
-    """Raises MalformedFrame. Newer versions only add to the end."""
+    """Parses a subscription, ignoring fields that newer versions append. Raises MalformedFrame."""
     from pykbroker.protocol.embedded.consumer_protocol import ConsumerProtocolSubscription
 
     version, position = _version(data)
@@ -50,7 +50,7 @@ def parse_subscription(data: bytes) -> "ConsumerProtocolSubscription":
 
 
 def parse_assignment(data: bytes) -> "ConsumerProtocolAssignment":
-    """Raises MalformedFrame."""
+    """Parses an assignment. Raises MalformedFrame."""
     from pykbroker.protocol.embedded.consumer_protocol import ConsumerProtocolAssignment
 
     version, position = _version(data)
@@ -58,7 +58,7 @@ def parse_assignment(data: bytes) -> "ConsumerProtocolAssignment":
 
 
 def encode_assignment(partitions: "Mapping[Uuid, Iterable[int]]", topics: "TopicsImage", subscription: bytes) -> bytes:
-    """In the version of the member's own subscription; topics that are gone are left out."""
+    """Encodes an assignment in the version of the member's `subscription`. Omits deleted topics."""
     from pykbroker.protocol.embedded.consumer_protocol import ConsumerProtocolAssignment, TopicPartition
 
     version, _ = _version(subscription)
@@ -73,7 +73,7 @@ def encode_assignment(partitions: "Mapping[Uuid, Iterable[int]]", topics: "Topic
 def reported_partitions(
     subscription: "ConsumerProtocolSubscription", topics: "TopicsImage"
 ) -> "dict[Uuid, frozenset[int]]":
-    """What a classic member says it owns, by the ids of topics that exist."""
+    """Returns the partitions that a classic member reports as owned, by topic id. Omits unknown topics."""
     return {
         topics.by_name[row.topic].id: frozenset(row.partitions)
         for row in subscription.owned_partitions
@@ -82,7 +82,7 @@ def reported_partitions(
 
 
 def _version(data: bytes) -> tuple[int, int]:
-    """The version to read it in, and where it goes on."""
+    """Returns (version to decode with, position after the version field)."""
     version, position = read_int16(data, 0)
     if version < 0:
         raise MalformedFrame(f"consumer protocol version {version}", 0)

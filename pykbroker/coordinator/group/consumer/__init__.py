@@ -1,5 +1,5 @@
-"""Consumer groups (KIP-848): the broker assigns, members report what they own with each heartbeat.
+"""Consumer groups (KIP-848): the broker assigns partitions, and members report the ones they own in heartbeats.
 
-heartbeat.py decides; classic_members.py is for members that still speak the classic protocol, migration.py for groups
-that change from one to the other while they consume. Kafka: ConsumerGroup, CurrentAssignmentBuilder.
+heartbeat.py handles the requests, classic_members.py the members that use the classic protocol, and migration.py online
+upgrades and downgrades. Kafka: ConsumerGroup, CurrentAssignmentBuilder.
 """

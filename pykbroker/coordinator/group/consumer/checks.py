@@ -1,4 +1,4 @@
-"""What Kafka refuses of members of consumer groups, and how it says so.
+"""Validates the requests of consumer group members, with Kafka's error codes and messages.
 
 Kafka: throwIf… of GroupCoordinatorService and GroupMetadataManager, validateOffset… of ConsumerGroup.
 """
@@ -21,7 +21,7 @@ FIRST_VERSION_WITH_CLIENT_IDS: Final = 1
 
 
 def check_heartbeat(request: "ConsumerGroupHeartbeatRequest", version: int, assignors: Collection[str]) -> None:
-    """Raises KafkaError INVALID_REQUEST, UNSUPPORTED_ASSIGNOR."""
+    """Validates the request's fields. Raises KafkaError INVALID_REQUEST, UNSUPPORTED_ASSIGNOR."""
     if version >= FIRST_VERSION_WITH_CLIENT_IDS or request.member_epoch > 0 or request.member_epoch == LEAVE:
         not_empty(request.member_id, "MemberId")
     not_empty(request.group_id, "GroupId")
@@ -50,7 +50,7 @@ def _check_join(request: "ConsumerGroupHeartbeatRequest") -> None:
 
 
 def check_room(group: ConsumerGroup, member_id: str, instance_id: str | None, max_size: int) -> None:
-    """Raises KafkaError GROUP_MAX_SIZE_REACHED for one member too many; a static one that returns is none."""
+    """Raises KafkaError GROUP_MAX_SIZE_REACHED if the group is full. Existing and returning static members pass."""
     if len(group.members) >= max_size and member_id not in group.members and group.static_member(instance_id) is None:
         raise KafkaError(
             ErrorCode.GROUP_MAX_SIZE_REACHED,
@@ -59,7 +59,7 @@ def check_room(group: ConsumerGroup, member_id: str, instance_id: str | None, ma
 
 
 def check_epoch(member: ConsumerMember, epoch: int, reported: Partitions | None) -> None:
-    """Raises KafkaError FENCED_MEMBER_EPOCH. The epoch before may come again: our answer may have been lost."""
+    """Raises KafkaError FENCED_MEMBER_EPOCH for a wrong epoch. Allows the previous one, in case a response was lost."""
     if epoch in (0, member.epoch):
         return
     if epoch < member.epoch and epoch == member.previous_epoch and _owns_all(member, reported):
@@ -84,7 +84,7 @@ def _owns_all(member: ConsumerMember, reported: Partitions | None) -> bool:
 
 
 def check_fetch(group: ConsumerGroup, member_id: str | None, epoch: int, *, committed: bool) -> None:
-    """OffsetFetch by a member, or by an administrator who says nothing. Raises KafkaError."""
+    """Validates an OffsetFetch. Admin requests, which have no member id or epoch, always pass. Raises KafkaError."""
     if member_id is None and epoch < 0:
         return
     member = group.members.committed_get(member_id or "") if committed else group.members.get(member_id or "")
@@ -106,9 +106,10 @@ def check_commit(
     transactional: bool,
     version: int,
 ) -> None:
-    """An older epoch will do for what the member has held since then. `partitions`: (topic, its id, partition).
+    """Validates an offset commit. An older epoch is valid for partitions held since that epoch (KIP-1251).
 
-    Raises KafkaError UNKNOWN_MEMBER_ID, UNSUPPORTED_VERSION, STALE_MEMBER_EPOCH, ILLEGAL_GENERATION (KIP-1251).
+    `partitions` yields (topic name, topic id, partition).
+    Raises KafkaError UNKNOWN_MEMBER_ID, UNSUPPORTED_VERSION, STALE_MEMBER_EPOCH, ILLEGAL_GENERATION.
     """
     if epoch < 0 and group.is_empty:
         return

@@ -1,7 +1,7 @@
-"""Classic members in a consumer group: what JoinGroup, SyncGroup, Heartbeat and LeaveGroup mean there (KIP-848).
+"""Handles JoinGroup, SyncGroup, Heartbeat and LeaveGroup from classic members of a consumer group (KIP-848).
 
-A classic member's generation is its member epoch; a rebalance is a step of its reconciliation, which it makes by
-joining again. Kafka: classicGroup…ToConsumerGroup of GroupMetadataManager.
+A classic member's generation is its member epoch. Each rejoin is one step of its reconciliation.
+Kafka: classicGroup…ToConsumerGroup of GroupMetadataManager.
 """
 
 from typing import TYPE_CHECKING, Final
@@ -35,7 +35,7 @@ FIRST_VERSION_REQUIRING_MEMBER_ID: Final = 4
 
 
 class ClassicSide:
-    """Stateless. All methods raise KafkaError, as the classic protocol tells it."""
+    """Handles classic requests to consumer groups. Stateless. Raises KafkaError with classic protocol codes."""
 
     __slots__ = ("_consumers",)
 
@@ -128,7 +128,7 @@ class ClassicSide:
         member = _member(group, request.member_id, request.group_instance_id)
         _check_generation(member, request.generation_id)
         _check_protocol(member, request)
-        # Without what it must give back it may go on; that it shall rejoin it hears in its heartbeat.
+        # A member that must revoke partitions may finish the sync. Its next heartbeat makes it rejoin.
         if group.epochs.assignment > member.epoch and member.state != MemberState.UNREVOKED_PARTITIONS:
             self._consumers.timers.expect_join(group.group_id, member)
             raise KafkaError(
@@ -196,7 +196,7 @@ def _leaving(group: ConsumerGroup, identity: MemberIdentity) -> ConsumerMember:
         return group.member(identity.member_id)
     if identity.member_id:
         return known_static_member(group, instance_id, identity.member_id)
-    # An administrator removes a static member, whose member id he need not know.
+    # An admin client can remove a static member by its instance id alone.
     member = group.static_member(instance_id)
     if member is None:
         raise KafkaError(ErrorCode.UNKNOWN_MEMBER_ID)
@@ -204,7 +204,7 @@ def _leaving(group: ConsumerGroup, identity: MemberIdentity) -> ConsumerMember:
 
 
 def _member(group: ConsumerGroup, member_id: str, instance_id: str | None) -> ConsumerMember:
-    """A classic one."""
+    """Returns the member. Raises KafkaError if it is unknown or does not use the classic protocol."""
     member = group.member(member_id) if instance_id is None else known_static_member(group, instance_id, member_id)
     if not member.uses_classic:
         raise KafkaError(ErrorCode.UNKNOWN_MEMBER_ID, f"Member {member.member_id} does not use the classic protocol.")

@@ -1,4 +1,4 @@
-"""How a consumer group looks in ConsumerGroupDescribe, as far as it is committed (ConsumerGroup.asDescribedGroup)."""
+"""Builds the ConsumerGroupDescribe entry from a group's committed state (ConsumerGroup.asDescribedGroup)."""
 
 from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING
@@ -49,7 +49,7 @@ def _member(group: ConsumerGroup, member: ConsumerMember, topics: "TopicsImage")
 
 
 def _assignment(partitions: Mapping[Uuid, Iterable[int]], topics: "TopicsImage") -> Assignment:
-    """Topics that are gone are left out."""
+    """Converts `partitions` to the response format, omitting deleted topics."""
     rows = [
         TopicPartitions(topic_id=topic_id, topic_name=topic.name, partitions=sorted(indexes))
         for topic_id, indexes in partitions.items()

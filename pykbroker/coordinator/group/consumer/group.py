@@ -1,6 +1,6 @@
-"""A consumer group as its records say: members, target assignment, resolved patterns, epochs (KIP-848).
+"""The state of a consumer group: members, target assignment, resolved regexes and epochs (KIP-848).
 
-It changes by replay alone (`replay.py`); deciding is `heartbeat.py`'s. Kafka: ConsumerGroup.
+Only replay changes it (`replay.py`), from the records that `heartbeat.py` builds. Kafka: ConsumerGroup.
 """
 
 from collections.abc import Collection, Iterable
@@ -26,7 +26,7 @@ class ResolvedPattern(NamedTuple):
 
 
 class ConsumerGroup(ModernGroup[ConsumerMember]):
-    """The indexes follow what is written."""
+    """A consumer group. Its lookup indexes include uncommitted changes."""
 
     __slots__ = (
         "classic_protocols",
@@ -42,13 +42,13 @@ class ConsumerGroup(ModernGroup[ConsumerMember]):
     def __init__(self, group_id: str, timeline: Timeline) -> None:
         super().__init__(group_id, timeline)
         self.patterns: TimelineDict[str, ResolvedPattern] = TimelineDict(timeline)
-        self.has_partition_metadata = False  # a record that Kafka wrote before 4.1, to be removed
+        self.has_partition_metadata = False  # has an obsolete record from Kafka before 4.1, to be deleted
         self.static_members: dict[str, str] = {}  # instance id → member id
         self.partition_epochs: dict[tuple[Uuid, int], int] = {}  # partition → epoch of its owner
         self.regex_counts: dict[str, int] = {}  # pattern → how many members subscribe to it
         self.classic_protocols: dict[str, int] = {}  # protocol → how many classic members support it
 
-    # -- what it is
+    # -- queries
 
     @property
     def state(self) -> str:
@@ -68,7 +68,7 @@ class ConsumerGroup(ModernGroup[ConsumerMember]):
         )
 
     def topics_of(self, member: ConsumerMember) -> frozenset[str]:
-        """What it subscribes to, by name and by pattern as far as that is resolved."""
+        """Returns the member's subscribed topics, including those of its regex if that is already resolved."""
         pattern = self.patterns.get(member.regex) if member.regex else None
         if pattern is None:
             return member.topics
@@ -79,14 +79,14 @@ class ConsumerGroup(ModernGroup[ConsumerMember]):
         return self.members.get(member_id) if member_id is not None else None
 
     def target(self, member: ConsumerMember) -> Partitions:
-        """Its target assignment, or that of the static member whose place it takes."""
+        """Returns the member's target assignment, or that of the static member it replaces."""
         target = self.targets.get(member.member_id)
         if target is None and member.instance_id is not None:
             target = self.targets.get(self.static_members.get(member.instance_id, ""))
         return target or {}
 
     def preferred_assignor(self, members: Iterable[ConsumerMember]) -> str | None:
-        """What most of the members ask for."""
+        """Returns the assignor that most `members` request, or None if none requests one."""
         votes: dict[str, int] = {}
         for member in members:
             if member.assignor is not None:
@@ -94,7 +94,7 @@ class ConsumerGroup(ModernGroup[ConsumerMember]):
         return max(votes, key=lambda name: (votes[name], name)) if votes else None
 
     def with_member(self, updated: ConsumerMember) -> list[ConsumerMember]:
-        """All members as they will be; it takes the place of a static member with its instance id."""
+        """Returns all members with `updated` applied. It replaces any static member with the same instance id."""
         replaced = self.static_members.get(updated.instance_id or "")
         rows = [member for _, member in self.members.items() if member.member_id not in (updated.member_id, replaced)]
         at = next((i for i, key in enumerate(self.members) if key in (updated.member_id, replaced)), len(rows))
@@ -102,7 +102,7 @@ class ConsumerGroup(ModernGroup[ConsumerMember]):
         return rows
 
     def supports_classic(self, protocol_type: str, names: Collection[str]) -> bool:
-        """Whether a member with these protocols may join: all classic members must have one of them."""
+        """Returns whether a classic member may join: one of its protocols must be common to all classic members."""
         if protocol_type != CONSUMER:
             return False
         if self.is_empty:
@@ -111,7 +111,7 @@ class ConsumerGroup(ModernGroup[ConsumerMember]):
         return any(self.classic_protocols.get(name, 0) == count for name in names)
 
     def waits_for_others(self, member: ConsumerMember) -> bool:
-        """Whether a partition of its target assignment still is another member's."""
+        """Returns whether another member still owns a partition of this member's target assignment."""
         return any(
             partition not in member.owned.get(topic_id, {}) and (topic_id, partition) in self.partition_epochs
             for topic_id, rows in (self.targets.get(member.member_id) or {}).items()
@@ -133,7 +133,7 @@ class ConsumerGroup(ModernGroup[ConsumerMember]):
         _count(self.classic_protocols, _protocols(member), 1)
         for owned in (member.owned, member.revoking):
             for key in pairs(owned):
-                # Compaction may have removed the record in which another member gave it back (KAFKA-19862).
+                # The higher epoch wins, because compaction may have removed a revocation record (KAFKA-19862).
                 if (since := self.partition_epochs.get(key)) is None or since < member.epoch:
                     self.partition_epochs[key] = member.epoch
 
@@ -143,7 +143,7 @@ class ConsumerGroup(ModernGroup[ConsumerMember]):
             self._forget(member)
 
     def _forget(self, member: ConsumerMember) -> None:
-        """A static member's place may be another's by now, and so may its partitions."""
+        """Removes the member from the indexes, except for entries that another member has taken over."""
         if self.static_members.get(member.instance_id or "") == member.member_id:
             del self.static_members[member.instance_id or ""]
         _count(self.regex_counts, [member.regex] if member.regex else [], -1)

@@ -1,4 +1,4 @@
-"""A member of a consumer group, as an immutable value: what it said, what it owns, where it stands (KIP-848).
+"""An immutable member of a consumer group: its subscription, partitions and epoch (KIP-848).
 
 Kafka: ConsumerGroupMember, MemberState.
 """
@@ -16,14 +16,14 @@ NOTHING: Final[OwnedPartitions] = MappingProxyType({})
 
 
 class ClassicMetadata(NamedTuple):
-    """What a member of the classic protocol said in JoinGroup; protocols are (name, metadata) by preference."""
+    """The JoinGroup data of a classic member. `protocols` holds (name, metadata) in order of preference."""
 
     session_timeout_ms: int
     protocols: tuple[tuple[str, bytes], ...]
 
 
 class ConsumerMember(NamedTuple):
-    """`owned` it may consume, `revoking` it must give back. `regex` is "" without one; epochs as Kafka's."""
+    """A member. `owned` is its assignment and `revoking` is pending revocation. `regex` is "" if unset."""
 
     member_id: str
     epoch: int = 0
@@ -49,11 +49,11 @@ class ConsumerMember(NamedTuple):
         return self.state == MemberState.STABLE and self.epoch == assignment_epoch
 
     def moved_to(self, epoch: int) -> "ConsumerMember":
-        """In another epoch, or once more in the same one; the one before is remembered either way."""
+        """Returns the member in `epoch`. The current epoch becomes the previous one, even if they are equal."""
         return self._replace(epoch=epoch, previous_epoch=self.epoch)
 
     def assignment_epoch(self, topic_id: Uuid, partition: int) -> int | None:
-        """Since when it holds a partition, which it may have to give back; None: it does not."""
+        """Returns the epoch in which the member got the partition, or None if it neither owns nor is revoking it."""
         for partitions in (self.owned, self.revoking):
             epoch = partitions.get(topic_id, {}).get(partition)
             if epoch is not None:

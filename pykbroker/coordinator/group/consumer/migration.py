@@ -1,6 +1,6 @@
-"""Groups change their protocol on line: classic to consumer with the first new member, and back with the last one.
+"""Online migration: a classic group is upgraded when a new-protocol member joins, and downgraded when the last leaves.
 
-Allowed by group.consumer.migration.policy. Kafka: convertToConsumerGroup, convertToClassicGroup (KIP-848).
+Controlled by group.consumer.migration.policy. Kafka: convertToConsumerGroup, convertToClassicGroup (KIP-848).
 """
 
 import logging
@@ -37,12 +37,12 @@ if TYPE_CHECKING:
 
 logger = logging.getLogger(__name__)
 
-# More than a coordinator begins without storing one.
+# Added to the stored generation on a downgrade, to exceed any generation that was started but never stored.
 SKIPPED_GENERATIONS: Final = 1000
 
 
 class Migration:
-    """Both ways, for one shard."""
+    """Converts the groups of one shard between the classic and the consumer protocol."""
 
     __slots__ = ("_consumers", "_rebalancer")
 
@@ -53,9 +53,9 @@ class Migration:
     # -- classic to consumer
 
     def upgrade(self, classic: ClassicGroup, out: Outcome[Any]) -> ConsumerGroup:
-        """The group as a consumer group, whose records are added. Raises KafkaError GROUP_ID_NOT_FOUND."""
+        """Converts `classic` to a consumer group and adds its records. Raises KafkaError GROUP_ID_NOT_FOUND."""
         if classic.is_empty:
-            # Replaying the tombstone removes it; its offsets stay.
+            # Replaying the tombstone removes the classic group but keeps its offsets.
             out.records.append(classic_group_tombstone(classic.group_id))
             return ConsumerGroup(classic.group_id, Timeline())
         self._check_upgrade(classic)
@@ -124,7 +124,7 @@ class Migration:
     # -- consumer to classic
 
     def downgrade_without(self, group: ConsumerGroup, leaving: list[ConsumerMember], out: Outcome[Any]) -> bool:
-        """If only classic members are left then. False: it stays a consumer group."""
+        """Downgrades the group if only classic members remain after `leaving`. Returns whether it did."""
         gone = {member.member_id for member in leaving}
         left = [member for _, member in group.members.items() if member.member_id not in gone]
         if not left or not all(member.uses_classic for member in left) or not self._allows_downgrade(group, len(left)):
@@ -137,7 +137,7 @@ class Migration:
         return True
 
     def may_downgrade_with(self, group: ConsumerGroup, replaced: ConsumerMember) -> bool:
-        """If a classic member takes the place of the last one that is not."""
+        """Returns whether the group may be downgraded when a classic member replaces its last non-classic one."""
         others = [member for _, member in group.members.items() if member.member_id != replaced.member_id]
         if replaced.uses_classic or not all(member.uses_classic for member in others):
             return False
@@ -152,7 +152,7 @@ class Migration:
         *,
         rebalance: bool,
     ) -> None:
-        """The records of the replacement are among `out.records` already."""
+        """Downgrades the group as `joining` replaces a static member. `out.records` must hold that replacement."""
         others = [member for _, member in group.members.items() if member.member_id != replaced.member_id]
         rows = [(member, group.targets.get(member.member_id) or {}) for member in others]
         rows.append((joining, group.target(joining)))
@@ -174,13 +174,13 @@ class Migration:
         *,
         rebalance: bool,
     ) -> None:
-        """State changes at once, not by replay: a rebalance goes on in memory."""
+        """Replaces the group with a classic one directly, not by replay, because rebalance state is not stored."""
         classic = self._classic(group, rows)
         assignments = {member.member_id: member.assignment for member in classic.members.values()}
         record = classic_group_record(classic, assignments)
         if rebalance and isinstance(record.value, GroupMetadataValue):
-            # If this coordinator goes before the rebalance has ended, the next one finds a generation that nobody is
-            # in, so that all join again. In Kafka they would stay with what they had, and the rest with nobody.
+            # If the coordinator moves during the rebalance, this unknown generation forces all members to rejoin. In
+            # Kafka they would keep their old partitions and leave the rest unassigned.
             record.value.generation += SKIPPED_GENERATIONS
         out.records.append(record)
         out.replay = False
@@ -214,7 +214,7 @@ class Migration:
 
 
 def _consumer_member(classic: ClassicGroup, member: ClassicMember, target: Partitions) -> ConsumerMember:
-    """Raises MalformedFrame."""
+    """Converts a classic member to a consumer group member. Raises MalformedFrame."""
     subscription = parse_subscription(member.metadata(classic.protocol_name) or b"")
     generation = classic.generation_id
     return ConsumerMember(
@@ -248,7 +248,7 @@ def _classic_member(group_id: str, member: ConsumerMember) -> ClassicMember:
 
 
 def _records(group: ConsumerGroup) -> "list[CoordinatorRecord]":
-    """All of a group that has just been converted."""
+    """Returns all records of a newly converted group."""
     group_id, epochs = group.group_id, group.epochs
     members = [member for _, member in group.members.items()]
     return [
@@ -267,7 +267,7 @@ def _cannot_upgrade(classic: ClassicGroup, why: str) -> KafkaError:
 
 
 def _check_given_once(classic: ClassicGroup, topic_id: Uuid, twice: frozenset[int]) -> None:
-    """Kafka too refuses with this error, and would not load such a group (ConsumerGroup.addPartitionEpochs)."""
+    """Rejects the upgrade if partitions are assigned twice, as Kafka does (ConsumerGroup.addPartitionEpochs)."""
     if twice:
         logger.warning(
             "Cannot upgrade classic group %s: its leader assigned partitions %s of topic %s to several members. "

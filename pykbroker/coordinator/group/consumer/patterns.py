@@ -1,8 +1,8 @@
-"""Regular expressions that members subscribe to: checked at once, resolved to topics a little later, kept as records.
+"""Regex subscriptions: validated immediately, resolved to topics in the background, and stored as records.
 
-All patterns of a group are resolved together, so that one rebalance comes of it, and at most every ten seconds; in
-slices, as there may be many topics. With an authorizer they find what the member may describe whose heartbeat had them
-resolved. Kafka: maybeUpdateRegularExpressions, TopicRegexResolver.
+All regexes of a group are resolved together, to cause only one rebalance, and at most every ten seconds. With an
+authorizer, they match only topics that the member whose heartbeat started the resolution may describe.
+Kafka: maybeUpdateRegularExpressions, TopicRegexResolver.
 """
 
 from collections.abc import Callable, Iterator
@@ -34,22 +34,22 @@ if TYPE_CHECKING:
 
 PATTERNS: Final = "consumer patterns"
 _MIN_INTERVAL_MS: Final = 10_000
-# Matches in one go, seconds that it may take, and seconds until the next one.
+# Regex matching runs in slices: maximum matches per slice, maximum seconds per slice, seconds between slices.
 _SLICE: Final = 1000
 _BUDGET: Final = 0.003
 _PAUSE: Final = 0.002
 
 
 class Change(Enum):
-    """What became of a member's pattern."""
+    """How a heartbeat changed a member's regex subscription."""
 
     NONE = 0
     UPDATED = 1
-    RESOLVED = 2  # and what it matches is known already
+    RESOLVED = 2  # updated, and the matching topics are already known
 
 
 class _Resolution:
-    """Patterns on their way to topics. `may_see`: whether a topic may be among them."""
+    """Matches a group's regexes against all topic names, in slices. `may_see` filters out unauthorized topics."""
 
     def __init__(
         self, image: "MetadataImage", regexes: list[str], started_ms: int, may_see: Callable[[str], bool] | None
@@ -61,20 +61,20 @@ class _Resolution:
         self._work = self._match(image.topics.names())
 
     def step(self, clock: "Clock") -> bool:
-        """Matches for a few milliseconds. False: all is done."""
+        """Matches for a few milliseconds. Returns False when finished."""
         ends = clock.monotonic() + _BUDGET
         for _ in islice(self._work, _SLICE):
             if clock.monotonic() > ends:
                 return True
-        # Whether more is left shows when it is asked for.
+        # Run one more match to find out whether any work remains.
         return next(self._work, None) is not None
 
     def _match(self, names: list[str]) -> Iterator[bool]:
-        """One match at a time: there may be many names, many patterns, and dear ones."""
+        """Yields after every match, because there may be many topics and slow regexes."""
         for regex, topics in self.found.items():
             try:
                 matches = compile_pattern(regex)
-            except InvalidPattern:  # of a record that a real Kafka wrote, which knows more than we do
+            except InvalidPattern:  # Kafka wrote this record, and supports more regex syntax
                 continue
             for name in names:
                 if matches(name) and (self._may_see is None or self._may_see(name)):
@@ -83,7 +83,7 @@ class _Resolution:
 
 
 class Patterns:
-    """The resolutions of one shard."""
+    """Resolves the regex subscriptions of one shard's consumer groups."""
 
     def __init__(
         self,
@@ -104,7 +104,7 @@ class Patterns:
         self._settings = settings
         self._running: dict[str, _Resolution] = {}
         self._known: frozenset[Uuid] | None = None
-        self._new_topics_at = -1  # the version of the metadata that last had new topics
+        self._new_topics_at = -1  # metadata offset at which new topics were last seen
 
     def update(
         self,
@@ -114,7 +114,7 @@ class Patterns:
         new: ConsumerMember,
         out: Outcome[Any],
     ) -> Change:
-        """Notes that a member has changed its pattern, and starts resolving if it is time.
+        """Handles a change of the member's regex, and starts a resolution if one is due.
 
         Raises KafkaError INVALID_REGULAR_EXPRESSION.
         """
@@ -126,7 +126,7 @@ class Patterns:
     def _change(
         self, group: ConsumerGroup, old: ConsumerMember, new: ConsumerMember, out: Outcome[Any]
     ) -> tuple[Change, bool]:
-        """And whether the group has not had this pattern before."""
+        """Returns (how the member's regex changed, whether that regex is new to the group)."""
         if old.regex == new.regex:
             return Change.NONE, False
         if old.regex and group.regex_counts.get(old.regex) == 1:
@@ -175,7 +175,7 @@ class Patterns:
         return self._new_topics_at
 
     def on_deadline(self, group_id: str, out: Outcome[Any]) -> None:
-        """The next slice; after the last one the result."""
+        """Runs the next slice of the group's resolution, and stores the result after the last slice."""
         resolution = self._running.get(group_id)
         if resolution is None:
             return
@@ -209,7 +209,7 @@ class Patterns:
 
 
 def _regexes(group: ConsumerGroup, old: ConsumerMember, new: ConsumerMember) -> list[str]:
-    """What the group subscribes to once the member has changed."""
+    """Returns the group's regexes after the member changes from `old` to `new`."""
     counts = dict(group.regex_counts)
     if old.regex in counts:
         counts[old.regex] -= 1

@@ -1,7 +1,7 @@
-"""The next step of a member towards its target assignment (CurrentAssignmentBuilder, KIP-848).
+"""Moves a member one step towards its target assignment (CurrentAssignmentBuilder, KIP-848).
 
-First it gives back what is no longer its own, and stays in its epoch until it says it has; then it moves to the epoch
-of the target assignment and gets what nobody else owns any more.
+The member first revokes partitions, and stays in its epoch until it acknowledges that. Then it moves to the target
+epoch and receives the partitions that other members have released.
 """
 
 from collections.abc import Mapping
@@ -18,9 +18,10 @@ NONE: Final[frozenset[int]] = frozenset()
 
 
 class Step(NamedTuple):
-    """`subscribed`: topics it subscribes to; `reported`: what it says it owns, None when it says nothing.
+    """The input of one reconciliation step.
 
-    `partition_epochs`: which partitions are anybody's. `changed`: its subscription has changed just now.
+    `reported` holds the partitions that the heartbeat lists as owned, or None if omitted. `partition_epochs` holds the
+    partitions owned by any member. `changed` is true if this heartbeat changed the subscription.
     """
 
     target_epoch: int
@@ -32,7 +33,7 @@ class Step(NamedTuple):
 
 
 def reconcile(member: ConsumerMember, step: Step) -> ConsumerMember:
-    """The member after the step; itself when it cannot move. Raises KafkaError FENCED_MEMBER_EPOCH."""
+    """Returns the member after one step, unchanged if it cannot advance. Raises KafkaError FENCED_MEMBER_EPOCH."""
     if not step.changed and member.is_reconciled_to(step.target_epoch):
         return member
     if member.state == MemberState.STABLE and member.epoch == step.target_epoch:
@@ -48,14 +49,14 @@ def reconcile(member: ConsumerMember, step: Step) -> ConsumerMember:
 
 
 def _still_owns(revoking: OwnedPartitions, step: Step) -> bool:
-    """A member that does not say what it owns may own everything."""
+    """Returns whether the member still owns any of `revoking`. Assumes so if it reported nothing."""
     if step.reported is None:
         return True
     return any(not rows.isdisjoint(revoking.get(topic_id, {})) for topic_id, rows in step.reported.items())
 
 
 def _without_unsubscribed(member: ConsumerMember, step: Step) -> ConsumerMember:
-    """Topics it does not subscribe to any more are taken away at once, before there is a new target assignment."""
+    """Revokes the partitions of unsubscribed topics, without waiting for a new target assignment."""
     gone = [topic_id for topic_id in member.owned if topic_id not in step.subscribed]
     if not gone:
         return member
@@ -79,7 +80,7 @@ def _advanced(member: ConsumerMember, step: Step) -> ConsumerMember:
         target = step.target.get(topic_id, NONE) if topic_id in step.subscribed else NONE
         has = member.owned.get(topic_id)
         missing = target
-        if has:  # else there is nothing to keep or to give back, as for most of thousands of topics
+        if has:  # skipped for most topics of a large subscription: nothing to keep or revoke
             if has.keys() == target:
                 owned[topic_id] = has
                 continue
@@ -87,7 +88,7 @@ def _advanced(member: ConsumerMember, step: Step) -> ConsumerMember:
             _put(revoking, topic_id, {partition: epoch for partition, epoch in has.items() if partition not in target})
             missing = target.difference(has)
         if missing:
-            free = {  # nobody's, or its own until now
+            free = {  # unowned, or being revoked from this same member
                 partition: step.target_epoch
                 for partition in sorted(missing)
                 if (topic_id, partition) not in everybodys or (own and partition in own.get(topic_id, NONE))

@@ -106,7 +106,7 @@ def with_current_assignment(
 
 
 def _owned(rows: Iterable[current_record.TopicPartitions], member_epoch: int) -> dict[Uuid, dict[int, int]]:
-    """Without epochs of their own, as before 4.3, the member's is taken."""
+    """Reads owned partitions. Records from before Kafka 4.3 lack assignment epochs and use the member epoch."""
     owned: dict[Uuid, dict[int, int]] = {}
     for row in rows:
         epochs = row.assignment_epochs
@@ -159,7 +159,7 @@ def partition_metadata_tombstone(group_id: str) -> CoordinatorRecord:
 
 
 def member_tombstones(group_id: str, member_id: str) -> Records:
-    """The order matters: the member is removed by the last one."""
+    """Returns the tombstones of a member. The metadata tombstone must be last, because it removes the member."""
     return [
         _tombstone(current_record.ConsumerGroupCurrentMemberAssignmentKey(group_id=group_id, member_id=member_id)),
         _tombstone(target_record.ConsumerGroupTargetAssignmentMemberKey(group_id=group_id, member_id=member_id)),
@@ -168,7 +168,7 @@ def member_tombstones(group_id: str, member_id: str) -> Records:
 
 
 def group_tombstones(group: ConsumerGroup, renamed: Mapping[str, str] | None = None) -> Records:
-    """Everything of a group; `renamed`: member ids that have been replaced in this very batch, old → new."""
+    """Returns all tombstones of a group. `renamed` maps member ids replaced in this batch to their new ids."""
     group_id = group.group_id
     ids = [(renamed or {}).get(member_id, member_id) for member_id in group.members]
     current, target, member = zip(*(member_tombstones(group_id, one) for one in ids), strict=True) if ids else ((),) * 3

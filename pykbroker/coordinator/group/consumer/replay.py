@@ -1,4 +1,4 @@
-"""Records of consumer groups → groups (GroupMetadataManager.replay, its consumer part)."""
+"""Rebuilds consumer groups from their records (GroupMetadataManager.replay, consumer part)."""
 
 from typing import Any
 

@@ -17,7 +17,7 @@ logger = logging.getLogger(__name__)
 
 
 def configured_assignors(names: list[str]) -> dict[str, Assignor]:
-    """In the order of preference; class names of Kafka's own assignors are names of them as well."""
+    """Returns the assignors by name, in order of preference. Also accepts Kafka's assignor class names."""
     known = [CONSUMER_ASSIGNORS.get(name, name) for name in names]
     for name in known:
         if name not in ASSIGNORS:
@@ -26,7 +26,7 @@ def configured_assignors(names: list[str]) -> dict[str, Assignor]:
 
 
 class ConsumerSettings(GroupSettings):
-    """`assignors` by name, the default one first."""
+    """Consumer group settings. `assignors` is keyed by name, and the first is the default."""
 
     __slots__ = ("assignors",)
 
@@ -78,6 +78,6 @@ class ConsumerSettings(GroupSettings):
         return self._of(group_id, "consumer.heartbeat.interval.ms", self._config.group_consumer_heartbeat_interval_ms)
 
     def assignment_interval_ms(self, group_id: str) -> int:
-        """How long a target assignment stays at least (KIP-1263)."""
+        """Returns the minimum time between two target assignments (KIP-1263)."""
         default = self._current().group_consumer_assignment_interval_ms
         return self._of(group_id, "consumer.assignment.interval.ms", default)

@@ -1,4 +1,4 @@
-"""The target assignment of a whole group: asked of an assignor, stored where it differs (TargetAssignmentBuilder)."""
+"""Runs the assignor for a consumer group and finds the members whose target changed (TargetAssignmentBuilder)."""
 
 from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING, Final, NamedTuple
@@ -19,8 +19,10 @@ ASSIGNORS: Final[Mapping[str, Assignor]] = {"uniform": assign_uniform, "range": 
 
 
 class Told(NamedTuple):
-    """What an assignor hears of a member, all of it as it is now: the topics it subscribes to, what it is assigned.
-    `stored`: that as its record says it, None without one."""
+    """The assignor's input for one member: its subscribed topic `names` and its current `target`.
+
+    `stored` is the target recorded under this member id, or None.
+    """
 
     member: ConsumerMember
     names: frozenset[str]
@@ -36,7 +38,7 @@ def told_of(group: ConsumerGroup, members: Iterable[ConsumerMember]) -> list[Tol
 
 
 def is_large(told: Iterable[Told], topics: "TopicsImage") -> bool:
-    """Whether assigning takes longer than a few milliseconds."""
+    """Returns whether the assignment would take more than a few milliseconds."""
     count = 0
     known: set[frozenset[str]] = set()
     for row in told:
@@ -50,7 +52,7 @@ def is_large(told: Iterable[Told], topics: "TopicsImage") -> bool:
 
 
 def new_targets(told: Iterable[Told], assignor: Assignor, topics: "TopicsImage") -> dict[str, Partitions]:
-    """The target assignment of every member, by its id. Reads nothing that changes, so that a thread may run it."""
+    """Returns each member's new target assignment. Reads only immutable data, so it can run in a thread."""
     sizes: dict[Uuid, int] = {}
     rows: dict[str, SpecMember] = {}
     ids: dict[frozenset[str], frozenset[Uuid]] = {}
@@ -64,12 +66,12 @@ def new_targets(told: Iterable[Told], assignor: Assignor, topics: "TopicsImage")
 
 
 def changed(told: Iterable[Told], targets: Mapping[str, Partitions]) -> list[tuple[ConsumerMember, Partitions]]:
-    """The members whose target assignment is not the stored one."""
+    """Returns the members whose new target assignment differs from the stored one, with the new target."""
     return [(row.member, target) for row in told if row.stored != (target := targets[row.member.member_id])]
 
 
 def topic_ids(names: frozenset[str], topics: "TopicsImage") -> frozenset[Uuid]:
-    """Of those that exist."""
+    """Returns the ids of the named topics that exist."""
     by_name = topics.by_name
     return frozenset([by_name[name].id for name in topics.existing(names)])
 

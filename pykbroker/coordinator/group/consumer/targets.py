@@ -1,4 +1,4 @@
-"""When a consumer group gets a new target assignment: at once in a heartbeat, or a little later if it is large."""
+"""Updates a consumer group's target assignment: during a heartbeat, or in the background for a large group."""
 
 from collections.abc import Callable
 from functools import partial
@@ -26,7 +26,7 @@ ASSIGNMENT: Final = "consumer assignment"
 
 
 class Targets:
-    """Of the consumer groups of one shard."""
+    """Computes the target assignments of one shard's consumer groups."""
 
     __slots__ = ("_clock", "_groups", "_image", "_settings", "delayed")
 
@@ -47,7 +47,7 @@ class Targets:
     def update(
         self, group: ConsumerGroup, member: ConsumerMember, epoch: int, out: Outcome[Any]
     ) -> tuple[int, Partitions]:
-        """The target assignment that the member should move to now, and its epoch. `epoch`: of the group."""
+        """Returns (assignment epoch, the member's target), after reassigning if due. `epoch` is the group epoch."""
         epochs = group.epochs
         now_ms = self._clock.wall_ms()
         interval = self._settings.assignment_interval_ms(group.group_id)
@@ -68,13 +68,13 @@ class Targets:
     def _assignor(self, group: ConsumerGroup, told: list[Told]) -> Assignor:
         name = group.preferred_assignor(row.member for row in told) or ""
         assignors = self._settings.assignors
-        # A name that is not configured any more may stand in a record.
+        # A stored member may name an assignor that is no longer configured.
         return assignors.get(name) or assignors[self._settings.default_assignor]
 
-    # -- a large one
+    # -- background assignment of large groups
 
     def on_deadline(self, group_id: str, out: Outcome[Any]) -> None:
-        """What made the assignment necessary is written, or could not be."""
+        """Starts the background assignment, unless the epoch bump that requested it was not written."""
         group = self._groups.get(group_id)
         if not isinstance(group, ConsumerGroup) or group.epochs.group <= group.epochs.assignment:
             self.delayed.end(group_id, out)
@@ -86,10 +86,10 @@ class Targets:
     def _records(
         self, group: ConsumerGroup, found: list[tuple[ConsumerMember, Partitions]], epoch: int
     ) -> list[CoordinatorRecord]:
-        """`found`: of the members whose target assignment has changed."""
+        """Builds the records of a background assignment. `found` lists the members whose target changed."""
         records = []
         for member, target in found:
-            # A static member may have come back under another id.
+            # A static member may have rejoined with a new member id.
             current = group.members.get(member.member_id) or group.static_member(member.instance_id)
             if current is not None:
                 records.append(target_assignment_record(group.group_id, current.member_id, target))

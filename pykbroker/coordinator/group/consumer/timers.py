@@ -20,7 +20,7 @@ MEMBER_TIMERS: Final = (SESSION, REBALANCE, JOIN, SYNC)
 
 
 class MemberTimers:
-    """Remembers for which epoch a rebalance timer was set: in another one it means nothing."""
+    """The timers of consumer group members. A rebalance timer applies only to the epoch in which it was set."""
 
     __slots__ = ("_clock", "_rebalance_epochs", "_timers")
 
@@ -33,7 +33,7 @@ class MemberTimers:
         self._schedule(SESSION, group_id, member_id, timeout_ms)
 
     def after_step(self, group_id: str, member: ConsumerMember) -> None:
-        """A member that must give something back has its rebalance timeout for it. Classic ones have other timers."""
+        """Starts the rebalance timer if the member must revoke partitions, else cancels it. Skips classic members."""
         if member.uses_classic:
             return
         if member.state == MemberState.UNREVOKED_PARTITIONS:
@@ -43,7 +43,7 @@ class MemberTimers:
             self._cancel(REBALANCE, group_id, member.member_id)
 
     def expect_join(self, group_id: str, member: ConsumerMember) -> None:
-        """It heard that it must rejoin; hearing that again does not give it more time."""
+        """Starts the timer within which a classic member must rejoin, unless it is already running."""
         if self._timers.deadline((JOIN, group_id, member.member_id)) is None:
             self._schedule(JOIN, group_id, member.member_id, member.rebalance_timeout_ms)
 
@@ -61,7 +61,7 @@ class MemberTimers:
             self._cancel(name, group_id, member_id)
 
     def rebalance_epoch(self, group_id: str, member_id: str) -> int | None:
-        """Of a rebalance timer that has come."""
+        """Removes and returns the member epoch for which an expired rebalance timer was set."""
         return self._rebalance_epochs.pop((group_id, member_id), None)
 
     def _schedule(self, name: str, group_id: str, member_id: str, timeout_ms: int) -> None:

@@ -1,8 +1,7 @@
-"""Target assignments of large groups: computed beside the loop, while heartbeats go on with the one there is.
+"""Computes the target assignments of large groups in a thread, while heartbeats use the previous assignment.
 
-A timer that is due at once begins, when what the heartbeat has decided is written. The result is that of the epoch in
-which it began: who has gone meanwhile gets nothing, and who has come waits for the next one, as within an assignment
-interval (KIP-1263).
+A zero-delay timer starts the computation after the heartbeat's records are written. The result belongs to the epoch in
+which it started: members that left are skipped, and new members wait for the next assignment (as in KIP-1263).
 """
 
 import logging
@@ -25,12 +24,12 @@ if TYPE_CHECKING:
 
 logger = logging.getLogger(__name__)
 
-# Subscriptions and partitions that are assigned at once: some milliseconds.
+# Groups with more subscriptions plus partitions than this are assigned in a thread.
 AT_ONCE: Final = 2000
 
 
 class DelayedAssignments:
-    """Of one kind of groups in one shard; `timer`: the first part of the keys of its timers."""
+    """Tracks the background assignments of one group type in one shard. `timer` is its timer key prefix."""
 
     __slots__ = ("_clock", "_groups", "_running", "_timer", "_timers")
 
@@ -42,12 +41,12 @@ class DelayedAssignments:
         self._running: dict[str, Pending[None]] = {}
 
     def begin(self, group_id: str) -> None:
-        """As soon as the records of the operation are written."""
+        """Schedules a background assignment, to start after the current operation's records are written."""
         self._running[group_id] = Pending()
         self._timers.schedule((self._timer, group_id), self._clock.monotonic())
 
     def running(self, group_id: str) -> Pending[None] | None:
-        """Done when the assignment of the group is stored, or will not be; None: nothing is computed."""
+        """Returns a Pending that completes when the group's background assignment ends, or None if none runs."""
         return self._running.get(group_id)
 
     def compute(
@@ -57,13 +56,13 @@ class DelayedAssignments:
         records: Callable[[Any, int], list[CoordinatorRecord]],
         out: Outcome[Any],
     ) -> None:
-        """`compute` runs in a thread; `records`, of its result and the epoch, store it."""
+        """Runs `compute` in a thread, then writes `records(result, group epoch)`."""
         out.computation = Computation(compute, partial(self._store, group, group.epochs.group, records))
 
     def _store(
         self, group: "ModernGroup", epoch: int, records: Callable[[Any, int], list[CoordinatorRecord]], found: Any
     ) -> Outcome[None]:
-        """What has failed, or come too late, is computed again with the next heartbeat."""
+        """Stores a computed assignment. A failed or outdated one is dropped, and the next heartbeat retries."""
         out: Outcome[None] = Outcome()
         self.end(group.group_id, out)
         if found is not None and self._groups.get(group.group_id) is group and group.epochs.assignment < epoch:
@@ -72,7 +71,7 @@ class DelayedAssignments:
         return out
 
     def end(self, group_id: str, out: Outcome[Any]) -> None:
-        """Who waits goes on when the outcome is committed, or has failed; until then on_unloaded() knows of it."""
+        """Ends the background assignment and wakes its waiters, once `out` is committed or has failed."""
 
         def ended(_: int = 0) -> Replies:
             return [(self._running.pop(group_id), None)]

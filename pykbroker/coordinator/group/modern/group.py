@@ -15,7 +15,7 @@ STABLE: Final = "Stable"
 
 
 class Epochs(NamedTuple):
-    """`metadata_hash` is of the subscribed topics; `assigned_at` are wall milliseconds, 0 when never."""
+    """A group's epochs. `metadata_hash` covers the subscribed topics. `assigned_at` is wall-clock ms, 0 if never."""
 
     group: int = 1
     metadata_hash: int = 0
@@ -24,7 +24,7 @@ class Epochs(NamedTuple):
 
 
 class ModernGroup(Generic[M]):
-    """`[]`-like access is as written; `committed_*` as committed. M: its members."""
+    """A group with members of type M. Reads include uncommitted changes, except through `committed_*`."""
 
     __slots__ = ("_epochs", "group_id", "members", "refreshed_for", "targets")
 
@@ -33,7 +33,7 @@ class ModernGroup(Generic[M]):
         self.members: TimelineDict[str, M] = TimelineDict(timeline)
         self.targets: TimelineDict[str, Partitions] = TimelineDict(timeline)
         self._epochs: TimelineDict[str, Epochs] = TimelineDict(timeline)
-        # The topics for which the subscription was looked at last, and the group epoch that came of it.
+        # (topics image, resulting group epoch) of the last metadata hash check, to skip repeated checks.
         self.refreshed_for: tuple[TopicsImage, int] | None = None
 
     @property
@@ -56,7 +56,7 @@ class ModernGroup(Generic[M]):
         return not len(self.members)
 
     def member(self, member_id: str) -> M:
-        """Raises KafkaError UNKNOWN_MEMBER_ID."""
+        """Returns the member. Raises KafkaError UNKNOWN_MEMBER_ID."""
         member = self.members.get(member_id)
         if member is None:
             raise KafkaError(

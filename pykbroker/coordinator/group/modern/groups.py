@@ -1,5 +1,6 @@
-"""Consumer, share and streams groups of one shard. What decides about a kind is loaded when the first of it appears:
-a broker with classic groups alone starts its first group sooner, and is smaller.
+"""The consumer, share and streams groups of one shard.
+
+The code of each type is imported on first use, which saves time and memory on a broker with only classic groups.
 """
 
 from collections.abc import Callable, Iterable
@@ -24,7 +25,7 @@ if TYPE_CHECKING:
 
 
 class ModernGroups:
-    """A kind whose groups are in the shard has been loaded: they come by heartbeats and records, which load it."""
+    """Dispatches to the consumer, share and streams managers. Each is loaded by its first heartbeat or record."""
 
     __slots__ = (
         "_authorizer",
@@ -54,7 +55,7 @@ class ModernGroups:
         classic: "ClassicGroups",
         authorizer: "StandardAuthorizer | None" = None,
     ) -> None:
-        """`config`: as the broker was started; `current`: with its dynamic configs."""
+        """`config` is the broker's startup config. `current` returns it with dynamic configs applied."""
         self._config = config
         self._current = current
         self._clock = clock
@@ -67,7 +68,7 @@ class ModernGroups:
         self._consumers: ConsumerGroups | None = None
         self._shares: ShareGroups | None = None
         self._streams: StreamsGroups | None = None
-        self._replays: dict[str, GroupReplay[Any]] = {}  # by what the names of a kind's records begin with
+        self._replays: dict[str, GroupReplay[Any]] = {}  # keyed by the prefix of the record class names
 
     @property
     def consumers(self) -> "ConsumerGroups":
@@ -121,7 +122,7 @@ class ModernGroups:
     # -- records
 
     def replay(self, record: CoordinatorRecord) -> None:
-        """Of these groups; others are passed over."""
+        """Replays a record of a consumer, share or streams group. Ignores other records."""
         replay = self._replay_of(type(record.key).__name__)
         if replay is not None:
             replay.replay(self._groups, self._timeline, record)
@@ -140,7 +141,7 @@ class ModernGroups:
                 return self._replays[prefix]
         return None
 
-    # -- life
+    # -- lifecycle
 
     def on_loaded(self) -> None:
         for kind in (self._consumers, self._shares, self._streams):
@@ -148,12 +149,12 @@ class ModernGroups:
                 kind.on_loaded()
 
     def on_unloaded(self) -> Replies:
-        """Nobody waits for an assignment any more."""
+        """Wakes all requests that are waiting for a background assignment."""
         kinds = (self._consumers, self._shares, self._streams)
         return [reply for kind in kinds if kind is not None for reply in kind.assignments.on_unloaded()]
 
     def on_deadline(self, key: tuple[str, ...], out: Outcome[Any]) -> bool:
-        """False: it is not a timer of these groups."""
+        """Runs the timer `key`. Returns False if it does not belong to a consumer, share or streams group."""
         for kind in (self._consumers, self._shares, self._streams):
             if kind is not None and key[0] in kind.TIMERS:
                 kind.on_deadline(key, out)
@@ -161,5 +162,5 @@ class ModernGroups:
         return False
 
     def topics_deleted(self, topic_ids: "Iterable[Uuid]") -> list[CoordinatorRecord]:
-        """Share groups forget them."""
+        """Returns the records that remove deleted topics from share groups."""
         return [] if self._shares is None else self._shares.initialization.topics_deleted(topic_ids)

@@ -1,4 +1,4 @@
-"""What the heartbeats of all new group protocols are held to (Utils, GroupCoordinatorService.throwIf…)."""
+"""Validation shared by consumer, share and streams heartbeats (Utils, GroupCoordinatorService.throwIf…)."""
 
 from typing import NoReturn
 
@@ -7,7 +7,7 @@ from pykbroker.protocol.error_codes import ErrorCode
 
 
 def not_empty(value: str | None, name: str) -> None:
-    """None is as good as something. Raises KafkaError INVALID_REQUEST."""
+    """Raises KafkaError INVALID_REQUEST if `value` is blank. None is allowed."""
     if value is not None and not value.strip():
         invalid(f"{name} can't be empty.")
 

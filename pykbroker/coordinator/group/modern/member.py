@@ -6,11 +6,11 @@ from typing import Final
 
 from pykbroker.ids import Uuid
 
-# Member epochs of those who go.
+# Member epochs that a heartbeat sends to leave the group.
 LEAVE: Final = -1
 LEAVE_STATIC: Final = -2
 
-# Subscriptions so large are kept once for all members that have them.
+# Above this many topics, members with equal subscriptions share one set.
 MANY_TOPICS: Final = 100
 
 # topic id → partitions
@@ -18,16 +18,16 @@ Partitions = Mapping[Uuid, frozenset[int]]
 
 
 class MemberState(IntEnum):
-    """The number is the one of ConsumerGroupCurrentMemberAssignmentValue."""
+    """A member's reconciliation state, numbered as in ConsumerGroupCurrentMemberAssignmentValue."""
 
     STABLE = 0
-    UNREVOKED_PARTITIONS = 1  # it must give some back before it goes on
-    UNRELEASED_PARTITIONS = 2  # it waits for others to give some back
-    UNKNOWN = 127  # of a newer version
+    UNREVOKED_PARTITIONS = 1  # must revoke partitions before it can advance
+    UNRELEASED_PARTITIONS = 2  # waits for other members to revoke partitions
+    UNKNOWN = 127  # written by a newer version
 
 
 class ManyTopics(frozenset[str]):
-    """A large subscription, as a thread has prepared it: `in_order` are its topics, and its hash is known."""
+    """A large subscription, with its hash and its sorted names (`in_order`) precomputed in a thread."""
 
     __slots__ = ("in_order",)
     in_order: list[str]
@@ -36,15 +36,15 @@ class ManyTopics(frozenset[str]):
 def prepared(names: Collection[str]) -> ManyTopics:
     topics = ManyTopics(names)
     topics.in_order = sorted(names if len(names) == len(topics) else topics)
-    hash(topics)  # a set remembers it
+    hash(topics)  # a frozenset caches its hash
     return topics
 
 
 def in_order(topics: frozenset[str]) -> list[str]:
-    """As records have them."""
+    """Returns the topics sorted, as records store them."""
     return topics.in_order if isinstance(topics, ManyTopics) else sorted(topics)
 
 
 def shared(topics: frozenset[str], others: Iterable[frozenset[str]]) -> frozenset[str]:
-    """The same set that somebody else has, if there is one: comparing it with itself costs nothing."""
+    """Returns an equal set from `others`, else `topics`. Sharing one object makes comparisons cheap."""
     return next((other for other in others if other == topics), topics)

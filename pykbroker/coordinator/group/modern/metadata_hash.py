@@ -1,4 +1,4 @@
-"""A number that changes when the topics of a group do: ids, partitions, racks (Utils.computeGroupHash, KIP-1101)."""
+"""Hashes the ids, partitions and racks of a group's topics, to detect changes (Utils.computeGroupHash, KIP-1101)."""
 
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING
@@ -11,14 +11,13 @@ if TYPE_CHECKING:
     from pykbroker.metadata.topics import TopicImage, TopicsImage
 
 _MAGIC = b"\0"
-# Topics of which the hash is remembered; more than most brokers have.
+# Maximum number of cached topic hashes. Most brokers have fewer topics.
 _REMEMBERED = 10_000
-_GROUPS = 100  # subscriptions of which it is
+_GROUPS = 100  # maximum number of cached subscription hashes
 
 
 class MetadataHasher:
-    """Remembers the hash of each topic as long as the topic stays as it is, and those of some sets of topics. A thread
-    may ask first where there are many topics: then the answer is known."""
+    """Computes metadata hashes, cached per topic and per large subscription. A thread may warm the cache."""
 
     __slots__ = ("_groups", "_image", "_known", "_latest")
 
@@ -29,7 +28,7 @@ class MetadataHasher:
         self._latest: TopicsImage | None = None
 
     def group_hash(self, topics: Iterable[str]) -> int:
-        """Of the topics that exist."""
+        """Returns the combined hash of those `topics` that exist."""
         image = self._image()
         names = image.topics.existing(frozenset(topics))
         if len(names) <= MANY_TOPICS:
@@ -45,7 +44,7 @@ class MetadataHasher:
         return value
 
     def _hash(self, image: "MetadataImage", topics: frozenset[str]) -> int:
-        """`topics` exist."""
+        """Returns the combined hash of `topics`, which must all exist."""
         if not topics:
             return 0
         return xxh3_64(b"".join(int64(self._topic_hash(image, name)) for name in sorted(topics)))
@@ -63,7 +62,7 @@ class MetadataHasher:
 
 
 def topic_hash(image: "MetadataImage", topic: "TopicImage") -> int:
-    """One topic's, as Kafka feeds it to XXH3."""
+    """Returns the XXH3 hash of one topic, with the same input bytes as in Kafka."""
     data = bytearray(_MAGIC)
     data += int64(int.from_bytes(topic.id[:8], "big", signed=True))
     data += int64(int.from_bytes(topic.id[8:], "big", signed=True))

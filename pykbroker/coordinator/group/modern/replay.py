@@ -1,6 +1,6 @@
-"""Records of consumer, share and streams groups → groups (GroupMetadataManager.replay): what is alike in the three.
+"""Replay logic shared by consumer, share and streams groups (GroupMetadataManager.replay).
 
-Nothing is refused: after compaction the log may tell things in an order in which they never happened.
+Records are not validated, because a compacted log can contain sequences that never occurred.
 """
 
 import logging
@@ -21,16 +21,16 @@ logger = logging.getLogger(__name__)
 
 G = TypeVar("G", bound="ConsumerGroup | ShareGroup | StreamsGroup")
 
-# Does to a group what a record says: the group, the record's key, its value (None: a tombstone).
+# Applies a record to a group. Arguments: the group, the record's key, its value (None for a tombstone).
 Step = Callable[[Any, Any, Any], None]
 
 NO_EPOCH = -1
 
 
 class GroupReplay(Generic[G]):
-    """`prefix`: what the names of all records of these groups begin with; `steps` by the rest of the names.
+    """Replays the records of one group type. Their class names start with `prefix`, and the rest selects the step.
 
-    `replaces_simple_groups`: a classic group in the way is the simple one that an offset commit read before has made.
+    With `replaces_simple_groups`, a record may replace a simple group that an earlier offset commit created.
     """
 
     def __init__(
@@ -85,7 +85,7 @@ def member_metadata(new_member: Callable[[str], Any], with_metadata: Callable[[A
 def current_assignment(
     new_member: Callable[[str], Any], with_current_assignment: Callable[[Any, Any], Any], **nothing: object
 ) -> Step:
-    """`nothing`: what a member without an assignment has."""
+    """Returns the replay step for current assignment records. A tombstone sets the member fields in `nothing`."""
 
     def step(group: Any, key: Any, value: Any) -> None:
         member = group.members.get(key.member_id)

@@ -1,5 +1,5 @@
-"""Share groups (KIP-932): who is a member, and which partitions the share coordinator must know for them.
+"""Share groups (KIP-932): membership, assignment, and initialization of partitions in the share coordinator.
 
-heartbeat.py decides; service.py stands between the shards and the persister, which keeps their offsets. What members
-do with records is in pykbroker/share. Kafka: ShareGroup.
+heartbeat.py handles membership. service.py connects the shards to the persister, which stores the offsets.
+Fetching and acknowledging records is in pykbroker/share. Kafka: ShareGroup.
 """

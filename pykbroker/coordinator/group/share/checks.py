@@ -1,4 +1,4 @@
-"""What Kafka refuses of members of share groups, and how it says so.
+"""Validates the requests of share group members, with Kafka's error codes and messages.
 
 Kafka: throwIf…ShareGroup… of GroupCoordinatorService and GroupMetadataManager, KafkaApis.isMemberIdValid.
 """
@@ -23,9 +23,9 @@ def is_member_id_valid(member_id: str) -> bool:
 
 
 def check_share_heartbeat(request: "ShareGroupHeartbeatRequest") -> None:
-    """Raises KafkaError INVALID_REQUEST."""
+    """Validates the request's fields. Raises KafkaError INVALID_REQUEST."""
     if not is_member_id_valid(request.member_id):
-        raise KafkaError(ErrorCode.INVALID_REQUEST)  # a message is not passed on here
+        raise KafkaError(ErrorCode.INVALID_REQUEST)  # Kafka sends no message with this error
     for value, name in ((request.member_id, "MemberId"), (request.group_id, "GroupId"), (request.rack_id, "RackId")):
         not_empty(value, name)
     if request.member_epoch == 0:
@@ -36,7 +36,7 @@ def check_share_heartbeat(request: "ShareGroupHeartbeatRequest") -> None:
 
 
 def check_share_room(group: "ShareGroup", member_id: str, max_size: int) -> None:
-    """Raises KafkaError GROUP_MAX_SIZE_REACHED for one member too many."""
+    """Raises KafkaError GROUP_MAX_SIZE_REACHED if the group is full and the member is new."""
     if len(group.members) >= max_size and member_id not in group.members:
         raise KafkaError(
             ErrorCode.GROUP_MAX_SIZE_REACHED,
@@ -45,7 +45,7 @@ def check_share_room(group: "ShareGroup", member_id: str, max_size: int) -> None
 
 
 def check_share_epoch(member: "ShareMember", epoch: int) -> None:
-    """Raises KafkaError FENCED_MEMBER_EPOCH. The epoch before may come again: our answer may have been lost."""
+    """Raises KafkaError FENCED_MEMBER_EPOCH for a wrong epoch. Allows the previous one, in case a response was lost."""
     if epoch in (0, member.epoch) or (epoch < member.epoch and epoch == member.previous_epoch):
         return
     if epoch > member.epoch:

@@ -1,4 +1,4 @@
-"""How a share group looks in ShareGroupDescribe, as far as it is committed (ShareGroup.asDescribedGroup)."""
+"""Builds the ShareGroupDescribe entry from a group's committed state (ShareGroup.asDescribedGroup)."""
 
 from typing import TYPE_CHECKING
 
@@ -37,7 +37,7 @@ def _member(member: ShareMember, topics: "TopicsImage") -> Member:
 
 
 def _assignment(partitions: Partitions, topics: "TopicsImage") -> Assignment:
-    """Topics that are gone are left out."""
+    """Converts `partitions` to the response format, omitting deleted topics."""
     rows = [
         TopicPartitions(topic_id=topic_id, topic_name=topic.name, partitions=sorted(indexes))
         for topic_id, indexes in partitions.items()

@@ -1,4 +1,4 @@
-"""What Kafka says of an error in the answers about offsets of share groups (Errors.message)."""
+"""Kafka's default error messages, for responses about share group offsets (Errors.message)."""
 
 from typing import Final
 

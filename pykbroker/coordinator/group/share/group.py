@@ -1,6 +1,6 @@
-"""A share group as its records say: members, target assignment, epochs, initialized partitions (KIP-932).
+"""The state of a share group: members, target assignment, epochs and initialized partitions (KIP-932).
 
-It changes by replay alone (`replay.py`); deciding is `heartbeat.py`'s. Kafka: ShareGroup.
+Only replay changes it (`replay.py`), from the records that `heartbeat.py` builds. Kafka: ShareGroup.
 """
 
 from collections import Counter
@@ -18,8 +18,10 @@ from pykbroker.metadata.topics import TopicsImage
 
 
 class ShareGroup(ModernGroup[ShareMember]):
-    """The indexes follow what is written. `settled`: the states, the metadata and the subscribed topics for which no
-    partition was left to initialize."""
+    """A share group. Its lookup indexes include uncommitted changes.
+
+    `settled` caches the (states, topics image, subscribed topics) for which nothing was left to initialize.
+    """
 
     __slots__ = ("_assigned", "_states", "settled", "subscribers")
     group_type: Literal["share"] = SHARE
@@ -30,13 +32,13 @@ class ShareGroup(ModernGroup[ShareMember]):
         self._states: TimelineDict[str, SharePartitionStates] = TimelineDict(timeline)
         self.subscribers: Counter[str] = Counter()  # topic → how many members subscribe to it
         self.settled: tuple[SharePartitionStates, TopicsImage, frozenset[str]] | None = None
-        self._assigned: dict[Uuid, frozenset[int]] | None = None  # of all targets; None: to be found out again
+        self._assigned: dict[Uuid, frozenset[int]] | None = None  # cache for assigned(); None if stale
 
-    # -- what it is
+    # -- queries
 
     @property
     def states(self) -> SharePartitionStates | None:
-        """None: there is no record of it."""
+        """Returns the initialization state of the group's partitions, or None if it has no such record."""
         return self._states.get("")
 
     @states.setter
@@ -58,7 +60,7 @@ class ShareGroup(ModernGroup[ShareMember]):
         return topic in self.subscribers
 
     def topics_with(self, updated: ShareMember) -> frozenset[str]:
-        """The topics of all members, with the updated one in its new form."""
+        """Returns the topics that any member subscribes to, with `updated` applied."""
         old = self.members.get(updated.member_id)
         if old is not None and old.topics == updated.topics:
             return frozenset(self.subscribers)
@@ -71,7 +73,7 @@ class ShareGroup(ModernGroup[ShareMember]):
         return frozenset(subscribers).difference([topic for topic in gone if subscribers[topic] == 1])
 
     def assigned(self) -> Mapping[Uuid, frozenset[int]]:
-        """What anyone's target has."""
+        """Returns the union of all members' target assignments."""
         if self._assigned is None:
             self._assigned = _union(target for _, target in self.targets.items())
         return self._assigned

@@ -1,4 +1,4 @@
-"""Which partitions of a share group the share coordinator must learn of, and that it did (KIP-932, KAFKA-16717).
+"""Tracks which partitions of a share group are initialized in the share coordinator (KIP-932, KAFKA-16717).
 
 Kafka: GroupMetadataManager.maybeCreateInitializeShareGroupStateRequest, initializedAssignmentPending,
 (un)initializeShareGroupState, maybeCleanupShareGroupState.
@@ -29,7 +29,7 @@ FIRST_OFFSET = 0
 
 
 class ShareInitialization:
-    """Of the groups of one shard."""
+    """Tracks partition initialization for the share groups of one shard."""
 
     def __init__(
         self, clock: "Clock", groups: "Groups", image: "Callable[[], MetadataImage]", settings: "ShareSettings"
@@ -40,7 +40,7 @@ class ShareInitialization:
         self._settings = settings
 
     def awaits_assignment(self, group: ShareGroup) -> bool:
-        """Partitions that somebody subscribes to have been initialized, and nobody has them."""
+        """Returns whether a subscribed topic has initialized partitions that are not assigned yet."""
         states = group.states
         if group.is_empty or states is None or not states.initialized:
             return False
@@ -48,16 +48,17 @@ class ShareInitialization:
         return any(
             assigned.get(topic_id) != state.partitions
             and group.is_subscribed_to(state.name)
-            and topics.by_id(topic_id) is not None  # else no assignment could ever have it
+            and topics.by_id(topic_id) is not None  # a deleted topic can never be assigned
             for topic_id, state in states.initialized.items()
         )
 
     def begin(
         self, group: ShareGroup, epoch: int, names: frozenset[str], out: Outcome[Any]
     ) -> "InitializeShareGroupStateRequest | None":
-        """Partitions of subscribed topics that nobody has spoken of; None: there are none. State epoch: the group's.
+        """Returns a request to initialize the new partitions of subscribed topics, or None if there are none.
 
-        Those that come to a topic which the group knows begin at their first record: nothing of them is left out."""
+        The state epoch is the group epoch. Partitions added to a known topic start at offset 0, to skip no records.
+        """
         states, topics = group.states or SharePartitionStates(), self._image().topics
         known = group.settled
         if known is not None and known[0] is states and known[1] is topics and known[2] == names:
@@ -65,7 +66,7 @@ class ShareInitialization:
         now_ms, retry_ms = self._clock.wall_ms(), self._settings.initialize_retry_ms
         found = states.uninitialized(names, topics, now_ms, retry_ms)
         if not found:
-            if not states.initializing:  # else that may have to begin again
+            if not states.initializing:  # a pending initialization may need a retry, so do not cache then
                 group.settled = states, topics, names
             return None
         out.records.append(self.begin_record(group, found))
@@ -80,7 +81,7 @@ class ShareInitialization:
         return self.record(group, (group.states or SharePartitionStates()).begin(topics))
 
     def complete(self, group_id: str, partitions: Partitions) -> Outcome[None]:
-        """The persister has initialized them."""
+        """Records that the persister has initialized `partitions`."""
         out: Outcome[None] = Outcome()
         group = self._groups.get(group_id)
         if partitions and isinstance(group, ShareGroup):
@@ -89,7 +90,7 @@ class ShareInitialization:
         return out
 
     def give_up(self, group_id: str, partitions: Partitions) -> Outcome[None]:
-        """The persister could not initialize them."""
+        """Records that the persister failed to initialize `partitions`."""
         out: Outcome[None] = Outcome()
         group = self._groups.get(group_id)
         states = group.states if isinstance(group, ShareGroup) else None
@@ -98,7 +99,7 @@ class ShareInitialization:
         return out
 
     def topics_deleted(self, topic_ids: Iterable[Uuid]) -> list[CoordinatorRecord]:
-        """The share coordinator hears of it by itself."""
+        """Returns records that remove deleted topics from all groups. The share coordinator cleans up separately."""
         gone = frozenset(topic_ids)
         records = []
         for group in self._groups:
@@ -115,7 +116,7 @@ class ShareInitialization:
 def initialize_request(
     group_id: str, epoch: int, offsets: Mapping[Uuid, Mapping[int, int]]
 ) -> "InitializeShareGroupStateRequest":
-    """`offsets`: where each partition starts, -1: as share.auto.offset.reset says."""
+    """Builds the request from each partition's start offset. With -1, share.auto.offset.reset decides."""
     from pykbroker.protocol.messages.initialize_share_group_state import (
         InitializeShareGroupStateRequest,
         InitializeStateData,

@@ -1,4 +1,4 @@
-"""New partitions of share groups, told to the persister beside the heartbeats that found them (KIP-932)."""
+"""Initializes new partitions of share groups in the background, so that heartbeats do not wait (KIP-932)."""
 
 from collections import deque
 from collections.abc import Awaitable, Callable
@@ -9,19 +9,19 @@ Job = Callable[[], Awaitable[None]]
 
 
 class ShareInitializationLoop:
-    """Each job in a task of its own: members need not wait, they are told of the partitions by a later heartbeat."""
+    """Runs each initialization job in its own task. Members receive the partitions in a later heartbeat."""
 
     def __init__(self) -> None:
         self._jobs: deque[Job] = deque()
         self._wakeup = trio.Event()
 
     def soon(self, job: Job) -> None:
-        """`job` must not raise."""
+        """Schedules `job`, which must not raise."""
         self._jobs.append(job)
         self._wakeup.set()
 
     async def run(self) -> None:
-        """Until cancelled."""
+        """Starts scheduled jobs until cancelled."""
         async with trio.open_nursery() as nursery:
             while True:
                 await self._wakeup.wait()

@@ -1,7 +1,4 @@
-"""A member of a share group, as an immutable value: what it said, what it may fetch, where it stands (KIP-932).
-
-Kafka: ShareGroupMember.
-"""
+"""An immutable member of a share group: its subscription, partitions and epoch (ShareGroupMember, KIP-932)."""
 
 from types import MappingProxyType
 from typing import Final, NamedTuple
@@ -12,7 +9,7 @@ NOTHING: Final[Partitions] = MappingProxyType({})
 
 
 class ShareMember(NamedTuple):
-    """`assigned` it fetches, along with others. Nobody gives anything back first, so there are no steps on the way."""
+    """A member. Its `assigned` partitions may be shared with other members, so they need no revocation."""
 
     member_id: str
     epoch: int = 0

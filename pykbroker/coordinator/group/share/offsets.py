@@ -1,7 +1,7 @@
-"""AlterShareGroupOffsets, DeleteShareGroupOffsets, and DeleteGroups of share groups: what the group remembers of them.
+"""The group coordinator's part of AlterShareGroupOffsets, DeleteShareGroupOffsets and DeleteGroups.
 
-The offsets themselves are the share coordinator's: each step here says what to ask the persister for, and a later one
-notes its answer. Kafka: GroupMetadataManager.alterShareGroupOffsets, sharePartitionsEligibleForOffsetDeletion,
+The share coordinator stores the offsets. A first step here returns what to request from the persister, and a second
+step records the result. Kafka: GroupMetadataManager.alterShareGroupOffsets, sharePartitionsEligibleForOffsetDeletion,
 completeDeleteShareGroupOffsets, shareGroupBuildPartitionDeleteRequest.
 """
 
@@ -39,21 +39,21 @@ NOTHING_TO_DELETE = "There is no offset information to delete."
 
 
 class Alteration(NamedTuple):
-    """Rows of the answer as far as they are known, and what to ask the persister for."""
+    """The response topics so far, and the request to send to the persister."""
 
     rows: list[AlterShareGroupOffsetsResponseTopic]
     request: "InitializeShareGroupStateRequest"
 
 
 class Deletion(NamedTuple):
-    """Rows of topics that can't be deleted, and the partitions that the persister must delete."""
+    """The response entries of rejected topics, and the partitions that the persister must delete."""
 
     refused: list[DeleteShareGroupOffsetsResponseTopic]
     partitions: Partitions
 
 
 class ShareOffsets:
-    """Of the groups of one shard."""
+    """Alters and deletes offsets of the share groups of one shard."""
 
     def __init__(
         self,
@@ -68,7 +68,7 @@ class ShareOffsets:
         self._initialization = initialization
 
     def basis(self, group_ids: Iterable[str]) -> object:
-        """All that the steps here, and those of `initialization`, look at: see CoordinatorRuntime.write_large."""
+        """Returns the state that offset and initialization operations read, for CoordinatorRuntime.write_large."""
         groups = [self._groups.get(group_id) for group_id in group_ids]
         shares = [
             (group.is_empty, group.epochs.group, group.states) for group in groups if isinstance(group, ShareGroup)
@@ -76,14 +76,17 @@ class ShareOffsets:
         return self._image().topics, groups, shares
 
     def topic_count(self, group_ids: Iterable[str]) -> int:
-        """How many topics are written when something changes."""
+        """Returns how many topics the groups' partition state records contain."""
         states = (group.states for group in map(self._groups.get, group_ids) if isinstance(group, ShareGroup))
         return sum(sum(map(len, known)) for known in states if known is not None)
 
     # -- AlterShareGroupOffsets
 
     def alter(self, group_id: str, topics: Iterable[AlterShareGroupOffsetsRequestTopic]) -> Outcome[Alteration]:
-        """Creates the group if need be. Raises KafkaError GROUP_ID_NOT_FOUND for another kind, NON_EMPTY_GROUP."""
+        """Starts altering offsets, and creates the group if needed.
+
+        Raises KafkaError NON_EMPTY_GROUP, or GROUP_ID_NOT_FOUND for another group type.
+        """
         group = self._groups.get(group_id)
         if group is None:
             group = ShareGroup(group_id, Timeline())
@@ -108,7 +111,7 @@ class ShareOffsets:
     # -- DeleteShareGroupOffsets
 
     def begin_delete(self, group_id: str, names: Iterable[str]) -> Outcome[Deletion]:
-        """Raises KafkaError GROUP_ID_NOT_FOUND, NON_EMPTY_GROUP."""
+        """Marks the named topics as being deleted. Raises KafkaError GROUP_ID_NOT_FOUND, NON_EMPTY_GROUP."""
         group = _empty_share_group(self._groups.require(group_id))
         states = group.states
         deletion = Deletion([], {})
@@ -135,7 +138,7 @@ class ShareOffsets:
         return out
 
     def complete_delete(self, group_id: str, topic_ids: Iterable[Uuid]) -> Outcome[bool]:
-        """The persister has deleted them. The answer is false when the group is gone by now."""
+        """Records that the persister has deleted the topics' state. The response is False if the group is gone."""
         group = self._groups.get(group_id)
         states = group.states if isinstance(group, ShareGroup) else None
         if not isinstance(group, ShareGroup) or states is None:
@@ -146,13 +149,13 @@ class ShareOffsets:
     # -- DeleteGroups
 
     def begin_delete_groups(self, group_ids: Iterable[str]) -> "Outcome[dict[str, Partitions | int]]":
-        """For share groups among them: what the persister must delete first, or an error code."""
+        """Returns, for each share group, the partitions that the persister must delete first, or an error code."""
         answers: dict[str, Partitions | int] = {}
         out = Outcome(answers)
         for group_id in group_ids:
             group = self._groups.get(group_id)
             if not isinstance(group, ShareGroup):
-                continue  # whatever it is, it is deleted without the persister
+                continue  # other group types have no state in the persister
             if not group.is_empty:
                 answers[group_id] = ErrorCode.NON_EMPTY_GROUP
             elif group.states is not None:
@@ -165,7 +168,7 @@ class ShareOffsets:
     def _delete_everything(
         self, group: ShareGroup, states: SharePartitionStates
     ) -> tuple[Partitions, CoordinatorRecord]:
-        """Also what an earlier deletion has left half done."""
+        """Returns all partitions to delete, including unfinished deletions, and the record that marks them."""
         doomed = merge(states.initialized, states.initializing)
         halfway: dict[Uuid, TopicState] = {}
         for topic_id in states.deleting:
@@ -181,7 +184,7 @@ class ShareOffsets:
     # -- DescribeShareGroupOffsets
 
     def initialized(self, group_id: str) -> Partitions:
-        """What is known of any group, or of none."""
+        """Returns the group's initialized partitions. The result is empty for an unknown or non-share group."""
         group = self._groups.get(group_id)
         states = group.states if isinstance(group, ShareGroup) else None
         return {} if states is None else {key: state.partitions for key, state in states.initialized.items()}
@@ -217,7 +220,7 @@ def _alter_row(
 
 
 def _deletable(states: SharePartitionStates, topic: "TopicImage | None") -> frozenset[int] | None:
-    """None: there is nothing. What an earlier deletion has left half done is deleted once more."""
+    """Returns the topic's partitions to delete, including an unfinished deletion, or None if there are none."""
     if topic is None:
         return None
     if topic.id in states.initialized:

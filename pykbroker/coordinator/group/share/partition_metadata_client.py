@@ -1,6 +1,4 @@
-"""Where partitions end that other brokers lead, for the lag of share groups. Sans-I/O.
-(NetworkPartitionMetadataClient)
-"""
+"""Fetches end offsets from other brokers, to compute share group lag (NetworkPartitionMetadataClient). Sans-I/O."""
 
 from collections.abc import Callable
 from random import Random
@@ -24,14 +22,14 @@ if TYPE_CHECKING:
 
 LATEST: Final = -1
 CONSUMER: Final = -1
-# A broker that is not reached is asked again so often, after 1, 2, 4, 8 and 16 s, give or take a fifth.
+# An unreachable broker is retried after 1, 2, 4, 8 and 16 s, with 20% jitter.
 RETRIES: Final = 5
 FIRST_BACKOFF: Final = 1.0
 JITTER: Final = 0.2
 
 
 class _Entry(NamedTuple):
-    """`failures`: how often its broker was not reached."""
+    """A queued ListOffsets lookup. `failures` counts the attempts that did not reach the broker."""
 
     broker_id: int
     tp: TopicPartition
@@ -41,14 +39,14 @@ class _Entry(NamedTuple):
 
 class LatestOffsets(BrokerQueue[_Entry]):
     def __init__(self, now: Callable[[], float], random: Random | None = None) -> None:
-        """`now`: seconds."""
+        """`now` returns the current time in seconds."""
         super().__init__()
         self._now = now
         self._random = random or Random()
         self._retries: list[tuple[float, _Entry]] = []
 
     def ask(self, broker_id: int, tp: TopicPartition) -> Pending[int]:
-        """The high watermark; fails with a KafkaError."""
+        """Queues a lookup of the partition's high watermark. The result can fail with a KafkaError."""
         entry = _Entry(broker_id, tp, Pending())
         self.put(broker_id, entry)
         return entry.pending

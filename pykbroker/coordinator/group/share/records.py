@@ -93,7 +93,7 @@ def group_epoch_record(group_id: str, epoch: int, metadata_hash: int) -> Coordin
 
 
 def states_record(group_id: str, states: SharePartitionStates, deleting: Mapping[Uuid, str]) -> CoordinatorRecord:
-    """`deleting`: the names of `states.deleting`."""
+    """Builds the ShareGroupStatePartitionMetadata record. `deleting` has the names of the topics being deleted."""
     value = state_record.ShareGroupStatePartitionMetadataValue(
         initializing_topics=_infos(states.initializing),
         initialized_topics=_infos(states.initialized),
@@ -124,7 +124,7 @@ def _states(rows: Iterable[state_record.TopicPartitionsInfo], now_ms: int) -> di
 
 
 def member_tombstones(group_id: str, member_id: str) -> Records:
-    """The order matters: the member is removed by the last one."""
+    """Returns the tombstones of a member. The metadata tombstone must be last, because it removes the member."""
     return [
         _tombstone(current_record.ShareGroupCurrentMemberAssignmentKey(group_id=group_id, member_id=member_id)),
         _tombstone(target_record.ShareGroupTargetAssignmentMemberKey(group_id=group_id, member_id=member_id)),
@@ -133,7 +133,7 @@ def member_tombstones(group_id: str, member_id: str) -> Records:
 
 
 def group_tombstones(group: ShareGroup) -> Records:
-    """Everything of a group without members."""
+    """Returns all tombstones of an empty group."""
     group_id = group.group_id
     return [
         _tombstone(ShareGroupTargetAssignmentMetadataKey(group_id=group_id)),

@@ -1,4 +1,4 @@
-"""Records of share groups → groups (GroupMetadataManager.replay, its share part)."""
+"""Rebuilds share groups from their records (GroupMetadataManager.replay, share part)."""
 
 from typing import TYPE_CHECKING, Any
 
@@ -22,7 +22,7 @@ def _target_assignment(group: ShareGroup, key: Any, value: Any) -> None:
 
 
 def share_replay(clock: "Clock") -> GroupReplay[ShareGroup]:
-    """`clock`: from the replay on an initialization of partitions may take its time."""
+    """Returns the replay of share groups. The retry interval of a pending initialization starts at replay time."""
 
     def states(group: ShareGroup, key: Any, value: Any) -> None:
         group.states = None if value is None else states_of(value, clock.wall_ms())

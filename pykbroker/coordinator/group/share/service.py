@@ -1,4 +1,4 @@
-"""The async side of share groups: the group coordinator's shards, and the persister that keeps their offsets (KIP-932).
+"""Handles share group requests by combining the group coordinator's shards with the persister (KIP-932).
 
 Kafka: the share parts of GroupCoordinatorService.
 """
@@ -56,15 +56,17 @@ UNKNOWN_OFFSET = -1
 
 
 class _Topic(Protocol):
-    """Of any request or answer."""
+    """A topic entry of any request or response."""
 
     @property
     def partitions(self) -> Sequence[Any]: ...
 
 
 class ShareGroupService:
-    """`end_offset`: where a partition ends for consumers, now or later; raises KafkaError. `soon`: runs a job beside
-    the request."""
+    """The API for share groups. `soon` runs a job in the background.
+
+    `end_offset` returns a partition's high watermark or a Pending for it, and raises KafkaError.
+    """
 
     def __init__(
         self,
@@ -81,14 +83,16 @@ class ShareGroupService:
         self._soon = soon
 
     async def _write(self, group_id: str, operation: "Callable[[GroupShard], Outcome[T]]") -> T:
-        """Raises KafkaError, as clients should hear it."""
+        """Runs an operation on the group's shard. Raises KafkaError, mapped for clients."""
         return await _answered(self._groups.runtime.write(self._groups.partition_for(group_id), operation))
 
     async def _change(
         self, group_ids: Sequence[str], operation: "Callable[[GroupShard], Outcome[T]]", rows: int
     ) -> T | None:
-        """What these groups, all of one partition, remember of topics: all of it is written with each change, where it
-        is much by a thread. `rows`: that the change is about. Raises KafkaError, as the log has it."""
+        """Runs an operation that rewrites the groups' partition state, in a thread if that state is large.
+
+        The groups must share a shard. `rows` is the size of the change. Raises KafkaError, not mapped for clients.
+        """
         runtime, partition = self._groups.runtime, self._groups.partition_for(group_ids[0])
         if rows + runtime.shard(partition).shares.offsets.topic_count(group_ids) <= SLICE:
             return await runtime.write(partition, operation)
@@ -99,7 +103,7 @@ class ShareGroupService:
     async def heartbeat(
         self, ctx: "RequestContext", request: "ShareGroupHeartbeatRequest"
     ) -> "ShareGroupHeartbeatResponse":
-        """Raises KafkaError."""
+        """Handles ShareGroupHeartbeat. Raises KafkaError."""
         check_share_heartbeat(request)
         names = request.subscribed_topic_names or ()
         topics = await self._groups.learn(request.group_id, lambda shard: shard.shares.hasher, names)
@@ -109,7 +113,7 @@ class ShareGroupService:
         return answer.response
 
     async def describe(self, group_ids: Iterable[str]) -> "list[DescribedGroup]":
-        """In the order asked for."""
+        """Describes share groups, in request order."""
         from pykbroker.protocol.messages.share_group_describe import DescribedGroup
 
         rows: list[DescribedGroup] = []
@@ -133,11 +137,11 @@ class ShareGroupService:
         try:
             await self.initialize(request)
         except KafkaError as error:
-            # It is tried again after group.share.initialize.retry.interval.ms.
+            # A heartbeat retries the initialization after group.share.initialize.retry.interval.ms.
             logger.warning("Partitions of share group %s can't be initialized now: %s", request.group_id, error)
 
     async def initialize(self, request: "InitializeShareGroupStateRequest") -> None:
-        """Raises KafkaError when the answer of the persister can't be noted."""
+        """Initializes partitions in the persister. Raises KafkaError if the result cannot be recorded."""
         group_id = request.group_id
         failed = await self._ask_to_initialize(request)
         if not failed:
@@ -151,7 +155,7 @@ class ShareGroupService:
         )
 
     async def _complete(self, request: "InitializeShareGroupStateRequest") -> None:
-        """The persister has initialized them."""
+        """Records that the persister has initialized the request's partitions."""
         group_id = request.group_id
         await self._change(
             [group_id],
@@ -162,7 +166,7 @@ class ShareGroupService:
     async def _ask_to_initialize(
         self, request: "InitializeShareGroupStateRequest"
     ) -> dict[tuple[Any, int], tuple[int, str | None]]:
-        """(topic id, partition) → error of those that failed."""
+        """Sends the request to the persister. Returns (topic id, partition) → (code, message) for failures."""
         response = await self._persister.initialize_state(request)
         return {
             (result.topic_id, row.partition): (row.error_code, row.error_message)
@@ -176,7 +180,7 @@ class ShareGroupService:
     async def alter_offsets(
         self, request: "AlterShareGroupOffsetsRequest"
     ) -> "list[AlterShareGroupOffsetsResponseTopic]":
-        """Raises KafkaError for the whole request."""
+        """Handles AlterShareGroupOffsets. Raises KafkaError for top-level errors."""
         group_id = request.group_id
         if not group_id:
             raise KafkaError(ErrorCode.INVALID_GROUP_ID)
@@ -199,7 +203,7 @@ class ShareGroupService:
     async def delete_offsets(
         self, request: "DeleteShareGroupOffsetsRequest"
     ) -> "list[DeleteShareGroupOffsetsResponseTopic]":
-        """Raises KafkaError for the whole request."""
+        """Handles DeleteShareGroupOffsets. Raises KafkaError for top-level errors."""
         group_id = request.group_id
         if not group_id.strip():
             raise KafkaError(ErrorCode.INVALID_GROUP_ID)
@@ -234,7 +238,7 @@ class ShareGroupService:
         )
 
     async def _delete_state(self, group_id: str, partitions: "Partitions") -> dict[Any, int]:
-        """Topic id → error of those that are not deleted as a whole."""
+        """Deletes the partitions' state in the persister. Returns an error code for each topic with a failure."""
         from pykbroker.protocol.messages.delete_share_group_state import (
             DeleteShareGroupStateRequest,
             DeleteStateData,
@@ -256,7 +260,7 @@ class ShareGroupService:
     async def describe_offsets(
         self, group_id: str, topics: "Iterable[DescribeShareGroupOffsetsRequestTopic] | None"
     ) -> "list[DescribeShareGroupOffsetsResponseTopic]":
-        """`topics` None: all that the group has initialized. Raises KafkaError for the whole group."""
+        """Describes the offsets of `topics`, or of all initialized topics if None. Raises KafkaError for the group."""
         wanted: dict[Any, list[int]] = {}
         unknown: list[DescribeShareGroupOffsetsResponseTopic] = []
         if topics is None:
@@ -306,7 +310,7 @@ class ShareGroupService:
     async def _end_offsets(
         self, names: Mapping[Any, str], results: "Iterable[ReadStateSummaryResult]"
     ) -> "dict[tuple[Any, int], int | Pending[int] | KafkaError]":
-        """Of those whose lag can be told; all are asked for at once."""
+        """Starts concurrent end offset lookups for the partitions whose lag can be computed."""
         found: dict[tuple[Any, int], int | Pending[int] | KafkaError] = {}
         count = 0
         for result in results:
@@ -324,10 +328,10 @@ class ShareGroupService:
                 found[result.topic_id, row.partition] = end
         return found
 
-    # -- groups as a whole
+    # -- deleting groups
 
     async def delete_groups(self, ctx: "RequestContext", group_ids: Iterable[str]) -> "list[DeletableGroupResult]":
-        """Groups of any kind; `group_ids` are distinct. The state of share groups goes first."""
+        """Deletes groups of any type, after deleting any share state. `group_ids` must be distinct."""
         from pykbroker.protocol.messages.delete_groups import DeletableGroupResult
 
         by_partition: dict[int, list[str]] = {}
@@ -345,7 +349,7 @@ class ShareGroupService:
         return rows
 
     async def _delete_states_of(self, group_ids: list[str]) -> dict[str, int]:
-        """Errors by group, of groups that must not be deleted then. All of one partition."""
+        """Deletes the share state of groups in one shard. Returns an error code for each group that must be kept."""
         try:
             answers = await _answered(
                 self._change(
@@ -367,7 +371,7 @@ class ShareGroupService:
 
 
 async def _answered(writing: Awaitable[T | None]) -> T:
-    """Raises KafkaError, as clients should hear it."""
+    """Awaits a write and returns its response. Raises KafkaError, mapped for clients."""
     try:
         response = await writing
     except KafkaError as error:
@@ -384,7 +388,7 @@ def _in_slices(lists: Iterable[list[str]]) -> Iterator[list[str]]:
 
 
 def _count(topics: "Iterable[_Topic]") -> int:
-    """Enough to know whether a thread is worth it."""
+    """Counts topics and partitions, stopping once there are enough to justify a thread."""
     return up_to_many(len(topic.partitions) + 1 for topic in topics)
 
 
@@ -404,7 +408,7 @@ def _partitions(request: "InitializeShareGroupStateRequest") -> "Partitions":
 async def _described(
     row: "PartitionResult", end: "int | Pending[int] | KafkaError | None"
 ) -> "DescribeShareGroupOffsetsResponsePartition":
-    """An error of the persister means that nothing is known, as OffsetFetch has it."""
+    """Builds a partition's response entry. A persister error becomes an unknown offset, as in OffsetFetch."""
     from pykbroker.protocol.messages.describe_share_group_offsets import DescribeShareGroupOffsetsResponsePartition
 
     answer = DescribeShareGroupOffsetsResponsePartition(partition_index=row.partition, start_offset=UNKNOWN_OFFSET)

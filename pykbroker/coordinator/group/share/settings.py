@@ -36,7 +36,7 @@ class ShareSettings(GroupSettings):
 
     @property
     def initialize_retry_ms(self) -> int:
-        """After so long an initialization of partitions that was not heard of again is tried once more."""
+        """Returns the time after which an unfinished partition initialization is retried."""
         return self._config.group_share_initialize_retry_interval_ms
 
     def session_timeout_ms(self, group_id: str) -> int:
@@ -46,5 +46,5 @@ class ShareSettings(GroupSettings):
         return self._of(group_id, "share.heartbeat.interval.ms", self._config.group_share_heartbeat_interval_ms)
 
     def assignment_interval_ms(self, group_id: str) -> int:
-        """How long a target assignment stays at least (KIP-1263)."""
+        """Returns the minimum time between two target assignments (KIP-1263)."""
         return self._of(group_id, "share.assignment.interval.ms", self._current().group_share_assignment_interval_ms)

@@ -1,7 +1,7 @@
-"""How far the share coordinator knows the partitions of a share group: unknown → initializing → initialized → deleting.
+"""The states of a share group's partitions in the share coordinator: unknown → initializing → initialized → deleting.
 
-Values and what becomes of them; `ShareGroupStatePartitionMetadata` is their record. Kafka: the parts of
-GroupMetadataManager around ShareGroupStatePartitionMetadataInfo and InitMapValue.
+The values are immutable and are stored as `ShareGroupStatePartitionMetadata`.
+Kafka: ShareGroupStatePartitionMetadataInfo and InitMapValue in GroupMetadataManager.
 """
 
 from collections.abc import Mapping, Set
@@ -19,7 +19,7 @@ UNKNOWN_NAME: Final = "<UNKNOWN>"
 
 
 class TopicState(NamedTuple):
-    """Some partitions of a topic. `since`: wall milliseconds of when it was written, or loaded."""
+    """Some partitions of a topic. `since` is when their record was written or loaded, in wall-clock milliseconds."""
 
     name: str
     partitions: frozenset[int]
@@ -32,28 +32,28 @@ _NONE: Final[TopicStates] = MappingProxyType({})
 
 
 class SharePartitionStates(NamedTuple):
-    """By topic id. Only `initialized` partitions are assigned; topics in `deleting` are deleted as a whole."""
+    """A group's partitions by state and topic id. Only `initialized` ones are assigned. Deletion is per topic."""
 
     initializing: TopicStates = _NONE
     initialized: TopicStates = _NONE
     deleting: frozenset[Uuid] = frozenset()
 
     def begin(self, topics: TopicStates) -> "SharePartitionStates":
-        """Their initialization is under way, whatever was to be deleted."""
+        """Returns the states with `topics` marked as initializing, which cancels their pending deletion."""
         initializing = merge(self.initializing, topics)
         return SharePartitionStates(initializing, self.initialized, self.deleting - initializing.keys())
 
     def complete(self, topics: TopicStates) -> "SharePartitionStates":
-        """They are initialized."""
+        """Returns the states with `topics` moved from initializing to initialized."""
         done = {topic_id: state.partitions for topic_id, state in topics.items()}
         return SharePartitionStates(without(self.initializing, done), merge(self.initialized, topics), self.deleting)
 
     def give_up(self, topics: Partitions) -> "SharePartitionStates":
-        """They could not be initialized; somebody's next heartbeat tries again."""
+        """Returns the states with `topics` no longer initializing, so that the next heartbeat retries them."""
         return self._replace(initializing=without(self.initializing, topics))
 
     def forget(self, topic_ids: Set[Uuid]) -> "SharePartitionStates":
-        """The topics are gone, and their state with them."""
+        """Returns the states without the deleted topics."""
         return SharePartitionStates(
             {key: state for key, state in self.initializing.items() if key not in topic_ids},
             {key: state for key, state in self.initialized.items() if key not in topic_ids},
@@ -63,7 +63,7 @@ class SharePartitionStates(NamedTuple):
     def uninitialized(
         self, names: frozenset[str], topics: "TopicsImage", now_ms: int, retry_ms: int
     ) -> dict[Uuid, TopicState]:
-        """What of these topics must be initialized; again, when that began long ago."""
+        """Returns the partitions to initialize, including those whose last attempt is older than `retry_ms`."""
         recent = {key: state for key, state in self.initializing.items() if age_ms(state.since, now_ms) < retry_ms}
         found: dict[Uuid, TopicState] = {}
         for name in topics.existing(names):
@@ -78,7 +78,7 @@ class SharePartitionStates(NamedTuple):
 
 
 def merge(old: TopicStates, new: TopicStates) -> dict[Uuid, TopicState]:
-    """All partitions of both; names and times are the new ones."""
+    """Returns the union of the partitions, with the names and timestamps of `new`."""
     merged = dict(old)
     for topic_id, state in new.items():
         known = old[topic_id].partitions if topic_id in old else frozenset()
@@ -87,7 +87,7 @@ def merge(old: TopicStates, new: TopicStates) -> dict[Uuid, TopicState]:
 
 
 def without(states: TopicStates, gone: Partitions) -> dict[Uuid, TopicState]:
-    """Topics of which nothing is left are left out; one that had nothing stays, as in Kafka."""
+    """Removes the `gone` partitions and any topic that this empties. Other empty topics stay, as in Kafka."""
     left: dict[Uuid, TopicState] = {}
     for topic_id, state in states.items():
         if topic_id not in gone:

@@ -1,4 +1,4 @@
-"""The target assignment of a share group: asked of the assignor, stored where it differs.
+"""Runs the assignor for a share group and finds the members whose target changed.
 
 Kafka: TargetAssignmentBuilder.ShareTargetAssignmentBuilder.
 """
@@ -21,8 +21,7 @@ if TYPE_CHECKING:
 
 
 class ShareTold(NamedTuple):
-    """What the assignor hears of a group, as it is now: members and what they are assigned by id, and which partitions
-    may be assigned."""
+    """The assignor's input: members and their current targets by member id, and the assignable partitions."""
 
     members: Mapping[str, ShareMember]
     targets: Mapping[str, Partitions]
@@ -30,7 +29,7 @@ class ShareTold(NamedTuple):
 
 
 def told_of(group: ShareGroup, updated: ShareMember | None = None) -> ShareTold:
-    """With the updated member in its new form."""
+    """Returns the assignor's input for the group, with the `updated` member applied."""
     members = dict(group.members.items())
     if updated is not None:
         members[updated.member_id] = updated
@@ -40,7 +39,7 @@ def told_of(group: ShareGroup, updated: ShareMember | None = None) -> ShareTold:
 
 
 def is_large(told: ShareTold) -> bool:
-    """Whether assigning takes longer than a few milliseconds."""
+    """Returns whether the assignment would take more than a few milliseconds."""
     count = sum(map(len, told.initialized.values()))
     for member in told.members.values():
         count += len(member.topics)
@@ -50,14 +49,14 @@ def is_large(told: ShareTold) -> bool:
 
 
 def new_targets(told: ShareTold, topics: "TopicsImage") -> dict[str, Partitions]:
-    """The target assignment of every member. Reads nothing that changes, so that a thread may run it."""
+    """Returns each member's new target assignment. Reads only immutable data, so it can run in a thread."""
     alike = len({member.topics for member in told.members.values()}) == 1
     assignment = assign_simple(_spec(told, topics), told.initialized, alike=alike)
     return {member_id: _frozen(rows) for member_id, rows in assignment.items()}
 
 
 def changed(told: ShareTold, targets: Mapping[str, Partitions]) -> dict[str, Partitions]:
-    """Those that are not stored yet."""
+    """Returns the `targets` that differ from the stored ones."""
     return {member_id: target for member_id, target in targets.items() if told.targets.get(member_id) != target}
 
 

@@ -1,4 +1,4 @@
-"""When a share group gets a new target assignment: at once in a heartbeat, or a little later if it is large."""
+"""Updates a share group's target assignment: during a heartbeat, or in the background for a large group."""
 
 from collections.abc import Callable, Mapping
 from functools import partial
@@ -25,7 +25,7 @@ SHARE_ASSIGNMENT: Final = "share assignment"
 
 
 class ShareTargets:
-    """Of the share groups of one shard."""
+    """Computes the target assignments of one shard's share groups."""
 
     __slots__ = ("_clock", "_groups", "_image", "_settings", "delayed")
 
@@ -44,7 +44,7 @@ class ShareTargets:
         self.delayed = DelayedAssignments(SHARE_ASSIGNMENT, clock, timers, groups)
 
     def update(self, group: ShareGroup, member: ShareMember, epoch: int, out: Outcome[Any]) -> tuple[int, Partitions]:
-        """The target assignment that the member should have now, and its epoch. `epoch`: of the group."""
+        """Returns (assignment epoch, the member's target), after reassigning if due. `epoch` is the group epoch."""
         epochs = group.epochs
         interval = self._settings.assignment_interval_ms(group.group_id)
         too_soon = epochs.assigned_at and age_ms(epochs.assigned_at, self._clock.wall_ms()) < interval
@@ -60,7 +60,7 @@ class ShareTargets:
         return epoch, targets[member.member_id]
 
     def on_deadline(self, group_id: str, out: Outcome[Any]) -> None:
-        """What made a large assignment necessary is written, or could not be."""
+        """Starts the background assignment, unless the epoch bump that requested it was not written."""
         group = self._groups.get(group_id)
         if not isinstance(group, ShareGroup) or group.epochs.group <= group.epochs.assignment:
             self.delayed.end(group_id, out)
@@ -71,7 +71,7 @@ class ShareTargets:
     def _present_records(
         self, group: ShareGroup, found: Mapping[str, Partitions], epoch: int
     ) -> list[CoordinatorRecord]:
-        """Without those of members who have gone meanwhile."""
+        """Builds the records of a background assignment, skipping members that have left meanwhile."""
         return self._records(group, {key: target for key, target in found.items() if key in group.members}, epoch)
 
     def _records(self, group: ShareGroup, found: Mapping[str, Partitions], epoch: int) -> list[CoordinatorRecord]:

@@ -1,4 +1,4 @@
-"""Streams groups (KIP-1071): members tell a topology, the broker assigns its tasks and has its topics created.
+"""Streams groups (KIP-1071): members send a topology, and the broker assigns its tasks and creates its topics.
 
-heartbeat.py decides. Kafka: org.apache.kafka.coordinator.group.streams.
+heartbeat.py handles the requests. Kafka: org.apache.kafka.coordinator.group.streams.
 """

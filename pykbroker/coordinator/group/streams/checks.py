@@ -1,4 +1,4 @@
-"""What Kafka refuses of members of streams groups, and how it says so.
+"""Validates the requests of streams group members, with Kafka's error codes and messages.
 
 Kafka: throwIf… of GroupCoordinatorService and GroupMetadataManager, validateOffset… of StreamsGroup.
 """
@@ -22,7 +22,7 @@ FIRST_COMMIT_VERSION_WITH_EPOCHS: Final = 9
 
 
 def check_heartbeat(request: "StreamsGroupHeartbeatRequest") -> None:
-    """Raises KafkaError INVALID_REQUEST, STREAMS_INVALID_TOPOLOGY."""
+    """Validates the request's fields. Raises KafkaError INVALID_REQUEST, STREAMS_INVALID_TOPOLOGY."""
     _check_features(request)
     not_empty(request.member_id, "MemberId")
     not_empty(request.group_id, "GroupId")
@@ -42,7 +42,7 @@ def check_heartbeat(request: "StreamsGroupHeartbeatRequest") -> None:
 
 
 def _check_features(request: "StreamsGroupHeartbeatRequest") -> None:
-    """What KIP-1071 has, and Kafka 4.4 not yet."""
+    """Rejects features of KIP-1071 that Kafka 4.4 does not support yet."""
     if request.topology is not None and any(row.source_topic_regex for row in request.topology.subtopologies):
         invalid("Regular expressions for source topics are not supported yet.")
 
@@ -74,7 +74,7 @@ def _check_changelogs(topology: "Topology") -> None:
 
 
 def check_room(group: StreamsGroup, request: "StreamsGroupHeartbeatRequest", max_size: int) -> None:
-    """Raises KafkaError GROUP_MAX_SIZE_REACHED. Who is a member already, or a static one that returns, is let in."""
+    """Raises KafkaError GROUP_MAX_SIZE_REACHED if the group is full. Existing and returning static members pass."""
     is_known = request.member_id in group.members or request.instance_id in group.static_members
     if len(group.members) >= max_size and not is_known:
         raise KafkaError(
@@ -84,7 +84,7 @@ def check_room(group: StreamsGroup, request: "StreamsGroupHeartbeatRequest", max
 
 
 def check_epoch(member: StreamsMember, request: "StreamsGroupHeartbeatRequest") -> None:
-    """Raises KafkaError FENCED_MEMBER_EPOCH. The epoch before may come again: our answer may have been lost."""
+    """Raises KafkaError FENCED_MEMBER_EPOCH for a wrong epoch. Allows the previous one, in case a response was lost."""
     epoch = request.member_epoch
     if epoch in (0, member.epoch):
         return
@@ -114,7 +114,7 @@ def _contained(rows: "Iterable[TaskRow] | None", tasks: "TaskSet") -> bool:
 
 
 def check_tasks(topology: ConfiguredTopology, request: "StreamsGroupHeartbeatRequest") -> None:
-    """What a member has must be tasks of the topology. Raises KafkaError INVALID_REQUEST."""
+    """Raises KafkaError INVALID_REQUEST if the member reports a task that is not in the topology."""
     subtopologies = topology.subtopologies or {}
     for rows in (request.active_tasks, request.standby_tasks, request.warmup_tasks):
         for row in rows or ():
@@ -133,7 +133,7 @@ def check_tasks(topology: ConfiguredTopology, request: "StreamsGroupHeartbeatReq
 
 
 def check_fetch(group: StreamsGroup, member_id: str | None, epoch: int, *, committed: bool) -> None:
-    """OffsetFetch by a member, or by an administrator who says nothing. Raises KafkaError."""
+    """Validates an OffsetFetch. Admin requests, which have no member id or epoch, always pass. Raises KafkaError."""
     if member_id is None and epoch < 0:
         return
     member = group.members.committed_get(member_id or "") if committed else group.members.get(member_id or "")
@@ -153,9 +153,9 @@ def check_commit(
     transactional: bool,
     version: int,
 ) -> None:
-    """An older epoch will do for tasks that the member has had since then. `partitions`: (topic, partition).
+    """Validates an offset commit. An older epoch is valid for tasks held since that epoch (KIP-1251).
 
-    Raises KafkaError UNKNOWN_MEMBER_ID, UNSUPPORTED_VERSION, STALE_MEMBER_EPOCH (KIP-1251).
+    Raises KafkaError UNKNOWN_MEMBER_ID, UNSUPPORTED_VERSION, STALE_MEMBER_EPOCH.
     """
     if epoch < 0 and group.is_empty:
         return

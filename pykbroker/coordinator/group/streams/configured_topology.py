@@ -1,4 +1,4 @@
-"""A topology whose topics are looked at: how many tasks there are, what is missing (ConfiguredTopology)."""
+"""A topology resolved against the existing topics: its task counts and missing topics (ConfiguredTopology)."""
 
 from collections.abc import Mapping
 from enum import IntEnum
@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 
 class Status(IntEnum):
-    """What a member is told beside its tasks (StreamsGroupHeartbeatResponse.Status)."""
+    """The status codes in a heartbeat response (StreamsGroupHeartbeatResponse.Status)."""
 
     STALE_TOPOLOGY = 0
     MISSING_SOURCE_TOPICS = 1
@@ -14,11 +14,11 @@ class Status(IntEnum):
     MISSING_INTERNAL_TOPICS = 3
     SHUTDOWN_APPLICATION = 4
     ASSIGNMENT_DELAYED = 5
-    MISSING_CLIENT_TAGS = 6  # from version 1 of the API on
+    MISSING_CLIENT_TAGS = 6  # since API version 1
 
 
 class ConfiguredInternalTopic(NamedTuple):
-    """`replication_factor` 0: the broker's default."""
+    """An internal topic with its partition count resolved. A `replication_factor` of 0 means the broker's default."""
 
     name: str
     partitions: int
@@ -39,7 +39,10 @@ class ConfiguredSubtopology(NamedTuple):
 
 
 class ConfiguredTopology(NamedTuple):
-    """`subtopologies` by id, sorted; None when the topics do not allow it. `problem`: why no task can run yet."""
+    """A resolved topology. `problem` explains why no task can run yet.
+
+    `subtopologies` is sorted by id, or None if source topics are missing or topics are incorrectly partitioned.
+    """
 
     epoch: int
     subtopologies: Mapping[str, ConfiguredSubtopology] | None

@@ -1,4 +1,4 @@
-"""Topics that are joined must have equally many partitions (CopartitionedTopicsEnforcer)."""
+"""Ensures that joined topics have the same partition count (CopartitionedTopicsEnforcer)."""
 
 from collections.abc import Iterable, Mapping
 from typing import Protocol
@@ -10,7 +10,7 @@ from pykbroker.protocol.error_codes import ErrorCode
 
 
 class Unconfigurable(Exception):
-    """The topics that exist do not fit the topology; members are told so (TopicConfigurationException)."""
+    """The existing topics do not fit the topology. Reported to members as a status (TopicConfigurationException)."""
 
     def __init__(self, status: Status, message: str) -> None:
         super().__init__(message)
@@ -19,16 +19,16 @@ class Unconfigurable(Exception):
 
 
 class PartitionCounts(Protocol):
-    """Of topics that exist, else `decided` for those to be created."""
+    """Partition counts of existing topics, and in `decided` those of topics to be created."""
 
     decided: dict[str, int]
 
     def require(self, name: str) -> int:
-        """Raises KafkaError when nothing is known of it."""
+        """Returns the topic's partition count. Raises KafkaError if it is unknown."""
 
 
 def enforce_copartitioning(rows: Iterable[Subtopology], counts: PartitionCounts) -> None:
-    """Repartition topics without a number of their own take that of the topics they are joined with.
+    """Gives repartition topics without a fixed partition count that of the topics they are joined with.
 
     Raises Unconfigurable.
     """
@@ -50,7 +50,7 @@ def _names(row: Subtopology, group: CopartitionGroup) -> frozenset[str]:
             )
         )
     except IndexError:
-        raise KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR) from None  # as an IndexOutOfBoundsException becomes
+        raise KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR) from None  # Kafka's error for its IndexOutOfBoundsException
 
 
 def _index(index: int) -> int:

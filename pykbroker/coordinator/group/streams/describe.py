@@ -1,4 +1,4 @@
-"""How a streams group looks in StreamsGroupDescribe, as far as it is committed (StreamsGroup.asDescribedGroup)."""
+"""Builds the StreamsGroupDescribe entry from a group's committed state (StreamsGroup.asDescribedGroup)."""
 
 from collections.abc import Iterable, Mapping
 
@@ -32,9 +32,9 @@ from pykbroker.protocol.messages.streams_group_describe import (
 
 
 def described_streams(group: StreamsGroup, assignor: str) -> DescribedGroup:
-    """`assignor`: the name of the group's task assignor.
+    """Describes the group. `assignor` is the name of its task assignor.
 
-    Raises KafkaError UNKNOWN_SERVER_ERROR for a group whose topology record is lost, as Kafka.
+    Raises KafkaError UNKNOWN_SERVER_ERROR if the topology record is missing, as Kafka does.
     """
     epochs, members = group.committed_epochs, group.committed_members()
     return DescribedGroup(
@@ -49,7 +49,7 @@ def described_streams(group: StreamsGroup, assignor: str) -> DescribedGroup:
 
 
 def _topology(group: StreamsGroup) -> Topology:
-    """With the numbers of partitions that came of the topics that there are, once all of them are there."""
+    """Describes the topology, with resolved partition counts once all its topics exist."""
     configured = group.configured_topology()
     if configured is not None and configured.is_ready:
         return _configured(configured)
@@ -90,7 +90,7 @@ def _told_row(row: ToldSubtopology) -> Subtopology:
 
 
 def _topics(topics: Iterable[InternalTopic | ConfiguredInternalTopic], *, hashed: bool) -> list[TopicInfo]:
-    """By name. `hashed`: configs in the order of Kafka's HashMap, else as the member told them."""
+    """Describes topics, sorted by name. With `hashed`, configs are in Java's HashMap order, else in request order."""
     return [
         TopicInfo(
             name=topic.name,

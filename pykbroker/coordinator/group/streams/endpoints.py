@@ -19,9 +19,9 @@ if TYPE_CHECKING:
 def endpoint_partitions(
     group: StreamsGroup, updated: StreamsMember, topology: ConfiguredTopology, topics: "TopicsImage"
 ) -> list[EndpointToPartitions]:
-    """One row for each member with an endpoint, also if several have the same; the updated one last.
+    """Returns the partitions served by each member with an endpoint, `updated` last. Endpoints may repeat.
 
-    Raises KafkaError while nothing is known of the topics.
+    Raises KafkaError if the topology is not configured yet.
     """
     members = group.with_member(updated)
     del members[updated.member_id]
@@ -33,7 +33,7 @@ def endpoint_partitions(
 def _row(member: StreamsMember, topology: ConfiguredTopology, topics: "TopicsImage") -> EndpointToPartitions:
     endpoint = member.user_endpoint
     if topology.subtopologies is None or endpoint is None:
-        raise KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR)  # as a NoSuchElementException becomes
+        raise KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR)  # Kafka's error for its NoSuchElementException
     held = member.held
     replicas = {
         key: held.standby.get(key, frozenset()) | held.warmup.get(key, frozenset())

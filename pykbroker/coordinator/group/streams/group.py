@@ -1,6 +1,6 @@
-"""A streams group as its records say: members, topology, target assignment, epochs (StreamsGroup). KIP-1071.
+"""The state of a streams group: members, topology, target assignment and epochs (StreamsGroup, KIP-1071).
 
-It changes by replay alone (`replay.py`); deciding is `heartbeat.py`'s.
+Only replay changes it (`replay.py`), from the records that `heartbeat.py` builds.
 """
 
 from collections.abc import Iterable, Mapping
@@ -27,10 +27,11 @@ _NOBODY: Final[frozenset[str]] = frozenset()
 
 
 class StreamsEpochs(NamedTuple):
-    """`validated`: epoch of the topology whose topics fit, -1 while they do not; `assigned_at`: wall milliseconds.
+    """The epochs of a streams group. `assigned_at` is in wall-clock milliseconds.
 
-    `configs`: those that the last target assignment was made with. `description` and `failed_description`: epochs of
-    the topology whose description a plug-in of Kafka has stored or refused, -1: none; only Kafka makes use of them.
+    `validated` is the epoch of the topology whose topics are ready, or -1. `configs` were used for the last target
+    assignment. `description` and `failed_description` are the topology epochs whose description a Kafka plugin stored
+    or rejected, or -1. Only Kafka uses those two.
     """
 
     group: int = 1
@@ -44,7 +45,7 @@ class StreamsEpochs(NamedTuple):
 
 
 class Configured(NamedTuple):
-    """What came of looking at the topics of the topology, and which topics these were."""
+    """A cached configured topology (`result`), with the topics image and topology that it was computed from."""
 
     topics: TopicsImage
     topology: Topology
@@ -53,10 +54,10 @@ class Configured(NamedTuple):
 
 
 class StreamsGroup:
-    """`[]`-like access is as written; `committed_*` as committed. The indexes follow what is written.
+    """A streams group. Reads and indexes include uncommitted changes, except through `committed_*`.
 
-    `configured`, `shutdown_requested_by`, `endpoints_epoch` and `task_offsets`, by member, live in memory only, as in
-    Kafka. `static_members`: instance id → member id.
+    `configured`, `shutdown_requested_by`, `endpoints_epoch` and `task_offsets` (by member id) are kept only in memory,
+    as in Kafka. `static_members` maps instance ids to member ids.
     """
 
     __slots__ = (
@@ -90,7 +91,7 @@ class StreamsGroup:
         self.shutdown_requested_by: str | None = None
         self.endpoints_epoch = 0
 
-    # -- what it is
+    # -- queries
 
     @property
     def epochs(self) -> StreamsEpochs:
@@ -139,7 +140,7 @@ class StreamsGroup:
         return not self.is_empty and topology is not None and topology.reader_of(topic) is not None
 
     def member(self, member_id: str) -> StreamsMember:
-        """Raises KafkaError UNKNOWN_MEMBER_ID."""
+        """Returns the member. Raises KafkaError UNKNOWN_MEMBER_ID."""
         member = self.members.get(member_id)
         if member is None:
             raise KafkaError(
@@ -152,16 +153,16 @@ class StreamsGroup:
         return self.members.get(member_id) if member_id is not None else None
 
     def replaced_by(self, member: StreamsMember) -> str | None:
-        """The id of the static member whose place it takes."""
+        """Returns the id of the static member that `member` replaces, or None."""
         member_id = self.static_members.get(member.instance_id) if member.instance_id is not None else None
         return None if member_id == member.member_id else member_id
 
     def target(self, member: StreamsMember) -> Tasks | None:
-        """Its target assignment, or that of the static member whose place it takes."""
+        """Returns the member's target assignment, or that of the static member it replaces."""
         return self.targets.get(self.replaced_by(member) or member.member_id)
 
     def with_member(self, updated: StreamsMember | None) -> dict[str, StreamsMember]:
-        """All members as they will be; it takes the place of a static member with its instance id."""
+        """Returns all members with `updated` applied. It replaces any static member with the same instance id."""
         rows = dict(self.members.items())
         if updated is not None:
             rows[updated.member_id] = updated
@@ -207,7 +208,7 @@ class StreamsGroup:
                 index[task] = index.get(task, _NOBODY) | {process_id}
 
     def _forget(self, member: StreamsMember) -> None:
-        """A static member's place may be another's by now, and a task another process's."""
+        """Removes the member from the indexes, except for entries that another member or process has taken over."""
         if self.static_members.get(member.instance_id or "") == member.member_id:
             del self.static_members[member.instance_id or ""]
         for tasks in (member.held, member.revoking):

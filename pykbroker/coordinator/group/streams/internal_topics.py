@@ -1,7 +1,7 @@
-"""Which topics a topology needs, and with how many partitions.
+"""Determines the internal topics of a topology and their partition counts.
 
-Kafka: InternalTopicManager, RepartitionTopics, ChangelogTopics. Where these go through a
-HashMap, the first of several problems is the one that is named; the order here is the same.
+Kafka: InternalTopicManager, RepartitionTopics, ChangelogTopics. Uses Java's HashMap order, so that the same problem is
+reported first as in Kafka.
 """
 
 from collections.abc import Collection, Iterable, Mapping
@@ -26,7 +26,7 @@ _NAMES_IN_A_LINE: Final = 3
 
 
 def configure_topics(topology: Topology, topics: "TopicsImage") -> ConfiguredTopology:
-    """Raises KafkaError STREAMS_INVALID_TOPOLOGY for one that can never run."""
+    """Resolves the topology against `topics`. Raises KafkaError STREAMS_INVALID_TOPOLOGY if it can never run."""
     try:
         return _configured(topology, topics)
     except Unconfigurable as problem:
@@ -64,7 +64,7 @@ class _Counts:
     def require(self, name: str) -> int:
         count = self.get(name)
         if count is None:
-            raise KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR)  # as an IllegalStateException becomes
+            raise KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR)  # Kafka's error for its IllegalStateException
         return count
 
 
@@ -74,7 +74,7 @@ def _in_order(topology: Topology) -> list[Subtopology]:
 
 
 def _repartition_counts(rows: list[Subtopology], counts: _Counts) -> dict[str, int]:
-    """A repartition topic has the partitions that were asked for, else those of the inputs of who writes it."""
+    """Returns each repartition topic's partition count: as requested, else the maximum of its writer's inputs."""
     decided = {topic.name: topic.partitions for row in rows for topic in row.repartition_sources if topic.partitions}
     while True:
         waits = progress = False

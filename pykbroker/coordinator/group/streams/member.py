@@ -8,23 +8,23 @@ from pykbroker.coordinator.group.streams.tasks import NOTHING_HELD, HeldTasks
 
 
 class MemberState(IntEnum):
-    """The number is the one of StreamsGroupCurrentMemberAssignmentValue."""
+    """A member's reconciliation state, numbered as in StreamsGroupCurrentMemberAssignmentValue."""
 
     STABLE = 1
-    UNREVOKED_TASKS = 2  # it must give some back before it goes on
-    UNRELEASED_TASKS = 3  # it waits for other processes to give some back
-    UNKNOWN = 127  # of a newer version
+    UNREVOKED_TASKS = 2  # must revoke tasks before it can advance
+    UNRELEASED_TASKS = 3  # waits for other processes to revoke tasks
+    UNKNOWN = 127  # written by a newer version
 
 
 class Endpoint(NamedTuple):
-    """Where the application of a member answers interactive queries."""
+    """The address at which a member's application serves interactive queries."""
 
     host: str
     port: int
 
 
 class StreamsMember(NamedTuple):
-    """`held` it may process, `revoking` it must give back. `process_id` is shared by the threads of a process."""
+    """A member. `held` is its assignment and `revoking` is pending revocation. Threads share a `process_id`."""
 
     member_id: str
     epoch: int = 0
@@ -38,7 +38,7 @@ class StreamsMember(NamedTuple):
     topology_epoch: int = -1
     process_id: str = ""
     user_endpoint: Endpoint | None = None
-    client_tags: tuple[tuple[str, str], ...] = ()  # by key
+    client_tags: tuple[tuple[str, str], ...] = ()  # sorted by key
     held: HeldTasks = NOTHING_HELD
     revoking: HeldTasks = NOTHING_HELD
 
@@ -46,16 +46,16 @@ class StreamsMember(NamedTuple):
         return self.state == MemberState.STABLE and self.epoch == assignment_epoch
 
     def moved_to(self, epoch: int) -> "StreamsMember":
-        """In another epoch, or once more in the same one; the one before is remembered either way."""
+        """Returns the member in `epoch`. The current epoch becomes the previous one, even if they are equal."""
         return self._replace(epoch=epoch, previous_epoch=self.epoch)
 
     def away(self) -> "StreamsMember":
-        """A static member that will be back, or its session ends; until then it keeps what it has."""
+        """Returns the static member after a temporary leave. It keeps its tasks until it returns or times out."""
         active = {key: dict.fromkeys(rows, 0) for key, rows in self.held.active.items()}
         return self._replace(epoch=LEAVE_STATIC, held=self.held._replace(active=active), revoking=NOTHING_HELD)
 
     def assignment_epoch(self, subtopology_id: str, partition: int) -> int | None:
-        """Since when it has an active task, which it may have to give back; None: it has not."""
+        """Returns the epoch in which the member got an active task, or None if it neither holds nor is revoking it."""
         for tasks in (self.held, self.revoking):
             epoch = tasks.active.get(subtopology_id, {}).get(partition)
             if epoch is not None:

@@ -1,8 +1,8 @@
-"""The next step of a member towards its target assignment (streams.CurrentAssignmentBuilder, KIP-1071).
+"""Moves a member one step towards its target assignment (streams.CurrentAssignmentBuilder, KIP-1071).
 
-First it gives back what is no longer its own, and stays in its epoch until it says it has; then it moves to the epoch
-of the target assignment and gets what no other process has any more. A process has a task once, of whatever kind. What
-only changes its kind within a member never leaves it: the state of the task is there already.
+The member first revokes tasks, and stays in its epoch until it acknowledges that. Then it moves to the target epoch and
+receives the tasks that other processes have released. A process holds a task in only one role (active, standby,
+warm-up). A task that only changes its role within a member stays there, because the member already has its state.
 """
 
 from collections.abc import Callable, Iterable
@@ -18,7 +18,7 @@ IsTaken = Callable[[Task], bool]
 
 
 class Step(NamedTuple):
-    """`reported`: what the member says it has, None when it says nothing."""
+    """The input of one reconciliation step. `reported` holds the tasks in the heartbeat, or None if omitted."""
 
     target_epoch: int
     target: Tasks
@@ -26,8 +26,10 @@ class Step(NamedTuple):
 
 
 class _Difference:
-    """Tasks of one kind: what the member keeps, what it must give back, what it gets, and whether there is more to get
-    once others have given it back."""
+    """Compares a member's held and target tasks of one role.
+
+    The member keeps `kept`, revokes `surplus` and receives `free`. `waits` is true if others must still release tasks.
+    """
 
     __slots__ = ("free", "held", "kept", "surplus", "waits")
 
@@ -40,13 +42,13 @@ class _Difference:
         self.waits = len(self.free) < len(missing)
 
     def grant(self, tasks: set[Task]) -> None:
-        """The member has these already, as tasks of another kind."""
+        """Gives the member `tasks` immediately, because it already holds them in another role."""
         self.free -= tasks
         self.kept |= tasks
 
 
 def reconcile(member: StreamsMember, step: Step, group: StreamsGroup) -> StreamsMember:
-    """The member after the step; itself when it cannot move. Raises KafkaError FENCED_MEMBER_EPOCH."""
+    """Returns the member after one step, unchanged if it cannot advance. Raises KafkaError FENCED_MEMBER_EPOCH."""
     reported = step.reported
     if member.state == MemberState.STABLE:
         return member if member.epoch == step.target_epoch else _moved(member, member.epoch, step, group)
@@ -69,7 +71,7 @@ def _is_unrevoked(revoking: HeldTasks, reported: Tasks | None) -> bool:
 
 
 def _moved(member: StreamsMember, epoch: int, step: Step, group: StreamsGroup) -> StreamsMember:
-    """`epoch`: the one to stay in while it has something to give back."""
+    """Returns the member with its next assignment. It stays in `epoch` if it must revoke tasks first."""
     held, target = member.held, step.target
     since = {(key, partition): epoch for key, rows in held.active.items() for partition, epoch in rows.items()}
     has_active, has_standby, has_warmup = set(since), _tasks(held.standby), _tasks(held.warmup)
@@ -89,7 +91,7 @@ def _moved(member: StreamsMember, epoch: int, step: Step, group: StreamsGroup) -
 
     revoking = _held({task: since[task] for task in active.surplus}, standby.surplus, warmup.surplus)
     must_revoke = not revoking.is_empty and _is_unrevoked(revoking, step.reported)
-    # What becomes active stays what it is until it does.
+    # A standby or warm-up task keeps its role until it can be promoted to active.
     staying = to_be_active if must_revoke else to_be_active - active.free
     standby.kept |= has_standby & staying
     warmup.kept |= has_warmup & staying
@@ -108,15 +110,17 @@ def _moved(member: StreamsMember, epoch: int, step: Step, group: StreamsGroup) -
 
 
 class _Taken:
-    """Whether a task that the member shall get is still somebody's. What it has itself, as a task of another kind, is
-    in nobody's way, except that nobody warms up for a task that runs in the same process."""
+    """Checks whether a task in the member's target is still blocked by another holder.
+
+    The member's own copy in another role does not block it, except that an active task blocks a warm-up.
+    """
 
     __slots__ = ("_active", "_group", "_process", "_standby", "_warmup")
 
     def __init__(
         self, group: StreamsGroup, process_id: str, active: set[Task], standby: set[Task], warmup: set[Task]
     ) -> None:
-        """`active`, `standby`, `warmup`: what the member has."""
+        """`active`, `standby` and `warmup` are the tasks that the member holds."""
         self._group = group
         self._process = process_id
         self._active = active
@@ -137,7 +141,7 @@ class _Taken:
         return runs_here or self._has_standby(task) or group.has_warmup(task, process)
 
     def _has_standby(self, task: Task) -> bool:
-        """Another member of the process."""
+        """Returns whether another member of the same process holds `task` as a standby."""
         return task not in self._standby and self._group.has_standby(task, self._process)
 
     def _has_warmup(self, task: Task) -> bool:

@@ -110,7 +110,7 @@ def with_current_assignment(
 
 
 def _active(rows: Iterable[current_record.TaskIds], member_epoch: int) -> ActiveTasks:
-    """Without epochs of their own, as before 4.3, the member's is taken."""
+    """Reads active tasks. Records from before Kafka 4.3 lack assignment epochs and use the member epoch."""
     active: dict[str, dict[int, int]] = {}
     for row in rows:
         epochs = row.assignment_epochs
@@ -144,7 +144,7 @@ def target_epoch_record(group_id: str, epoch: int, timestamp: int) -> Coordinato
 
 
 def group_epoch_record(group_id: str, epochs: StreamsEpochs) -> CoordinatorRecord:
-    """All but the epoch of the target assignment, which has a record of its own."""
+    """Builds the group metadata record. The assignment epoch is stored in a separate record."""
     value = StreamsGroupMetadataValue(
         epoch=epochs.group,
         metadata_hash=epochs.metadata_hash,
@@ -201,7 +201,7 @@ def _topic_row(topic: "InternalTopic") -> topology_record.TopicInfo:
 
 
 def member_tombstones(group_id: str, member_id: str) -> Records:
-    """The order matters: the member is removed by the last one."""
+    """Returns the tombstones of a member. The metadata tombstone must be last, because it removes the member."""
     return [
         _tombstone(current_record.StreamsGroupCurrentMemberAssignmentKey(group_id=group_id, member_id=member_id)),
         _tombstone(target_record.StreamsGroupTargetAssignmentMemberKey(group_id=group_id, member_id=member_id)),
@@ -210,7 +210,7 @@ def member_tombstones(group_id: str, member_id: str) -> Records:
 
 
 def group_tombstones(group: StreamsGroup) -> Records:
-    """Everything of a group without members."""
+    """Returns all tombstones of an empty group."""
     group_id = group.group_id
     return [
         _tombstone(StreamsGroupTargetAssignmentMetadataKey(group_id=group_id)),

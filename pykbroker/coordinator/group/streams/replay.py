@@ -1,4 +1,4 @@
-"""Records of streams groups → groups (GroupMetadataManager.replay, its streams part)."""
+"""Rebuilds streams groups from their records (GroupMetadataManager.replay, streams part)."""
 
 from typing import Any
 

@@ -1,4 +1,4 @@
-"""What a heartbeat of a streams group is answered: the member's epoch and tasks, endpoints, what is the matter.
+"""Builds the StreamsGroupHeartbeat response: member epoch, tasks, endpoints and statuses.
 
 Kafka: the second half of GroupMetadataManager.streamsGroupHeartbeat.
 """
@@ -34,9 +34,9 @@ def heartbeat_answer(
     configured: Configured,
     settings: "StreamsSettings",
 ) -> StreamsGroupHeartbeatResponse:
-    """Tasks are told when they changed, endpoints to who has not heard of the latest. `old`: as the heartbeat found it.
+    """Builds the response. Includes tasks if they changed, and endpoints if the member's copy is outdated.
 
-    Raises KafkaError.
+    `old` is the member before this heartbeat. Raises KafkaError.
     """
     group_id = group.group_id
     response = StreamsGroupHeartbeatResponse(
@@ -72,7 +72,7 @@ def status_rows(
     wanted_tags: list[str],
     version: int,
 ) -> list[StatusRow]:
-    """`statuses`: what has come up so far."""
+    """Returns the response's status list: `statuses` plus topology, shutdown and missing tag statuses."""
     if topology.problem is not None:
         statuses.append(topology.problem)
     if group.shutdown_requested_by is not None:

@@ -43,7 +43,7 @@ class StreamsSettings(GroupSettings):
         return self._of(group_id, "streams.heartbeat.interval.ms", self._config.group_streams_heartbeat_interval_ms)
 
     def assignment_interval_ms(self, group_id: str) -> int:
-        """How long a target assignment stays at least (KIP-1263)."""
+        """Returns the minimum time between two target assignments (KIP-1263)."""
         default = self._current().group_streams_assignment_interval_ms
         return self._of(group_id, "streams.assignment.interval.ms", default)
 
@@ -52,28 +52,28 @@ class StreamsSettings(GroupSettings):
         return self._of(group_id, "streams.initial.rebalance.delay.ms", default)
 
     def task_offset_interval_ms(self, group_id: str) -> int:
-        """How often members tell how far the state of their tasks has come."""
+        """Returns how often members report the offsets of their tasks' state."""
         default = self._config.group_streams_task_offset_interval_ms
         return self._of(group_id, "streams.task.offset.interval.ms", default)
 
     def acceptable_recovery_lag(self, group_id: str) -> int:
-        """Offsets that the state of a task may lack when the task becomes active; members are told."""
+        """Returns the maximum lag, in offsets, at which a task may become active. Sent to members."""
         default = self._config.group_streams_acceptable_recovery_lag
         return self._of(group_id, "streams.acceptable.recovery.lag", default)
 
     def rack_aware_tags(self, group_id: str) -> list[str]:
-        """Tags that each member should have."""
+        """Returns the client tags that each member must have for rack-aware assignment."""
         text = self._image().configs.group(group_id).get(_TAGS)
         return self._config.group_streams_rack_aware_assignment_tags if text is None else parse(_TAGS, text, LIST)
 
     def assignment_configs(self, group_id: str) -> tuple[tuple[str, str], ...]:
-        """What the assignor is told beside the members, as the group's record has it: sorted."""
+        """Returns the configs that affect the assignment, sorted as in the group's record."""
         replicas = self._of(group_id, "streams.num.standby.replicas", self._config.group_streams_num_standby_replicas)
         tags = self.rack_aware_tags(group_id)
         configs = (("num.standby.replicas", str(replicas)),)
         return (*configs, ("rack.aware.assignment.tags", ",".join(tags))) if tags else configs
 
     def assignor(self, group_id: str) -> str:
-        """The name of the task assignor that counts; one that the broker does not have any more gives way."""
+        """Returns the name of the group's task assignor, or the default if the broker does not have that one."""
         name = self._image().configs.group(group_id).get("streams.assignor.name")
         return name if name in self._assignors else self._assignors[0]

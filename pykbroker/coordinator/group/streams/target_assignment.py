@@ -1,4 +1,4 @@
-"""The target assignment of a whole streams group: stored where it differs (streams.TargetAssignmentBuilder)."""
+"""Runs the assignor for a streams group and finds the members whose target changed (TargetAssignmentBuilder)."""
 
 from collections.abc import Callable, Mapping
 from typing import Final, NamedTuple, TypeAlias
@@ -12,7 +12,7 @@ from pykbroker.coordinator.group.streams.member import StreamsMember
 from pykbroker.coordinator.group.streams.task_offsets import TaskOffsets
 from pykbroker.coordinator.group.streams.tasks import Tasks
 
-# Members, subtopologies and how many standby replicas each task shall have → what each member should have.
+# (members, subtopologies, standby replicas per task) → target tasks by member id
 TaskAssignor: TypeAlias = Callable[
     [Mapping[str, StreamsSpecMember], Mapping[str, ConfiguredSubtopology], int], dict[str, Tasks]
 ]
@@ -20,7 +20,7 @@ ASSIGNORS: Final[Mapping[str, TaskAssignor]] = {"sticky": assign_sticky}
 
 
 class StreamsTold(NamedTuple):
-    """What the assignor hears of a group, as it is now; `targets`: what is stored, None for a member without."""
+    """The assignor's input. `targets` holds each member's stored target, or None if it has none."""
 
     members: Mapping[str, StreamsMember]
     targets: Mapping[str, Tasks | None]
@@ -30,7 +30,7 @@ class StreamsTold(NamedTuple):
 
     @property
     def is_large(self) -> bool:
-        """Whether assigning takes longer than a few milliseconds."""
+        """Returns whether the assignment would take more than a few milliseconds."""
         subtopologies = (self.topology.subtopologies or {}).values()
         return len(self.members) + sum(row.tasks for row in subtopologies) * (1 + self.standby_replicas) > AT_ONCE
 
@@ -41,7 +41,7 @@ def told_of(
     topology: ConfiguredTopology,
     configs: tuple[tuple[str, str], ...],
 ) -> StreamsTold:
-    """With the updated member in its new form."""
+    """Returns the assignor's input for the group, with the `updated` member applied."""
     members = group.with_member(updated)
     targets = {member_id: group.target(member) for member_id, member in members.items()}
     standby_replicas = int(dict(configs).get("num.standby.replicas", 0))
@@ -49,8 +49,7 @@ def told_of(
 
 
 def new_targets(told: StreamsTold, assignor: TaskAssignor) -> dict[str, Tasks]:
-    """The target of every member, nothing while the topology is not ready. Reads nothing that changes, so that a thread
-    may run it."""
+    """Returns each member's new target, which is empty while the topology is not ready. Safe to run in a thread."""
     members = told.members
     if not told.topology.is_ready:
         return dict.fromkeys(members, Tasks())
@@ -64,7 +63,7 @@ def new_targets(told: StreamsTold, assignor: TaskAssignor) -> dict[str, Tasks]:
 
 
 def changed(told: StreamsTold, targets: Mapping[str, Tasks]) -> list[tuple[StreamsMember, Tasks]]:
-    """The members whose target is not the stored one, in the order in which Kafka stores them."""
+    """Returns the members whose new target differs from the stored one, in the order in which Kafka writes them."""
     members = told.members
     return [
         (members[member_id], targets[member_id])

@@ -1,4 +1,4 @@
-"""When a streams group gets a new target assignment: at once in a heartbeat, or a little later if it is large."""
+"""Updates a streams group's target assignment: during a heartbeat, or in the background for a large group."""
 
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
@@ -32,7 +32,7 @@ STREAMS_ASSIGNMENT: Final = "streams assignment"
 
 
 class StreamsTargets:
-    """Of the streams groups of one shard."""
+    """Computes the target assignments of one shard's streams groups."""
 
     __slots__ = ("_clock", "_groups", "_member_timers", "_settings", "_topologies", "delayed")
 
@@ -48,7 +48,7 @@ class StreamsTargets:
         self._clock = clock
         self._member_timers = member_timers
         self._groups = groups
-        self._topologies: dict[str, ConfiguredTopology] = {}  # for which large groups are to be assigned
+        self._topologies: dict[str, ConfiguredTopology] = {}  # group id → topology awaiting a background assignment
         self.delayed = DelayedAssignments(STREAMS_ASSIGNMENT, clock, timers, groups)
 
     def update(
@@ -60,8 +60,10 @@ class StreamsTargets:
         statuses: "Statuses",
         out: Outcome[Any],
     ) -> tuple[int, Tasks]:
-        """The target assignment that the member should move to now, and its epoch. `epochs`: of the group and of its
-        target assignment until now."""
+        """Returns (assignment epoch, the member's target), after reassigning if due.
+
+        `epochs` is the current (group epoch, assignment epoch).
+        """
         epoch, assigned = epochs
         if self._member_timers.is_waiting(group.group_id):
             reason = "Assignment delayed due to the configured initial rebalance delay."
@@ -79,7 +81,7 @@ class StreamsTargets:
         return assigned, group.target(updated) or Tasks()
 
     def first(self, group_id: str, out: Outcome[Any]) -> None:
-        """The wait for more members is over."""
+        """Computes the first assignment when the initial rebalance delay ends."""
         group = self._groups.get(group_id)
         if not isinstance(group, StreamsGroup) or group.is_empty or group.configured is None:
             return  # the next heartbeat makes the assignment
@@ -97,7 +99,7 @@ class StreamsTargets:
         configs: tuple[tuple[str, str], ...],
         out: Outcome[Any],
     ) -> dict[str, Tasks] | None:
-        """The new target of every member; None: it is large, and comes later."""
+        """Computes and writes every member's target. Returns None if the group is assigned in the background."""
         if self.delayed.running(group.group_id) is not None:
             return None
         told = told_of(group, updated, topology, configs)
@@ -119,10 +121,10 @@ class StreamsTargets:
         interval = self._settings.assignment_interval_ms(group.group_id)
         return bool(assigned_at) and age_ms(assigned_at, self._clock.wall_ms()) < interval
 
-    # -- a large one
+    # -- background assignment of large groups
 
     def on_deadline(self, group_id: str, out: Outcome[Any]) -> None:
-        """What made the assignment necessary is written, or could not be."""
+        """Starts the background assignment, unless the epoch bump that requested it was not written."""
         group = self._groups.get(group_id)
         topology = self._topologies.pop(group_id)
         if not isinstance(group, StreamsGroup) or group.epochs.group <= group.epochs.assignment:
@@ -134,10 +136,10 @@ class StreamsTargets:
     def _records(
         self, group: StreamsGroup, found: list[tuple[StreamsMember, Tasks]], epoch: int
     ) -> list[CoordinatorRecord]:
-        """`found`: of the members whose target has changed."""
+        """Builds the records of a background assignment. `found` lists the members whose target changed."""
         records = []
         for member, target in found:
-            # A static member may have come back under another id.
+            # A static member may have rejoined with a new member id.
             current = group.members.get(member.member_id) or group.static_member(member.instance_id)
             if current is not None:
                 records.append(target_assignment_record(group.group_id, current.member_id, target))

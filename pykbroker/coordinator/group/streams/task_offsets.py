@@ -1,4 +1,4 @@
-"""How far the state of a member's tasks has come, as the member tells it now and then (MemberTaskOffsets)."""
+"""The changelog offsets that a member periodically reports for its tasks (MemberTaskOffsets)."""
 
 from collections.abc import Mapping
 from types import MappingProxyType
@@ -15,13 +15,13 @@ NO_OFFSETS: Final[Offsets] = MappingProxyType({})
 
 
 class TaskOffsets(NamedTuple):
-    """`current` of the state, `end` of the changelogs."""
+    """A member's task offsets. `current` is the position of the local state, and `end` is the changelog end."""
 
     current: Offsets = NO_OFFSETS
     end: Offsets = NO_OFFSETS
 
     def updated(self, request: "StreamsGroupHeartbeatRequest") -> "TaskOffsets":
-        """What the request does not mention stays. Raises KafkaError INVALID_REQUEST for a task that is told twice."""
+        """Applies the request, keeping omitted fields. Raises KafkaError INVALID_REQUEST for a duplicate task."""
         return TaskOffsets(
             self.current if request.task_offsets is None else _by_task(request.task_offsets),
             self.end if request.task_end_offsets is None else _by_task(request.task_end_offsets),

@@ -1,6 +1,6 @@
-"""Tasks of Kafka Streams, by subtopology: the three kinds that a member may have (TasksTuple, TasksTupleWithEpochs).
+"""Sets of active, standby and warm-up tasks, by subtopology (TasksTuple, TasksTupleWithEpochs).
 
-A task is a partition of a subtopology. Of an active task the epoch is remembered in which its member got it.
+A task is a partition of a subtopology. Active tasks also store the epoch in which they were assigned.
 """
 
 from collections.abc import Iterable, Mapping
@@ -18,7 +18,7 @@ NO_ACTIVE_TASKS: Final[ActiveTasks] = MappingProxyType({})
 
 
 class TaskRow(Protocol):
-    """How requests and records list the tasks of a subtopology."""
+    """The tasks of one subtopology in a request or record."""
 
     @property
     def subtopology_id(self) -> str: ...
@@ -27,7 +27,7 @@ class TaskRow(Protocol):
 
 
 class Tasks(NamedTuple):
-    """What a member should have, or says it has."""
+    """The tasks in a member's target assignment, or those that it reports."""
 
     active: TaskSet = NO_TASKS
     standby: TaskSet = NO_TASKS
@@ -46,7 +46,7 @@ class Tasks(NamedTuple):
 
 
 class HeldTasks(NamedTuple):
-    """What a member has, or must give back."""
+    """The tasks that a member holds or must revoke, with the assignment epochs of the active ones."""
 
     active: ActiveTasks = NO_ACTIVE_TASKS
     standby: TaskSet = NO_TASKS
@@ -68,6 +68,6 @@ def task_set(rows: Iterable[TaskRow]) -> dict[str, frozenset[int]]:
 
 
 def in_heartbeat_order(subtopologies: Iterable[str]) -> list[str]:
-    """As Kafka's HashMap hands them out."""
+    """Returns the subtopology ids in Java's HashMap order, as in Kafka's responses."""
     keys = list(subtopologies)
     return java_order(keys, string_hash, grown_table(len(keys)))

@@ -18,7 +18,7 @@ STREAMS_TIMERS: Final = frozenset((SESSION, REBALANCE, INITIAL))
 
 
 class StreamsTimers:
-    """Remembers for which epoch a rebalance timer was set: in another one it means nothing."""
+    """The timers of streams groups. A rebalance timer applies only to the epoch in which it was set."""
 
     __slots__ = ("_clock", "_rebalance_epochs", "_timers")
 
@@ -31,7 +31,7 @@ class StreamsTimers:
         self._schedule((SESSION, group_id, member_id), timeout_ms)
 
     def after_step(self, group_id: str, member: StreamsMember) -> None:
-        """Who must give something back has its rebalance timeout for it."""
+        """Starts the rebalance timer if the member must revoke tasks, else cancels it."""
         key = (REBALANCE, group_id, member.member_id)
         if member.state == MemberState.UNREVOKED_TASKS:
             self._rebalance_epochs[key[1:]] = member.epoch
@@ -41,11 +41,11 @@ class StreamsTimers:
             self._rebalance_epochs.pop(key[1:], None)
 
     def rebalance_epoch(self, group_id: str, member_id: str) -> int | None:
-        """Of a rebalance timer that has come."""
+        """Removes and returns the member epoch for which an expired rebalance timer was set."""
         return self._rebalance_epochs.pop((group_id, member_id), None)
 
     def await_members(self, group_id: str, delay_ms: int) -> None:
-        """The first assignment waits for more members; later ones do not make it wait longer."""
+        """Starts the initial rebalance delay, unless it is already running."""
         if not self.is_waiting(group_id):
             self._schedule((INITIAL, group_id), delay_ms)
 

@@ -1,4 +1,4 @@
-"""The topology of a Kafka Streams application as its members tell it (StreamsTopology, StreamsGroupTopologyValue)."""
+"""The topology of a Kafka Streams application, as members send it (StreamsTopology, StreamsGroupTopologyValue)."""
 
 from collections.abc import Iterable, Iterator, Mapping
 from typing import TYPE_CHECKING, Any, NamedTuple
@@ -11,7 +11,7 @@ if TYPE_CHECKING:
 
 
 class InternalTopic(NamedTuple):
-    """A repartition or changelog topic. 0 partitions, 0 replicas: not said."""
+    """A repartition or changelog topic. A partition count or replication factor of 0 means unspecified."""
 
     name: str
     partitions: int
@@ -20,7 +20,7 @@ class InternalTopic(NamedTuple):
 
 
 class CopartitionGroup(NamedTuple):
-    """Topics, as indexes into those of the subtopology, that must have equally many partitions."""
+    """Topics that must have the same partition count, as indexes into the subtopology's topic lists."""
 
     source_topics: tuple[int, ...]
     source_topic_regex: tuple[int, ...]
@@ -42,7 +42,7 @@ class Subtopology(NamedTuple):
 
 
 class Topology(NamedTuple):
-    """`subtopologies` by id, in the order in which they were told."""
+    """A topology. `subtopologies` is keyed by id, in the order in which the member sent them."""
 
     epoch: int
     subtopologies: Mapping[str, Subtopology]
@@ -56,12 +56,12 @@ class Topology(NamedTuple):
         )
 
     def reader_of(self, topic: str) -> Subtopology | None:
-        """The subtopology that reads a topic."""
+        """Returns the subtopology that reads `topic`, or None."""
         return next((row for row in self.subtopologies.values() if topic in row.inputs), None)
 
 
 def topology_from(told: Any) -> Topology:
-    """Of a heartbeat or of a record: the rows are alike. Raises KafkaError for what is none in Kafka either."""
+    """Converts the topology of a heartbeat or record. Raises KafkaError for a negative epoch or duplicate ids."""
     rows = {row.subtopology_id: _subtopology(row) for row in told.subtopologies}
     if told.epoch < 0 or len(rows) != len(told.subtopologies):
         raise KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR)
@@ -69,7 +69,7 @@ def topology_from(told: Any) -> Topology:
 
 
 def named_topics(topology: "HeartbeatTopology") -> list[str]:
-    """Every topic that it reads, writes or keeps its state in; each once."""
+    """Returns the distinct source, repartition and changelog topics of the topology."""
     names: dict[str, None] = {}
     for row in topology.subtopologies:
         names.update(dict.fromkeys((*row.source_topics, *row.repartition_sink_topics)))
@@ -78,7 +78,7 @@ def named_topics(topology: "HeartbeatTopology") -> list[str]:
 
 
 def sizes(topology: "HeartbeatTopology") -> Iterator[int]:
-    """Of each subtopology, how many topics and rules there are to look at."""
+    """Yields the number of topics, regexes and copartition groups of each subtopology."""
     return (
         len(row.source_topics)
         + len(row.source_topic_regex)

@@ -96,4 +96,4 @@ def _login(config: ListenerConfig, has_tls: bool, mechanism: str | None) -> Logi
         return Login(None, mechanism, config)
     from pykbroker.security.tls.context import client_context
 
-    return Login(client_context(config), mechanism, config)
+    return Login(client_context(config, is_node=True), mechanism, config)

@@ -16,7 +16,13 @@ from pykbroker.config.errors import ConfigError
 from pykbroker.security.tls import der, pbe
 from pykbroker.security.tls.certificate import Certificate, chain_of, from_pem, pem
 from pykbroker.security.tls.checked_context import CheckedContext
-from pykbroker.security.tls.stores import KeyStore, keys, read_trust_store, trusted_certificates
+from pykbroker.security.tls.stores import (
+    KeyStore,
+    jvm_trusted_certificates,
+    keys,
+    read_trust_store,
+    trusted_certificates,
+)
 from pykbroker.security.tls.trust import PeerRules, anchor_file, disabled_algorithm, weaknesses
 
 if TYPE_CHECKING:
@@ -49,18 +55,24 @@ def server_context(
     context = CheckedContext(ssl.PROTOCOL_TLS_SERVER)
     if asks_for_certificates:
         context.verify_mode = _CLIENT_AUTH[str(config.get("ssl.client.auth")).lower()]
-    checks_clients = context.verify_mode != ssl.CERT_NONE
-    trusted = _trust(context, trusted_certificates(config, for_clients=True)) if checks_clients else []
+    trusted = []
+    if context.verify_mode != ssl.CERT_NONE:
+        store = trusted_certificates(config, for_clients=True)
+        trusted = _trust(context, jvm_trusted_certificates(for_clients=True) if store is None else store)
     _load_keys(context, own, trusted, config)
     _set_versions(context, config)
     return context
 
 
-def client_context(config: "ListenerConfig") -> ssl.SSLContext:
-    """Returns the context with which a node or a command connects to a listener. Raises ConfigError."""
+def client_context(config: "ListenerConfig", *, is_node: bool = False) -> ssl.SSLContext:
+    """Returns the context with which a node or a command connects to a listener. Raises ConfigError.
+
+    A node without a trust store uses -Djavax.net.ssl.trustStore, if that is set.
+    """
     context = CheckedContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname = bool(config.get("ssl.endpoint.identification.algorithm"))
-    trusted = _trust(context, trusted_certificates(config))
+    store = trusted_certificates(config)
+    trusted = _trust(context, jvm_trusted_certificates() if store is None and is_node else store)
     _load_keys(context, _client_key(keys(config), trusted), trusted, config)
     _set_versions(context, config)
     return context

@@ -21,6 +21,7 @@ from cryptography.hazmat.primitives.serialization import (
 )
 
 from pykbroker.config.errors import ConfigError
+from pykbroker.config.sources.java_options import default_trust_store
 from pykbroker.security.tls import jks, pbe, pkcs12
 from pykbroker.security.tls.certificate import Certificate, chain_of, pem
 
@@ -95,6 +96,16 @@ def trusted_certificates(config: "ListenerConfig", *, for_clients: bool = False)
         _require(not password, "ssl.truststore.password is set, but not ssl.truststore.location")
         return None
     return read_trust_store(f"ssl.truststore.location={path}", path, kind, password, for_clients=for_clients)
+
+
+def jvm_trusted_certificates(*, for_clients: bool = False) -> bytes | None:
+    """Returns the certificates in -Djavax.net.ssl.trustStore, or None if that is not set. Raises ConfigError."""
+    settings = default_trust_store()
+    if not settings:
+        return None
+    path, kind = settings["ssl.truststore.location"], settings.get("ssl.truststore.type", "JKS")
+    password = settings.get("ssl.truststore.password")
+    return read_trust_store(f"-Djavax.net.ssl.trustStore={path}", path, kind, password, for_clients=for_clients)
 
 
 def read_trust_store(setting: str, path: str, kind: str, password: str | None, *, for_clients: bool = False) -> bytes:

@@ -120,6 +120,31 @@ def test_a_listener_sends_the_real_certificate_of_a_trusted_issuer(tmp_path):
     assert handshake(ours, theirs)[1] is None
 
 
+def test_the_jvms_trust_store_applies_unless_one_is_configured(monkeypatch, tmp_path):
+    monkeypatch.setenv("KAFKA_OPTS", f'"-Djavax.net.ssl.trustStore={STORES / "key-and-ca.jks"}"')
+    listener = pem_key(stored("broker.pem")) | {"ssl.client.auth": "required"}
+    client = peer_context(Case({}, stored("client.pem")), tmp_path)
+    assert handshake(context_for(listener), client)[1] is None
+    assert "issuer" in handshake(context_for(listener | java_store("truststore", "key.jks")), client)[1]
+    node = client_context(
+        ListenerConfig(BrokerConfig({"ssl.endpoint.identification.algorithm": ""}), "X"), is_node=True
+    )
+    assert handshake(node, context_for(pem_key(stored("broker.pem"))))[1] is None
+
+
+def test_a_client_with_several_keys_prefers_one_from_a_trusted_ca():
+    """Java's order starts with the self-signed key of this store."""
+    ours = context_for(
+        java_store("keystore", "self-signed-first.jks") | java_store("truststore", "key-and-ca.jks"), is_server=False
+    )
+    theirs = context_for(
+        pem_key(stored("broker.pem")) | java_store("truststore", "key-and-ca.jks") | {"ssl.client.auth": "required"}
+    )
+    peer, _ = handshake(ours, theirs)
+    peer.do_handshake()
+    assert common_name(peer.getpeercert(binary_form=True)) == "localhost"
+
+
 def test_trust_needs_no_writable_folder(monkeypatch, tmp_path):
     def fail():
         raise FileNotFoundError

@@ -215,6 +215,21 @@ def _client_cases(add: Callable[..., None]) -> None:
     add("trusted intermediate for serverAuth", trusting(root, middle), peer.identity)
     # The ssl module cannot switch off OpenSSL's check of purposes.
     add("untrusted intermediate for serverAuth", trusting(root), peer.identity, "purpose", java_differs=True)
+    pinned = issue("client", root, SERVER_AUTH)
+    add(
+        "own certificate for serverAuth and its CA",
+        trusting(root, pinned),
+        pinned.identity,
+        "purpose",
+        java_differs=True,
+    )
+    shared = issue("localhost", None, CA)
+    add(
+        "one self-signed CA for both sides",
+        trusting(shared) | pem_key(shared.identity),
+        shared.identity,
+        presents="localhost",
+    )
     anything = x509.ExtendedKeyUsage([ExtendedKeyUsageOID.ANY_EXTENDED_KEY_USAGE])
     under("client for anyExtendedKeyUsage", root, "purpose", anything, java_differs=True)
 
@@ -253,6 +268,7 @@ def _key_store_cases(add: Callable[..., None]) -> None:
     presenting("no password", java_store("keystore", "empty-password.p12", None), None, "password is missing")
     for file in ("two-keys.p12", "two-keys.jks"):
         presenting(file, java_store("keystore", file), "localhost")
+    presenting("the order of aliases", java_store("keystore", "self-signed-first.jks"), "other")
     separate = java_store("keystore", "key-password.p12")
     presenting("key password", separate | {"ssl.key.password": "other"})
     presenting("key password is missing", separate, None, "ssl.key.password")
@@ -288,6 +304,9 @@ def cases() -> dict[str, Case]:
     _key_store_cases(listener)
     for file, password in (("openssl-ca.p12", "secret"), ("java8-empty-password.p12", None)):
         listener(f"{file} trusts nothing", java_store("truststore", file, password), stored("client.pem"), "issuer")
+    short = issue("root", None, x509.BasicConstraints(ca=True, path_length=0))
+    deep = issue("localhost", issue("middle", short, CA))
+    client("anchor with a path length", trusting(short), deep.identity, "path length", java_differs=True)
     # Such a store can only be meant to trust its certificates, and this admits no client.
     client("openssl-ca.p12", java_store("truststore", "openssl-ca.p12"), stored("broker.pem"), java_differs=True)
     return table

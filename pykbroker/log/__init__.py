@@ -1,28 +1,31 @@
-"""One partition on disk, in exactly Kafka's files, and all partitions of a broker.
+"""Partition logs on disk, in exactly Kafka's file formats.
 
-unified_log      a partition's log as leaders, followers and readers see it: append, read, offsets  (UnifiedLog)
-local_log        its segments as one sequence of batches                                    (LocalLog, LogSegments)
-segment          a .log file and its indexes                                                (LogSegment)
-validator        what a produced batch must satisfy                                         (LogValidator)
-follower_append  what a leader sent, stored as it is                                        (appendAsFollower)
-leader_epochs    where each leader's batches begin                                          (LeaderEpochFileCache)
-time_search      offsets by timestamp
-retention        which segments may go
-flushing         what a flush syncs, in which order; flush_loop does it in a thread
-slow_disk        large batches that a thread writes before they are appended
-page_cache       what is to be read from the disk by a thread
-recovery         opens a log, and repairs it after a crash                                  (LogLoader)
-log_manager      all logs in all log directories                                            (LogManager)
-housekeeping_loop  their flushes, retention and checkpoints on a schedule
-files            the seam to the file system, where tests lose, tear and fail
-held_files       how long the broker waits for a file that another program holds, on Windows
+unified_log        a partition's log: appends, reads, offsets, truncation  (UnifiedLog)
+local_log          a log's segments as one sequence of batches             (LocalLog, LogSegments)
+segment            a .log file and its indexes                             (LogSegment)
+tail_positions     cached file positions of the latest batches
+log_config         the topic configs that a log uses
+validator          validates produced batches                              (LogValidator)
+follower_append    appends replicated batches unchanged                    (appendAsFollower)
+leader_epochs      the start offset of each leader epoch                   (LeaderEpochFileCache)
+time_search        finds offsets by timestamp
+retention          selects the segments to delete
+flushing           the order of a flush's fsyncs; flush_loop runs them in a thread
+slow_disk          writes large batches in a thread while the disk is slow
+page_cache         the exception for a read that would block on the disk
+recovery           opens a log, and repairs it after a crash               (LogLoader)
+closed_logs        state saved at a clean shutdown, for a faster startup
+log_manager        all logs in all log directories                         (LogManager)
+housekeeping_loop  periodic flushes, retention and checkpoints
+files              the file system calls, which tests replace to inject faults
+descriptors        handles running out of file descriptors
+held_files         waits for files that another program locks, on Windows
+index/             a segment's offset, time and transaction indexes
+records/           parsers for the records of a batch
+producer/          the state of idempotent and transactional producers     (ProducerStateManager)
+cleaner/           compaction                                              (LogCleaner)
+directory/         a log directory's other files: checkpoints, locks, leftovers
+inspection/        read-only checks and dumps of these files               (DumpLogSegments)
 
-index/           offset, time and transaction index of a segment
-records/         walks over the records of a batch
-producer/        what a log remembers of idempotent and transactional producers             (ProducerStateManager)
-cleaner/         compaction                                                                 (LogCleaner)
-directory/       what lies in a log directory beside segments: checkpoints, locks, leftovers
-inspection/      looks into all of it from outside, strictly and without touching it        (DumpLogSegments)
-
-Synchronous but for the files `*_loop.py`. May import layers 0 and 1. Kafka: org.apache.kafka.storage.internals.log.
+Synchronous except for `*_loop.py`. May import layers 0 and 1. Kafka: org.apache.kafka.storage.internals.log.
 """

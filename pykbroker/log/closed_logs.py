@@ -1,8 +1,8 @@
-"""What a clean stop notes of a directory's logs, so that the next start reads no file of those that nobody changed.
+"""closed-logs-checkpoint: log state saved at a clean shutdown, so that startup need not read unchanged logs.
 
-A note counts as long as the directory is marked with the very same clean stop, and for a log whose directory and files
-nobody has touched since: every change moves a file's ctime, whatever it does to its other times. All else is opened by
-recovery.py: after a kill, after a real Kafka has run here, in a copied directory. Kafka ignores the file.
+An entry is valid only with the same clean-shutdown file, and only if the ctimes of the log's directory and files are
+unchanged (every change updates ctime). recovery.py opens all other logs: after a kill, after Apache Kafka has used the
+directory, or in a copied directory. Kafka ignores this file.
 """
 
 import json
@@ -26,13 +26,13 @@ from pykbroker.system.paths import native
 
 logger = getLogger(__name__)
 FILE_NAME = "closed-logs-checkpoint"
-# Fewer logs are opened as fast without.
+# The checkpoint is written only for at least this many logs. Fewer open just as fast without it.
 MANY = 100
 _VERSION = 0
 
 
 class ClosedLog(NamedTuple):
-    """Of one log. `changed` and `times` are the ctimes of its directory and of the `files` there, in nanoseconds."""
+    """The saved state of one log. `changed` is its directory's ctime and `times` those of `files`, in nanoseconds."""
 
     changed: int
     files: list[str]
@@ -48,7 +48,7 @@ class ClosedLog(NamedTuple):
 
 
 class ClosedLogs:
-    """Of one log directory."""
+    """The closed-logs-checkpoint file of one log directory."""
 
     def __init__(self, files: Files, directory: str) -> None:
         self._files = files
@@ -58,21 +58,23 @@ class ClosedLogs:
         self._topic_ids: dict[str, Uuid] = {}
 
     def read(self) -> None:
-        """While the mark of the clean stop is there. A file that cannot be understood says nothing. Raises OSError."""
+        """Loads the checkpoint, unless it is invalid. Call before removing the clean-shutdown file. Raises OSError."""
         mark, self._found = self._load()
         if not mark or mark != self._mark():
             self._found = {}
 
     def forget(self) -> None:
-        """All logs are open."""
+        """Frees the loaded entries once all logs are open."""
         self._found = {}
         self._topic_ids = {}
 
     def open(
         self, tp: TopicPartition, config: LogConfig, clock: Clock, log_start_offset: int, producer_id_expiration_ms: int
     ) -> UnifiedLog | None:
-        """The log as load_log() would open it; None when it must. `log_start_offset`: by its checkpoint. Raises
-        OSError."""
+        """Opens a log from its saved state, or returns None if load_log() must open it. Raises OSError.
+
+        `log_start_offset` is the checkpointed value.
+        """
         name = str(tp)
         closed = self._found.get(name)
         directory = f"{self._directory}/{name}"
@@ -111,14 +113,14 @@ class ClosedLogs:
         return log
 
     def _topic_id(self, text: str) -> Uuid:
-        """One object for all partitions."""
+        """Parses a topic id, sharing one Uuid object among the topic's partitions."""
         topic_id = self._topic_ids.get(text)
         if topic_id is None:
             topic_id = self._topic_ids[text] = Uuid.parse(text)
         return topic_id
 
     def write(self, logs: Iterable[UnifiedLog]) -> None:
-        """After the mark, which it names. `logs` are all closed."""
+        """Saves the state of the closed `logs`. Call after writing the clean-shutdown file."""
         try:
             self._write(logs)
         except OSError as error:
@@ -143,7 +145,7 @@ class ClosedLogs:
         self._files.write_atomically(self._path, json.dumps(content, separators=(",", ":")).encode(), sync=False)
 
     def _mark(self) -> list[int]:
-        """Which clean stop it is."""
+        """Returns the inode and ctime of the clean-shutdown file, which identify the shutdown, or []."""
         try:
             stat = os.stat(native(f"{self._directory}/{CLEAN_SHUTDOWN}"))
         except FileNotFoundError:
@@ -161,7 +163,7 @@ class ClosedLogs:
 
 
 def close_all(logs: Sequence[UnifiedLog]) -> None:
-    """Flushes and closes them. Each is told its own error."""
+    """Flushes and closes the logs. An I/O error is passed to that log's on_io_error()."""
     problems = run_all([log.flush_job(log.log_end_offset) for log in logs])
     for log, problem in zip(logs, problems, strict=True):
         if problem is None:
@@ -180,7 +182,7 @@ def _close(log: UnifiedLog) -> OSError | None:
 
 
 def _sizes_of_unchanged(directory: str, closed: ClosedLog) -> list[int] | None:
-    """Of the segments; None when somebody has changed something."""
+    """Returns the segment sizes, or None if the directory or any file has changed since the shutdown."""
     sizes = []
     try:
         if os.stat(native(directory)).st_ctime_ns != closed.changed:
@@ -197,7 +199,7 @@ def _sizes_of_unchanged(directory: str, closed: ClosedLog) -> list[int] | None:
 
 
 def _row_of(log: UnifiedLog) -> ClosedLog | None:
-    """Of a log that was just closed; None for one that a start has something to do for. Raises OSError."""
+    """Returns the entry for a just-closed log, or None if startup must load the log normally. Raises OSError."""
     changed = os.stat(native(log.directory)).st_ctime_ns
     entries = sorted(os.scandir(native(log.directory)), key=lambda entry: entry.name)
     files = [entry.name for entry in entries]

@@ -1,7 +1,6 @@
-"""File descriptors: as many as the system allows, and what becomes of a broker that has few.
+"""Raises the limit on file descriptors, and handles running out of them.
 
-Segments keep their files open to save time only. Who takes one of the last descriptors has them closed: they open again
-when they are needed.
+Segments keep their files open only for speed. When descriptors run low, those files are closed, and reopened on demand.
 """
 
 import errno
@@ -15,13 +14,13 @@ from pykbroker import system
 
 logger = getLogger(__name__)
 SHORTAGE = frozenset((errno.EMFILE, errno.ENFILE))
-# Segments don't keep one of the last: they are for what is open for a moment only, such as indexes and checkpoints.
-# As many again are not for connections.
+# Descriptors reserved for briefly opened files, such as indexes and checkpoints. Segments may not use them. Connections
+# must leave twice as many free.
 SPARE = 32
 
 
 class Holder(Protocol):
-    """Who has files open that can be opened again."""
+    """An object with open files that it can close now and reopen on demand."""
 
     def close_files(self) -> None: ...
 
@@ -30,21 +29,23 @@ HOLDERS: WeakSet[Holder] = WeakSet()
 
 
 def raise_limit() -> None:
-    """To what this process may give itself."""
+    """Raises the limit on open files as far as this process may."""
     system.raise_open_files_limit()
     first_spare.cache_clear()
 
 
 @cache
 def first_spare(kinds: int = 1) -> int:
-    """From here on descriptors are not to be kept; connections have to leave two kinds of them. The system always gives
-    the lowest that is free."""
+    """Returns the lowest reserved descriptor number. Connections pass `kinds=2` to leave twice the reserve.
+
+    A descriptor's number shows how many are in use, because the OS always assigns the lowest free one.
+    """
     limit = system.open_files_limit()
     return limit - kinds * min(SPARE, limit // 8)
 
 
 def open_descriptor(path: str, flags: int) -> int:
-    """system.open_file, for which room is made where there is none. Raises OSError."""
+    """Opens a file. If descriptors have run out, closes segment files and retries once. Raises OSError."""
     try:
         return system.open_file(path, flags)
     except OSError as error:
@@ -55,7 +56,7 @@ def open_descriptor(path: str, flags: int) -> int:
 
 
 def make_room(below: int = 0) -> bool:
-    """False: others than the logs have all descriptors, or all `below` a number."""
+    """Closes the logs' files. Returns whether a descriptor under `below` (default: first_spare()) is now free."""
     _tell()
     for holder in list(HOLDERS):
         holder.close_files()
@@ -67,7 +68,7 @@ def make_room(below: int = 0) -> bool:
     return lowest < (below or first_spare())
 
 
-@cache  # once is enough
+@cache  # warn only once
 def _tell() -> None:
     logger.warning(
         "The limit of %d open files is too low: the broker must reopen segment files repeatedly and may refuse "

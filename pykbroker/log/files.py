@@ -1,4 +1,4 @@
-"""The seam to the file system: every call that the log makes, so that a test can lose, tear or fail any of them."""
+"""The log's file system calls, in one class so that tests can inject lost writes, torn writes and errors."""
 
 import errno
 import os
@@ -11,13 +11,12 @@ from pykbroker.log.held_files import HeldForNow, briefly, insisting, report, try
 from pykbroker.system.paths import native
 
 Buffer = bytes | bytearray | memoryview
-# The whole new content of a held file, which readers take in its place.
+# Suffix of the file that holds new content while another program locks the real file. Readers prefer it.
 PENDING = ".pending"
 
 
 class Files:
-    """The operating system itself. Methods raise OSError and nothing else, FileHeld where another program is in the way
-    (held_files)."""
+    """The real file system. Methods raise only OSError, or its subclass FileHeld if another program locks the file."""
 
     def open(self, path: str, flags: int = os.O_RDWR | os.O_CREAT) -> int:
         return _open(path, flags)
@@ -41,7 +40,7 @@ class Files:
         system.truncate(fd, length)
 
     def make_sparse(self, fd: int) -> None:
-        """What is never written of it takes no room."""
+        """Marks the file as sparse, so that unwritten ranges use no disk space."""
         system.make_sparse(fd)
 
     def fsync(self, fd: int) -> None:
@@ -51,14 +50,14 @@ class Files:
         system.sync_directory(path)
 
     def rename(self, old: str, new: str) -> None:
-        """A file, also over another one, or a directory: Windows refuses that while anything in it is open."""
+        """Renames a file or directory, replacing an existing file. Fails on Windows if a directory has open files."""
         try:
             system.replace(old, new)
         except PermissionError as error:
             try_again(lambda: system.replace(old, new), new if os.path.exists(native(new)) else old, error)
 
     def unlink(self, path: str) -> None:
-        """Removes a file that may be gone already."""
+        """Removes a file if it exists."""
         if (pending := newest(path)) != path:
             self.unlink(pending)
         try:
@@ -67,7 +66,7 @@ class Files:
             try_again(lambda: _delete(path), path, error)
 
     def is_free(self, *paths: str) -> bool:
-        """Whether all of the files that exist can be renamed and deleted now. Does not wait."""
+        """Returns whether all existing `paths` can be renamed and deleted now. Does not wait."""
         for path in paths:
             try:
                 system.check_free(path)
@@ -79,7 +78,7 @@ class Files:
         return True
 
     def discard(self, path: str) -> bool:
-        """Removes a file that does no harm if it stays. False: another program holds it."""
+        """Tries to remove an obsolete file. Returns False if another program locks it."""
         if not self.is_free(path):
             return False
         try:
@@ -89,7 +88,7 @@ class Files:
         return True
 
     def make_directory(self, path: str) -> bool:
-        """Makes a directory that may be there already, in one that is. True: it is new."""
+        """Creates a directory, whose parent must exist. Returns False if the directory already exists."""
         try:
             os.mkdir(native(path))
         except FileExistsError:
@@ -99,7 +98,7 @@ class Files:
         return True
 
     def remove_tree(self, path: str) -> None:
-        """A directory with all its files. What cannot be removed stays: nobody waits for it."""
+        """Removes a directory tree. Files that cannot be removed are skipped without waiting."""
         if system.FILES_CAN_BE_HELD:
             # On Windows rmtree leaves read-only files, such as the snapshots that Kafka wrote.
             for folder, _, names in os.walk(native(path)):
@@ -109,11 +108,11 @@ class Files:
         shutil.rmtree(native(path), ignore_errors=True)
 
     def set_modified(self, path: str, time_ns: int) -> None:
-        """The time of last modification, since 1970."""
+        """Sets the modification time, in nanoseconds since the epoch."""
         os.utime(native(path), ns=(time_ns, time_ns))
 
     def read_bytes(self, path: str) -> bytes:
-        """Of a file that nobody writes meanwhile. A start reads thousands of small ones, for which pathlib is slow."""
+        """Reads a whole file that is not being written. Faster than pathlib for the thousands read at startup."""
         fd = _open(newest(path), os.O_RDONLY)
         try:
             size = os.fstat(fd).st_size
@@ -122,14 +121,16 @@ class Files:
                 data += more
             return data
         except OSError as error:
-            error.filename = path  # of reading, unlike of opening, Python does not tell it
+            error.filename = path  # Python sets the file name for open errors, but not for read errors
             raise
         finally:
             os.close(fd)
 
     def overwrite(self, path: str, data: bytes) -> None:
-        """One write over a small file that is no longer than `data`: a killed process leaves the old one or the new,
-        and unlike a rename it waits for no journal."""
+        """Overwrites a small file in place with one write. `data` must be at least as long as the old content.
+
+        A killed process leaves the old or the new content. Unlike a rename, this does not wait for the journal.
+        """
         if newest(path) != path:
             self.write_atomically(path, data)
             return
@@ -145,10 +146,10 @@ class Files:
             self.close(fd)
 
     def write_atomically(self, path: str, data: bytes, *, sync: bool = True) -> None:
-        """Kafka's way for checkpoints: written to path.tmp, synced, renamed over, the directory synced.
+        """Replaces a file as Kafka does for checkpoints: write path.tmp, fsync, rename, fsync the directory.
 
-        Without `sync` a power cut may leave an empty file, a killed process never does. While another program holds
-        the file, the content stays in path.pending until the next write: see newest().
+        Without `sync`, a power failure may leave an empty file, but a killed process cannot. If another program locks
+        the file, the content stays in path.pending until the next write (see newest()).
         """
         temporary = path + ".tmp"
         fd = self.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_TRUNC)
@@ -166,7 +167,7 @@ class Files:
             self.fsync_directory(os.path.dirname(path))
 
     def _replace_or_leave_pending(self, temporary: str, path: str) -> None:
-        """Every write passes through the pending name, so a pending file is never older than the file itself."""
+        """Renames `temporary` to path.pending, then to `path` unless it is locked. A pending file is never stale."""
         pending = path + PENDING
         with insisting():
             self.rename(temporary, pending)
@@ -175,7 +176,7 @@ class Files:
 
 
 def newest(path: str) -> str:
-    """Where the last content is that write_atomically() was given for `path`."""
+    """Returns the file with the latest content for `path`: path.pending if it exists, else `path`."""
     return path + PENDING if system.FILES_CAN_BE_HELD and os.path.exists(native(path + PENDING)) else path
 
 
@@ -194,7 +195,7 @@ def _delete(path: str) -> None:
 
 
 def write_all(files: Files, fd: int, data: Buffer, position: int) -> None:
-    """pwrite until everything is written: a full disk or a signal may shorten a single call."""
+    """Repeats pwrite until all data is written, since a full disk or a signal can cause a short write."""
     written = files.pwrite(fd, data, position)
     if written == len(data):
         return
@@ -204,7 +205,7 @@ def write_all(files: Files, fd: int, data: Buffer, position: int) -> None:
 
 
 def sync_path(files: Files, path: str) -> None:
-    """fsync of a file that may have been deleted meanwhile. Safe in a thread. Raises OSError."""
+    """Syncs the file at `path` if it still exists. Thread-safe. Raises OSError."""
     try:
         fd = files.open(newest(path), os.O_RDWR)
     except FileNotFoundError:
@@ -218,7 +219,7 @@ def sync_path(files: Files, path: str) -> None:
 
 
 class OutOfDescriptors(OSError):
-    """A segment cannot be opened now; nothing is wrong with it."""
+    """A segment cannot be opened because file descriptors have run out. The segment is not damaged."""
 
 
 class HeldShut(HeldForNow):
@@ -226,12 +227,12 @@ class HeldShut(HeldForNow):
 
 
 class LogFile:
-    """An open file that closes when nobody holds it any more: a segment may go while a response still reads it."""
+    """An open file that closes with its last reference, so that a response can still read a deleted segment."""
 
     __slots__ = ("_fd", "_files", "path")
 
     def __init__(self, files: Files, path: str) -> None:
-        """One that has gone must not come back empty. Raises OSError."""
+        """Opens an existing file. Never creates it, so a deleted segment cannot reappear empty. Raises OSError."""
         self._files = files
         self.path = path
         try:

@@ -1,4 +1,4 @@
-"""fsyncs of a log in a thread, one at a time: who comes while one runs shares the next. (UnifiedLog.flush)"""
+"""Runs a log's fsyncs in a thread, one at a time. Callers that wait for one share the next. (UnifiedLog.flush)"""
 
 import trio
 
@@ -7,24 +7,24 @@ from pykbroker.log.unified_log import UnifiedLog
 
 
 async def flush_appended(log: UnifiedLog) -> None:
-    """Until everything that is in the log at the call is on disk. Raises KafkaError KAFKA_STORAGE_ERROR.
+    """Waits until everything appended so far is on disk. Raises KafkaError KAFKA_STORAGE_ERROR.
 
-    A connection that goes away interrupts nothing: others share the flush, and the high watermark waits for it.
+    Shielded from cancellation, because other callers share the flush and the high watermark waits for it.
     """
     end = log.log_end_offset
     with trio.CancelScope(shield=True):
         if log.running_flush is not None:
-            await log.running_flush.wait()  # it began before, and may not cover the last append
+            await log.running_flush.wait()  # this flush started earlier and may not cover the last append
         if log.recovery_point >= end:
             return
         if log.running_flush is not None:
-            await log.running_flush.wait()  # another that waited has begun it: it covers both
+            await log.running_flush.wait()  # another waiter started this flush, and it covers our append too
         else:
             await _flush(log, log.log_end_offset)
 
 
 async def flush_below(log: UnifiedLog, offset: int) -> None:
-    """fsync of what is below `offset`; the recovery point moves when it is done. Raises KafkaError."""
+    """Syncs all offsets below `offset`, then advances the recovery point. Raises KafkaError."""
     with trio.CancelScope(shield=True):
         while log.running_flush is not None:
             await log.running_flush.wait()

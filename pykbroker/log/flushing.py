@@ -1,4 +1,4 @@
-"""One flush of a log: in which order its files are synced, and who waits for it. (LocalLog.flush, UnifiedLog.flush)"""
+"""One flush of a log: the order of its fsyncs, and waiting for its result. (LocalLog.flush, UnifiedLog.flush)"""
 
 import threading
 from collections.abc import Callable, Sequence
@@ -11,12 +11,12 @@ if TYPE_CHECKING:
     import trio
 
 
-MANY = 100  # jobs for which threads are worth it
+MANY = 100  # run_all() uses threads only for more than this many jobs
 THREADS = 16
 
 
 class FlushJob:
-    """Work for a thread: what it syncs was chosen before, so that it reads no broker state that changes."""
+    """A flush to run in a thread. Its files are chosen in advance, so it reads no mutable broker state."""
 
     def __init__(
         self,
@@ -27,8 +27,10 @@ class FlushJob:
         parent: str | None,
         done: Callable[[], None],
     ) -> None:
-        """The log's directory and the one that it lies in, where their names must be durable too. `done` is told after
-        the last fsync, not before: another flush meanwhile must not rely on this one."""
+        """`directory` is the log's directory and `parent` its parent. Each is synced unless it is None.
+
+        `done` is called only after the last fsync, so that a concurrent flush cannot rely on this one too early.
+        """
         self._files = files
         self._segments = segments
         self._small_files = small_files
@@ -37,7 +39,7 @@ class FlushJob:
         self._done = done
 
     def __call__(self) -> None:
-        """Raises OSError. What was deleted meanwhile needs no sync."""
+        """Syncs the files, skipping any that were deleted meanwhile. Raises OSError."""
         for segment in self._segments:
             segment.flush()
         for path in self._small_files:
@@ -50,7 +52,7 @@ class FlushJob:
 
 
 def run_all(jobs: "Sequence[FlushJob]") -> list[OSError | None]:
-    """What each met. Many run at once, for a journal writes what waits for it together."""
+    """Runs the jobs and returns each one's error or None. Many jobs run in parallel to share journal commits."""
     outcomes: list[Exception | None] = [None] * len(jobs)
     left = list(enumerate(jobs))
 
@@ -72,7 +74,7 @@ def run_all(jobs: "Sequence[FlushJob]") -> list[OSError | None]:
             helper.start()
             started.append(helper)
     except RuntimeError:
-        pass  # the system has no room for more threads: those that there are do it
+        pass  # no more threads can be started, so use the ones that are running
     work()
     for helper in started:
         helper.join()
@@ -82,7 +84,7 @@ def run_all(jobs: "Sequence[FlushJob]") -> list[OSError | None]:
 
 
 def sync_directory(files: Files, directory: str) -> None:
-    """fsync of a log's directory, which may have been deleted meanwhile. Raises OSError."""
+    """Syncs a log's directory if it still exists. Raises OSError."""
     try:
         files.fsync_directory(directory)
     except FileNotFoundError:
@@ -90,7 +92,7 @@ def sync_directory(files: Files, directory: str) -> None:
 
 
 class RunningFlush:
-    """One on its way in a thread (flush_loop). Whoever waits for it gets its error."""
+    """A flush that is running in a thread (see flush_loop). If it fails, every waiter gets its error."""
 
     def __init__(self, ended: "trio.Event") -> None:
         self.ended = ended

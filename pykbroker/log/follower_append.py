@@ -1,7 +1,7 @@
-"""Batches that a leader sent, stored as they are: offsets, epochs and bytes are its own. (UnifiedLog.appendAsFollower)
+"""Appends batches fetched from the leader, with offsets, epochs and bytes unchanged. (UnifiedLog.appendAsFollower)
 
-Checked are sizes, checksums and the order of offsets; nothing of a message is written when one of its batches is
-damaged: the next fetch asks for all of it again.
+Checks sizes, checksums and offset order. If any batch is corrupt, none is written, and the next fetch requests them all
+again.
 """
 
 import zlib
@@ -43,7 +43,7 @@ class UnexpectedAppendOffset(KafkaError):
 
 
 class FollowerAppendInfo(NamedTuple):
-    """What was stored; offsets and epoch are -1 when nothing was, or has none."""
+    """The result of a follower append. Offsets and epoch are -1 if nothing was appended or the batch has no epoch."""
 
     first_offset: int
     last_offset: int
@@ -57,10 +57,10 @@ NOTHING = FollowerAppendInfo(-1, -1, NO_EPOCH, 0)
 def append_as_follower(
     log: UnifiedLog, records: Buffer, now_ms: int, leader_epoch: int = ANY_EPOCH
 ) -> FollowerAppendInfo:
-    """Whole batches up to those of an epoch above `leader_epoch`: who sent these led no more when this was asked for,
-    and what comes from them may be cut off (KAFKA-18723).
+    """Appends complete batches, stopping at the first one whose epoch is above `leader_epoch`.
 
-    Raises CorruptBatch, InvalidRecord, UnexpectedAppendOffset, KafkaError (KAFKA_STORAGE_ERROR when the disk fails).
+    Such a batch comes from a broker that was no longer the leader, and may be truncated later (KAFKA-18723). Raises
+    CorruptBatch, InvalidRecord, UnexpectedAppendOffset, KafkaError (KAFKA_STORAGE_ERROR if the disk fails).
     """
     headers = _checked(log, records, leader_epoch)
     if not headers:
@@ -119,7 +119,7 @@ def _checked(log: UnifiedLog, records: Buffer, leader_epoch: int) -> list[BatchH
 
 
 def _header_at(records: Buffer, position: int, size: int) -> BatchHeader:
-    """Of a message set of old (magic 0 and 1) only what its first bytes tell: the last offset, for one."""
+    """Returns the batch header. For magic 0 and 1, builds one from the outer message, using its last offset."""
     magic = records[position + MAGIC_OFFSET]
     if magic >= CURRENT_MAGIC:
         return parse_header(records, position)
@@ -136,14 +136,14 @@ def _is_sound(records: Buffer, position: int, header: BatchHeader) -> bool:
 
 
 def _check_marker(records: Buffer, position: int) -> None:
-    """Before anything is written: what the producers' state cannot take must not be in the log. Raises KafkaError."""
+    """Validates a transaction marker before the write, so the producer state can apply it. Raises KafkaError."""
     record = next(iter(iterate_records(records, position)), None)
     if record is not None and control_type_of(record.key) in (ControlType.COMMIT, ControlType.ABORT):
         end_transaction_coordinator_epoch(record.value)
 
 
 def _note_epochs(log: UnifiedLog, headers: Sequence[BatchHeader]) -> None:
-    """Batches of old know no epochs: what the cache says is worth nothing once there are some again. Raises OSError."""
+    """Updates the leader epoch cache. A legacy batch has no epoch, so it clears the cache. Raises OSError."""
     epochs = log.leader_epochs
     for header in headers:
         if header.magic >= CURRENT_MAGIC:
@@ -158,8 +158,10 @@ def _note_epochs(log: UnifiedLog, headers: Sequence[BatchHeader]) -> None:
 def _chunks(
     headers: Sequence[BatchHeader], size: int, segment_bytes: int
 ) -> Iterator[tuple[int, Sequence[BatchHeader]]]:
-    """(position, batches) of what is written at once: everything, unless that is more than a segment holds. Kafka's
-    follower gives the partition up then."""
+    """Yields (position, batches) for each write: all batches together, or one by one if they exceed segment.bytes.
+
+    Kafka's follower fails the partition in the second case.
+    """
     if size <= segment_bytes:
         yield 0, headers
         return

@@ -1,7 +1,7 @@
-"""Files that other programs hold: Windows lets nobody move, replace or delete them meanwhile.
+"""Handles files that another program has open. On Windows such a file cannot be moved, replaced or deleted.
 
-A virus scanner is done in a moment, for which it is waited; a backup or an editor may take minutes. What was to be done
-is then left for the next time, or made up for: nothing is wrong with the disk.
+The broker waits briefly, which is enough for a virus scanner. A backup or an editor may take minutes, so the operation
+is then retried later. This does not count as a disk failure.
 """
 
 import time
@@ -14,11 +14,11 @@ from typing import TypeVar
 from pykbroker import system
 
 logger = getLogger(__name__)
-# Seconds to wait where the event loop may be the one who does.
+# The default wait for a locked file, in seconds. It is short because it may block the event loop.
 MOMENT = 0.25
 LONG = 10.0
 _SHORTEST_PAUSE, _LONGEST_PAUSE = 0.01, 0.1
-# Who is refused again so soon is refused by the same program: nobody waits for it, nor is told of it, twice.
+# If a file is found locked again within this many seconds, the broker neither waits nor warns again.
 _SAME = 150.0
 _MAX_REPORTED_FILES = 1000
 
@@ -32,11 +32,11 @@ class FileHeld(PermissionError):
 
 
 class HeldForNow(FileHeld):
-    """Nothing has changed yet: it may be tried again."""
+    """The file is locked by another program. Nothing was changed, so the operation can be retried."""
 
 
 class HeldTooLong(FileHeld):
-    """It could not wait any longer."""
+    """The file was still locked by another program when the wait in insisting() timed out."""
 
 
 @contextmanager
@@ -51,24 +51,26 @@ def _waiting(seconds: float) -> Iterator[None]:
 
 @contextmanager
 def insisting() -> Iterator[None]:
-    """This thread waits long for a held file and then fails: for starts, and for work that must not stay half done."""
+    """Makes this thread wait up to LONG seconds for a locked file. For startup and work that must not stop halfway."""
     with _waiting(LONG):
         yield
 
 
 def briefly() -> AbstractContextManager[None]:
-    """This thread waits only a moment, also within insisting()."""
+    """Makes this thread wait only MOMENT seconds for a locked file, even inside insisting()."""
     return _waiting(MOMENT)
 
 
 def without_waiting() -> AbstractContextManager[None]:
-    """This thread neither waits for a held file nor warns: the caller has another way."""
+    """Disables waiting and warning for locked files in this thread. For callers that have a fallback."""
     return _waiting(0)
 
 
 def try_again(call: Callable[[], Result], path: str, error: OSError) -> Result:
-    """`call` has met `error`: as soon as nobody holds `path` any more it is called again. Raises OSError: HeldForNow,
-    HeldTooLong where somebody insists, and whatever else is wrong."""
+    """Retries `call`, which failed with `error`, until `path` is unlocked or the wait times out.
+
+    A timeout raises HeldForNow, or HeldTooLong inside insisting(). Any other OSError is re-raised.
+    """
     if not system.is_held(error):
         raise error
     seconds = getattr(_mood, "seconds", MOMENT)
@@ -97,7 +99,7 @@ def _is_known(path: str) -> bool:
 
 
 def report(path: str) -> None:
-    """Warns of a held file, once while the refusals go on."""
+    """Logs a warning about a locked file, only once for as long as it stays locked."""
     is_known = _is_known(path)
     if len(_refused) >= _MAX_REPORTED_FILES:
         _refused.clear()

@@ -1,6 +1,6 @@
-"""What logs need on a schedule: flushes, retention, checkpoints, expiry of producers, removal of deleted files.
+"""Periodic log tasks: flushes, retention, checkpoints, producer expiry, removal of deleted files.
 
-One task; the slow parts (fsync, unlink) run in a thread on immutable lists of work. (LogManager.startup's tasks)
+One task runs them all. The slow parts (fsync, unlink) run in a thread on immutable lists. (LogManager.startup)
 """
 
 from collections.abc import Callable, Sequence
@@ -22,13 +22,13 @@ from pykbroker.log.log_manager import LogManager
 from pykbroker.log.unified_log import UnifiedLog
 
 logger = getLogger(__name__)
-MIN_REMOVAL_INTERVAL_MS = 1000  # milliseconds; log.initial.task.delay.ms may be 0
+MIN_REMOVAL_INTERVAL_MS = 1000  # a lower bound, because log.initial.task.delay.ms may be 0
 HELD_RETRY_MS = 1000
 SPACE_CHECK_MS = 30_000
 
 
 class Schedule(Protocol):
-    """The broker configs that say when; milliseconds."""
+    """The broker configs that schedule the periodic tasks, in milliseconds."""
 
     @property
     def log_initial_task_delay_ms(self) -> int: ...
@@ -47,7 +47,7 @@ class Schedule(Protocol):
 
 
 class Job(NamedTuple):
-    """Milliseconds until it is done first, and between two times. `do`: a coroutine function or a plain one."""
+    """A periodic task. `first` is the initial delay and `interval` the period, in milliseconds. `do` may be async."""
 
     first: float
     interval: float
@@ -55,7 +55,7 @@ class Job(NamedTuple):
 
 
 class Housekeeping:
-    """Jobs with an interval each; the task sleeps until the next one is due."""
+    """Runs the periodic jobs in one task, which sleeps until the next job is due."""
 
     def __init__(self, logs: LogManager, schedule: Schedule) -> None:
         self.logs = logs
@@ -63,7 +63,7 @@ class Housekeeping:
         self._growth: dict[str, Growth] = {}
 
     def jobs(self) -> list[Job]:
-        """Most are done first soon after the start: who is restarted more often than the interval needs them too."""
+        """Returns the periodic jobs. Most first run soon after startup, so frequent restarts do not starve them."""
         schedule = self.schedule
         soon = schedule.log_initial_task_delay_ms
         watermarks = schedule.replica_high_watermark_checkpoint_interval_ms
@@ -81,12 +81,12 @@ class Housekeeping:
         ]
 
     async def run(self) -> None:
-        """Until cancelled."""
+        """Runs the jobs until cancelled."""
         jobs = self.jobs()
         start = trio.current_time()
         due = [start + job.first / 1000 for job in jobs]
         while True:
-            # Intervals may be as large as int64: trio sleeps an hour at the most and looks again.
+            # Sleep at most an hour at a time, because an interval may be as large as int64.
             await trio.sleep_until(min(*due, trio.current_time() + 3600))
             now = trio.current_time()
             for index, job in enumerate(jobs):
@@ -100,7 +100,7 @@ class Housekeeping:
         now_ms = self.logs.clock.wall_ms()
         for log in self.logs.all():
             if log.cleaning.is_in_progress:
-                continue  # the cleaner does it when it is through
+                continue  # the cleaner applies retention when it finishes
             try:
                 log.delete_old_segments(now_ms)
             except OSError as error:
@@ -108,14 +108,14 @@ class Housekeeping:
             await trio.lowlevel.checkpoint()
 
     async def flush_dirty_logs(self) -> None:
-        """fsync of logs that were not flushed for flush.ms."""
+        """Flushes the logs that have unflushed data and were not flushed for flush.ms."""
         now = self.logs.clock.monotonic()
         for log in self.logs.all():
             if log.recovery_point < log.log_end_offset and (now - log.last_flushed) * 1000 >= log.config.flush_ms:
                 await flush(log, log.log_end_offset)
 
     async def checkpoint_recovery_points(self) -> None:
-        """Sealed segments are flushed before, so that recovery need not read them again (UnifiedLog.roll)."""
+        """Flushes sealed segments so that recovery can skip them, then writes the checkpoint (UnifiedLog.roll)."""
         for log in self.logs.all():
             if log.recovery_point < log.active.base_offset:
                 await flush(log, log.active.base_offset)
@@ -154,7 +154,7 @@ class Housekeeping:
 
 
 async def write_checkpoint(logs: LogManager, name: str) -> None:
-    """Of each directory, with its fsyncs in a thread."""
+    """Writes the checkpoint `name` in each online directory, using a thread."""
     for directory in list(logs.directories):
         if not directory.is_online:
             continue
@@ -162,7 +162,7 @@ async def write_checkpoint(logs: LogManager, name: str) -> None:
         try:
             await trio.to_thread.run_sync(write)
         except FileHeld:
-            continue  # reported already; the next interval writes the checkpoint again
+            continue  # already logged, and the next interval writes the checkpoint again
         except OSError as error:
             logs.fail(directory, error)
         else:
@@ -180,6 +180,6 @@ async def unlink(log: UnifiedLog, paths: Sequence[str]) -> None:
 
 
 async def flush(log: UnifiedLog, offset: int) -> None:
-    """fsync of what is below `offset`, in a thread; the recovery point moves when it is done."""
-    with suppress(KafkaError):  # the directory is offline then, which the log has told its owner
+    """Syncs all offsets below `offset` in a thread, then advances the recovery point."""
+    with suppress(KafkaError):  # the log has already reported the error through on_io_error()
         await flush_below(log, offset)

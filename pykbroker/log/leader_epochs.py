@@ -12,15 +12,14 @@ UNDEFINED_OFFSET = -1
 
 
 class LeaderEpochFileCache:
-    """Ascending (epoch, start offset); written through to the file on every change, and synced with the log's batches:
-    an epoch is worth no more than they."""
+    """Ascending (leader epoch, start offset) pairs. Changes are written immediately, but synced only with the log."""
 
     __slots__ = ("_epochs", "_files", "_offsets", "path", "size", "synced_version", "version", "written_epoch")
 
     def __init__(
         self, files: Files, directory: str, known: Iterable[tuple[int, int]] | None = None, size: int = 0
     ) -> None:
-        """`known`: what the file of `size` bytes says, which need not be read then. Raises CorruptCheckpoint."""
+        """Loads the file, unless the caller passes its entries as `known` and its `size`. Raises CorruptCheckpoint."""
         self._files = files
         self.path = f"{directory}/{FILE_NAME}"
         # Counts the writes of the file; `synced_version` is the last one known to be on disk.
@@ -29,9 +28,9 @@ class LeaderEpochFileCache:
         self._offsets: list[int] = []
         for epoch, offset in read_entries(files, self.path, _parse) if known is None else known:
             self._insert(epoch, offset)
-        # The latest epoch that the file needs: one in which a leader has written nothing yet is kept in memory alone.
+        # The latest epoch in the file. An epoch without records is kept only in memory.
         self.written_epoch = self._epochs[-1] if self._epochs else UNDEFINED_EPOCH
-        # Bytes of the file.
+        # The file's size in bytes.
         self.size = size or (self._text_size() if self._epochs else 0)
 
     def _text_size(self) -> int:
@@ -45,19 +44,21 @@ class LeaderEpochFileCache:
         return self._epochs[-1] if self._epochs else None
 
     def assign(self, epoch: int, start_offset: int) -> None:
-        """Notes that `epoch` begins at `start_offset`, unless it is the latest already."""
+        """Records that `epoch` begins at `start_offset`, and writes the file if that is new."""
         if self._insert(epoch, start_offset) or epoch > self.written_epoch:
             self.flush()
 
     def begin(self, epoch: int, start_offset: int) -> None:
-        """The same for an epoch without records: assign() writes it with the first one. A start begins one in each of
-        thousands of idle partitions."""
+        """Records a new epoch in memory only. assign() writes it with the epoch's first record.
+
+        This avoids a write for each of thousands of idle partitions at startup.
+        """
         self._insert(epoch, start_offset)
 
     def _insert(self, epoch: int, start_offset: int) -> bool:
         if epoch < 0 or start_offset < 0 or self._is_known(epoch, start_offset):
             return False
-        # A later entry that contradicts this one is of a history that was cut off.
+        # Drop entries that conflict with the new one. They describe records that were truncated.
         while self._epochs and (self._epochs[-1] >= epoch or self._offsets[-1] >= start_offset):
             self._epochs.pop()
             self._offsets.pop()
@@ -69,12 +70,12 @@ class LeaderEpochFileCache:
         return bool(self._epochs) and self._epochs[-1] == epoch and self._offsets[-1] <= start_offset
 
     def epoch_for_offset(self, offset: int) -> int | None:
-        """The epoch in which the record at `offset` was written."""
+        """Returns the epoch in which the record at `offset` was written, or None."""
         index = bisect_right(self._offsets, offset) - 1
         return self._epochs[index] if index >= 0 else None
 
     def end_offset_for(self, epoch: int, log_end_offset: int) -> tuple[int, int]:
-        """(largest epoch not above the asked one, its end offset); (-1, -1) when undefined (endOffsetFor)."""
+        """Returns (largest known epoch ≤ `epoch`, its end offset), or (-1, -1) if undefined (endOffsetFor)."""
         if epoch == UNDEFINED_EPOCH:
             return UNDEFINED_EPOCH, UNDEFINED_OFFSET
         latest = self.latest_epoch()
@@ -84,14 +85,14 @@ class LeaderEpochFileCache:
             return epoch, log_end_offset
         index = bisect_right(self._epochs, epoch)
         if index == len(self._epochs):
-            # Newer than anything known here.
+            # The requested epoch is newer than every known epoch.
             return UNDEFINED_EPOCH, UNDEFINED_OFFSET
         if index == 0:
             return epoch, self._offsets[0]
         return self._epochs[index - 1], self._offsets[index]
 
     def truncate_from_end(self, end_offset: int) -> None:
-        """Drops epochs that begin at or behind `end_offset`."""
+        """Drops epochs that begin at or after `end_offset`."""
         if not self._offsets or self._offsets[-1] < end_offset:
             return
         while self._offsets and self._offsets[-1] >= end_offset:
@@ -100,15 +101,17 @@ class LeaderEpochFileCache:
         self.flush()
 
     def forget_unused(self, end_offset: int) -> None:
-        """The latest epoch, if the log ends where it begins. The file, which is true until then, is written by whoever
-        leads next: a start must not write one for each of thousands of idle partitions."""
+        """Drops the latest epoch from memory if it has no records. The next leader rewrites the file.
+
+        This avoids a write for each of thousands of idle partitions at startup.
+        """
         if self._offsets and self._offsets[-1] == end_offset:
             self._epochs.pop()
             self._offsets.pop()
             self.written_epoch = self._epochs[-1] if self._epochs else UNDEFINED_EPOCH
 
     def truncate_from_start(self, start_offset: int) -> None:
-        """Drops epochs that end before `start_offset`; the one that holds it now begins there."""
+        """Drops epochs that end before `start_offset`, and moves the start of the first remaining one there."""
         index = bisect_right(self._offsets, start_offset) - 1
         if index < 0 or (index == 0 and self._offsets[0] == start_offset):
             return
@@ -127,7 +130,7 @@ class LeaderEpochFileCache:
         return self.synced_version == self.version
 
     def flush(self) -> None:
-        """Raises OSError."""
+        """Writes the file, without fsync. Raises OSError."""
         content = checkpoint_text(f"{epoch} {offset}" for epoch, offset in self.entries)
         if len(content) >= self.size:
             self._files.overwrite(self.path, content)

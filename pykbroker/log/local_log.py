@@ -1,7 +1,7 @@
-"""LocalLog: the segments of one partition on disk as one sequence of batches: found, read, begun, cut, removed.
+"""LocalLog: finds, reads, rolls, truncates and removes the segments of one partition. (LocalLog, LogSegments)
 
-It knows offsets and files. What the offsets mean to leaders, producers and readers is UnifiedLog's, which is a LocalLog
-so that appends and reads take no step more. (Kafka: LocalLog, LogSegments)
+It handles only offsets and files. UnifiedLog adds what leaders, producers and readers need. It is a subclass, which
+saves a call on every append and read.
 """
 
 import math
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 
 
 class LogRead(NamedTuple):
-    """Whole batches from the one that holds the asked offset, as regions of files. `position` says where they begin."""
+    """The result of a read from `offset`: file regions that start at the batch containing it, and their total size."""
 
     offset: int
     segments: list[Region]
@@ -50,7 +50,7 @@ class LocalLog:
         log_end_offset: int,
         recovery_point: int,
     ) -> None:
-        """`segments` in ascending order, at least one."""
+        """`segments` must be non-empty and in offset order."""
         self.directory = directory
         self.topic_partition = topic_partition
         self.config = config
@@ -59,30 +59,32 @@ class LocalLog:
         self.segments = segments
         self.active = segments[-1]
         self.log_end_offset = log_end_offset
-        # What is below it is on disk.
+        # All offsets below the recovery point are synced to disk.
         self.recovery_point = recovery_point
         self.last_flushed = clock.monotonic()
-        # Its directory and whose it is are known to be on disk.
+        # Whether the log's directory and its partition.metadata are known to be synced.
         self.is_placed = False
-        # The active segment as a clean stop closed it and the start found it (closed_logs).
+        # The active segment at startup, if the log was opened from closed-logs-checkpoint (see closed_logs).
         self.closed_segment: LogSegment | None = None
-        # How often it was cut: a flush that began before says nothing of what came anew since.
+        # Counts truncations. A flush that started before a truncation must not advance the recovery point.
         self.truncations = 0
-        # The flush that a thread does at the moment (flush_loop).
+        # The flush that is running in a thread, if any (see flush_loop).
         self.running_flush: RunningFlush | None = None
-        # Of the directory that it lies in; and who waits there to append.
+        # `disk` tracks whether the log directory is slow. `writing` queues the appends that wait for it.
         self.disk = DiskPace()
         self.writing: trio.StrictFIFOLock | None = None
         # Files of removed segments, renamed to .deleted: (monotonic seconds when to unlink, path).
         self.doomed: list[tuple[float, str]] = []
-        # Called with the error when a file operation fails; makes the directory offline.
+        # Called when a file operation fails. LogManager sets it to take the directory offline.
         self.on_io_error: Callable[[OSError], None] = _ignore
         self._bases = [segment.base_offset for segment in segments]
         self._sealed_open: LogSegment | None = None
 
     def storage_error(self, error: OSError) -> KafkaError:
-        """Tells the owner that the directory failed, unless it is only that a file cannot be opened now; the error to
-        answer, after which clients try again."""
+        """Returns a retriable KAFKA_STORAGE_ERROR for `error`, and takes the directory offline.
+
+        The directory stays online if a file is only temporarily impossible to open.
+        """
         if not isinstance(error, OutOfDescriptors | HeldShut):
             self.on_io_error(error)
         return KafkaError(
@@ -94,11 +96,11 @@ class LocalLog:
 
     @property
     def size(self) -> int:
-        """Bytes of all segments."""
+        """Returns the total size of the segments in bytes."""
         return sum(segment.size for segment in self.segments)
 
     def segment_for(self, offset: int) -> int:
-        """The index of the segment that holds `offset`; 0 when it is before all."""
+        """Returns the index of the segment that contains `offset`, or 0 if `offset` is before the first."""
         return max(bisect_right(self._bases, offset) - 1, 0)
 
     def update_config(self, config: LogConfig) -> None:
@@ -107,7 +109,7 @@ class LocalLog:
             segment.config = config
 
     def dated(self, offset: int, timestamp: int) -> int:
-        """When the record began to age: at its timestamp, unless a test had wound the clock on before it arrived."""
+        """Returns the time from which a record ages: its timestamp, adjusted if a test had advanced the clock."""
         winding = self.clock.winding
         if winding is None or self.topic_id is None or timestamp < 0:
             return timestamp
@@ -119,7 +121,7 @@ class LocalLog:
         return self.segments[self.segment_for(segment.base_offset) + 1].base_offset - 1
 
     def begin_segment(self, base_offset: int, now_ms: int) -> LogSegment:
-        """Seals the active segment and goes on in a new one. Raises OSError."""
+        """Seals the active segment and starts a new one. Raises OSError."""
         self.active.become_inactive()
         segment = LogSegment(self.files, self.directory, base_offset, self.config, now_ms, 0)
         segment.create()
@@ -136,7 +138,7 @@ class LocalLog:
     def read_region(
         self, offset: int, max_bytes: int, upper_bound: int, min_one: bool, is_hurried: bool = False
     ) -> LogRead:
-        """See UnifiedLog.read. Raises OSError, NeedsDisk."""
+        """Implements UnifiedLog.read. Raises OSError, NeedsDisk."""
         for index in range(self.segment_for(offset), len(self.segments)):
             segment = self.segments[index]
             found = segment.locate(offset, is_hurried)
@@ -146,18 +148,18 @@ class LocalLog:
             wanted = max(max_bytes, size) if min_one else max_bytes
             length = min(wanted, self._end_position(segment, upper_bound, index) - position)
             if length < size:
-                break  # not even the first batch fits: nothing, rather than a piece of it
+                break  # the first batch does not fit, so return nothing rather than a partial batch
             region = Region(segment.file, position, length)
             self._keep_open(segment)
             return LogRead(offset, [region], length)
         return LogRead(offset, [], 0)
 
     def look_for(self, offset: int) -> Callable[[], object]:
-        """Work for a thread, after which a read from `offset` on finds its place without the disk. Raises OSError."""
+        """Returns a thread job that loads the page cache, so that locating `offset` will not block. Raises OSError."""
         return self.segments[self.segment_for(offset)].look_for(offset)
 
     def _keep_open(self, segment: LogSegment) -> None:
-        """Of the sealed segments only the one read last stays open; regions hold their own files."""
+        """Closes the sealed segment that was read before, so only one stays open. Regions keep their own files open."""
         before = self._sealed_open
         if segment is self.active or segment is before:
             return
@@ -166,13 +168,13 @@ class LocalLog:
         self._sealed_open = segment
 
     def close_files(self) -> None:
-        """They open again when they are needed."""
+        """Closes the segment files. They are reopened on demand."""
         self.active.close_file()
         if self._sealed_open is not None:
             self._sealed_open.close_file()
 
     def _end_position(self, segment: LogSegment, upper_bound: int, index: int) -> int:
-        """Where in the segment the batches below `upper_bound` end."""
+        """Returns the position in `segment` where the batches below `upper_bound` end."""
         is_older = index + 1 < len(self.segments) and self._bases[index + 1] <= upper_bound
         if is_older or upper_bound >= self.log_end_offset:
             return segment.size
@@ -180,7 +182,7 @@ class LocalLog:
         return segment.size if found is None else found[0]
 
     def aborted_transactions(self, start_offset: int, end_offset: int) -> list[AbortedTransaction]:
-        """Those that a read_committed reader of [start, end) must leave out."""
+        """Returns the aborted transactions that a read_committed fetch of [start_offset, end_offset) must skip."""
         found: list[AbortedTransaction] = []
         for segment in self.segments[self.segment_for(start_offset) :]:
             collected, is_complete = segment.transaction_index.collect(start_offset, end_offset)
@@ -192,18 +194,18 @@ class LocalLog:
     # Removing
 
     def drop_segments(self, segments: Sequence[LogSegment]) -> None:
-        """Sealed ones; their files join `doomed`. Raises OSError."""
+        """Removes sealed segments from the log and schedules their files for deletion. Raises OSError."""
         self._set_segments([segment for segment in self.segments if segment not in segments])
         for segment in segments:
             self.doom(segment.mark_deleted())
 
     def doom(self, paths: Sequence[str]) -> None:
-        """Files of removed segments that go after file.delete.delay.ms."""
+        """Schedules files for deletion after file.delete.delay.ms."""
         due = self.clock.monotonic() + self.config.file_delete_delay_ms / 1000
         self.doomed += [(due, path) for path in paths]
 
     def take_doomed(self, now: float) -> list[str]:
-        """The files of deleted segments that are due at `now` (monotonic seconds): the caller unlinks them."""
+        """Dequeues and returns the files due for deletion at `now` (monotonic seconds). The caller unlinks them."""
         due = [path for when, path in self.doomed if when <= now]
         self.doomed = [(when, path) for when, path in self.doomed if when > now]
         return due
@@ -213,21 +215,21 @@ class LocalLog:
         self._discard(self.take_doomed(math.inf))
 
     def cut_at(self, offset: int) -> None:
-        """Drops everything from `offset` on, and the whole batch that holds it: the log ends there. Raises OSError."""
+        """Truncates the log at the start of the batch that contains `offset`. Raises OSError."""
         going = [segment for segment in self.segments if segment.base_offset > offset]
-        for segment in reversed(going):  # so that an interruption leaves no hole
+        for segment in reversed(going):  # newest first, so that a crash leaves no gap
             self._unlink(segment)
         if going:
             sync_directory(self.files, self.directory)
         self._set_segments([segment for segment in self.segments if segment.base_offset <= offset])
         cut = self.active.find(offset)
         if cut is not None and cut.base_offset < offset:
-            offset = cut.base_offset  # Kafka's log ends at the offset asked for, with a hole before it
+            offset = cut.base_offset  # unlike Kafka, which ends the log at the requested offset and leaves a gap
         self.active.truncate_to(offset)
         self._end_at(offset)
 
     def start_over_at(self, offset: int) -> None:
-        """Drops everything; an empty segment begins at `offset`. Raises OSError."""
+        """Deletes all segments and starts an empty one at `offset`. Raises OSError."""
         for segment in reversed(self.segments):
             self._unlink(segment)
         segment = LogSegment(self.files, self.directory, offset, self.config, self.clock.wall_ms(), 0)
@@ -249,14 +251,14 @@ class LocalLog:
     # Flushing
 
     def segments_to_flush(self, offset: int) -> list[LogSegment]:
-        """Those with batches between the recovery point and `offset`, exclusive."""
+        """Returns the segments with batches from the recovery point up to `offset` (exclusive)."""
         if offset <= self.recovery_point:
             return []
         first = self.segment_for(self.recovery_point)
         return [segment for segment in self.segments[first:] if segment.base_offset < offset]
 
     def flushed(self, offset: int) -> None:
-        """What is below `offset` is on disk."""
+        """Advances the recovery point after a flush of all offsets below `offset`."""
         if offset > self.recovery_point:
             self.recovery_point = offset
         self.last_flushed = self.clock.monotonic()

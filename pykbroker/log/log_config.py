@@ -1,4 +1,4 @@
-"""What a log wants to know of its topic's configs; config.TopicConfig is one such thing."""
+"""The topic configs that a log uses, as a protocol. config.TopicConfig implements it."""
 
 from collections.abc import Sequence
 from typing import Protocol

@@ -1,4 +1,4 @@
-"""All logs of a broker: load, find, create, delete; checkpoints; directories that fail. (LogManager)"""
+"""Loads, creates and deletes a broker's logs, writes checkpoints, and handles directory failures. (LogManager)"""
 
 import os
 from collections.abc import Callable, Collection, Iterator, Sequence
@@ -39,7 +39,7 @@ def _unassigned(_: TopicPartition) -> Uuid:
 
 
 class LogManager:
-    """`on_directory_failure(path)` is called once when a directory goes offline."""
+    """Owns all logs of a broker. Calls `on_directory_failure(path)` once when a directory goes offline."""
 
     def __init__(
         self,
@@ -54,15 +54,15 @@ class LogManager:
         self.producer_id_expiration_ms = producer_id_expiration_ms
         self.directories: list[LogDirectory] = []
         self.on_directory_failure: Callable[[str], None] = _ignore
-        # Called when create() is worth another try for names that held files have blocked.
+        # Called when a create() that was blocked by locked files should be retried.
         self.on_retry: Callable[[], None] = lambda: None
         self._aside = SetAside(self.files, clock)
         self.doomed_directories = self._aside.doomed
-        # Where logs shall be made that do not exist yet (AlterReplicaLogDirs).
+        # The requested directory for logs that do not exist yet (AlterReplicaLogDirs).
         self.preferred: dict[TopicPartition, LogDirectory] = {}
-        # Copies that were under way when the broker stopped: they begin anew.
+        # Moves between directories that the last shutdown interrupted. They restart from the beginning.
         self.interrupted_copies: dict[TopicPartition, LogDirectory] = {}
-        # Within truncations(): whose checkpoint is to be written, in order.
+        # Inside truncations(): the ordered set of directories whose checkpoint must be written.
         self._truncated_in: dict[LogDirectory, None] | None = None
         self._paths = list(paths)
         self.began_empty = False  # load() found no log
@@ -71,16 +71,16 @@ class LogManager:
         HOLDERS.add(self)
 
     def close_files(self) -> None:
-        """Descriptors are few."""
+        """Closes all segment files, because file descriptors are running out."""
         for log in self.all():
             log.close_files()
 
     # Directories
 
     def open(self, *, node_id: int, cluster_id: str | None, new_cluster_id: Callable[[], str]) -> str:
-        """Makes, formats and locks the directories; returns the cluster id. Raises LogDirError, OSError.
+        """Creates, formats and locks the directories, and returns the cluster id. Raises LogDirError, OSError.
 
-        A fresh directory gets `cluster_id`, else that of the others, else `new_cluster_id()`.
+        A new directory gets the other directories' cluster id, else `cluster_id`, else `new_cluster_id()`.
         """
         for path in self._paths:
             log_dir.prepare(path)
@@ -106,7 +106,7 @@ class LogManager:
         return chosen
 
     def known_cluster_id(self) -> str | None:
-        """Of directories not opened yet; None when all of them are fresh. Raises LogDirError, OSError."""
+        """Reads the cluster id before open(). Returns None if no directory is formatted. Raises LogDirError."""
         found = (log_dir.read_meta_properties(self.files, path) for path in self._paths)
         return next((properties.cluster_id for properties in found if properties), None)
 
@@ -123,12 +123,12 @@ class LogManager:
         return [directory.id for directory in self.directories if directory.is_cordoned]
 
     def cordon(self, paths: Sequence[str]) -> None:
-        """Just these get no new logs; `*` means all (KIP-1066)."""
+        """Cordons exactly the directories in `paths`, so they get no new logs. `*` means all (KIP-1066)."""
         for directory in self.directories:
             directory.is_cordoned = directory.path in paths or "*" in paths
 
     def previous_broker_epoch(self) -> int:
-        """The broker epoch of the last clean stop of all directories, else -1 (KIP-966)."""
+        """Returns the broker epoch of the last shutdown if it was clean in all directories, else -1 (KIP-966)."""
         epochs = {directory.clean_epoch for directory in self.directories}
         epoch = epochs.pop() if len(epochs) == 1 else None
         return -1 if epoch is None else epoch
@@ -137,15 +137,14 @@ class LogManager:
     def load(
         self, config_for: Callable[[str], LogConfig], assigned: Callable[[TopicPartition], Uuid] = _unassigned
     ) -> None:
-        """Opens every log, recovering what was not closed cleanly. A directory that fails goes offline.
+        """Opens every log, with recovery after an unclean shutdown. A directory that fails goes offline.
 
-        `assigned` is the directory that the cluster knows for a partition: it decides where a move between directories
-        was interrupted.
+        `assigned` returns a partition's directory id from the metadata. It resolves interrupted moves.
         """
         for directory in self.directories:
             try:
                 directory.closed.read()
-                # Before loading: a crash in the middle of it is no clean stop (KAFKA-10471).
+                # Remove the file first, so that a crash during loading counts as unclean (KAFKA-10471).
                 log_dir.remove_clean_shutdown(self.files, directory.path)
                 self._load_directory(directory, config_for, assigned)
             except (OSError, KafkaError, CorruptCheckpoint, CorruptPartitionMetadata) as error:
@@ -190,8 +189,7 @@ class LogManager:
         directory.closed.forget()
 
     def _settle(self, tp: TopicPartition, log: UnifiedLog, directory: LogDirectory, assigned: Uuid) -> None:
-        """A move that was cut off at its last step left both logs: the one where the partition is assigned is right,
-        and without an assignment the longer one."""
+        """Registers a loaded log. If an interrupted move left two, keeps the assigned one, else the longer one."""
         other, place = self._logs.get(tp), self._directory_of.get(tp)
         if other is not None and place is not None:
             is_right = directory.id == assigned
@@ -208,8 +206,10 @@ class LogManager:
         config_for: Callable[[str], LogConfig],
         assigned: Callable[[TopicPartition], Uuid],
     ) -> None:
-        """Unfinished copies begin anew, for the log went on without them. One that has no log beside it any more, and
-        is where the partition is assigned, is the log (recoverAbandonedFutureLogs)."""
+        """Deletes future logs, because they are out of date, and remembers which moves to restart.
+
+        A future log in the assigned directory becomes the log if no other exists (recoverAbandonedFutureLogs).
+        """
         start_offsets = directory.checkpoints.read(checkpoints.LOG_START_OFFSET)
         for name in sorted(os.listdir(native(directory.path))):
             tp = log_dir.parse_future_directory(name)
@@ -258,7 +258,7 @@ class LogManager:
         return log
 
     def fail(self, directory: LogDirectory, error: Exception) -> None:
-        """Takes a directory offline: its logs are gone until the broker starts again (LogDirFailureChannel)."""
+        """Takes a directory and its logs offline until the broker restarts (LogDirFailureChannel)."""
         if not directory.is_online:
             return
         directory.is_online = False
@@ -275,7 +275,7 @@ class LogManager:
         return self._logs.get(tp)
 
     def all(self) -> Iterator[UnifiedLog]:
-        """A snapshot of all online logs: they may come and go meanwhile."""
+        """Iterates over a snapshot of the online logs, so logs may be added or removed meanwhile."""
         return iter(list(self._logs.values()))
 
     def is_offline(self, tp: TopicPartition) -> bool:
@@ -288,11 +288,11 @@ class LogManager:
     def create(
         self, tp: TopicPartition, topic_id: Uuid, config: LogConfig, assigned: Uuid = DIRECTORY_UNASSIGNED
     ) -> UnifiedLog:
-        """The log of a partition. Unless it exists it is made in the directory `assigned`, else in the preferred one,
-        else in the online one with the fewest logs that is not cordoned.
+        """Returns the partition's log, creating it if needed.
 
-        Raises KafkaError KAFKA_STORAGE_ERROR, and INCONSISTENT_TOPIC_ID when the directory is another topic's;
-        HeldForNow while another program holds a file of an earlier log of that name.
+        A new log goes to the `assigned` directory, else the preferred one, else the uncordoned one with the fewest
+        logs. Raises KafkaError (KAFKA_STORAGE_ERROR, or INCONSISTENT_TOPIC_ID if the log has another topic id), or
+        HeldForNow while another program locks a file of a deleted log with the same name.
         """
         log = self._logs.get(tp)
         if log is not None:
@@ -321,7 +321,7 @@ class LogManager:
     def _create_log(
         self, directory: LogDirectory, path: str, tp: TopicPartition, topic_id: Uuid, config: LogConfig
     ) -> UnifiedLog:
-        """Raises OSError, CorruptCheckpoint, CorruptPartitionMetadata: the last two where there is a directory."""
+        """Raises OSError. If the directory exists, may also raise CorruptCheckpoint or CorruptPartitionMetadata."""
         if not self.files.make_directory(path):
             self._check_owner(path, tp)
             write_partition_metadata(self.files, path, topic_id)
@@ -340,9 +340,7 @@ class LogManager:
         return log
 
     def _check_owner(self, path: str, tp: TopicPartition) -> None:
-        """A file system that takes `Orders` and `orders` for one has given the directory to another topic already.
-
-        Raises KafkaError KAFKA_STORAGE_ERROR."""
+        """Raises KafkaError if another topic has `path` on a case-insensitive file system (`Orders`, `orders`)."""
         for other in self._logs.values():
             if other.directory.lower() == path.lower() and log_dir.is_another_name(path, other.directory):
                 raise KafkaError(
@@ -352,7 +350,7 @@ class LogManager:
                 )
 
     def forget_earlier(self, partitions: Collection[TopicPartition]) -> Iterator[Callable[[], None]]:
-        """Work for threads after which create() has no fsync to wait for, where the names of these logs were used."""
+        """Yields thread jobs for the fsyncs that reusing these names needs, so that create() does not block."""
         for directory in self.directories:
             if directory.is_online and (forgetting := self._forgetting(directory, partitions)):
                 yield forgetting
@@ -392,22 +390,21 @@ class LogManager:
         online = [directory for directory in self.directories if directory.is_online]
         if not online:
             raise KafkaError(ErrorCode.KAFKA_STORAGE_ERROR, "No log directory is online")
-        # The controller gives a broker whose directories are all cordoned nothing: it may not have heard yet.
+        # Use a cordoned directory if there is no other. The controller may not know of the cordon yet.
         free = [directory for directory in online if not directory.is_cordoned] or online
         if len(free) == 1:
             return free[0]
         return min(free, key=list(self._directory_of.values()).count)
 
     def delete(self, tp: TopicPartition) -> None:
-        """Takes a log away: its directory is renamed at once and removed after file.delete.delay.ms."""
+        """Deletes a log. Its directory is renamed immediately and removed after file.delete.delay.ms."""
         log = self._logs.pop(tp, None)
         directory = self._directory_of.pop(tp, None)
         if log is not None and directory is not None:
             self.doom(log, directory)
 
     def mark_stray(self, tp: TopicPartition) -> None:
-        """Sets a log aside that the cluster does not know: its directory is renamed and kept, as Kafka does, for the
-        metadata may be what is wrong."""
+        """Renames a log that is not in the metadata to -stray. As in Kafka it is kept: the metadata may be wrong."""
         log = self._logs.pop(tp)
         directory = self._directory_of.pop(tp)
         self._abandon(log)
@@ -421,7 +418,7 @@ class LogManager:
         logger.warning("Log of %s with topic id %s is not in the metadata: it is kept as %s", tp, log.topic_id, stray)
 
     def doom(self, log: UnifiedLog, directory: LogDirectory) -> None:
-        """The log is nobody's any more."""
+        """Closes a log and schedules its directory for deletion."""
         self._abandon(log)
         self.doom_path(log.directory, log.topic_partition, directory, log.config.file_delete_delay_ms)
 
@@ -431,7 +428,7 @@ class LogManager:
             segment.offset_index.abandon()
             segment.time_index.abandon()
             segment.release()
-        log.on_io_error = _ignore  # its files go: who still holds it may trip over that
+        log.on_io_error = _ignore  # tasks that still use the deleted log may hit errors, which are harmless
 
     def doom_path(self, path: str, tp: TopicPartition, directory: LogDirectory, delay_ms: int = 0) -> None:
         doomed = os.path.join(directory.path, log_dir.deleted_name(tp))
@@ -443,11 +440,11 @@ class LogManager:
         directory.has_unsynced_names = True
 
     def remove_doomed_directories(self, now: float) -> None:
-        """Removes deleted logs' directories that are due; work for a thread."""
+        """Removes the directories of deleted logs that are due. Runs in a thread."""
         self._aside.remove_due(now)
 
     def retry_held(self) -> None:
-        """Goes on with the deletions and creations that other programs' open files have delayed."""
+        """Retries the log deletions and creations that were blocked by files locked by other programs."""
         for directory in self.directories:
             try:
                 if directory.is_online:
@@ -457,7 +454,7 @@ class LogManager:
         self.on_retry()
 
     def update_producer_id_expiration(self, milliseconds: int) -> None:
-        """producer.id.expiration.ms, of the logs to come too."""
+        """Sets producer.id.expiration.ms for all existing and future logs."""
         self.producer_id_expiration_ms = milliseconds
         for log in self._logs.values():
             log.producer_state.expiration_ms = milliseconds
@@ -465,16 +462,15 @@ class LogManager:
     # Moving between directories
 
     def begin_copy(self, tp: TopicPartition, directory: LogDirectory) -> LogCopy:
-        """Of a log that is online. Raises OSError."""
+        """Starts copying an online log to a -future directory in `directory`. Raises OSError."""
         path = os.path.join(directory.path, log_dir.future_name(tp))
         self.files.make_directory(path)
         return LogCopy(self._logs[tp], path)
 
     def replace(self, copy: LogCopy, directory: LogDirectory) -> UnifiedLog:
-        """The copy, which next_round() called complete, becomes the partition's log; the old one is deleted.
+        """Makes a finished copy the partition's log and deletes the old log. On CopyError the old log stays.
 
-        Raises CopyError; then the old one stays. As Kafka does it: the copy takes its name first, so that wherever a
-        crash interrupts, a whole log is left (see _settle).
+        As in Kafka, the copy is renamed first, so that a crash always leaves a complete log (see _settle).
         """
         old = copy.log
         tp = old.topic_partition
@@ -482,7 +478,7 @@ class LogManager:
         final = os.path.join(directory.path, str(tp))
         try:
             self._aside.claim(final)
-            # Known there before the log is: deleted records must not come back.
+            # Checkpoint before the rename, so that deleted records cannot reappear after a crash.
             directory.checkpoints.take_over(old, synced)
             self.files.fsync_directory(copy.directory)
             self.files.rename(copy.directory, final)
@@ -506,8 +502,10 @@ class LogManager:
 
     @contextmanager
     def truncations(self) -> Iterator[None]:
-        """Of many logs, to none of which anything is appended within: what truncate_to() writes is written at the end,
-        once for each directory."""
+        """Defers the checkpoint writes of truncate_to() to the end of the block, one write per directory.
+
+        Nothing may be appended to the truncated logs inside the block.
+        """
         self._truncated_in = {}
         try:
             yield
@@ -518,15 +516,17 @@ class LogManager:
                     self._write_checkpoint(directory, checkpoints.RECOVERY_POINT)
 
     def truncate_to(self, log: UnifiedLog, offset: int) -> bool:
-        """UnifiedLog.truncate_to, of which the checkpoint must know: after a crash it would call synced what came anew.
-        Raises OSError."""
+        """Truncates a log and checkpoints its lowered recovery point. Raises OSError.
+
+        With the old recovery point, recovery would wrongly treat newly appended data as synced.
+        """
         recovery_point = log.recovery_point
         was_cut = log.truncate_to(offset)
         self._recovery_point_may_be_back(log, recovery_point, self._truncated_in)
         return was_cut
 
     def truncate_fully_and_start_at(self, log: UnifiedLog, offset: int) -> None:
-        """The same for UnifiedLog.truncate_fully_and_start_at, after which records may come at once. Raises OSError."""
+        """Empties a log and checkpoints a lowered recovery point now, since appends may follow. Raises OSError."""
         recovery_point = log.recovery_point
         log.truncate_fully_and_start_at(offset)
         self._recovery_point_may_be_back(log, recovery_point)
@@ -565,12 +565,12 @@ class LogManager:
             self.fail(directory, error)
 
     def logs_in(self, directory: LogDirectory) -> Iterator[UnifiedLog]:
-        """Those that are online."""
+        """Iterates over the online logs in `directory`."""
         return (log for tp, log in self._logs.items() if self._directory_of[tp] is directory)
 
     @insisting()
     def shutdown(self, broker_epoch: int) -> None:
-        """Flushes and closes everything, writes the checkpoints and the mark of a clean stop."""
+        """Flushes and closes all logs, then writes the checkpoints and the clean-shutdown files."""
         close_all([log for log in self.all() if not log.is_untouched])
         self.checkpoint_recovery_points()
         self.checkpoint_high_watermarks()
@@ -588,7 +588,7 @@ class LogManager:
             self.fail(directory, error)
 
     def release(self) -> None:
-        """Gives the directories up without marking them clean."""
+        """Unlocks the directories without writing the clean-shutdown files."""
         for directory in self.directories:
             directory.lock.release()
         self.directories.clear()

@@ -1,5 +1,5 @@
-"""What cannot be read of a log without waiting for the disk."""
+"""The exception for a read that would miss the page cache."""
 
 
 class NeedsDisk(Exception):
-    """The event loop would wait for the disk: let a thread do look_for(), and ask again without hurry."""
+    """The read would block the event loop. Run look_for()'s job in a thread, then retry with `is_hurried=False`."""

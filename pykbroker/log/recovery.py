@@ -1,6 +1,6 @@
-"""Opens a log: trusts it after a clean stop, else scans from the recovery point and cuts the torn tail. (LogLoader)
+"""Opens a log. After an unclean shutdown, scans from the recovery point and truncates a torn tail. (LogLoader)
 
-Pure synchronous work on one directory: a thread may run it, one log apiece.
+Synchronous and limited to one directory, so each log can be loaded in its own thread.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
@@ -55,15 +55,15 @@ def load_log(
     except CorruptCheckpoint as error:
         if was_clean:
             raise
-        # It is synced with the batches only: a power cut may leave anything. Every batch tells its epoch.
+        # A power failure can corrupt this file, as it is synced only with the log. Rebuild it from the batches.
         logger.warning("%s; taking the epochs from the batches of %s", error, directory)
         unlink_for_good(files, f"{directory}/{LEADER_EPOCHS}")
         leader_epochs = LeaderEpochFileCache(files, directory)
         recovery_point = 0
     if not was_clean and leader_epochs.latest_epoch() is None:
-        recovery_point = 0  # a power cut may leave it empty, too
+        recovery_point = 0  # a power failure can also leave the epoch file empty
     if not was_clean and leader_epochs.latest_epoch() is not None:
-        leader_epochs.version += 1  # who wrote it was killed, and may not have synced it
+        leader_epochs.version += 1  # mark as unsynced: the killed broker may not have synced the file
     producers = ProducerStateManager(files, directory, topic_partition, producer_id_expiration_ms)
     names = tidy(files, directory, config)
     segments = [open_segment(files, directory, base, config, now_ms) for base in segment_offsets(names)]
@@ -72,23 +72,23 @@ def load_log(
     if segments:
         segments = recovery.repair(segments, was_clean, recovery_point)
     else:
-        # There is nothing to recover; and preallocated indexes, which are empty yet, would be taken for damaged.
+        # Skip recovery for a new log. Its empty preallocated indexes would look corrupt.
         segments = [new_segment(files, directory, log_start_offset, config, now_ms)]
         was_clean = True
     start = max(log_start_offset, segments[0].base_offset)
     end, is_whole = end_of(segments[-1])
     if not is_whole:
-        # Somebody damaged the end of a log that was closed in order, and nothing may be written behind half a batch.
-        # Kafka writes there all the same, or dies of it and recovers when it is started again.
+        # The tail was damaged after a clean shutdown. Recover it, so that nothing is appended after a partial batch.
+        # Kafka appends anyway, or crashes and recovers on the next start.
         recovery_point = segments[-1].base_offset
         segments = recovery.repair(segments, False, recovery_point)
         end, _ = end_of(segments[-1])
     if end < start and was_clean and 0 < recovery_point == end:
-        # All that was there is there: it is the start offset that is wrong. Kafka deletes the log for it.
+        # The log is intact, so the checkpointed start offset must be wrong. Kafka would delete the log here.
         logger.warning("%s is intact and ends at %d: ignoring its invalid log start offset %d", directory, end, start)
         log_start_offset = start = segments[0].base_offset
     if end < start:
-        # The checkpoint knows more than the files: what was there is gone, the log goes on where it said.
+        # The data up to the checkpointed log start offset was lost. Restart the log, empty, at that offset.
         logger.warning("%s ends at %d, before its log start offset %d: starting over there", directory, end, start)
         for segment in segments:
             for path in segment.mark_deleted():
@@ -117,11 +117,11 @@ def load_log(
     log.is_placed = is_placed
     log.rebuild_producer_state(end)
     if not was_clean:
-        first = sum(segment.base_offset <= start for segment in segments) - 1  # what is below may be damaged
+        first = sum(segment.base_offset <= start for segment in segments) - 1  # earlier segments may be corrupt
         remember_batches(producers, segments[max(first, 0) :])
     log.update_high_watermark(start)
     for segment in segments:
-        # A thousand idle partitions must not cost a thousand descriptors: files open again when needed.
+        # Close the files, so that idle partitions use no descriptors. They are reopened on demand.
         segment.release()
     return log
 
@@ -136,10 +136,7 @@ def create_log(
     clock: Clock,
     producer_id_expiration_ms: int,
 ) -> UnifiedLog:
-    """A log in a directory that has just been made, where nothing need be looked for: a topic may have thousands.
-
-    Raises OSError.
-    """
+    """Creates a log in a new, empty directory. Faster than load_log(), since it reads nothing. Raises OSError."""
     write_partition_metadata(files, directory, topic_id)
     segment = new_segment(files, directory, 0, config, clock.wall_ms())
     log = UnifiedLog(
@@ -162,20 +159,20 @@ def create_log(
 
 
 def _topic_id(files: Files, directory: str, *, was_clean: bool) -> Uuid | None:
-    """Raises CorruptPartitionMetadata after a clean stop, OSError."""
+    """Returns the topic id or None. Raises OSError, and CorruptPartitionMetadata only after a clean shutdown."""
     try:
         return read_partition_metadata(files, directory)
     except CorruptPartitionMetadata as error:
         if was_clean:
             raise
-        # It is synced with the first batches: a power cut before may leave anything, and nothing that was promised.
+        # The file is synced with the first flush. If a power failure corrupted it, no flushed data is affected.
         logger.warning("%s; taking the topic id from the metadata log", error)
         unlink_for_good(files, f"{directory}/{PARTITION_METADATA}")
         return None
 
 
 def unlink_for_good(files: Files, path: str) -> None:
-    """Damage that another power cut would bring back is not forgiven after a clean stop."""
+    """Deletes a corrupt file durably. If a power failure restored it after a clean shutdown, loading would fail."""
     files.unlink(path)
     files.fsync_directory(path.rpartition("/")[0])
 
@@ -200,7 +197,7 @@ def new_segment(files: Files, directory: str, base_offset: int, config: LogConfi
 
 
 class Recovery:
-    """Recovers segments in order, and with them what is derived from their batches."""
+    """Recovers segments in order, and rebuilds their indexes, the leader epochs and the producer state."""
 
     def __init__(
         self,
@@ -217,14 +214,17 @@ class Recovery:
         self._now_ms = now_ms
 
     def repair(self, segments: list[LogSegment], was_clean: bool, recovery_point: int) -> list[LogSegment]:
-        """Recovers what may be damaged; what follows a cut is dropped, for offsets must not have holes."""
+        """Recovers unflushed or invalid segments, and returns those that remain.
+
+        Segments after a truncated one are deleted, so that the log has no gap.
+        """
         for index, segment in enumerate(segments):
             next_base = segments[index + 1].base_offset if index + 1 < len(segments) else None
             unflushed = not was_clean and (next_base is None or next_base > recovery_point)
             if not unflushed and is_sane(segment):
                 continue
             self._producers_up_to(segment, segments[:index])
-            # Below the log start nothing had to be synced, and no hole there is ever read.
+            # A segment below the log start offset is never read and may be unsynced, so truncating it keeps later ones.
             is_deleted = not was_clean and next_base is not None and next_base <= self._log_start_offset
             behind = () if is_deleted else segments[index + 1 :]
             if self.recover_segment(segment, behind) and behind:
@@ -232,16 +232,16 @@ class Recovery:
         return segments
 
     def _producers_up_to(self, segment: LogSegment, before: list[LogSegment]) -> None:
-        """Without the transactions that were open before a segment its transaction index cannot be rebuilt."""
+        """Rebuilds the producer state up to `segment`, since its transaction index depends on open transactions."""
         if self._producers.map_end_offset == segment.base_offset and self._producers.producers:
             return
         self._producers.load(self._log_start_offset, segment.base_offset, self._now_ms)
         catch_up(self._producers, before, segment.base_offset)
 
     def recover_segment(self, segment: LogSegment, behind: Sequence[LogSegment] = ()) -> int:
-        """Rebuilds the indexes from the batches and cuts the file behind the last good one; returns the bytes cut.
+        """Rebuilds the indexes and truncates the segment after its last valid batch. Returns the bytes removed.
 
-        The segments behind a cut go first: whoever is interrupted between the two must find the cut again.
+        The later segments, `behind`, are deleted first, so that an interrupted recovery finds the corruption again.
         """
         segment.forget_indexes()
         valid = 0
@@ -266,8 +266,8 @@ class Recovery:
         if header is None:
             return
         epoch, latest = header.partition_leader_epoch, self._leader_epochs.latest_epoch()
-        # The cache may know later epochs already; an older one must not push them out. But a power cut may bring back
-        # the file of before a truncation, in which the latest began behind where it begins now.
+        # An older epoch must not replace later ones in the cache. But a power failure may restore the file from before
+        # a truncation, so the latest epoch's start offset may have to be lowered.
         begins_later = epoch == latest and batch.base_offset < self._leader_epochs.entries[-1][1]
         if epoch >= 0 and (latest is None or epoch > latest or begins_later):
             self._leader_epochs.assign(epoch, batch.base_offset)
@@ -288,7 +288,7 @@ def is_sane(segment: LogSegment) -> bool:
 
 
 def drop(files: Files, segments: Sequence[LogSegment]) -> None:
-    """The last one first, and for good: what is left of them when that is interrupted must have no hole before it."""
+    """Deletes segments durably, newest first, so that a crash leaves no gap in the log."""
     for segment in reversed(segments):
         logger.warning("Dropping %s: an earlier segment was truncated", segment.path(".log"))
         for path in segment.mark_deleted():
@@ -298,7 +298,7 @@ def drop(files: Files, segments: Sequence[LogSegment]) -> None:
 
 
 def valid_batches(segment: LogSegment) -> Iterator[BatchAt]:
-    """The batches up to the first that is torn or whose checksum is wrong."""
+    """Yields the segment's batches up to the first one that is torn, out of order or has a wrong checksum."""
     last_offset = segment.base_offset - 1
     try:
         for batch in segment.batches(0):
@@ -319,8 +319,7 @@ def checksum_is_right(segment: LogSegment, batch: BatchAt) -> bool:
 
 
 def end_of(segment: LogSegment) -> tuple[int, bool]:
-    """The offset behind the segment's last whole batch, and whether the file ends with it, as far as the last entry of
-    the offset index leads."""
+    """Returns (offset after the last complete batch, whether the file ends there). Scans from the last index entry."""
     last = segment.offset_index.last()
     end, position = segment.base_offset, last[1] if last else 0
     try:

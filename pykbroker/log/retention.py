@@ -1,4 +1,4 @@
-"""Which segments may go: by time, by size, by log start offset. Pure. (UnifiedLog.deleteOldSegments)"""
+"""Selects the segments to delete by time, size and log start offset. (UnifiedLog.deleteOldSegments)"""
 
 from collections.abc import Iterable
 from itertools import takewhile
@@ -9,7 +9,7 @@ from pykbroker.log.segment import LogSegment
 
 
 class Removed(NamedTuple):
-    """The offsets from `first` to before `end` went by retention. `limit`: retention.bytes or retention.ms."""
+    """The offsets [first, end) that retention deleted. `limit` is the value of retention.bytes or retention.ms."""
 
     first: int
     end: int
@@ -18,7 +18,7 @@ class Removed(NamedTuple):
 
 
 def removed_range(log: LocalLog, earlier: Removed | None, first: int, end: int) -> Removed:
-    """After retention has moved the log start from `first` to `end`; joined with the range before if they touch."""
+    """Returns the range [first, end) that retention deleted, merged with `earlier` if they are adjacent."""
     if earlier is not None and earlier.end == first:
         first = earlier.first
     is_by_size = 0 <= log.config.retention_bytes <= log.size
@@ -26,9 +26,9 @@ def removed_range(log: LocalLog, earlier: Removed | None, first: int, end: int) 
 
 
 def deletable_segments(log: LocalLog, log_start_offset: int, high_watermark: int, now_ms: int) -> list[LogSegment]:
-    """The oldest segments that cleanup.policy=delete lets go now; only below the high watermark."""
+    """Returns the oldest segments that can be deleted now. Only segments below the high watermark qualify."""
     ends = [*(segment.base_offset for segment in log.segments[1:]), log.log_end_offset]
-    # An empty active segment stays.
+    # An empty active segment is never deleted.
     committed = [
         segment
         for segment, end in zip(log.segments, ends, strict=True)
@@ -59,7 +59,7 @@ def _newest_ms(log: LocalLog, segment: LogSegment) -> int:
 
 
 def _surplus(segments: Iterable[LogSegment], retention_bytes: int, size: int) -> list[LogSegment]:
-    """As many as leave at least `retention_bytes` of the log's `size`."""
+    """Returns the oldest segments that can be deleted while at least `retention_bytes` of `size` remain."""
     going: list[LogSegment] = []
     if retention_bytes < 0:
         return going

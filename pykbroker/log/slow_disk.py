@@ -1,8 +1,8 @@
-"""A disk that lets writers wait, and large appends that a thread writes because of it.
+"""Detects a slow disk, and moves large appends to a thread while it is slow. (Kafka: its I/O threads)
 
-Linux takes writes into the page cache at once, until too much in there waits for the disk. Then whoever writes much
-waits too, up to 0.2 s each time; it counts by thread. So on such a disk a thread writes a large append behind the end
-of the log, and the event loop goes on meanwhile and takes it into the log when it is there. (Kafka: its I/O threads)
+Linux writes to the page cache without blocking until too many pages are dirty. It then blocks a thread that writes a
+lot for up to 0.2 s per write. On such a disk a thread writes a large batch past the end of the log. The event loop
+keeps running, and completes the append when the write is done.
 """
 
 import threading
@@ -15,14 +15,14 @@ from pykbroker.system import times_waited
 if TYPE_CHECKING:
     import trio
 
-LARGE: Final = 64 * 1024  # bytes from which a write may be a thread's: to wake one costs as much as to copy them
-SLOW: Final = 0.01  # seconds
-MEMORY: Final = 30.0  # seconds after which the event loop tries again
-HEAD: Final = 16  # bytes of a batch that are stamped last: offset, length, leader epoch
+LARGE: Final = 64 * 1024  # smallest write, in bytes, worth a thread: waking one costs as much as copying this much
+SLOW: Final = 0.01  # a write that blocks for more than this many seconds marks the disk as slow
+MEMORY: Final = 30.0  # seconds for which the disk counts as slow before the event loop writes directly again
+HEAD: Final = 16  # leading bytes of a batch that are set last: base offset, length, leader epoch
 
 
 class DiskPace:
-    """Whether large writes to one data directory have been slow of late. Times in monotonic seconds."""
+    """Tracks whether large writes to one data directory were recently slow. Times are in monotonic seconds."""
 
     __slots__ = ("_began", "_slow_until", "_times_waited", "_waited_before", "is_slow", "writers")
 
@@ -32,10 +32,10 @@ class DiskPace:
         self._began = 0.0
         self._times_waited = times_waited
         self._waited_before = 0
-        self.writers: trio.CapacityLimiter | None = None  # how many threads write at a time
+        self.writers: trio.CapacityLimiter | None = None  # limits the number of concurrent writer threads
 
     def begin(self, now: float) -> None:
-        """Of a large write on the event loop."""
+        """Starts timing a large write on the event loop."""
         self._began = now
         self._waited_before = self._times_waited()
 
@@ -45,14 +45,17 @@ class DiskPace:
             self._slow_until = now + MEMORY
 
     def is_still_slow(self, now: float) -> bool:
-        """No: the next large write shows whether it is, for how long a thread takes tells of many things."""
+        """Returns whether the disk still counts as slow. After MEMORY seconds the next large write tests it again.
+
+        Writes in threads are not timed, because their duration depends on more than the disk.
+        """
         if now > self._slow_until:
             self.is_slow = False
         return self.is_slow
 
 
 class WriteAhead:
-    """Work for a thread: a batch behind the end of a segment, which nobody reads before it is appended."""
+    """A thread job that writes a batch past the end of a segment. The batch is not readable until it is appended."""
 
     __slots__ = ("_data", "_files", "_head", "_is_over", "_is_written", "_lock", "_position", "file", "has_begun")
 
@@ -76,11 +79,11 @@ class WriteAhead:
                 self._is_written = True
 
     def end(self) -> None:
-        """Waits for a write that has begun; another will not begin."""
+        """Cancels the write if it has not started, and otherwise waits for it to finish."""
         self._is_over = True
         with self._lock:
             pass
 
     def holds(self, data: Buffer) -> bool:
-        """Whether just this is in the file; after end()."""
+        """Returns whether exactly `data` was written to the file. Call after end()."""
         return self._is_written and self._data is data and self._head == data[:HEAD]

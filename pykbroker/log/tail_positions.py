@@ -1,4 +1,4 @@
-"""Where the latest batches of the active segment lie, so that readers at its end cost no look into the file."""
+"""Caches the positions of the active segment's latest batches, so that fetches at the tail need no file lookup."""
 
 from array import array
 from bisect import bisect_left
@@ -7,7 +7,7 @@ CAPACITY = 512
 
 
 class TailPositions:
-    """Last offset and position of each of the last appends, one batch each; 16 bytes apiece."""
+    """The last offset and file position of each recently appended batch, at 16 bytes per batch."""
 
     __slots__ = ("_last_offsets", "_positions")
 
@@ -23,10 +23,13 @@ class TailPositions:
             del self._positions[: CAPACITY // 2]
 
     def find(self, offset: int, end: int) -> tuple[int, int] | None:
-        """(position, size) of the batch that holds `offset`, None when it is none of these. `end` is the last one's."""
+        """Returns (position, size) of the batch containing `offset`, or None if not cached.
+
+        `end` is the segment size.
+        """
         index = bisect_left(self._last_offsets, offset)
         count = len(self._positions)
-        # What lies before the first one is unknown, unless that is the first of the file.
+        # `offset` may be in an earlier, uncached batch, unless the first cached batch starts the file.
         if index == count or (index == 0 and self._positions[0] > 0):
             return None
         position = self._positions[index]

@@ -1,4 +1,4 @@
-"""Offsets by timestamp, over a log's segments. (UnifiedLog.searchOffsetInLocalLog, FileRecords.searchForTimestamp)"""
+"""Finds offsets by timestamp in a log's segments. (UnifiedLog.searchOffsetInLocalLog, searchForTimestamp)"""
 
 from collections.abc import Iterable
 from typing import NamedTuple
@@ -16,13 +16,12 @@ class TimestampOffset(NamedTuple):
 def first_at_or_after(
     segments: Iterable[LogSegment], timestamp: int, start_offset: int, largest_record: int = MAX_RECORD_BYTES
 ) -> TimestampOffset | None:
-    """The first record at or behind `start_offset` with a timestamp of at least `timestamp` (milliseconds).
+    """Returns the first record at or after `start_offset` with a timestamp of at least `timestamp` (milliseconds).
 
-    Raises InvalidRecord when a compressed one on the way there is larger than `largest_record`.
+    Raises InvalidRecord if a compressed record that it reads exceeds `largest_record` bytes.
 
-    A deviation: Kafka 4.3.1 looks into the first segment with such a timestamp only. When that lies before the log
-    start as a whole, after DeleteRecords, it finds nothing (-1), as if there were no newer record, until retention
-    removes the segment some minutes later; then it finds what we find at once. (compat_tests/disk/test_log_start.py)
+    Kafka 4.3.1 differs: it searches only the first segment with such a timestamp. If DeleteRecords moved the log start
+    past that segment, Kafka returns -1 until retention removes the segment. (compat_tests/disk/test_log_start.py)
     """
     for segment in segments:
         if segment.largest_timestamp() < timestamp:
@@ -34,9 +33,9 @@ def first_at_or_after(
 
 
 def largest(segments: Iterable[LogSegment], largest_record: int = MAX_RECORD_BYTES) -> TimestampOffset | None:
-    """The first record with the largest timestamp of all segments, None without records that have one (KIP-734).
+    """Returns the first record with the largest timestamp, or None if no record has a timestamp (KIP-734).
 
-    Raises as first_at_or_after().
+    Raises as first_at_or_after() does.
     """
     best: LogSegment | None = None
     for segment in segments:

@@ -1,7 +1,7 @@
-"""UnifiedLog: one partition's log as leaders, followers and readers see it: append, read, offsets, truncation.
+"""UnifiedLog: one partition's log, with appends, reads, offsets and truncation for leaders and followers.
 
-Offsets: log start ≤ last stable ≤ high watermark ≤ log end. Everything here runs on the event loop and never blocks on
-more than the page cache; fsyncs and unlinks are returned as work for a thread.
+Offsets: log start ≤ last stable ≤ high watermark ≤ log end. Everything here runs on the event loop and blocks only on
+the page cache. fsyncs and unlinks are returned as jobs for a thread.
 """
 
 import os
@@ -48,8 +48,11 @@ NO_TIMESTAMP = -1
 
 
 class LogAppendInfo:
-    """What an append did. `log_append_time` in milliseconds, -1 for CreateTime; `duplicate`: nothing was written;
-    `flush_due`: not to be answered, nor to be below the high watermark, before flush_loop.flush_appended."""
+    """The result of an append. `log_append_time` is in milliseconds, or -1 for CreateTime.
+
+    If `duplicate`, nothing was written. If `flush_due`, the caller must await flush_loop.flush_appended before it
+    responds or advances the high watermark.
+    """
 
     __slots__ = (
         "duplicate",
@@ -100,7 +103,7 @@ class UnifiedLog(LocalLog):
         leader_epochs: LeaderEpochFileCache,
         producer_state: ProducerStateManager,
     ) -> None:
-        """Built by recovery.py, which gives it at least one segment."""
+        """Called by recovery.py and closed_logs.py. `segments` must not be empty."""
         super().__init__(
             directory=directory,
             topic_partition=topic_partition,
@@ -113,7 +116,7 @@ class UnifiedLog(LocalLog):
         )
         self.topic_id = topic_id
         self.log_start_offset = log_start_offset
-        # Tells records that retention took from those that DeleteRecords did.
+        # The offsets last deleted by retention, to distinguish them from those deleted by DeleteRecords.
         self.removed_by_retention: Removed | None = None
         self.high_watermark = log_start_offset
         self.last_stable_offset = log_start_offset
@@ -131,13 +134,12 @@ class UnifiedLog(LocalLog):
         origin: str = CLIENT,
         checked: Checked | None = None,
     ) -> LogAppendInfo:
-        """Checks, stamps and appends one produce's batch; a duplicate of an idempotent producer is answered with its
-        original offsets.
+        """Validates a produced batch, assigns its offsets in place in `records`, and appends it.
 
-        `records` is changed in place. A coordinator's markers are trusted, only stamped.
-        Raises RecordValidationError, KafkaError (KAFKA_STORAGE_ERROR when the disk fails), and for a client's batch of
-        very many records, or a large one on a slow disk, TakesLong: it comes again with what check() says of it,
-        `checked`.
+        A duplicate from an idempotent producer returns the original offsets. A coordinator's batches skip validation.
+        Raises RecordValidationError or KafkaError (KAFKA_STORAGE_ERROR if the disk fails). Raises TakesLong for a
+        client's batch with very many records, or a large one on a slow disk. The caller then retries with `checked`,
+        the result of check().
         """
         next_offset = self.log_end_offset
         if origin != CLIENT:
@@ -157,7 +159,7 @@ class UnifiedLog(LocalLog):
             duplicate = self.producer_state.check(header, next_offset, is_client=True)
             if duplicate is not None:
                 first, last, timestamp = duplicate.first_offset, duplicate.last_offset, duplicate.timestamp
-                # The original may still be on its way to the disk.
+                # The original batch may not be flushed yet.
                 flush_due = next_offset - self.recovery_point >= self.config.flush_messages
                 return LogAppendInfo(first, last, timestamp, self.log_start_offset, timestamp, 0, True, flush_due)
         if (self.disk.is_slow or self.active.ahead) and checked is None and self._has_to_wait(len(records)):
@@ -178,18 +180,20 @@ class UnifiedLog(LocalLog):
         )
 
     def check(self, records: WritableBuffer, now_ms: int, *, is_hurried: bool = False) -> Checked:
-        """What append_as_leader needs to know of a client's batch. Safe in a thread. Raises as validator.check()."""
+        """Validates a client's batch for append_as_leader. Thread-safe. Raises as validator.check() does."""
         return check(
             records, topic_partition=self.topic_partition, config=self.config, now_ms=now_ms, is_hurried=is_hurried
         )
 
     def _has_to_wait(self, size: int) -> bool:
-        """A client's append: for the disk, or behind one that waits for it."""
+        """Returns whether a client's append must wait, for a slow disk or for an earlier write in a thread."""
         return self.active.ahead is not None or (size >= LARGE and self.disk.is_still_slow(self.clock.monotonic()))
 
     def write_ahead(self, checked: Checked, leader_epoch: int, now_ms: int) -> WriteAhead | None:
-        """Work for a thread, after which append_as_leader finds a large batch in its place. None: it is better off
-        without. Raises OSError."""
+        """Returns a thread job that pre-writes a large batch for append_as_leader. Raises OSError.
+
+        Returns None if the batch is too small to benefit, or larger than a segment.
+        """
         records = checked.records
         if not LARGE <= len(records) <= self.config.segment_bytes:
             return None
@@ -199,8 +203,10 @@ class UnifiedLog(LocalLog):
         return self.active.write_ahead(records)
 
     def append_own(self, records: WritableBuffer, leader_epoch: int, now_ms: int) -> int:
-        """What a coordinator or the raft leader here writes, which is only stamped; the offset behind it. Raises
-        KafkaError."""
+        """Appends a coordinator's or the raft leader's records unvalidated. Returns the new log end offset.
+
+        Raises KafkaError.
+        """
         own = stamp_own(records, self.log_end_offset, leader_epoch)
         if own is None:
             return self._append_trusted(records, leader_epoch, now_ms).last_offset + 1
@@ -246,8 +252,11 @@ class UnifiedLog(LocalLog):
         now_ms: int,
         headers: Sequence[BatchHeader] = (),
     ) -> None:
-        """Onto the active segment, or a new one. `headers`, with their final offsets, where it may be more than one
-        batch. Raises KafkaError RECORD_LIST_TOO_LARGE, KAFKA_STORAGE_ERROR."""
+        """Writes batches to the active segment, rolling it first if needed.
+
+        For several batches, pass their `headers` with final offsets. Raises KafkaError RECORD_LIST_TOO_LARGE or
+        KAFKA_STORAGE_ERROR.
+        """
         size = len(records)
         if size > self.config.segment_bytes:
             raise KafkaError(
@@ -259,7 +268,7 @@ class UnifiedLog(LocalLog):
             if leader_epoch >= 0 and self.leader_epochs.written_epoch != leader_epoch:
                 self.leader_epochs.assign(leader_epoch, self.log_end_offset)
             if self.active.should_roll(size, max_timestamp, last_offset, now_ms):
-                # A follower may skip offsets, and a segment's must lie within 2³¹ of its base.
+                # Roll at the batch's offset: a follower may skip offsets, and a segment spans at most 2³¹.
                 self.roll(now_ms, headers[0].base_offset if headers else 0)
             if size >= LARGE:
                 self.disk.begin(self.clock.monotonic())
@@ -273,7 +282,7 @@ class UnifiedLog(LocalLog):
             raise self.storage_error(error) from error
 
     def written(self, records: Buffer, headers: Sequence[BatchHeader]) -> None:
-        """Takes batches that write() stored into the state. Raises KafkaError KAFKA_STORAGE_ERROR."""
+        """Updates producer state and log end offset after write(). Raises KafkaError KAFKA_STORAGE_ERROR."""
         position = 0
         for header in headers:
             end = position + header.size_in_bytes
@@ -286,8 +295,10 @@ class UnifiedLog(LocalLog):
             self._flush_trusted()
 
     def _flush_trusted(self) -> None:
-        """flush.messages, which Kafka's own topics have by default not, makes the loop wait here: coordinators, markers
-        and followers append by plain calls. A client's append leaves it to a thread (`flush_due`)."""
+        """Flushes on the event loop for flush.messages, because coordinators and followers append synchronously.
+
+        Internal topics do not set flush.messages by default. Client appends flush in a thread instead (`flush_due`).
+        """
         try:
             self.flush()
         except OSError as error:
@@ -300,7 +311,7 @@ class UnifiedLog(LocalLog):
             raise self.storage_error(error) from error
 
     def _appended(self, last_offset: int) -> bool:
-        """Whether flush.messages wants a flush now."""
+        """Advances the log end offset, and returns whether flush.messages requires a flush now."""
         self.log_end_offset = last_offset + 1
         self.producer_state.map_end_offset = last_offset + 1
         return last_offset + 1 - self.recovery_point >= self.config.flush_messages
@@ -308,11 +319,13 @@ class UnifiedLog(LocalLog):
     # Segments
 
     def roll(self, now_ms: int, first_offset: int = 0) -> LogSegment:
-        """Starts a new segment at the log end, or at `first_offset` behind it; the producers' state is snapshotted for
-        it. Raises OSError."""
+        """Snapshots the producer state and starts a new segment. Raises OSError.
+
+        The segment begins at the log end offset, or at `first_offset` if that is higher.
+        """
         base_offset = max(self.log_end_offset, first_offset)
         if self.active.base_offset == base_offset:
-            # Only a full index on an empty segment leads here: start it over.
+            # The active segment is empty but has a full index, so reset its indexes instead of rolling.
             self.active.offset_index.reset()
             self.active.time_index.reset()
             return self.active
@@ -321,17 +334,17 @@ class UnifiedLog(LocalLog):
         return self.begin_segment(base_offset, now_ms)
 
     def replace_segments(self, new: Sequence[LogSegment], old: Sequence[LogSegment]) -> None:
-        """Goes on with `new` in place of `old`, sealed ones all: their files are swapped already (swap.swap_in)."""
+        """Replaces the sealed segments `old` with `new` in memory, after swap.swap_in has renamed the files."""
         kept = [segment for segment in self.segments if segment not in old]
         self._set_segments(sorted([*kept, *new], key=lambda segment: segment.base_offset))
         self.producer_state.delete_snapshots_at({segment.base_offset for segment in old}.difference(self._bases))
 
     def delete_old_segments(self, now_ms: int) -> int:
-        """Applies retention; the number of segments that went. Raises OSError."""
+        """Applies retention and returns the number of segments deleted. Raises OSError."""
         try:
             going = deletable_segments(self, self.log_start_offset, self.high_watermark, now_ms)
         except HeldForNow:
-            return 0  # a segment's age cannot be read until the next time
+            return 0  # a locked file hides a segment's age, so retry at the next check
         start = self.log_start_offset
         count = self.remove_segments(going, now_ms)
         if self.log_start_offset > start:
@@ -339,10 +352,9 @@ class UnifiedLog(LocalLog):
         return count
 
     def remove_segments(self, segments: Sequence[LogSegment], now_ms: int) -> int:
-        """Drops whole segments, the oldest ones; their number. Raises OSError.
+        """Deletes `segments`, which must be the oldest, and returns how many were deleted. Raises OSError.
 
-        The active one can go too: a new one then starts at the log end. A segment that another program holds stays
-        for the next time, with all later ones.
+        If the active segment is included, the log rolls first. Stops at the first segment that another program locks.
         """
         segments = list(takewhile(LogSegment.can_be_deleted, segments))
         if not segments:
@@ -361,10 +373,10 @@ class UnifiedLog(LocalLog):
     def read(
         self, offset: int, max_bytes: int, *, upper_bound: int, min_one: bool = False, is_hurried: bool = False
     ) -> LogRead:
-        """Whole batches from the one that holds `offset`, below `upper_bound`, as regions.
+        """Returns file regions from the batch that contains `offset` up to `upper_bound` (exclusive).
 
-        At most `max_bytes`, but with `min_one` always the first batch. Raises KafkaError OFFSET_OUT_OF_RANGE outside
-        [log start, log end]; NeedsDisk when `is_hurried`.
+        Returns at most `max_bytes`, except that `min_one` always includes the first batch. Raises KafkaError
+        OFFSET_OUT_OF_RANGE outside [log start, log end], and NeedsDisk if `is_hurried` and the read would block.
         """
         if not self.log_start_offset <= offset <= self.log_end_offset:
             raise KafkaError(
@@ -384,20 +396,19 @@ class UnifiedLog(LocalLog):
             raise self.storage_error(error) from error
 
     def offset_for_timestamp(self, timestamp: int) -> TimestampOffset | None:
-        """The first record at or behind the log start with a timestamp of at least `timestamp` (milliseconds)."""
+        """Returns the first record from the log start on whose timestamp is at least `timestamp` (milliseconds)."""
         segments = self.segments[self.segment_for(self.log_start_offset) :]
         largest_record = self.config.max_decompressed_message_bytes
         return time_search.first_at_or_after(segments, timestamp, self.log_start_offset, largest_record)
 
     def offset_of_max_timestamp(self) -> TimestampOffset | None:
-        """The first record with the largest timestamp. As in Kafka it may lie before the log start, as long as its
-        segment is there."""
+        """Returns the first record with the largest timestamp. As in Kafka, it may be before the log start offset."""
         return time_search.largest(self.segments, self.config.max_decompressed_message_bytes)
 
     # Offsets
 
     def update_high_watermark(self, offset: int) -> None:
-        """Moves it within [log start, log end]; transactions that ended below it become stable."""
+        """Sets the high watermark, clamped to [log start, log end], and updates the last stable offset."""
         if offset > self.log_end_offset:
             offset = self.log_end_offset
         if offset < self.log_start_offset:
@@ -413,7 +424,10 @@ class UnifiedLog(LocalLog):
         )
 
     def increment_log_start_offset(self, offset: int) -> bool:
-        """True when it moved. Raises KafkaError OFFSET_OUT_OF_RANGE above the high watermark, KAFKA_STORAGE_ERROR."""
+        """Advances the log start offset and returns whether it moved.
+
+        Raises KafkaError: OFFSET_OUT_OF_RANGE above the high watermark, or KAFKA_STORAGE_ERROR.
+        """
         if offset > self.high_watermark:
             raise KafkaError(
                 ErrorCode.OFFSET_OUT_OF_RANGE,
@@ -437,19 +451,16 @@ class UnifiedLog(LocalLog):
         self.update_high_watermark(max(self.high_watermark, offset))
 
     def end_offset_for_epoch(self, epoch: int) -> tuple[int, int]:
-        """(epoch, end offset); (-1, -1) when undefined."""
+        """Returns (largest known epoch ≤ `epoch`, its end offset), or (-1, -1) if undefined."""
         return self.leader_epochs.end_offset_for(epoch, self.log_end_offset)
 
     # Truncating
 
     @insisting()
     def truncate_to(self, offset: int) -> bool:
-        """Drops everything from `offset` on, and the whole batch that holds it; True when something was dropped.
-
-        Raises OSError.
-        """
+        """Truncates at the batch that contains `offset`. Returns whether anything was removed. Raises OSError."""
         if offset >= self.log_end_offset:
-            # This broker may have begun an epoch here as leader, in which it then appended nothing.
+            # Drop any epoch that this broker began as leader without appending to it.
             self.leader_epochs.truncate_from_end(self.log_end_offset)
             return False
         if self.segments[0].base_offset > offset:
@@ -462,7 +473,7 @@ class UnifiedLog(LocalLog):
 
     @insisting()
     def truncate_fully_and_start_at(self, offset: int) -> None:
-        """Drops everything; the log begins anew at `offset`. Raises OSError."""
+        """Deletes all records and restarts the log at `offset`. Raises OSError."""
         self.start_over_at(offset)
         self.leader_epochs.clear()
         self.log_start_offset = offset
@@ -477,7 +488,7 @@ class UnifiedLog(LocalLog):
         self.update_high_watermark(min(self.high_watermark, end))
 
     def rebuild_producer_state(self, end_offset: int) -> None:
-        """From the latest snapshot and the batches behind it."""
+        """Rebuilds the producer state from the latest snapshot and the batches after it."""
         self.producer_state.load(self.log_start_offset, end_offset, clients_wall_ms(self.clock))
         first = self.segment_for(max(self.producer_state.map_end_offset, self.log_start_offset))
         catch_up(self.producer_state, self.segments[first:], end_offset)
@@ -486,22 +497,22 @@ class UnifiedLog(LocalLog):
 
     @property
     def is_untouched(self) -> bool:
-        """Nothing was written since a clean stop closed it: there is nothing to flush, nor to close."""
+        """Returns whether the log is unchanged since the last clean shutdown, and so needs no flush or close."""
         is_as_closed = self.closed_segment is self.active and not self.active.bytes_since_last_index_entry
         return is_as_closed and not self.truncations and self.leader_epochs.is_synced
 
     def flush_job(self, offset: int) -> FlushJob:
-        """fsync of everything below `offset`, as work for a thread that raises OSError; flushed() tells its end."""
+        """Returns a thread job that syncs all offsets below `offset`. Call flushed() once it has succeeded."""
         epochs, epochs_version = self.leader_epochs, self.leader_epochs.version
         segments = self.segments_to_flush(offset)
         has_new = any(segment.base_offset >= self.recovery_point for segment in segments)
         if segments and segments[0].base_offset == self.recovery_point:
-            # The one before may have been flushed before it was sealed: its indexes have got their last entries since.
+            # Sync the previous segment too: sealing added index entries, possibly after its last flush.
             segments = [*self.segments[: self.segments.index(segments[0])][-1:], *segments]
         small_files = [self.producer_state.snapshot_path(offset)]
         if not epochs.is_synced:
             small_files.append(epochs.path)
-        # The first flush makes the log's directory itself durable, and whose it is.
+        # The first flush also syncs the log's directory entry and partition.metadata.
         is_first = bool(segments) and not self.is_placed
         if is_first:
             small_files.append(f"{self.directory}/{PARTITION_METADATA}")
@@ -520,13 +531,13 @@ class UnifiedLog(LocalLog):
         )
 
     def flush(self) -> None:
-        """fsync of everything up to the log end, here and now. Raises OSError."""
+        """Syncs the whole log in the calling thread. Raises OSError."""
         offset = self.log_end_offset
         self.flush_job(offset)()
         self.flushed(offset)
 
     def close(self) -> None:
-        """Trims the indexes and snapshots the producers: what a clean stop leaves. Raises OSError."""
+        """Snapshots the producer state and trims the indexes, for a clean shutdown. Raises OSError."""
         self.producer_state.take_snapshot()
         if not self.is_placed:
             sync_path(self.files, f"{self.directory}/{PARTITION_METADATA}")

@@ -1,8 +1,8 @@
-"""What a produced batch must satisfy, with Kafka's error for each breach; then its offsets are stamped in place.
+"""Validates a produced batch with Kafka's error codes, then assigns its offsets in place.
 
-Kafka's counterparts: UnifiedLog.analyzeAndValidateRecords, LogValidator. The bytes are copied only where the topic's
-codec differs from the producer's; records are walked because Kafka looks at each. The batch that nearly all producers
-send takes a shorter way, records/plain_batch.py.
+Kafka's counterparts: UnifiedLog.analyzeAndValidateRecords, LogValidator. Every record is checked, as in Kafka, but
+bytes are copied only if the topic's codec differs from the producer's. records/plain_batch.py is the fast path for the
+most common batch.
 """
 
 from collections.abc import Iterable, Iterator
@@ -34,8 +34,8 @@ if TYPE_CHECKING:
 
 NO_TIMESTAMP = -1
 INT64_MAX = 0x7FFFFFFFFFFFFFFF
-# What the event loop looks at itself, in ten milliseconds at the most: records as producers write them, records that
-# are odd or get another codec, decompressed bytes.
+# Limits for validating on the event loop (about 10 ms): normal records, records that are unusual or need recompression,
+# and decompressed bytes. Larger batches are validated in a thread.
 QUICK_RECORDS = 10_000
 QUICK_REBUILT = 1000
 QUICK_BYTES = 8 << 20
@@ -44,7 +44,7 @@ RecordErrors = list[tuple[int, str | None]]
 
 
 class RecordValidationError(KafkaError):
-    """Single records were refused: (index in the batch, message) of each. KIP-467."""
+    """Individual records were rejected. `record_errors` has (index in the batch, message) for each (KIP-467)."""
 
     def __init__(self, code: int, message: str, record_errors: RecordErrors) -> None:
         super().__init__(code, message)
@@ -52,10 +52,10 @@ class RecordValidationError(KafkaError):
 
 
 class ValidationResult(NamedTuple):
-    """`records` is the same buffer, stamped, or a re-encoded one. Timestamps in milliseconds, -1 for none."""
+    """A batch with offsets assigned. `records` is the input or a re-encoded copy. Timestamps are in ms, or -1."""
 
     records: WritableBuffer
-    header: BatchHeader  # as stored, but for base offset and leader epoch: see first_offset
+    header: BatchHeader  # as stored, except for base offset and leader epoch (see first_offset)
     first_offset: int
     last_offset: int
     max_timestamp: int
@@ -63,7 +63,7 @@ class ValidationResult(NamedTuple):
 
 
 class Checked(NamedTuple):
-    """A batch that may be stored as it is, but for its offset and leader epoch."""
+    """A validated batch that only needs its base offset and leader epoch before it is stored."""
 
     records: WritableBuffer
     header: BatchHeader
@@ -72,8 +72,10 @@ class Checked(NamedTuple):
 
 
 class TakesLong(Exception):
-    """This batch would hold the event loop: a thread may look at it, by check(). With `checked` it is only the disk
-    that takes long."""
+    """The batch would block the event loop, so the caller must run check() in a thread.
+
+    If `checked` is set, the batch is already validated and only the disk is slow.
+    """
 
     def __init__(self, checked: Checked | None = None) -> None:
         super().__init__()
@@ -90,7 +92,7 @@ def validate_and_stamp(
     now_ms: int,
     max_decompressed: int = DEFAULT_LIMIT,
 ) -> ValidationResult:
-    """Checks a client's one batch and gives it its offsets, leader epoch and timestamp type. Raises as check()."""
+    """Validates a client's batch and sets its offsets, leader epoch and timestamp type. Raises as check() does."""
     checked = check(
         records, topic_partition=topic_partition, config=config, now_ms=now_ms, max_decompressed=max_decompressed
     )
@@ -98,7 +100,7 @@ def validate_and_stamp(
 
 
 def stamp_checked(checked: Checked, next_offset: int, leader_epoch: int) -> ValidationResult:
-    """The last step, when the log's end is known."""
+    """Writes the base offset and leader epoch into a validated batch."""
     records, header, max_timestamp, log_append_time = checked
     stamp(records, 0, next_offset, leader_epoch)
     last_offset = next_offset + header.last_offset_delta
@@ -114,11 +116,10 @@ def check(
     is_hurried: bool = False,
     max_decompressed: int = DEFAULT_LIMIT,
 ) -> Checked:
-    """What can be done without knowing where the batch will lie; safe in a thread.
+    """Runs all validation that does not depend on the batch's offset. Thread-safe. Ignores bytes after the batch.
 
-    Raises RecordValidationError or KafkaError: CORRUPT_MESSAGE, MESSAGE_TOO_LARGE, INVALID_RECORD,
-    UNKNOWN_SERVER_ERROR (what its codec refuses); and when `is_hurried` TakesLong, before anything is changed. Bytes
-    behind the batch are ignored.
+    Raises RecordValidationError or KafkaError: CORRUPT_MESSAGE, MESSAGE_TOO_LARGE, INVALID_RECORD, UNKNOWN_SERVER_ERROR
+    (decompression failed). If `is_hurried`, raises TakesLong for an expensive batch, before changing anything.
     """
     header = check_batch(records, topic_partition, config)
     if len(records) != header.size_in_bytes:
@@ -151,8 +152,10 @@ def check(
 
 
 def decompressed(header: BatchHeader, payload: memoryview, largest: int, limit: int) -> tuple[bytes, KafkaError | None]:
-    """The records' bytes, and what a reader meets behind them: Kafka reads records while it decompresses, so a bad
-    record may come before the damage that its codec finds. Raises TooLargeDecompressed, InvalidRecord."""
+    """Returns the decompressed bytes and the decompression error, if any. Raises TooLargeDecompressed, InvalidRecord.
+
+    The error is deferred because Kafka parses while it decompresses, and so reports an earlier bad record first.
+    """
     try:
         return bytes(decompress_records(header, payload, largest, limit)), None
     except Undecompressable as error:
@@ -161,7 +164,7 @@ def decompressed(header: BatchHeader, payload: memoryview, largest: int, limit: 
 
 
 class Looked(NamedTuple):
-    max_timestamp: int  # -1 or later
+    max_timestamp: int  # never below -1
     is_consecutive: bool  # offset deltas are 0, 1, 2 …
 
 
@@ -176,7 +179,7 @@ def look(
     *,
     is_hurried: bool = False,
 ) -> Looked:
-    """Looks at each record: in one quick walk, or as thoroughly as Kafka where that finds anything odd.
+    """Validates each record with the fast parser, falling back to Kafka's exact checks for anything unusual.
 
     Raises RecordValidationError, InvalidRecord, UNKNOWN_SERVER_ERROR, TakesLong.
     """
@@ -188,7 +191,7 @@ def look(
         return Looked(header.base_timestamp + walked[0], is_consecutive=True)
     if is_hurried and count > QUICK_REBUILT:
         raise TakesLong
-    # Producers that make this necessary are rare, and a broker starts sooner without.
+    # Imported lazily for faster startup: few producers need the slow parser.
     from pykbroker.log.records.scan import scan_buffer, scan_skipping, scan_stream
 
     if header.codec == Codec.NONE:
@@ -199,7 +202,7 @@ def look(
 
 
 def is_plain(header: BatchHeader, walked: Walked, config: LogConfig, now_ms: int) -> bool:
-    """Whether no record can be refused and no timestamp is out of the ordinary."""
+    """Returns whether all keys and timestamps are certainly valid, so per-record checks can be skipped."""
     max_delta, min_delta, is_keyless = walked
     if header.is_log_append_time or (is_keyless and "compact" in config.cleanup_policy):
         return False
@@ -214,7 +217,7 @@ def is_plain(header: BatchHeader, walked: Walked, config: LogConfig, now_ms: int
 
 
 def check_batch(records: Buffer, topic_partition: TopicPartition, config: LogConfig) -> BatchHeader:
-    """Base offset, size and checksum (analyzeAndValidateRecords)."""
+    """Checks base offset, size, checksum and codec, and returns the header (analyzeAndValidateRecords)."""
     header = parse_header(records)
     if header.base_offset != 0:
         raise InvalidRecord(
@@ -239,7 +242,7 @@ def check_size(size: int, topic_partition: TopicPartition, config: LogConfig) ->
 
 
 def check_header(header: BatchHeader, topic_partition: TopicPartition) -> None:
-    """What a client may say in a header (LogValidator.validateBatch)."""
+    """Raises InvalidRecord for header fields that a client may not send (LogValidator.validateBatch)."""
     where = f"in topic partition {topic_partition}"
     span = header.last_offset_delta + 1
     if span <= 0:
@@ -261,7 +264,7 @@ def check_header(header: BatchHeader, topic_partition: TopicPartition) -> None:
 
 
 def target_codec(config: LogConfig, source: int) -> int:
-    """The codec to store: the topic's compression.type, where "producer" means the producer's."""
+    """Returns the codec to store with: the topic's compression.type, or `source` if that is "producer"."""
     name = config.compression_type
     if name == "producer":
         return source
@@ -271,7 +274,7 @@ def target_codec(config: LogConfig, source: int) -> int:
 def check_keys_and_timestamps(
     header: BatchHeader, seen: "Iterable[Seen]", topic_partition: TopicPartition, config: LogConfig, now_ms: int
 ) -> Looked:
-    """Key and timestamp of each record (LogValidator.validateRecord). Raises RecordValidationError."""
+    """Validates each record's key and timestamp (LogValidator.validateRecord). Raises RecordValidationError."""
     is_compacted = "compact" in config.cleanup_policy
     no_key = f"Compacted topic cannot accept message without key in topic partition {topic_partition}"
     errors: RecordErrors = []
@@ -330,7 +333,7 @@ def rebuild(
     log_append_time: int,
     topic_partition: TopicPartition,
 ) -> Checked:
-    """A new batch in the topic's codec, offsets consecutive (buildRecordsAndAssignOffsets, MemoryRecordsBuilder)."""
+    """Re-encodes the batch in the topic's codec, with consecutive offsets (buildRecordsAndAssignOffsets)."""
     if header.is_transactional and header.producer_id == -1:
         raise KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, "Transactional records without a producer id")
     if header.producer_id != -1 and (header.producer_epoch == -1 or header.base_sequence < 0):
@@ -351,7 +354,7 @@ def rebuild(
 
 
 def kept_records(header: BatchHeader, data: bytes) -> Iterator[RecordLike]:
-    """One by one: a bomb's records as objects would take fifty times their bytes."""
+    """Yields the records lazily, because a list of tiny records could take fifty times their size in memory."""
     for record in iterate_payload(header, data):
         if record.timestamp < NO_TIMESTAMP:
             raise KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, f"Invalid negative timestamp {record.timestamp}")

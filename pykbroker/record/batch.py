@@ -2,10 +2,10 @@
 
 offset size field                    offset size field
      0    8 base offset                  27    8 base timestamp (delete horizon when attribute bit 6 is set)
-     8    4 batch length (behind it)     35    8 max timestamp
+     8    4 batch length (after it)      35    8 max timestamp
     12    4 partition leader epoch       43    8 producer id
     16    1 magic                        51    2 producer epoch
-    17    4 CRC-32C of all behind it     53    4 base sequence
+    17    4 CRC-32C of all after it      53    4 base sequence
     21    2 attributes                   57    4 record count
     23    4 last offset delta            61      records
 """
@@ -28,7 +28,7 @@ MAGIC_OFFSET = 16
 CRC_OFFSET = 17
 ATTRIBUTES_OFFSET = 21
 MAX_TIMESTAMP_OFFSET = 35
-# The smallest v0 message: overhead, crc, magic, attributes, null key, null value (LegacyRecord.RECORD_OVERHEAD_V0).
+# The smallest v0 message body: crc, magic, attributes, null key, null value (LegacyRecord.RECORD_OVERHEAD_V0).
 MIN_LEGACY_LENGTH = 14
 CURRENT_MAGIC = 2
 
@@ -81,7 +81,7 @@ class BatchHeader(NamedTuple):
 
     @property
     def codec(self) -> int:
-        """0 none, 1 gzip, 2 snappy, 3 lz4, 4 zstd; 5 to 7 are unknown to Kafka."""
+        """Returns the codec id: 0 none, 1 gzip, 2 snappy, 3 lz4, 4 zstd. Kafka does not define 5 to 7."""
         return self.attributes & CODEC_MASK
 
     @property
@@ -106,7 +106,7 @@ class BatchHeader(NamedTuple):
 
     @property
     def last_sequence(self) -> int:
-        """-1 without a producer id; sequences wrap from 2³¹-1 to 0 (DefaultRecordBatch.incrementSequence)."""
+        """Returns the last sequence, or -1 if there is none. It wraps from 2³¹-1 to 0 (incrementSequence)."""
         if self.base_sequence == -1:
             return -1
         return increment_sequence(self.base_sequence, self.last_offset_delta)
@@ -117,7 +117,7 @@ def increment_sequence(sequence: int, increment: int) -> int:
 
 
 def parse_header(buf: Buffer, pos: int = 0) -> BatchHeader:
-    """The v2 header at `pos`. Raises CorruptBatch when it is not one, or when its length goes beyond the buffer."""
+    """Parses the v2 header at `pos`. Raises CorruptBatch if it is invalid or the batch exceeds the buffer."""
     left = len(buf) - pos
     if left < HEADER_SIZE:
         raise CorruptBatch(f"{left} bytes are too few for a record batch header of {HEADER_SIZE} bytes")
@@ -130,20 +130,20 @@ def parse_header(buf: Buffer, pos: int = 0) -> BatchHeader:
 
 
 def unpack_header(buf: Buffer, pos: int = 0) -> BatchHeader:
-    """The 61 bytes at `pos` as a v2 header, nothing checked: for batches known to be one."""
+    """Parses the v2 header at `pos` without validation. Use it only for batches known to be valid."""
     return BatchHeader._make(_HEADER.unpack_from(buf, pos))
 
 
 def batch_length_at(buf: Buffer, pos: int) -> int | None:
-    """The whole size of the batch of any magic at `pos`, None when even its size is not there yet.
+    """Returns the total size of the batch of any magic at `pos`, or None if its length or magic is cut off.
 
-    Raises CorruptBatch for a size or magic that no batch can have (ByteBufferLogInputStream.nextBatchSize).
+    Raises CorruptBatch for an impossible size or magic (ByteBufferLogInputStream.nextBatchSize).
     """
     left = len(buf) - pos
     if left < LOG_OVERHEAD:
         return None
     length: int = _OVERHEAD.unpack_from(buf, pos)[1]
-    if length > _INT32_MAX - LOG_OVERHEAD:  # overflows in Java, whose answer is no corrupt record but an unknown error
+    if length > _INT32_MAX - LOG_OVERHEAD:  # overflows in Java, so Kafka returns UNKNOWN_SERVER_ERROR
         raise KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, f"Record size {length} overflows")
     if length < MIN_LEGACY_LENGTH:
         raise CorruptBatch(f"Record size {length} is less than the minimum record overhead ({MIN_LEGACY_LENGTH})")
@@ -156,7 +156,7 @@ def batch_length_at(buf: Buffer, pos: int) -> int | None:
 
 
 def iterate_frames(buf: Buffer, pos: int = 0) -> Iterator[tuple[int, int]]:
-    """(position, size) of each complete batch of any magic; stops before an incomplete tail. Raises CorruptBatch."""
+    """Yields (position, size) of each complete batch of any magic, ignoring a partial tail. Raises CorruptBatch."""
     end = len(buf)
     while True:
         size = batch_length_at(buf, pos)
@@ -167,35 +167,35 @@ def iterate_frames(buf: Buffer, pos: int = 0) -> Iterator[tuple[int, int]]:
 
 
 def iterate_batches(buf: Buffer, pos: int = 0) -> Iterator[tuple[BatchHeader, int]]:
-    """Header and position of each complete v2 batch; stops before an incomplete tail. Raises CorruptBatch."""
+    """Yields (header, position) of each complete v2 batch, ignoring a partial tail. Raises CorruptBatch."""
     for position, _ in iterate_frames(buf, pos):
         yield parse_header(buf, position), position
 
 
 def compute_crc(buf: Buffer, pos: int, size: int) -> int:
-    """CRC-32C from the attributes to the end of the batch of `size` bytes."""
+    """Returns the CRC-32C of the batch of `size` bytes at `pos`, from its attributes to its end."""
     checksum: int = crc32c(memoryview(buf)[pos + ATTRIBUTES_OFFSET : pos + size])
     return checksum
 
 
 def crc_is_valid(buf: Buffer, pos: int = 0, header: BatchHeader | None = None) -> bool:
-    """Whether the batch at `pos` has the checksum it says; `header` where it is parsed already. Raises CorruptBatch."""
+    """Returns whether the batch at `pos` has a valid CRC. Pass `header` if already parsed. Raises CorruptBatch."""
     header = header if header is not None else parse_header(buf, pos)
     return compute_crc(buf, pos, header.batch_length + LOG_OVERHEAD) == header.crc
 
 
 def stamp(buf: WritableBuffer, pos: int, base_offset: int, leader_epoch: int) -> None:
-    """Writes base offset and partition leader epoch in place; both lie outside the checksum."""
+    """Writes the base offset and partition leader epoch in place. The checksum covers neither."""
     _BASE_OFFSET.pack_into(buf, pos, base_offset)
     _LEADER_EPOCH.pack_into(buf, pos + LOG_OVERHEAD, leader_epoch)
 
 
 def set_max_timestamp(buf: WritableBuffer, pos: int, log_append_time: bool, max_timestamp: int) -> None:
-    """Rewrites timestamp type and max timestamp, and the checksum when that changed anything."""
+    """Sets the timestamp type and max timestamp in place, and updates the checksum if they changed."""
     header = parse_header(buf, pos)
     if log_append_time == header.is_log_append_time and max_timestamp == header.max_timestamp:
         return
-    # Bits without a meaning go, as Java computes the attributes anew.
+    # Clear undefined attribute bits, because Kafka recomputes the attributes here.
     attributes = header.attributes & MEANT_BITS & ~LOG_APPEND_TIME_BIT | (LOG_APPEND_TIME_BIT if log_append_time else 0)
     _ATTRIBUTES.pack_into(buf, pos + ATTRIBUTES_OFFSET, attributes)
     _TIMESTAMP.pack_into(buf, pos + MAX_TIMESTAMP_OFFSET, max_timestamp)
@@ -203,12 +203,12 @@ def set_max_timestamp(buf: WritableBuffer, pos: int, log_append_time: bool, max_
 
 
 def pack_header(out: bytearray, header: BatchHeader) -> None:
-    """Overwrites the first 61 bytes of `out`, a whole batch, with `header`; length and checksum are computed."""
+    """Writes `header` over the first 61 bytes of the complete batch `out`, computing length and checksum."""
     base_offset, _, leader_epoch, _, _, *rest = header
     pack_fields(out, base_offset, leader_epoch, *rest)
 
 
 def pack_fields(out: bytearray, base_offset: int, leader_epoch: int, *rest: int) -> None:
-    """The same of the single fields: `rest` are those behind the checksum."""
+    """Does the same as pack_header() from separate fields. `rest` are the fields after the checksum."""
     _HEADER.pack_into(out, 0, base_offset, len(out) - LOG_OVERHEAD, leader_epoch, CURRENT_MAGIC, 0, *rest)
     _CRC.pack_into(out, CRC_OFFSET, crc32c(memoryview(out)[ATTRIBUTES_OFFSET:]))

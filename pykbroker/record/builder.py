@@ -39,7 +39,7 @@ def decode_header_name(raw: bytes) -> str:
 
 
 class SimpleRecord(NamedTuple):
-    """What a record is before it has an offset. A tuple (key, value, headers, timestamp) does as well."""
+    """A record without an offset. A plain (key, value, headers, timestamp) tuple can be used instead."""
 
     key: bytes | None
     value: bytes | None
@@ -67,10 +67,10 @@ def build_batch(
     offsets: Sequence[int] | None = None,
     last_offset: int | None = None,
 ) -> bytearray:
-    """One batch, checksum included.
+    """Builds one v2 batch, including its checksum. Times are in milliseconds.
 
-    Offsets are consecutive from `base_offset` unless `offsets` gives each (compaction leaves gaps); `last_offset` then
-    keeps the end of the batch that was. `log_append_time` sets the timestamp type; milliseconds all.
+    Offsets are consecutive from `base_offset`, unless `offsets` lists them (compaction leaves gaps). `last_offset`
+    preserves the original batch's last offset. Passing `log_append_time` selects the LogAppendTime type.
     """
     out = bytearray(HEADER_SIZE)
     payload = bytearray() if codec else out
@@ -111,7 +111,7 @@ def build_batch(
 
 
 def empty_batch(header: BatchHeader) -> bytearray:
-    """What compaction leaves of a batch whose offsets and sequences must be remembered (writeEmptyHeader)."""
+    """Returns a batch without records that preserves offsets and sequences, for compaction (writeEmptyHeader)."""
     out = bytearray(HEADER_SIZE)
     keep = LOG_APPEND_TIME_BIT | TRANSACTIONAL_BIT | CONTROL_BIT
     attributes = header.attributes & keep
@@ -122,7 +122,7 @@ def empty_batch(header: BatchHeader) -> bytearray:
 def append_record(out: bytearray, record: RecordLike, offset_delta: int, timestamp_delta: int) -> None:
     """Appends one record as DefaultRecord.writeTo does, its length in front. Its headers may be encoded already."""
     key, value, headers, _ = record
-    # The first byte are the attributes, of which no bit is defined.
+    # The first byte is the record's attributes, which are unused.
     start = _NO_DELTA if timestamp_delta == 0 else b"\0" + _varlong(wrap_int64(timestamp_delta))
     if headers or key is None or value is None:
         body = b"".join((start, _varint(offset_delta), *_content(key), *_content(value), encode_headers(headers)))
@@ -160,13 +160,13 @@ def encode_headers(
     return b"".join(parts)
 
 
-# What most lengths and deltas are, ready-made.
+# Precomputed varints for 0 to 255, which covers most lengths and deltas.
 _READY = 256
 _VARINTS = [bytes((n << 1,)) if n < 64 else bytes((n << 1 & 127 | 128, n >> 6)) for n in range(_READY)]
-_NULL = b"\1"  # the length -1
+_NULL = b"\1"  # the varint for length -1 (null)
 _NO_HEADERS = _VARINTS[0]
 _NO_DELTA = bytes(2)
-_LARGE = 1 << 16  # bytes of a value that are not copied once more for less code
+_LARGE = 1 << 16  # values above this many bytes are appended directly, which avoids one copy
 
 
 def _varint(value: int) -> bytes | bytearray:

@@ -1,8 +1,8 @@
-"""The codecs of record batches. Decompressed size is bounded before it is allocated, in every codec.
+"""Compression codecs for record batches. Every codec limits the decompressed size before allocating it.
 
 Kafka's counterparts: CompressionType, GzipCompression, SnappyCompression (xerial's framing), Lz4Compression
-(Lz4BlockOutputStream: the LZ4 frame format), ZstdCompression. KIP-110 for zstd, KIP-390 for levels.
-The libraries are imported when first used: a broker that only passes batches on needs none of them.
+(Lz4BlockOutputStream: the LZ4 frame format), ZstdCompression. KIP-110 for zstd, KIP-390 for levels. The libraries are
+imported on first use, because many brokers never need them.
 """
 
 import zlib
@@ -15,7 +15,7 @@ from pykbroker.record.xxhash32 import xxh32
 
 Buffer = bytes | bytearray | memoryview
 
-# Records of one batch may grow to this when nobody says otherwise: Kafka's largest possible frame.
+# The default limit on a batch's decompressed size: Kafka's default socket.request.max.bytes.
 DEFAULT_LIMIT = 104_857_600
 
 
@@ -36,15 +36,15 @@ _ZSTD_SKIPPABLE_MAGIC = 0x184D2A50
 _ZSTD_RLE = 1
 _LZ4_MAGIC = (0x184D2204).to_bytes(4, "little")
 _LZ4_INDEPENDENT, _LZ4_BLOCK_CHECKSUM, _LZ4_CONTENT_SIZE, _LZ4_CONTENT_CHECKSUM = 0x20, 0x10, 0x08, 0x04
-_LZ4_STORED = 0x80000000  # in a block's size: the block is not compressed
+_LZ4_STORED = 0x80000000  # flag in a block's size field: the block is uncompressed
 _LZ4_END = bytes(4)
 _LZ4_BLOCK = 65_536
-# As Kafka's Lz4BlockOutputStream: independent 64 KiB blocks, no checksums, no content size.
+# The frame header of Kafka's Lz4BlockOutputStream: independent 64 KiB blocks, no checksums, no content size.
 _LZ4_HEADER = _LZ4_MAGIC + b"\x60\x40\x82"
-# With block checksums, for blocks of up to 64 KiB and of up to 4 MiB.
+# Frame headers with block checksums enabled, for blocks of up to 64 KiB and up to 4 MiB.
 _LZ4_CHECKED_HEADER, _LZ4_LARGE_CHECKED_HEADER = _LZ4_MAGIC + b"\x70\x40\xad", _LZ4_MAGIC + b"\x70\x70\x72"
 _LZ4_LOWEST_HIGH_LEVEL = 3
-# Java's reads of compressed and of decompressed bytes: damage takes what was made in the same read with it.
+# Java's input and output read sizes. Matching them gives the same partial output for corrupt data.
 _GZIP_PIECE = 8192
 _GZIP_CHUNK = 16_384
 _GZIP_HEADER = 10
@@ -56,7 +56,10 @@ _ZSTD_MAX_WINDOW = 1 << 27  # 128 MiB, what zstd-jni accepts by default
 
 
 def compress(codec: int, data: Buffer, level: int | None = None) -> bytes:
-    """Raises Undecompressable for an unknown codec. `level` as in Kafka's compression.*.level; None is its default."""
+    """Compresses `data`. `level` is as in compression.*.level, or None for the default.
+
+    Raises Undecompressable for an unknown codec.
+    """
     if codec == Codec.NONE:
         return bytes(data)
     try:
@@ -67,7 +70,7 @@ def compress(codec: int, data: Buffer, level: int | None = None) -> bytes:
 
 
 def decompress(codec: int, data: Buffer, limit: int = DEFAULT_LIMIT) -> Buffer:
-    """The whole decompressed data. Raises TooLargeDecompressed over `limit` bytes, Undecompressable for damage."""
+    """Decompresses `data`. Raises TooLargeDecompressed above `limit` bytes, or Undecompressable if it is corrupt."""
     if codec == Codec.NONE:
         return data
     try:
@@ -83,7 +86,7 @@ def _gzip(data: Buffer, level: int | None) -> bytes:
 
 
 def _gunzip(data: Buffer, limit: int) -> bytes:
-    """Members one behind the other; what follows and is none is ignored, as java.util.zip.GZIPInputStream does."""
+    """Decompresses concatenated gzip members. Ignores trailing garbage, as java.util.zip.GZIPInputStream does."""
     out = bytearray()
     view = memoryview(data)
     pos = _gzip_header_end(view, 0)
@@ -103,8 +106,10 @@ def _gunzip(data: Buffer, limit: int) -> bytes:
 
 
 def _inflate(view: memoryview, pos: int, out: bytearray, limit: int) -> int:
-    """Appends one deflate stream to `out`; the position behind it. What one call made is lost with its damage, as in
-    Java, so the pieces are Java's."""
+    """Inflates one deflate stream into `out` and returns the position after it.
+
+    Uses Java's read sizes, so that corrupt data gives the same partial output as in Kafka.
+    """
     stream = zlib.decompressobj(-zlib.MAX_WBITS)
     rest: Buffer = b""
     try:
@@ -125,14 +130,14 @@ def _inflate(view: memoryview, pos: int, out: bytearray, limit: int) -> int:
 
 
 def _gzip_header_end(view: memoryview, pos: int) -> int | None:
-    """RFC 1952; None when there is no whole header."""
+    """Returns the position after the gzip header (RFC 1952) at `pos`, or None if it is invalid or incomplete."""
     if len(view) < pos + _GZIP_HEADER or bytes(view[pos : pos + 3]) != _GZIP_MAGIC:
         return None
     flags = view[pos + 3]
     start, pos = pos, pos + _GZIP_HEADER
     if flags & 4:
         pos += 2 + int.from_bytes(view[pos : pos + 2], "little")
-    for flag in (8, 16):  # a name, a comment
+    for flag in (8, 16):  # skip the zero-terminated file name and comment
         if flags & flag:
             while pos < len(view) and view[pos]:
                 pos += 1
@@ -157,7 +162,7 @@ def _snappy(data: Buffer, level: int | None) -> bytes:
 
 
 def _unsnappy(data: Buffer, limit: int) -> bytes:
-    """xerial's framing, or one raw block as librdkafka sends: snappy-java falls back to that as well."""
+    """Decompresses xerial's framing, or one raw block as librdkafka sends it. snappy-java accepts both too."""
     view = memoryview(data)
     if view[:8] != _XERIAL_MAGIC:
         return _snappy_block(view, limit)
@@ -166,7 +171,7 @@ def _unsnappy(data: Buffer, limit: int) -> bytes:
     out = bytearray()
     pos = 16
     try:
-        while pos + 4 <= len(view):  # fewer bytes are no length: the stream ends, says snappy-java
+        while pos + 4 <= len(view):  # like snappy-java, ignore a trailing partial length
             if view[pos : pos + 4] == _XERIAL_MAGIC[:4]:  # concatenated streams
                 if len(view) < pos + 16:
                     raise Undecompressable("snappy: the data ends within a header")
@@ -191,7 +196,7 @@ def _snappy_block(block: memoryview, limit: int) -> bytes:
 
     try:
         announced = snappy.decompress_raw_len(block)
-        # A token makes at most 64 bytes of three: an announced size beyond that is a lie, allocate nothing for it.
+        # Three input bytes expand to at most 64. Reject a larger declared size before allocating memory for it.
         if announced > 32 * len(block) + 64:
             raise Undecompressable("snappy: the declared size is too large for the compressed block")
         if announced > limit:
@@ -222,7 +227,7 @@ def _lz4(data: Buffer, level: int | None) -> bytes:
 
 
 def _unlz4(data: Buffer, limit: int) -> bytes:
-    """Block by block as Kafka's Lz4BlockInputStream: one frame of independent blocks, what follows is ignored."""
+    """Decompresses one LZ4 frame of independent blocks and ignores trailing bytes (Lz4BlockInputStream)."""
     from cramjam import DecompressionError, lz4
 
     view = memoryview(data)
@@ -235,7 +240,7 @@ def _unlz4(data: Buffer, limit: int) -> bytes:
         if len(view) < pos + 4 or size > min(block_limit, len(view) - pos - 4):
             raise Undecompressable("lz4: a block is longer than the data or the maximum block size", bytes(out))
         if size == 0:
-            if flags & _LZ4_CONTENT_CHECKSUM and len(view) < pos + 8:  # Kafka does not verify it
+            if flags & _LZ4_CONTENT_CHECKSUM and len(view) < pos + 8:  # Kafka does not verify the content checksum
                 raise Undecompressable("lz4: the data ends too early", bytes(out))
             return bytes(out)
         piece = block = view[pos + 4 : pos + 4 + size]
@@ -243,8 +248,9 @@ def _unlz4(data: Buffer, limit: int) -> bytes:
         if checksum_size and not _has_lz4_checksum(block, view[pos - 4 : pos]):
             raise Undecompressable("lz4: a block's checksum is wrong or missing", bytes(out))
         if word == size:
-            # cramjam reads the bound from a prefix. One byte expands to at most 255, so a small block gets a small
-            # bound. After a failure cramjam tries the prefix as the start of a block: no multiple of 256 is one.
+            # cramjam reads the output limit from a size prefix. One byte expands to at most 255, so a small block gets
+            # a small limit. On failure cramjam retries with the prefix as block data, which a multiple of 256 makes
+            # invalid.
             bound = min(block_limit, 256 * size)
             try:
                 piece = memoryview(lz4.decompress_block(bound.to_bytes(4, "little") + block))
@@ -256,7 +262,7 @@ def _unlz4(data: Buffer, limit: int) -> bytes:
 
 
 def _lz4_header(view: memoryview) -> tuple[int, int, int]:
-    """Position behind the frame's header, its flags, its largest block. Raises Undecompressable."""
+    """Returns (position after the frame header, flags, maximum block size). Raises Undecompressable."""
     if len(view) < 7 or view[:4] != _LZ4_MAGIC:
         raise Undecompressable("lz4: no frame")
     flags, block = view[4], view[5]
@@ -290,12 +296,12 @@ def _has_lz4_checksum(block: memoryview, checksum: memoryview) -> bool:
 def _zstd(data: Buffer, level: int | None) -> bytes:
     from zstandard import ZstdCompressor
 
-    # Kafka's stream does not know the size beforehand, so its frames carry none.
+    # Omit the content size, as Kafka's streaming compressor does.
     return ZstdCompressor(level=3 if level is None else level, write_content_size=False).compress(data)
 
 
 def _unzstd(data: Buffer, limit: int) -> bytes:
-    """Frame by frame and in Java's pieces: a reader of the library bounds them, but does not tell where frames end."""
+    """Decompresses frame by frame with Java's read size. The library's reader does not report where frames end."""
     from zstandard import ZstdDecompressor, ZstdError
 
     view = memoryview(data)
@@ -319,7 +325,7 @@ def _unzstd(data: Buffer, limit: int) -> bytes:
 
 
 def _zstd_frame_end(view: memoryview, pos: int) -> int | None:
-    """From block header to block header (RFC 8878), nothing decompressed; None when the data ends before the frame."""
+    """Returns the end of the frame at `pos` from its block headers (RFC 8878), or None if it is incomplete."""
     if len(view) < pos + 8:
         return None
     if int.from_bytes(view[pos : pos + 4], "little") & ~0xF == _ZSTD_SKIPPABLE_MAGIC:

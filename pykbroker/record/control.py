@@ -1,7 +1,7 @@
-"""Control batches: the ends of transactions, and the metadata log's own (leader change, snapshot header and footer …).
+"""Control batches: transaction markers, and the metadata log's leader change, snapshot header and footer, etc.
 
-Key of a control record: int16 version, int16 type; value: a message that begins with its own int16 version.
-(ControlRecordType, EndTransactionMarker, MemoryRecords.withLeaderChangeMessage …; KIP-98, KIP-595, KIP-630, KIP-853)
+A control record's key is an int16 version and an int16 type. Its value is a message that starts with its own int16
+version. (ControlRecordType, EndTransactionMarker, MemoryRecords; KIP-98, KIP-595, KIP-630, KIP-853)
 """
 
 from enum import IntEnum
@@ -34,7 +34,7 @@ def control_key(control_type: int) -> bytes:
 
 
 def control_type_of(key: bytes | None) -> int:
-    """The type in a control record's key. Raises InvalidRecord for a key that is too short or of a version below 0."""
+    """Returns the type in a control record's key. Raises InvalidRecord for a short key or a negative version."""
     if key is None or len(key) < _KEY.size:
         raise InvalidRecord(f"Invalid value size found for control record key. Must have at least {_KEY.size} bytes")
     version, control_type = _KEY.unpack_from(key)
@@ -44,7 +44,7 @@ def control_type_of(key: bytes | None) -> int:
 
 
 def end_transaction_coordinator_epoch(value: bytes | None) -> int:
-    """The coordinator epoch in the value of a commit or abort marker. Raises InvalidRecord."""
+    """Returns the coordinator epoch in the value of a commit or abort marker. Raises InvalidRecord."""
     if value is None or len(value) < _END_TRANSACTION.size:
         raise InvalidRecord("Invalid value size found for end transaction marker")
     version, coordinator_epoch = _END_TRANSACTION.unpack_from(value)
@@ -58,7 +58,7 @@ def end_transaction_coordinator_epoch(value: bytes | None) -> int:
 def end_transaction_batch(
     *, commit: bool, producer_id: int, producer_epoch: int, coordinator_epoch: int, timestamp: int, base_offset: int = 0
 ) -> bytearray:
-    """A commit or abort marker as a batch of its own (MemoryRecords.withEndTransactionMarker)."""
+    """Builds a batch with one commit or abort marker (MemoryRecords.withEndTransactionMarker)."""
     key = control_key(ControlType.COMMIT if commit else ControlType.ABORT)
     record = SimpleRecord(key, _END_TRANSACTION.pack(0, coordinator_epoch), (), timestamp)
     return build_batch(
@@ -74,6 +74,6 @@ def end_transaction_batch(
 def control_batch(
     control_type: ControlType, message: Encodable, version: int, *, base_offset: int, leader_epoch: int, timestamp: int
 ) -> bytearray:
-    """A batch with one control record of the metadata log, e.g. a LeaderChangeMessage of `version`."""
+    """Builds a batch with one control record of the metadata log, such as a LeaderChangeMessage."""
     record = SimpleRecord(control_key(control_type), bytes(message.encode(version)), (), timestamp)
     return build_batch([record], base_offset=base_offset, leader_epoch=leader_epoch, is_control=True)

@@ -1,7 +1,7 @@
-"""CRC-32C of batches and snapshots: the C function of the package crc32c, without the package (Crc32C).
+"""CRC-32C for batches and snapshots. Loads the crc32c package's C extension without importing the package. (Crc32C)
 
-The package asks importlib.metadata for its own version when it is imported; the modules of email, zipfile and others
-that this takes are a tenth of our start and 2 MB of memory.
+Importing the package loads importlib.metadata, email, zipfile and others, which costs a tenth of the startup time and 2
+MB of memory.
 """
 
 from importlib.machinery import ModuleSpec, PathFinder
@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 
 
 def _extension() -> Any:
-    """The module that has the function; the package itself, should it be built in another way one day."""
+    """Returns the C extension module, or the crc32c package itself if the extension is not found."""
     package = PathFinder.find_spec("crc32c")
     inside: ModuleSpec | None = None
     if package is not None:

@@ -1,27 +1,27 @@
-"""What can be wrong with a batch, each with the error code that Kafka's broker answers."""
+"""Exceptions for invalid batches, each with the error code that Kafka returns."""
 
 from pykbroker.errors import KafkaError
 from pykbroker.protocol.error_codes import ErrorCode
 
 
 class CorruptBatch(KafkaError):
-    """The batch as a whole is damaged: size, magic or checksum (CorruptRecordException)."""
+    """The batch has an invalid size, magic or checksum (CorruptRecordException)."""
 
     def __init__(self, message: str) -> None:
         super().__init__(ErrorCode.CORRUPT_MESSAGE, message)
 
 
 class InvalidRecord(KafkaError):
-    """The records contradict their batch or themselves (InvalidRecordException)."""
+    """A record is malformed or inconsistent with its batch (InvalidRecordException)."""
 
     def __init__(self, message: str) -> None:
         super().__init__(ErrorCode.INVALID_RECORD, message)
 
 
 class Undecompressable(KafkaError):
-    """An unknown codec, or compressed data that its codec refuses (KafkaException, IllegalArgumentException).
+    """The codec is unknown or the compressed data is corrupt (KafkaException, IllegalArgumentException).
 
-    `partial` is what came out before the damage.
+    `partial` is the output decompressed before the error.
     """
 
     def __init__(self, message: str, partial: bytes = b"") -> None:
@@ -30,7 +30,7 @@ class Undecompressable(KafkaError):
 
 
 class TooLargeDecompressed(KafkaError):
-    """The records would grow over the limit when decompressed; nothing beyond the limit was allocated."""
+    """The decompressed records would exceed the limit. No memory beyond the limit was allocated."""
 
     def __init__(self, limit: int) -> None:
         super().__init__(ErrorCode.MESSAGE_TOO_LARGE, f"The decompressed records exceed the limit of {limit} bytes")

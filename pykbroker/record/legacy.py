@@ -21,7 +21,7 @@ _CRC_END = 16
 
 
 class Message(NamedTuple):
-    """A message as it stands: `value` is a compressed message set when `attributes` name a codec."""
+    """A raw legacy message. If `attributes` has a codec, `value` is a compressed message set."""
 
     offset: int
     crc: int
@@ -33,7 +33,7 @@ class Message(NamedTuple):
 
 
 def parse_message(buf: Buffer, pos: int, size: int) -> Message:
-    """The message of `size` bytes with overhead at `pos`. Raises InvalidRecord when its fields overrun it."""
+    """Parses the message at `pos`. `size` includes the log overhead. Raises InvalidRecord if a field exceeds it."""
     view = memoryview(buf)[pos : pos + size]
     offset, _, crc, magic, attributes = _HEADER.unpack_from(view)
     at = _HEADER.size
@@ -66,7 +66,7 @@ def crc_is_valid(buf: Buffer, pos: int, size: int) -> bool:
 
 
 def last_offset_at(buf: Buffer, pos: int) -> int:
-    """The offset of a message; of a compressed set it is the last one's."""
+    """Returns a message's offset, which for a compressed set is that of its last inner message."""
     offset: int = _INT64.unpack_from(buf, pos)[0]
     return offset
 
@@ -74,14 +74,14 @@ def last_offset_at(buf: Buffer, pos: int) -> int:
 def iterate_messages(
     buf: Buffer, pos: int, size: int, limit: int
 ) -> Iterator[tuple[int, int, bytes | None, bytes | None]]:
-    """(offset, timestamp, key, value) of a message, or of each message of a compressed set. Raises as reader does."""
+    """Yields (offset, timestamp, key, value) of a message or its inner messages. Raises as iterate_records() does."""
     outer = parse_message(buf, pos, size)
     if not outer.attributes & CODEC_MASK:
         timestamp = outer.timestamp
         yield outer.offset, timestamp, outer.key, outer.value
         return
     inner = _inner_messages(outer, limit)
-    # v1: relative offsets, the last of which is the outer offset (KIP-32); v0: absolute ones.
+    # In v1, inner offsets are relative, and the outer offset is the last message's (KIP-32). In v0 they are absolute.
     shift = outer.offset - inner[-1].offset if outer.magic == 1 else 0
     for message in inner:
         timestamp = (
@@ -91,7 +91,7 @@ def iterate_messages(
 
 
 def repair_lz4_header(frame: bytes) -> bytes:
-    """Magic 0 computed the frame header's checksum over the frame's magic number too (KAFKA-3160): the right one."""
+    """Fixes the LZ4 header checksum, which magic 0 wrongly computed over the magic number too (KAFKA-3160)."""
     if len(frame) < 7 or frame[4] & 0x08:
         return frame
     checksum = xxh32(frame[4:6]) >> 8 & 0xFF

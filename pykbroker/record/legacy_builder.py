@@ -1,4 +1,4 @@
-"""Compressed message sets of magic 0 and 1, written only when cleaning took messages out of one. (LegacyRecord)"""
+"""Builds compressed message sets of magic 0 and 1. Used only when compaction rewrites one. (LegacyRecord)"""
 
 import zlib
 from collections.abc import Sequence
@@ -18,7 +18,7 @@ _INT64 = Struct(">q")
 def message(
     magic: int, attributes: int, offset: int, timestamp: int, key: bytes | None, value: bytes | None
 ) -> bytearray:
-    """One message as it stands in a log."""
+    """Encodes one legacy message in its on-disk format."""
     body = bytearray((magic, attributes))
     if magic:
         body += _INT64.pack(timestamp)
@@ -32,9 +32,9 @@ def message(
 
 
 def compressed_set(magic: int, attributes: int, records: Sequence[Record], append_time: int | None) -> bytearray:
-    """`records`, at least one, in one message of the codec and timestamp type in `attributes`.
+    """Wraps `records` (at least one) in one compressed message with the codec and timestamp type of `attributes`.
 
-    Magic 1 counts the inner offsets from the first one, and the outer offset is the last one's (KIP-32).
+    In magic 1, inner offsets are relative to the first record, and the outer offset is the last record's (KIP-32).
     """
     codec = attributes & CODEC_MASK
     inner_attributes = attributes & LOG_APPEND_TIME_BIT if magic else 0
@@ -50,5 +50,5 @@ def compressed_set(magic: int, attributes: int, records: Sequence[Record], appen
 
 
 def _with_old_checksum(frame: bytes) -> bytes:
-    """Magic 0 counts the frame's magic number into the header's checksum (KAFKA-3160)."""
+    """Sets the incorrect LZ4 header checksum of magic 0, which also covers the frame's magic number (KAFKA-3160)."""
     return frame[:6] + bytes([xxh32(frame[:6]) >> 8 & 0xFF]) + frame[7:]

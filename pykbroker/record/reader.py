@@ -1,4 +1,4 @@
-"""Records out of a batch of any magic, decompressed within a bound. (DefaultRecordBatch, DefaultRecord.readFrom)"""
+"""Reads the records of a batch of any magic, with bounded decompression. (DefaultRecordBatch, DefaultRecord)"""
 
 from collections.abc import Iterator
 from typing import NamedTuple
@@ -23,7 +23,7 @@ from pykbroker.record.varints import read_varint, read_varlong, wrap_int64
 Headers = list[tuple[str, bytes | None]]
 # length, attributes, timestamp delta, offset delta, key length, value length, header count: one byte each at least.
 MIN_RECORD_SIZE = 7
-# Of a record that nothing else bounds. Its size stands before it, in five bytes at most.
+# The record size limit if none is configured. A record's size prefix takes at most five more bytes.
 MAX_RECORD_BYTES = 0x7FFFFFFF
 _SIZE_OF_SIZE = 5
 
@@ -42,7 +42,7 @@ class Record(NamedTuple):
 def iterate_records(
     buf: Buffer, pos: int = 0, *, max_decompressed: int = DEFAULT_LIMIT, largest: int = MAX_RECORD_BYTES
 ) -> Iterator[Record]:
-    """The records of the one batch at `pos`, whatever its magic; `largest`: what one of a compressed v2 batch may have.
+    """Iterates over the records of the batch at `pos`. `largest` limits each record of a compressed v2 batch.
 
     Raises CorruptBatch, InvalidRecord, Undecompressable or TooLargeDecompressed, possibly after some records.
     """
@@ -52,7 +52,7 @@ def iterate_records(
     if buf[pos + MAGIC_OFFSET] < CURRENT_MAGIC:
         return iterate_legacy(buf, pos, size, max_decompressed)
     header = parse_header(buf, pos)
-    if header.record_count == 0:  # Java looks no further
+    if header.record_count == 0:  # like Kafka, ignore the payload of an empty batch
         return iter(())
     payload = memoryview(buf)[pos + HEADER_SIZE : pos + size]
     data = decompress(header.codec, payload, max_decompressed)
@@ -65,9 +65,9 @@ def iterate_legacy(buf: Buffer, pos: int, size: int, max_decompressed: int) -> I
 
 
 def decompress_records(header: BatchHeader, payload: Buffer, largest: int, limit: int = DEFAULT_LIMIT) -> Buffer:
-    """What is behind the header, within `limit` bytes, and within what so many records of that size can have.
+    """Decompresses a batch's records, up to `limit` bytes. Raises as decompress() does.
 
-    Raises InvalidRecord for more than that, else as decompress().
+    Raises InvalidRecord if the output is too large for `record_count` records of `largest` bytes each.
     """
     most = header.record_count * (largest + _SIZE_OF_SIZE)
     if not header.codec or not 0 <= most < limit:
@@ -79,7 +79,7 @@ def decompress_records(header: BatchHeader, payload: Buffer, largest: int, limit
 
 
 def check_sizes(data: bytes, count: int, largest: int) -> None:
-    """Raises InvalidRecord for the first record that is too large. What is none at all, others find."""
+    """Raises InvalidRecord if a record exceeds `largest` bytes. Malformed records are left to the parser."""
     if len(data) <= largest:
         return
     pos = 0
@@ -100,7 +100,7 @@ def _too_large(size: int | str, largest: int) -> InvalidRecord:
 
 
 def iterate_payload(header: BatchHeader, payload: Buffer, largest: int = MAX_RECORD_BYTES) -> Iterator[Record]:
-    """The records of a v2 batch out of its decompressed payload. Raises InvalidRecord."""
+    """Yields the records of a v2 batch from its decompressed payload. Raises InvalidRecord."""
     count = header.record_count
     if count < 0 or count * MIN_RECORD_SIZE > len(payload):
         raise InvalidRecord(f"Found invalid record count {count} in a batch of {len(payload)} bytes of records")

@@ -1,6 +1,6 @@
-"""Varints as Java reads them in records: bits beyond the type's width are dropped, not refused. (ByteUtils)
+"""Reads record varints as Java does: bits beyond the type's width are dropped. (ByteUtils)
 
-pykbroker.protocol refuses them, which no honest sender notices; a broker must say of a batch what Kafka says.
+pykbroker.protocol rejects such varints, but batch validation must give the same result as Kafka.
 """
 
 from pykbroker.errors import MalformedFrame
@@ -10,7 +10,7 @@ _INT64_BYTES = 10
 
 
 def read_varint(data: bytes, pos: int) -> tuple[int, int]:
-    """A zigzag int32. Raises IndexError at the end of `data`, MalformedFrame when it does not end after 5 bytes."""
+    """Returns a zigzag int32 and the next position. Raises IndexError, or MalformedFrame beyond 5 bytes."""
     byte = data[pos]
     if byte < 128:
         return byte >> 1 ^ -(byte & 1), pos + 1
@@ -24,7 +24,7 @@ def read_varint(data: bytes, pos: int) -> tuple[int, int]:
 
 
 def read_varlong(data: bytes, pos: int) -> tuple[int, int]:
-    """A zigzag int64. Raises IndexError at the end of `data`, MalformedFrame when it does not end after 10 bytes."""
+    """Returns a zigzag int64 and the next position. Raises IndexError, or MalformedFrame beyond 10 bytes."""
     byte = data[pos]
     if byte < 128:
         return byte >> 1 ^ -(byte & 1), pos + 1
@@ -45,5 +45,5 @@ def _read(data: bytes, pos: int, limit: int) -> tuple[int, int]:
 
 
 def wrap_int64(value: int) -> int:
-    """What Java's long makes of a sum."""
+    """Wraps `value` to a signed 64-bit integer, as Java's long overflows."""
     return (value + 0x8000000000000000 & 0xFFFFFFFFFFFFFFFF) - 0x8000000000000000

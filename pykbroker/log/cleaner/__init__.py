@@ -1,19 +1,20 @@
-"""Compaction: of each key the latest record stays. (LogCleaner)
+"""Log compaction: keeps the latest record of each key. (LogCleaner)
 
-What decides, on the loop:
-manager         which log comes next, and which part of it                            (LogCleanerManager, LogToClean)
-state           how far a log is clean, and whether a cleaning under way is still of use
-cleaning        one cleaning as steps, its slow ones handed out as jobs
-cleaner_loop    carries them out, jobs in a thread                                    (CleanerThread)
-segment_groups  which neighbours become one segment
-swap            cleaned segments in place of those they were made from
-metrics, throttler  what the cleaner tells of itself, and how fast it may be
+manager               chooses the next log and offset range to clean           (LogCleanerManager, LogToClean)
+state                 a log's first dirty offset, and whether its cleaning is still valid
+cleaning              the steps of one cleaning, with the slow ones yielded as jobs
+cleaner_loop          runs the cleanings, and their jobs in a thread           (CleanerThread)
+segment_groups        groups adjacent segments to be merged
+swap                  replaces segments with their cleaned versions
+metrics               the cleaner's gauges
+throttler             limits the cleaner's I/O rate
+cleaner               builds the offset map, then copies the retained records  (Cleaner)
+offset_map            key → its latest offset                                  (SkimpyOffsetMap)
+latest_records        offset → whether it is the latest of its key
+batch_filter          removes records from a v2 batch                          (MemoryRecords.filterTo)
+legacy_filter         removes messages from a set of magic 0 or 1
+cleaned_transactions  decides which transactional data and markers to remove   (CleanedTransactionMetadata)
+cleaned_segment       writes a cleaned segment
 
-What works in the thread, on files alone:
-cleaner         reads the dirty part into the map, then copies what stays              (Cleaner)
-offset_map      key → its latest offset                                                (SkimpyOffsetMap)
-latest_records  the map turned over: whether a record is the latest of its key
-batch_filter, legacy_filter   what is left of a batch, of today and of old             (MemoryRecords.filterTo)
-cleaned_transactions  which data and markers of transactions may go                    (CleanedTransactionMetadata)
-cleaned_segment  what is written
+The modules from `throttler` on run in the cleaner's thread and touch only files. The others run on the event loop.
 """

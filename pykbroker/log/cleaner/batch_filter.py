@@ -1,7 +1,7 @@
-"""What is left of one v2 batch when some of its records go. (MemoryRecords.filterTo, MemoryRecordsBuilder, KIP-534)
+"""Removes records from one v2 batch during compaction. (MemoryRecords.filterTo, MemoryRecordsBuilder, KIP-534)
 
-Offsets, producer, epoch, sequence and the batch's last offset stay. Records are copied as bytes; where the base
-timestamp changes, only their timestamps are written anew.
+Offsets, producer id, epoch, sequence and the batch's last offset are preserved. Records are copied as bytes. If the
+base timestamp changes, only their timestamp deltas are re-encoded.
 """
 
 from collections.abc import Callable, Sequence
@@ -31,15 +31,15 @@ _KEPT_BITS = CODEC_MASK | LOG_APPEND_TIME_BIT | TRANSACTIONAL_BIT | CONTROL_BIT
 
 
 class Retention(IntEnum):
-    """What becomes of a batch (RecordFilter.BatchRetention)."""
+    """Whether the cleaner keeps or deletes a batch (RecordFilter.BatchRetention)."""
 
-    DELETE = 0  # without a look at its records
-    RETAIN_EMPTY = 1  # a header stays even when no record does
+    DELETE = 0  # delete the batch without reading its records
+    RETAIN_EMPTY = 1  # keep the header even if no record is left
     DELETE_EMPTY = 2
 
 
 class Filtered(NamedTuple):
-    """`data`: what to write, None for nothing; `header` describes it. `read` and `kept` count records."""
+    """A filtered batch. `data` is None if there is nothing to write. `read` and `kept` count records."""
 
     data: Buffer | None
     header: BatchHeader
@@ -60,10 +60,11 @@ def filter_batch(
     ends_empty_transaction: bool = False,
     payload: bytes | None = None,
 ) -> Filtered:
-    """`data` is the whole batch, `payload` records_of() it where that is known; `select` picks the records that stay.
+    """Returns the batch `data` with only the records that `select` picks.
 
-    Tombstones that stay, and markers of transactions without data, get a delete horizon (`new_horizon_ms`) when they
-    have none: so long they can be read. Raises InvalidRecord, Undecompressable, TooLargeDecompressed.
+    `payload` is the result of records_of(), if the caller has it. Retained tombstones and markers of empty transactions
+    get the delete horizon `new_horizon_ms` unless they have one. Raises InvalidRecord, Undecompressable,
+    TooLargeDecompressed.
     """
     if retention == Retention.DELETE:
         return Filtered(None, header, 0, 0)
@@ -83,7 +84,7 @@ def with_records(
     new_horizon_ms: int,
     ends_empty_transaction: bool = False,
 ) -> Filtered:
-    """The batch with those of its records that were found to stay."""
+    """Returns the batch with only the records in `kept`."""
     if not kept:
         return without_records(header, retention)
     needs_horizon = not header.has_delete_horizon and (ends_empty_transaction or has_tombstone(kept))
@@ -99,7 +100,7 @@ def as_it_is(data: Buffer, header: BatchHeader) -> Filtered:
 
 
 def without_records(header: BatchHeader, retention: Retention) -> Filtered:
-    """The batch when none of its records stays."""
+    """Returns the result for a batch that loses all its records: an empty batch, or nothing."""
     if retention != Retention.RETAIN_EMPTY:
         return Filtered(None, header, header.record_count, 0)
     emptied = empty_batch(header)
@@ -111,7 +112,10 @@ def has_tombstone(spans: Sequence[Span]) -> bool:
 
 
 def records_of(data: Buffer, header: BatchHeader, largest: int = MAX_RECORD_BYTES) -> bytes:
-    """The decompressed records. Raises Undecompressable, TooLargeDecompressed, InvalidRecord for one over `largest`."""
+    """Returns the decompressed records.
+
+    Raises Undecompressable, TooLargeDecompressed, or InvalidRecord if a compressed record exceeds `largest` bytes.
+    """
     if header.record_count == 0:
         return b""
     if not header.codec:
@@ -152,12 +156,12 @@ def _timestamp(header: BatchHeader, span: Span) -> int:
 def _with_new_base(
     header: BatchHeader, payload: bytes, kept: Sequence[Span], base: int, append_time: int | None
 ) -> bytearray:
-    """The records with timestamps relative to `base`; all that stands behind those is copied."""
+    """Re-encodes the records with timestamp deltas relative to `base`. The remaining fields are copied."""
     out = bytearray()
     shift = header.base_timestamp - base
     for span in kept:
         delta = span[TIMESTAMP_DELTA] + shift if append_time is None else append_time - base
-        prefix = bytearray(1)  # attributes: no bit is defined
+        prefix = bytearray(1)  # the record's attributes byte, which is unused
         write_varlong(prefix, wrap_int64(delta))
         write_varint(out, len(prefix) + span[END] - span[TAIL])
         out += prefix

@@ -1,6 +1,6 @@
-"""A segment that the cleaner writes: its files end in .cleaned until they are swapped in. (createNewCleanedSegment)
+"""A segment that the cleaner is writing. Its files end in .cleaned until the swap. (createNewCleanedSegment)
 
-Runs in the cleaner's thread, alone with its files.
+Runs in the cleaner's thread. No other thread uses these files.
 """
 
 import os
@@ -20,10 +20,10 @@ SUFFIXES = (".log", ".index", ".timeindex", ".txnindex")
 
 
 class CleanedSegment:
-    """append() in order, then finish(); or discard(). `size` in bytes."""
+    """Writes a cleaned segment: call append() in offset order, then finish() or discard(). `size` is in bytes."""
 
     def __init__(self, files: Files, directory: str, base_offset: int, config: LogConfig) -> None:
-        """Removes what an earlier, aborted cleaning left under the names. Raises OSError."""
+        """Creates the files, replacing any that an aborted cleaning left. Raises OSError."""
         self._files = files
         self.directory = directory
         self.base_offset = base_offset
@@ -58,7 +58,7 @@ class CleanedSegment:
             self._write()
 
     def add_aborted(self, aborted: AbortedTransaction) -> None:
-        """A transaction whose data is, at least in part, still there. Raises OSError."""
+        """Indexes an aborted transaction that still has data in the log. Raises OSError."""
         self._transaction_index.append(aborted)
 
     def _write(self) -> None:
@@ -66,7 +66,7 @@ class CleanedSegment:
         self._pending = bytearray()
 
     def finish(self, modified_ns: int) -> None:
-        """Everything on disk, with the time of modification of what it replaces. Raises OSError."""
+        """Syncs all files and gives the .log file the replaced segment's modification time. Raises OSError."""
         self._write()
         self._time_index.maybe_append(self._largest_timestamp, self._offset_of_largest, even_if_full=True)
         self._offset_index.trim()

@@ -1,7 +1,7 @@
-"""Which transactions were aborted, while a log is cleaned from its beginning. (CleanedTransactionMetadata)
+"""Tracks transactions while a log is cleaned from its start. (CleanedTransactionMetadata)
 
-It says what of a transaction may go: data of aborted ones at once, a marker once no data of it is left. Aborted ones
-whose data is still in the log go on into the transaction index of the cleaned segment.
+Aborted data can be removed immediately. A marker can be removed once its transaction has no data left. Aborted
+transactions that still have data are copied to the cleaned segment's transaction index.
 """
 
 from collections.abc import Callable, Iterable
@@ -20,17 +20,17 @@ class _Ongoing:
 
 
 class CleanedTransactions:
-    """Sees every batch once, in order. `keep_aborted` gets what belongs into the index of the segment being written."""
+    """Must be given every batch once, in order. Calls `keep_aborted` for each entry of the new transaction index."""
 
     def __init__(self, aborted: Iterable[AbortedTransaction]) -> None:
-        """`aborted`: all that touch the offsets to come."""
+        """`aborted` must include every aborted transaction that overlaps the offsets to be read."""
         self.keep_aborted: Callable[[AbortedTransaction], None] = _ignore
         self._ahead = sorted(set(aborted), key=lambda transaction: transaction.first_offset, reverse=True)
         self._aborted: dict[int, _Ongoing] = {}
         self._committed: set[int] = set()
 
     def on_data(self, header: BatchHeader) -> bool:
-        """Whether the batch is of an aborted transaction: its records may go."""
+        """Returns whether the batch belongs to an aborted transaction, so that its records can be removed."""
         self._begin_up_to(header.last_offset)
         if not header.is_transactional:
             return False
@@ -42,8 +42,10 @@ class CleanedTransactions:
         return False
 
     def on_control(self, header: BatchHeader, key: bytes | None) -> bool:
-        """Whether the control batch may go: no data of its transaction was seen. `key` is that of its record, None when
-        cleaning emptied it before. Raises InvalidRecord."""
+        """Returns whether the control batch can be removed because its transaction has no data left.
+
+        `key` is the control record's key, or None if an earlier cleaning emptied the batch. Raises InvalidRecord.
+        """
         self._begin_up_to(header.last_offset)
         if key is None:
             return True

@@ -1,7 +1,7 @@
-"""Cleans the segments of one log: keeps of each key the latest record. (Cleaner)
+"""Compacts the segments of one log, keeping the latest record of each key. (Cleaner)
 
-Work for a thread, on values that do not change: it opens the files itself and touches nothing of the broker's. First
-build_offset_map() of the dirty part, then clean_group() for each group of segments from the log's beginning on.
+Runs in a thread on immutable inputs, opens its own files, and touches no broker state. Call build_offset_map() on the
+dirty section, then clean_group() for each group of segments from the start of the log.
 """
 
 import os
@@ -45,7 +45,7 @@ from pykbroker.system.paths import native
 
 
 class SourceSegment(NamedTuple):
-    """A sealed segment. `position`: from where its batches are of interest; `next_base`: of the segment behind it."""
+    """A sealed segment to read from byte `position` on. `next_base` is the next segment's base offset."""
 
     directory: str
     base_offset: int
@@ -59,14 +59,14 @@ class SourceSegment(NamedTuple):
 
 
 class LastRecord(NamedTuple):
-    """Of a producer that is remembered: its last data batch's last offset, -1 when only a marker came."""
+    """An active producer's epoch and last data offset. The offset is -1 if the producer has only a marker."""
 
     last_data_offset: int
     epoch: int
 
 
 class Round(NamedTuple):
-    """One cleaning of a log. Offsets: it reads into the map from `first_dirty` on, up to `first_uncleanable`."""
+    """The inputs of one cleaning. The offset map covers `first_dirty` up to `first_uncleanable`."""
 
     directory: str
     config: LogConfig
@@ -79,7 +79,7 @@ class Round(NamedTuple):
 
 
 class CleanerStats:
-    """Bytes and records of one round."""
+    """Byte and record counts of one cleaning."""
 
     __slots__ = ("bytes_read", "bytes_written", "invalid", "map_bytes_read", "records_kept", "records_read")
 
@@ -93,7 +93,7 @@ class CleanerStats:
 
 
 class Cleaner:
-    """`pace(bytes)` is called after each piece of work: it may rest, and raises CleaningAborted when it is enough."""
+    """Compacts one log. Calls `pace(bytes)` after each chunk, which may sleep to throttle or raise CleaningAborted."""
 
     def __init__(
         self,
@@ -106,12 +106,12 @@ class Cleaner:
         largest_segment: int,
         largest_record: int = MAX_RECORD_BYTES,
     ) -> None:
-        """`largest_record`: a compressed one that has more bytes fails the cleaning."""
+        """The cleaning fails if a compressed record exceeds `largest_record` bytes."""
         self.stats = CleanerStats()
         self._files = files
         self._map = offset_map
         self._latest = LatestRecords(offset_map, first_dirty)
-        # Whether the map is of any record without a value.
+        # Whether any record read into the offset map is a tombstone.
         self._has_tombstones = False
         self._chunk_size = io_buffer_size
         self._pace = pace
@@ -123,14 +123,14 @@ class Cleaner:
     def build_offset_map(
         self, round_: Round, segments: Sequence[SourceSegment], transactions: CleanedTransactions
     ) -> int:
-        """Reads the dirty segments until they end or the map is full; the first offset that it does not cover.
+        """Fills the offset map from the dirty segments, and returns the first offset that the map does not cover.
 
-        Raises CleaningAborted, KafkaError for damaged batches, OSError.
+        Stops early if the map is full. Raises CleaningAborted, KafkaError for damaged batches, OSError.
         """
         for segment in segments:
             if not self._map_segment(segment, round_.first_dirty, transactions):
                 break
-            # Offsets may have gaps: all of the segment is covered.
+            # The map now covers the whole segment, including any offset gap at its end.
             self._map.latest_offset = segment.next_base - 1
         return self._map.latest_offset + 1
 
@@ -145,7 +145,7 @@ class Cleaner:
         return True
 
     def _map_batch(self, data: bytes, start: int, transactions: CleanedTransactions) -> tuple[bool, int]:
-        """Whether all of it found a place, and its last offset."""
+        """Adds a batch's keys to the offset map. Returns (whether all keys fit, the batch's last offset)."""
         if data[MAGIC_OFFSET] < CURRENT_MAGIC:
             return self._map_legacy(data, start)
         header = checked_header(data)
@@ -176,8 +176,10 @@ class Cleaner:
         return self._map_keys([key for key, _ in keyed], [offset for _, offset in keyed])
 
     def _map_keys(self, keys: Sequence[bytes], offsets: Sequence[int]) -> bool:
-        """Where the map may become full on the way each key goes in by itself: what lies below the latest offset must
-        be in it."""
+        """Adds the keys to the offset map and returns whether all fit.
+
+        If the map may fill up, adds them one by one, so that its `latest_offset` stays exact.
+        """
         offset_map = self._map
         return offset_map.put_all(keys, offsets) or all(map(offset_map.put, keys, offsets))
 
@@ -186,10 +188,9 @@ class Cleaner:
     def clean_group(
         self, round_: Round, group: Sequence[SourceSegment], transactions: CleanedTransactions
     ) -> list[CleanedSegment]:
-        """Writes what stays of the group into one new segment, on disk when it returns; more than one when
-        recompressing made it larger than a segment can be.
+        """Writes the group's retained records to a new, synced segment, or several if recompression overflows one.
 
-        Raises CleaningAborted, KafkaError for damaged batches, OSError; then nothing is left of it.
+        Raises CleaningAborted, KafkaError for damaged batches, or OSError, after deleting its output.
         """
         output = _Output(self._files, round_, group[0].base_offset, transactions, self._largest_segment)
         try:
@@ -243,7 +244,7 @@ class Cleaner:
     def _filter_mapped(
         self, data: bytes, header: BatchHeader, retention: Retention, latest: bytes, new_horizon_ms: int
     ) -> Filtered:
-        """A batch that is in the map as a whole."""
+        """Filters a batch whose offsets the offset map covers completely."""
         count = latest.count(1)
         if not count:
             return without_records(header, retention)
@@ -254,7 +255,7 @@ class Cleaner:
         return with_records(data, header, retention, payload, kept, new_horizon_ms)
 
     def _is_untouched(self, payload: bytes, count: int) -> bool:
-        """Whether the map knows none of its keys, and nothing in it ever ends."""
+        """Returns whether the batch can be copied as it is: it has no tombstone and no key in the offset map."""
         plain = walk_keys(payload, count)
         return plain is not None and count > 0 and not plain.has_tombstone and self._map.has_none_of(plain.keys)
 
@@ -282,9 +283,9 @@ class Cleaner:
     # Reading
 
     def _batches(self, segment: SourceSegment) -> Iterator[tuple[bytes, int]]:
-        """(batch, its size) for each batch from the segment's position on; paced chunk by chunk.
+        """Yields (batch, size) from the segment's `position` on, throttled per chunk.
 
-        Raises CorruptBatch where the bytes are none, or end within one.
+        Raises CorruptBatch for an invalid or incomplete batch.
         """
         fd = self._files.open(segment.path, os.O_RDONLY)
         try:
@@ -298,7 +299,7 @@ class Cleaner:
                     yield chunk[taken : taken + size], size
                     taken += size
                 if not taken:
-                    # Not one whole batch: read just that, which costs no more than the batch itself.
+                    # The batch is larger than the chunk, so read again with exactly the batch's size.
                     wanted = self._larger(segment, chunk, position, wanted)
                     continue
                 position += taken
@@ -350,7 +351,7 @@ class _Output:
 
 
 def checked_header(data: bytes) -> BatchHeader:
-    """Damage must not be copied under a new checksum. Raises CorruptBatch."""
+    """Returns the header after verifying the CRC, so that corrupt data never gets a new CRC. Raises CorruptBatch."""
     header = parse_header(data)
     if not crc_is_valid(data, 0, header):
         raise CorruptBatch(f"The batch at offset {header.base_offset} has a wrong checksum")
@@ -358,13 +359,13 @@ def checked_header(data: bytes) -> BatchHeader:
 
 
 def control_key(data: bytes, header: BatchHeader) -> bytes | None:
-    """The key of a control batch's record, None when it has none. Raises InvalidRecord."""
+    """Returns the key of a control batch's record, or None if the batch is empty. Raises InvalidRecord."""
     spans = record_spans(data[HEADER_SIZE:], header.record_count)
     return spans[0][KEY] if spans else None
 
 
 def _latest_spans(payload: bytes, count: int, latest: bytes) -> list[Span]:
-    """Of the records whose offset deltas have a 1 in `latest`. Raises InvalidRecord."""
+    """Returns the spans of the records for which `latest[offset delta]` is 1. Raises InvalidRecord."""
     if len(latest) == count:
         spans = record_spans(payload, count, latest)
         if [span[OFFSET_DELTA] for span in spans] == list(compress(range(count), latest)):
@@ -377,7 +378,7 @@ def _all(_: BatchHeader, spans: list[Span]) -> Sequence[Span]:
 
 
 def _is_last_of_producer(header: BatchHeader, producers: Mapping[int, LastRecord]) -> bool:
-    """A producer's last batch keeps its sequence, a last marker its epoch."""
+    """Returns whether the batch must be kept to preserve its producer's last sequence or, for a marker, epoch."""
     last = producers.get(header.producer_id) if header.has_producer_id else None
     if last is None:
         return False

@@ -1,7 +1,7 @@
-"""One cleaning of one log, from the offset map to the last swap, as steps: what is slow is handed out as jobs.
+"""One cleaning of one log, from the offset map to the last swap, as a generator that yields its slow jobs.
 
-A job is for a thread and works on values that do not change; between the jobs everything happens at once, and only if
-the log is still what it was when the cleaning began.
+Each job runs in a thread on immutable inputs. The steps between jobs run without interruption, and abort the cleaning
+if the log was truncated or deleted meanwhile.
 """
 
 import os
@@ -26,15 +26,15 @@ from pykbroker.system.paths import native
 
 logger = getLogger(__name__)
 MEGABYTE = 1024 * 1024
-# A map beyond this is more than Kafka uses for one thread.
+# Kafka's limit on the offset map of one cleaner thread.
 MAX_OFFSET_MAP_BYTES = 2**31 - 1
 
-# Jobs out, their results in.
+# A generator that yields jobs and is sent their results.
 Steps = Generator[Callable[[], Any], Any, None]
 
 
 class CleanerConfig(Protocol):
-    """The broker configs of the cleaner. They may change while it runs."""
+    """The cleaner's broker configs, which can change at runtime."""
 
     @property
     def log_cleaner_threads(self) -> int: ...
@@ -51,7 +51,7 @@ class CleanerConfig(Protocol):
 
 
 class Cleaning:
-    """One log's cleaning, from the map to the last swap."""
+    """One cleaning of a log, from building the offset map to the last segment swap."""
 
     def __init__(
         self,
@@ -78,12 +78,12 @@ class Cleaning:
         )
 
     def steps(self) -> Steps:
-        """Raises CleaningAborted, OSError, KafkaError and CorruptIndex for damage; as do the jobs."""
+        """Yields the jobs of the cleaning. It and the jobs raise CleaningAborted, OSError, KafkaError, CorruptIndex."""
         log, found = self._log, self._found
         began = log.clock.monotonic()
         round_ = self._round()
         aborted = log.aborted_transactions(log.segments[0].base_offset, found.first_uncleanable)
-        # What makes older batches superfluous, of their keys or of their producers, must be as durable as they were.
+        # Flush first: a batch may only be removed once the newer batch that supersedes it is durable.
         end, truncations = log.log_end_offset, log.truncations
         yield log.flush_job(end)
         self._check()
@@ -102,9 +102,9 @@ class Cleaning:
         self._tell(end_offset, log.clock.monotonic() - began)
 
     def _map_job(self, round_: Round, aborted: Sequence[AbortedTransaction]) -> Callable[[], int]:
-        """It returns the first offset that the map does not cover."""
+        """Returns a job that builds the offset map. The job returns the first offset that the map does not cover."""
         start = round_.first_dirty
-        # Without those that ended before: their markers are not read, they would seem to go on.
+        # Skip transactions that ended before `start`: their markers are not read, so they would seem open.
         relevant = [transaction for transaction in aborted if transaction.last_offset >= start]
         dirty = segments_between(self._log, start, round_.first_uncleanable)
         sources = self._sources(dirty)

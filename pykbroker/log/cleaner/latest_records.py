@@ -1,6 +1,7 @@
-"""The offset map turned over: whether an offset is the latest of its key. Then a dirty batch needs no look at its keys.
+"""The inverse of the offset map: whether an offset holds the latest record of its key.
 
-What the map was built from is in it with every record's key, so there a record stays when its offset is in the map.
+The map has every key of the range that it was built from. In that range a record is retained exactly if its offset is
+in the map, so the cleaner need not read keys.
 """
 
 from pykbroker.log.cleaner.offset_map import OffsetMap
@@ -9,10 +10,10 @@ WINDOW = 4 * 1024 * 1024
 
 
 class LatestRecords:
-    """A byte for each offset, in a window of the log that moves on with its reader."""
+    """One flag byte per offset (1: latest record of its key), for a window that slides along the log."""
 
     def __init__(self, offset_map: OffsetMap, first_offset: int, window: int = WINDOW) -> None:
-        """When it is asked the map is whole, and of all that lies between `first_offset` and its latest one."""
+        """The map must cover all offsets from `first_offset` to its `latest_offset` before among() is called."""
         self._size = window
         self._map = offset_map
         self._first = first_offset
@@ -20,7 +21,7 @@ class LatestRecords:
         self._window = b""
 
     def among(self, first: int, last: int) -> bytes | None:
-        """1 for each offset from `first` to `last` that is the latest of its key, else 0; None where unknown."""
+        """Returns a byte per offset from `first` to `last`: 1 if it is its key's latest, else 0. None if unknown."""
         if first < self._first or last > self._map.latest_offset or last - first >= self._size:
             return None
         start = first - self._window_start

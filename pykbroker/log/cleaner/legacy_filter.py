@@ -1,6 +1,6 @@
-"""What is left of a message or a compressed set of magic 0 or 1 when some messages go: logs that old are compacted too.
+"""Removes messages from a message set of magic 0 or 1 during compaction.
 
-They know no producers and no delete horizon.
+These formats have no producer ids and no delete horizon.
 """
 
 from collections.abc import Callable
@@ -20,14 +20,14 @@ _TIMESTAMP_OFFSET = 18
 
 
 def legacy_records(data: bytes) -> list[Record]:
-    """All messages. Raises CorruptBatch, InvalidRecord, Undecompressable, TooLargeDecompressed."""
+    """Returns all messages of the set. Raises CorruptBatch, InvalidRecord, Undecompressable, TooLargeDecompressed."""
     if not legacy.crc_is_valid(data, 0, len(data)):
         raise CorruptBatch(f"The message at offset {legacy.last_offset_at(data, 0)} has a wrong checksum")
     return list(iterate_legacy(data, 0, len(data), DEFAULT_LIMIT))
 
 
 def filter_legacy(data: bytes, stays: Callable[[Record], bool]) -> Filtered:
-    """Raises what legacy_records() raises."""
+    """Returns the message set with only the records for which `stays` is true. Raises as legacy_records() does."""
     records = legacy_records(data)
     kept = [record for record in records if stays(record)]
     if not kept:
@@ -46,7 +46,7 @@ def _timestamp(data: Buffer) -> int:
 
 
 def _described(data: Buffer, records: list[Record]) -> BatchHeader:
-    """What the indexes must know, in the form of a v2 header."""
+    """Returns a v2 header that describes the legacy message set, for indexing."""
     first, last = records[0].offset, legacy.last_offset_at(data, 0)
     return BatchHeader(
         base_offset=first,

@@ -1,4 +1,4 @@
-"""Which log is cleaned next, and which part of it. (LogCleanerManager, LogToClean)"""
+"""Chooses the next log to clean, and the range of offsets. (LogCleanerManager, LogToClean)"""
 
 from collections.abc import Iterable
 from logging import getLogger
@@ -11,14 +11,17 @@ logger = getLogger(__name__)
 
 
 class Range(NamedTuple):
-    """Of offsets to clean: from the first one not cleaned yet to the first that must not be cleaned."""
+    """The offsets to clean: from `first_dirty` up to, but not including, `first_uncleanable`."""
 
     first_dirty: int
     first_uncleanable: int
 
 
 class LogToClean(NamedTuple):
-    """`is_urgent`: max.compaction.lag.ms is over. `first_uncleanable` is where a segment begins."""
+    """A cleaning candidate.
+
+    `is_urgent` means max.compaction.lag.ms has passed. `first_uncleanable` is a base offset.
+    """
 
     log: UnifiedLog
     first_dirty: int
@@ -29,7 +32,7 @@ class LogToClean(NamedTuple):
 
     @property
     def ratio(self) -> float:
-        """How much of it is dirty."""
+        """Returns the dirty ratio: cleanable bytes divided by clean plus cleanable bytes."""
         total = self.clean_bytes + self.cleanable_bytes
         return self.cleanable_bytes / total if total else 0.0
 
@@ -40,8 +43,10 @@ class LogToClean(NamedTuple):
 
 
 def filthiest(logs: Iterable[UnifiedLog], now_ms: int) -> LogToClean | None:
-    """The compacted log most in need of cleaning, when there is one. Logs whose files can't be read are marked
-    uncleanable or take their directory offline."""
+    """Returns the dirtiest compacted log that is due for cleaning, if any.
+
+    An I/O error in a log takes its directory offline.
+    """
     found: LogToClean | None = None
     for log in logs:
         state = log.cleaning
@@ -75,7 +80,7 @@ def to_clean(log: UnifiedLog, now_ms: int) -> LogToClean:
 
 
 def cleanable_range(log: UnifiedLog, now_ms: int) -> Range:
-    """Sets the log's first dirty offset right where it cannot be. Raises OSError."""
+    """Returns the offsets to clean. Resets the first dirty offset if it is out of range. Raises OSError."""
     first_dirty = _first_dirty_offset(log)
     bounds = [log.last_stable_offset, log.active.base_offset]
     lag = log.config.min_compaction_lag_ms
@@ -94,7 +99,7 @@ def _first_dirty_offset(log: UnifiedLog) -> int:
         return start
     if start <= known <= log.log_end_offset:
         return known
-    # With retention beside compaction the start passes by all the time.
+    # Do not warn for `compact,delete`, where retention routinely moves the log start past the checkpoint.
     if known > log.log_end_offset or "delete" not in log.config.cleanup_policy:
         logger.warning(
             "The cleaner's checkpoint %d of %s is not within its offsets %d to %d: cleaning it from its start",
@@ -108,7 +113,7 @@ def _first_dirty_offset(log: UnifiedLog) -> int:
 
 
 def compaction_delay(log: UnifiedLog, first_dirty: int, now_ms: int) -> int:
-    """Milliseconds since max.compaction.lag.ms was over for the oldest dirty record, else 0. Raises OSError."""
+    """Returns the milliseconds by which the oldest dirty record exceeds max.compaction.lag.ms, or 0. Raises OSError."""
     until = now_ms - log.config.max_compaction_lag_ms
     if until <= 0:
         return 0
@@ -122,12 +127,12 @@ def _first_timestamp(segment: LogSegment) -> int:
     is_known = segment.first_timestamp is not None
     timestamp = segment.first_batch_timestamp()
     if not is_known:
-        segment.release()  # a thousand logs looked at must not cost a thousand descriptors
+        segment.release()  # do not keep a file descriptor open for every log that is checked
     return timestamp
 
 
 def segments_between(log: UnifiedLog, start: int, end: int) -> list[LogSegment]:
-    """From the one that holds `start` to the last that begins before `end`."""
+    """Returns the segments from the one that contains `start` to the last one that begins before `end`."""
     if start >= end:
         return []
     return [segment for segment in log.segments[log.segment_for(start) :] if segment.base_offset < end]

@@ -1,4 +1,4 @@
-"""What the cleaner tells of itself, by Kafka's names. (The gauges of LogCleaner and LogCleanerManager)"""
+"""The cleaner's metrics, under Kafka's names. (The gauges of LogCleaner and LogCleanerManager)"""
 
 from typing import NamedTuple
 
@@ -8,14 +8,14 @@ from pykbroker.log.unified_log import UnifiedLog
 
 
 class CleanerMetrics:
-    """Set by the cleaner's loop; the rest is found when somebody asks. Seconds by the broker's clock."""
+    """Timings that CleanerLoop records, in seconds of the broker's clock. Other metrics are computed on demand."""
 
     def __init__(self, now: float) -> None:
         self.looked_at = now  # when the cleaner last looked for something to clean
         self.last_clean_seconds = 0.0
 
     def gauges(self, logs: LogManager) -> dict[str, float]:
-        """The metrics of all directories together."""
+        """Returns the cleaner's gauges, aggregated over all log directories."""
         found = [told for log in _compacted(logs) if (told := _told(log, logs.clock.wall_ms())) is not None]
         return {
             "max-dirty-percent": int(100 * max((each.ratio for each in found), default=0.0)),
@@ -26,7 +26,7 @@ class CleanerMetrics:
 
 
 def uncleanable(logs: LogManager) -> dict[str, tuple[int, int]]:
-    """uncleanable-partitions-count and uncleanable-bytes of each directory that is online."""
+    """Returns (uncleanable-partitions-count, uncleanable-bytes) for each online directory."""
     totals = {directory.path: (0, 0) for directory in logs.directories if directory.is_online}
     for log in _compacted(logs):
         directory = logs.directory_of(log.topic_partition)

@@ -1,7 +1,7 @@
-"""Key → its latest offset in bounded memory: 24 bytes an entry, the key's MD5 and the offset. (SkimpyOffsetMap)
+"""Maps each key to its latest offset in bounded memory: 24 bytes per entry, MD5 and offset. (SkimpyOffsetMap)
 
-Two keys with the same hash would count as one; with 128 bits that does not happen. In front of the table is a dict of a
-quarter of the memory: where all keys find room in it, nothing is hashed, and there is no table at all.
+Collisions of the 128-bit hash are ignored. A dict, limited to a quarter of the memory, is in front of the hash table.
+If all keys fit in the dict, no MD5 is computed and the table is never allocated.
 """
 
 from collections.abc import Collection, Iterable, Sequence
@@ -11,7 +11,7 @@ from struct import Struct
 ENTRY_SIZE = 24
 HASH_SIZE = 16
 NOT_FOUND = -1
-# What an entry of the dict takes beside the bytes of its key: two objects and its part of the dict's own table.
+# Bytes of overhead per dict entry, excluding the key's content: two objects and a share of the dict's table.
 DICT_ENTRY_SIZE = 130
 DICT_SHARE = 4
 _OFFSET = Struct(">q")
@@ -20,10 +20,10 @@ _FREE = bytes(ENTRY_SIZE)
 
 
 class OffsetMap:
-    """A dict, then open addressing in one bytearray. `latest_offset` is how far the log was read into the map.
+    """A dict in front of an open-addressing table in one bytearray. `latest_offset` is the last offset covered.
 
-    `capacity`: how many keys it takes; `slots` may be more, so that probes stay few. `dict_bytes`: what the dict may
-    take of the memory.
+    `capacity` is the maximum number of keys. `slots` may be larger, to keep probing short. `dict_bytes` limits the
+    dict's memory.
     """
 
     def __init__(self, slots: int, capacity: int, dict_bytes: int) -> None:
@@ -31,12 +31,12 @@ class OffsetMap:
         self.capacity = capacity
         self.latest_offset = NOT_FOUND
         self._count = 0
-        # Entries hold the offset + 1: 0 is that of a free one. Empty until the dict is full for the first time.
+        # Entries store offset + 1, so 0 marks a free slot. Allocated when the dict first fills up.
         self._table = bytearray()
         self._dict: dict[bytes, int] = {}
         self._dict_limit = dict_bytes
         self._dict_bytes = 0
-        # Whether the dict knows better than the table.
+        # Whether the dict has updates that are not in the table yet.
         self._is_ahead = True
 
     def __len__(self) -> int:
@@ -46,7 +46,7 @@ class OffsetMap:
         return self._count
 
     def put(self, key: bytes, offset: int) -> bool:
-        """False when the map is full: then nothing changes, whether the key is in it or not."""
+        """Stores the key's offset. Returns False and changes nothing if the map is full, even for a known key."""
         if len(self) >= self.capacity:
             return False
         self.put_all((key,), (offset,))
@@ -54,7 +54,7 @@ class OffsetMap:
         return True
 
     def put_all(self, keys: Sequence[bytes], offsets: Iterable[int]) -> bool:
-        """Each key with its offset, in ascending order; False when not all may find room: then nothing changes."""
+        """Stores keys with their ascending offsets. Returns False and changes nothing if they might not all fit."""
         if self._count + len(self._dict) + len(keys) > self.capacity and len(self) + len(keys) > self.capacity:
             return False
         if not self._is_ahead or self._dict_bytes > self._dict_limit:
@@ -68,7 +68,7 @@ class OffsetMap:
         return True
 
     def get(self, key: bytes) -> int:
-        """The latest offset of `key`, -1 when it is not in the map."""
+        """Returns the latest offset of `key`, or -1 if it is not in the map."""
         offset = self._dict.get(key)
         if offset is None:
             offset = self._look_up(key) if self._table else NOT_FOUND
@@ -80,7 +80,7 @@ class OffsetMap:
         return all(self.get(key) == NOT_FOUND for key in keys)
 
     def offsets(self) -> Iterable[int]:
-        """Of all keys, in no order."""
+        """Returns the latest offset of every key, unordered."""
         if not self._table:
             return self._dict.values()
         self._settle()
@@ -88,7 +88,7 @@ class OffsetMap:
 
     def _look_up(self, key: bytes) -> int:
         self._settle()
-        # A free entry says -1 by itself.
+        # A free slot stores 0, which gives -1 (NOT_FOUND).
         found: int = _OFFSET.unpack_from(self._table, self._find(md5(key).digest()) + HASH_SIZE)[0] - 1
         if self._dict_bytes > self._dict_limit:
             self._empty_dict()
@@ -117,7 +117,7 @@ class OffsetMap:
             _OFFSET.pack_into(table, position + HASH_SIZE, offset + 1)
 
     def _find(self, digest: bytes) -> int:
-        """Where the entry of `digest` is, or the free one where it belongs. There is always a free one."""
+        """Returns the position of the entry for `digest`, or of the free slot for it. A free slot always exists."""
         table = self._table
         slot = int.from_bytes(digest[:4], "big") % self.slots
         position = slot * ENTRY_SIZE
@@ -128,9 +128,9 @@ class OffsetMap:
 
 
 def map_for(memory: int, load_factor: float, most_keys: int) -> OffsetMap:
-    """A map that takes as many keys as Kafka's of `memory` bytes at this load, but is no larger than `most_keys` need.
+    """Returns a map with the capacity that Kafka's has for `memory` bytes and `load_factor`, capped at `most_keys`.
 
-    Raises ValueError when not even one key fits.
+    Raises ValueError if not even one key fits.
     """
     allowed = int(memory // ENTRY_SIZE * load_factor)
     if allowed < 1:

@@ -1,4 +1,4 @@
-"""Which neighbouring segments are cleaned into one, so that none becomes ever smaller. (groupSegmentsBySize)"""
+"""Groups adjacent segments to be cleaned into one, so that segments do not keep shrinking. (groupSegmentsBySize)"""
 
 from collections.abc import Sequence
 from typing import NamedTuple
@@ -7,7 +7,7 @@ from pykbroker.log.segment import INT32_MAX
 
 
 class Sizes(NamedTuple):
-    """Of one segment, in bytes; `last_offset` may be estimated too high."""
+    """The offset range and the file sizes in bytes of one segment. `last_offset` may be an overestimate."""
 
     base_offset: int
     last_offset: int
@@ -17,7 +17,7 @@ class Sizes(NamedTuple):
 
 
 def group_sizes(segments: Sequence[Sizes], segment_bytes: int, index_bytes: int) -> list[list[Sizes]]:
-    """Groups in order, together no larger than one segment and one index may be, and offsets within 2³¹."""
+    """Groups consecutive segments so that each group fits the segment and index size limits and 2³¹ offsets."""
     groups: list[list[Sizes]] = []
     log = offset_index = time_index = 0
     for segment in segments:
@@ -28,7 +28,7 @@ def group_sizes(segments: Sequence[Sizes], segment_bytes: int, index_bytes: int)
             log <= segment_bytes
             and offset_index <= index_bytes
             and time_index <= index_bytes
-            # An empty one needs no room, else one would be left over every 2³¹ offsets.
+            # An empty segment always fits. Otherwise one would be left over every 2³¹ offsets.
             and (not segment.log or segment.last_offset - groups[-1][0].base_offset <= INT32_MAX)
         )
         if fits:

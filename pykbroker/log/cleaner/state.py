@@ -1,36 +1,36 @@
-"""What a log and the cleaner tell each other: how far it is clean, and whether a cleaning under way is still of use."""
+"""State shared by a log and the cleaner: the first dirty offset, and whether a running cleaning is still valid."""
 
 
 class CleaningAborted(Exception):
-    """The broker stops, or the log changed so that the cleaning is void."""
+    """The cleaning was aborted because the broker is stopping, or the log was truncated or deleted."""
 
 
 class CleaningState:
-    """Changed by the loop; a cleaner's thread only looks at `generation`."""
+    """A log's cleaning state. Only the event loop changes it. A cleaner thread only reads `generation`."""
 
     __slots__ = ("first_dirty_offset", "generation", "is_in_progress", "is_uncleanable")
 
     def __init__(self) -> None:
-        # As cleaner-offset-checkpoint says it, None for a log never cleaned.
+        # The value in cleaner-offset-checkpoint. None if the log was never cleaned.
         self.first_dirty_offset: int | None = None
-        # Retention leaves a log alone while its segments are being cleaned.
+        # Retention skips a log while it is being cleaned.
         self.is_in_progress = False
-        # Cleaning failed: it is not tried again until the broker starts anew.
+        # Set when a cleaning fails. The log is not cleaned again until the broker restarts.
         self.is_uncleanable = False
-        # Counts what makes a cleaning void: truncations, and the end of the log.
+        # Incremented when the log is truncated, deleted or taken offline, which aborts a running cleaning.
         self.generation = 0
 
     def truncated(self, active_base_offset: int) -> None:
-        """What is appended from here on is new (LogCleanerManager.maybeTruncateCheckpoint)."""
+        """Aborts a running cleaning and marks the active segment dirty (LogCleanerManager.maybeTruncateCheckpoint)."""
         self.generation += 1
         if self.first_dirty_offset is not None:
             self.first_dirty_offset = min(self.first_dirty_offset, active_base_offset)
 
     def moved_from(self, other: "CleaningState") -> None:
-        """The log is a copy of another one (alterCheckpointDir)."""
+        """Takes over the state of the log that this log was copied from (alterCheckpointDir)."""
         self.first_dirty_offset = other.first_dirty_offset
         self.is_uncleanable = other.is_uncleanable
 
     def void(self) -> None:
-        """The log is nobody's any more."""
+        """Aborts a running cleaning, because the log was deleted or taken offline."""
         self.generation += 1

@@ -1,7 +1,7 @@
-"""Puts cleaned segments in the place of those they were made from, so that a crash leaves all old or all new.
+"""Replaces segments with their cleaned versions, so that a crash leaves either all old or all new ones.
 
-.cleaned → .swap says that the new ones are whole; then the old ones become .deleted; then the new ones take their
-names. What is interrupted is finished by leftovers.tidy, or by Kafka. (LocalLog.replaceSegments)
+The new files are renamed from .cleaned to .swap, which marks them complete. Then the old files become .deleted, and the
+new ones get their final names. leftovers.tidy or Kafka finishes an interrupted swap. (LocalLog.replaceSegments)
 """
 
 import os
@@ -18,8 +18,11 @@ from pykbroker.system.paths import native
 
 @insisting()
 def swap_in(log: UnifiedLog, cleaned: Sequence[CleanedSegment], old: Sequence[LogSegment]) -> list[str]:
-    """Both ascending. Returns the .deleted files: they may go once the log's directory is synced. Raises OSError."""
-    # The last one first: as long as a .cleaned file is there, a .swap file behind it does not count.
+    """Replaces the segments `old` with `cleaned`, both in offset order. Raises OSError.
+
+    Returns the .deleted files, which may be removed once the log's directory is synced.
+    """
+    # Rename in reverse order, because recovery discards .swap files at or after the first .cleaned file.
     for segment in reversed(cleaned):
         _rename(log.files, segment, CLEANED, SWAP)
     deleted = [path for segment in old for path in segment.mark_deleted()]
@@ -34,6 +37,6 @@ def swap_in(log: UnifiedLog, cleaned: Sequence[CleanedSegment], old: Sequence[Lo
 def _rename(files: Files, segment: CleanedSegment, before: str, after: str) -> None:
     for suffix in SUFFIXES:
         name = segment_path(segment.directory, segment.base_offset, suffix)
-        # A transaction index is there only when it has entries.
+        # A .txnindex file exists only if it has entries.
         if suffix != ".txnindex" or os.path.exists(native(name + before)):
             files.rename(name + before, name + after)

@@ -1,4 +1,4 @@
-"""Keeps work at a rate: counts what was done and says how long to rest. (Throttler)"""
+"""Limits the cleaner's I/O rate by computing how long its threads must sleep. (Throttler)"""
 
 from threading import Lock
 
@@ -8,7 +8,7 @@ CHECK_INTERVAL = 0.3
 
 
 class Throttler:
-    """Shared by threads. `rate` in units (bytes) a second."""
+    """A thread-safe rate limiter. `rate` is in bytes per second."""
 
     def __init__(self, rate: float, clock: Clock) -> None:
         self.rate = rate
@@ -18,7 +18,7 @@ class Throttler:
         self._seen = 0.0
 
     def rest_after(self, units: float) -> float:
-        """Seconds to sleep after this much more work, 0 when there is no hurry to curb."""
+        """Records `units` bytes of work and returns the seconds to sleep, or 0 if the rate is not exceeded."""
         with self._lock:
             self._seen += units
             now = self._clock.monotonic()
@@ -26,7 +26,7 @@ class Throttler:
             if elapsed <= CHECK_INTERVAL or not self._seen:
                 return 0.0
             rest = max(self._seen / max(self.rate, 1.0) - elapsed, 0.0)
-            # The next interval begins when this rest is over.
+            # The next interval begins after the sleep.
             self._begun = now + rest
             self._seen = 0.0
             return rest

@@ -1,12 +1,14 @@
-"""What lies in a log directory beside the segments.
+"""A log directory and its files other than segments.
 
-log_dir             meta.properties, the lock, the clean-shutdown file, the names of partitions' directories
-log_directory       its state while the broker runs
-set_aside           directories of deleted and stray logs, until they are gone
-checkpoints         text files of a version, a count and entries                             (CheckpointFile)
-offset_checkpoints  the four of them that hold offsets of all logs                           (OffsetCheckpointFile)
-partition_metadata  which topic id a partition's directory belongs to                        (PartitionMetadataFile)
-leftovers           what an interrupted deletion, cleaning or checkpoint left
-space               notes when its disk is full, or will be soon
-log_copy            a log copied into another directory while it goes on                     (ReplicaAlterLogDirsThread)
+log_dir             meta.properties, the lock, the clean-shutdown file, partition directory names
+log_directory       a directory's state while the broker runs
+failures            error messages for a directory that cannot be used
+set_aside           renames and removes the directories of deleted and stray logs
+reused_names        the fsyncs needed before a deleted log's name is reused
+checkpoints         the checkpoint file format: version, count, entries  (CheckpointFile)
+offset_checkpoints  the four checkpoint files with one offset per log    (OffsetCheckpointFile)
+partition_metadata  the topic id of a partition directory                (PartitionMetadataFile)
+leftovers           cleans up after an interrupted deletion, cleaning or checkpoint
+space               detects a disk that is full or filling up
+log_copy            copies a live log to another directory               (ReplicaAlterLogDirsThread)
 """

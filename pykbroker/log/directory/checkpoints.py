@@ -20,18 +20,18 @@ class CorruptCheckpoint(Exception):
 
 
 def write_entries(files: Files, path: str, lines: Iterable[str]) -> None:
-    """Replaces the file in one step. Raises OSError."""
+    """Replaces the checkpoint file atomically. Raises OSError."""
     files.write_atomically(path, checkpoint_text(lines))
 
 
 def checkpoint_text(lines: Iterable[str]) -> bytes:
-    """The content of the file."""
+    """Returns the content of a checkpoint file with these entries."""
     listed = list(lines)
     return "".join(f"{line}\n" for line in [str(_VERSION), str(len(listed)), *listed]).encode()
 
 
 def read_entries(files: Files, path: str, parse: Callable[[str], Entry]) -> list[Entry]:
-    """The entries, none when there is no file. Raises CorruptCheckpoint."""
+    """Returns the parsed entries, or [] if the file is missing or empty. Raises CorruptCheckpoint."""
     try:
         text = files.read_bytes(path).decode("utf-8", "replace")
     except FileNotFoundError:
@@ -54,7 +54,7 @@ def read_entries(files: Files, path: str, parse: Callable[[str], Entry]) -> list
 
 
 def write_offsets(files: Files, path: str, offsets: Mapping[TopicPartition, int]) -> None:
-    """topic partition offset, a line each. Raises OSError."""
+    """Writes one "topic partition offset" line per partition. Raises OSError."""
     write_entries(files, path, (f"{tp.topic} {tp.partition} {offset}" for tp, offset in offsets.items()))
 
 

@@ -1,4 +1,4 @@
-"""What keeps a data directory from being used, for people: what is wrong, where, and what to do."""
+"""Error messages that explain why a data directory cannot be used, and how to fix it."""
 
 import errno
 import os
@@ -11,7 +11,7 @@ _ELSEWHERE = "choose another with --data-dir or log.dirs="
 
 
 def reason(directory: str, error: OSError) -> str:
-    """Goes on behind "the data directory ... cannot be used: "."""
+    """Returns the cause of `error` and its fix, to follow "the data directory ... cannot be used: "."""
     if error.errno == errno.ENOSPC:
         return "no space is left on its disk; free some space and restart"
     if error.errno == errno.EDQUOT:
@@ -34,6 +34,6 @@ def reason(directory: str, error: OSError) -> str:
 
 
 def _file_on_the_way(path: str) -> str:
-    """The first part of the path that is no directory."""
+    """Returns the first component of the path that is not a directory."""
     parent = os.path.dirname(path)
     return path if parent in (path, "") or os.path.isdir(native(parent)) else _file_on_the_way(parent)

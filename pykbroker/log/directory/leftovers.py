@@ -1,4 +1,4 @@
-"""What an interrupted deletion, compaction or checkpoint left in a log's directory, ours or Kafka's. (LogLoader)"""
+"""Cleans up files left by an interrupted deletion, compaction or checkpoint, here or in Kafka. (LogLoader)"""
 
 import os
 from collections.abc import Iterable
@@ -16,23 +16,22 @@ CLEANED = ".cleaned"
 DELETED = ".deleted"
 TEMPORARY = ".tmp"
 LEFT = (SWAP, CLEANED, DELETED, TEMPORARY)
-# Snapshots of the metadata log that Kafka's raft is removing: they are raft's, not the log's.
+# Metadata snapshots that are being deleted. The raft layer removes them, so the log must not.
 RAFT_DELETED = ".checkpoint.deleted"
 INDEXES = (".index", ".timeindex", ".txnindex")
 
 
 def base_offset_of(name: str) -> int | None:
-    """The offset in a file's name, None when the name does not begin with one."""
+    """Returns the offset that a file name begins with, or None."""
     digits = name[:DIGITS]
     return int(digits) if len(digits) == DIGITS and digits.isdigit() else None
 
 
 def tidy(files: Files, directory: str, config: LogConfig) -> list[str]:
-    """Removes leftovers, finishes an interrupted swap, drops indexes whose segment is gone; returns the names of the
-    files that stay. Raises OSError.
+    """Removes leftover files and orphaned indexes, and finishes an interrupted swap. Returns the remaining names.
 
-    A .swap segment is whole, and what it replaces may be .deleted already: it takes its final name. One at or behind a
-    .cleaned file belongs to a swap that had not begun for all its parts: it goes, the originals are still there.
+    A .swap segment is complete and gets its final name, since the segments it replaces may already be .deleted. A .swap
+    segment at or after a .cleaned file is removed instead, because the originals still exist. Raises OSError.
     """
     names = sorted(os.listdir(native(directory)))
     if any(name.endswith(LEFT) and not name.endswith(RAFT_DELETED) for name in names):
@@ -71,7 +70,7 @@ def _finish_swap(files: Files, directory: str, swapped: list[str], config: LogCo
 
 
 def _span(files: Files, directory: str, name: str, config: LogConfig) -> tuple[int, int]:
-    """The base offset of a swapped segment and the offset behind its last batch."""
+    """Returns the base offset and the end offset (exclusive) of a .swap segment."""
     base_offset = base_offset_of(name) or 0
     path = f"{directory}/{name}"
     segment = LogSegment(files, directory, base_offset, config, 0, os.stat(native(path)).st_size)

@@ -1,7 +1,7 @@
-"""A log's files copied into another directory while the log goes on. (What ReplicaAlterLogDirsThread fetches, KIP-113)
+"""Copies a log to another directory while the log stays in use. (ReplicaAlterLogDirsThread, KIP-113)
 
-Sealed segments do not change: they are copied as files, in a thread, until only a small tail is missing. The tail and
-what belongs to the whole log are copied on the loop, in the step in which the copy takes the log's place.
+A thread copies the sealed segments until only a small tail is missing. The event loop then copies the tail and the
+per-log files, and replaces the log with the copy in the same step.
 """
 
 import os
@@ -17,15 +17,15 @@ from pykbroker.log.segment import LogSegment, segment_path
 from pykbroker.log.unified_log import UnifiedLog
 from pykbroker.system.paths import native
 
-# The log last: where it is, its indexes are complete.
+# The .log file is copied last, so that its presence implies complete indexes.
 SUFFIXES = (".txnindex", ".timeindex", ".index", ".log")
 CHUNK = 1024 * 1024
-# The loop copies at most this much itself: it takes milliseconds.
+# The maximum bytes of the active segment that the event loop copies itself, which takes milliseconds.
 MAX_TAIL = 1024 * 1024
 
 
 class CopyError(Exception):
-    """Copying failed: `path` is the file, on the side that failed."""
+    """Copying failed. `path` is the source or target that caused the error."""
 
     def __init__(self, path: str, error: Exception) -> None:
         super().__init__(f"{path}: {error}")
@@ -34,20 +34,22 @@ class CopyError(Exception):
 
 
 class Round(NamedTuple):
-    """Each of the `steps` copies a piece, is for a thread, gives the number of bytes and may raise CopyError; after the
-    last one copied() is told of it."""
+    """One round of copying sealed segments. Run `steps` in a thread, then call LogCopy.copied().
+
+    Each step copies one chunk, yields its size in bytes, and may raise CopyError.
+    """
 
     segments: Sequence[LogSegment]
     steps: Iterator[int]
 
     def job(self) -> None:
-        """All steps at once. Raises CopyError."""
+        """Runs all steps. Raises CopyError."""
         for _ in self.steps:
             pass
 
 
 class LogCopy:
-    """`directory` exists and is empty. `end_offset`: how far the copy goes."""
+    """A copy of a log in progress. `directory` must exist and be empty. `end_offset` is the copy's end so far."""
 
     def __init__(self, log: UnifiedLog, directory: str) -> None:
         self.log = log
@@ -58,17 +60,17 @@ class LogCopy:
 
     @property
     def size(self) -> int:
-        """Bytes of the segments that are there already."""
+        """Returns the bytes of the segments copied so far."""
         return sum(segment.size for segment in self._copied.values())
 
     def next_round(self) -> Round | None:
-        """None: a small tail is all that is missing; then finish() at once. Raises CopyError."""
+        """Returns the next segments to copy, or None if finish() must be called now. Raises CopyError."""
         log = self.log
         if log.active.size > MAX_TAIL:
             with _at(log.directory):
                 log.roll(log.clock.wall_ms())
         sealed = log.segments[:-1]
-        was_cut = log.truncations != self._truncations  # and what was sealed may have grown again since
+        was_cut = log.truncations != self._truncations  # if so, copied segments may have been rewritten
         self._truncations = log.truncations
         self._drop([base for base, segment in self._copied.items() if was_cut or segment not in sealed])
         missing = [segment for segment in sealed if segment.base_offset not in self._copied]
@@ -78,7 +80,7 @@ class LogCopy:
         return Round(missing, copy_segments(log.files, sources, self.directory))
 
     def copied(self, done: Round) -> None:
-        """The job of this round has ended."""
+        """Records that a round has finished, and advances `end_offset`."""
         self._copied.update((segment.base_offset, segment) for segment in done.segments)
         sealed = self.log.segments[:-1]
         kept = [segment for segment in done.segments if segment in sealed]
@@ -86,7 +88,7 @@ class LogCopy:
             self.end_offset = self.log.segments[self.log.segments.index(kept[-1]) + 1].base_offset
 
     def _drop(self, bases: Sequence[int]) -> None:
-        """The log deleted these segments meanwhile."""
+        """Deletes the copies of segments that the log has since deleted or truncated."""
         for base in bases:
             del self._copied[base]
             for suffix in SUFFIXES:
@@ -94,9 +96,9 @@ class LogCopy:
                     self.log.files.unlink(segment_path(self.directory, base, suffix))
 
     def finish(self) -> int:
-        """Copies the rest, right after next_round() gave None; its end offset. Raises CopyError.
+        """Copies the remaining files and returns the end offset. Call right after next_round() returns None.
 
-        All of it is on disk then, for the original goes: after a restart nobody knows what of its tail was synced.
+        The copy is synced, because the original is about to be deleted. Raises CopyError.
         """
         log = self.log
         active = log.active
@@ -105,7 +107,7 @@ class LogCopy:
             log.producer_state.take_snapshot()
             names = [name for name in sorted(os.listdir(native(log.directory))) if _is_of_the_whole_log(name)]
         for name in (f"{active.base_offset:020d}.log", *names):
-            is_needed = not name.endswith(producer_state.SUFFIX)  # torn ones are rebuilt from the segments
+            is_needed = not name.endswith(producer_state.SUFFIX)  # recovery rebuilds torn snapshots
             for _ in copy_file(log.files, f"{log.directory}/{name}", f"{self.directory}/{name}", sync=is_needed):
                 pass
         self.end_offset = log.log_end_offset
@@ -117,7 +119,7 @@ def _is_of_the_whole_log(name: str) -> bool:
 
 
 def copy_segments(files: Files, sources: Sequence[tuple[str, int]], target: str) -> Iterator[int]:
-    """Segments by directory and base offset, piece by piece; all on disk at the end. Raises CopyError."""
+    """Copies and syncs the segments given as (directory, base offset), yielding chunk sizes. Raises CopyError."""
     for directory, base_offset in sources:
         yield from copy_segment(files, directory, target, base_offset)
     with _at(target):
@@ -125,7 +127,7 @@ def copy_segments(files: Files, sources: Sequence[tuple[str, int]], target: str)
 
 
 def copy_segment(files: Files, source: str, target: str, base_offset: int) -> Iterator[int]:
-    """The files of a segment. One that the log deletes meanwhile is left out."""
+    """Copies a segment's files, yielding chunk sizes. Skips files that were deleted meanwhile."""
     for suffix in SUFFIXES:
         try:
             yield from copy_file(
@@ -137,9 +139,9 @@ def copy_segment(files: Files, source: str, target: str, base_offset: int) -> It
 
 
 def copy_file(files: Files, source: str, target: str, *, sync: bool = True) -> Iterator[int]:
-    """The bytes of each piece. The file gets its name when it is whole, so that Kafka may finish what we began.
+    """Copies a file, yielding the size of each chunk. Raises CopyError.
 
-    Raises CopyError.
+    The file gets its final name only when it is complete, so that Kafka can safely resume an interrupted move.
     """
     copying = f"{target}.tmp"
     with _at(source):

@@ -19,9 +19,9 @@ from pykbroker.system.paths import native
 
 META_PROPERTIES = "meta.properties"
 CLEAN_SHUTDOWN = ".kafka_cleanshutdown"
-# How `serve --tls` and `--user` have written the files for clients: one that a person has changed is the person's.
+# Hashes of the client files that `serve --tls` and `--user` wrote, so that files edited by the user are kept.
 CLIENT_FILES = "client-files.sha256"
-# What they leave beside the data: a certificate and its authority, and files for clients.
+# Files that `serve --tls` and `--user` put in the data directory: the certificate, its CA, and client configs.
 FOR_CLIENTS = frozenset(
     {
         CLIENT_FILES,
@@ -48,7 +48,7 @@ class LogDirError(Exception):
 
 @contextmanager
 def explained(directory: str) -> Iterator[None]:
-    """Raises LogDirError for an OSError, also for one that a KafkaError tells of."""
+    """Converts an OSError, or a KafkaError caused by one, into a LogDirError."""
     try:
         yield
     except (OSError, KafkaError) as error:
@@ -65,9 +65,9 @@ class MetaProperties(NamedTuple):
 
 
 def read_meta_properties(files: Files, directory: str) -> MetaProperties | None:
-    """None for a fresh directory; one that has no id, from before KIP-858, gets one, written down.
+    """Reads meta.properties, or returns None if it is missing. Adds a missing directory id (KIP-858) to the file.
 
-    Raises LogDirError, also for a file that is no meta.properties of version 1.
+    Raises LogDirError, also if the file is invalid or not version 1.
     """
     path = f"{directory}/{META_PROPERTIES}"
     with explained(directory):
@@ -102,10 +102,10 @@ def write_meta_properties(files: Files, directory: str, properties: MetaProperti
 
 
 class DirectoryLock:
-    """A lock that another pykbroker and a real Kafka (Java's FileLock) respect alike."""
+    """A directory lock that both pykbroker and Apache Kafka (Java's FileLock) respect."""
 
     def __init__(self, directory: str) -> None:
-        """Raises LogDirError, also when somebody else has it."""
+        """Acquires the lock. Raises LogDirError if another process holds it or the file cannot be opened."""
         self.path = f"{directory}/{LOCK}"
         with explained(directory):
             self._fd = system.open_file(self.path, os.O_RDWR | os.O_CREAT)
@@ -123,7 +123,7 @@ class DirectoryLock:
 
 
 def read_clean_shutdown(files: Files, directory: str) -> int | None:
-    """The broker epoch of the clean stop, -1 when the file does not say it, None after an unclean stop."""
+    """Returns the broker epoch of the clean shutdown, -1 if the file has none, or None after an unclean shutdown."""
     path = f"{directory}/{CLEAN_SHUTDOWN}"
     try:
         content = files.read_bytes(path)
@@ -142,7 +142,7 @@ def write_clean_shutdown(files: Files, directory: str, broker_epoch: int) -> Non
 
 
 def remove_clean_shutdown(files: Files, directory: str) -> None:
-    """For good: a mark that a power cut brings back would vouch for what was never synced. Raises OSError."""
+    """Deletes the clean-shutdown file durably, so that a power failure cannot restore it. Raises OSError."""
     path = f"{directory}/{CLEAN_SHUTDOWN}"
     if os.path.exists(native(path)):
         files.unlink(path)
@@ -150,14 +150,14 @@ def remove_clean_shutdown(files: Files, directory: str) -> None:
 
 
 def folds_names(directory: str) -> bool:
-    """Whether its file system takes names that differ in case alone for one, as macOS's usual one does; cheap."""
+    """Returns whether the directory's file system is case-insensitive, as is the default on macOS. This is cheap."""
     return is_another_name(f"{directory}/{META_PROPERTIES.upper()}", f"{directory}/{META_PROPERTIES}")
 
 
 def is_another_name(path: str, other: str) -> bool:
-    """Whether `path`, which differs from `other` in case alone, is there because the file system takes it for that."""
+    """Returns whether `path` and `other`, which differ only in case, name the same file."""
     try:
-        # Some file systems give each name an inode number of its own, though not each a file.
+        # Check the listing too, because some file systems report a different inode for each spelling of a name.
         folder, name = os.path.split(path)
         return os.path.samefile(native(path), native(other)) or name not in os.listdir(native(folder))
     except OSError:
@@ -165,7 +165,7 @@ def is_another_name(path: str, other: str) -> bool:
 
 
 def parse_partition_directory(name: str) -> TopicPartition | None:
-    """The partition of a directory's name, None for any other name."""
+    """Parses a directory name of the form topic-partition. Returns None for any other name."""
     topic, dash, number = name.rpartition("-")
     if not dash or not topic or not number.isdigit() or name.endswith((DELETE_SUFFIX, STRAY_SUFFIX, FUTURE_SUFFIX)):
         return None
@@ -173,7 +173,7 @@ def parse_partition_directory(name: str) -> TopicPartition | None:
 
 
 def parse_future_directory(name: str) -> TopicPartition | None:
-    """The partition of topic-partition.uniqueid-future, None for any other name."""
+    """Parses a directory name of the form topic-partition.uniqueid-future. Returns None for any other name."""
     if not name.endswith(FUTURE_SUFFIX):
         return None
     stem, dot, _ = name.rpartition(".")
@@ -181,7 +181,7 @@ def parse_future_directory(name: str) -> TopicPartition | None:
 
 
 def future_name(tp: TopicPartition) -> str:
-    """Of a directory that will take the place of the partition's (LocalLog.logFutureDirName)."""
+    """Returns the directory name for a future replica (LocalLog.logFutureDirName)."""
     return f"{tp}.{Uuid.random().hex()}{FUTURE_SUFFIX}"
 
 
@@ -190,28 +190,28 @@ def is_too_long_for_a_future(tp: TopicPartition) -> bool:
 
 
 def is_doomed(name: str) -> bool:
-    """A directory whose topic was deleted, renamed and not removed yet."""
+    """Returns whether `name` is a deleted log's directory that awaits removal."""
     return name.endswith(DELETE_SUFFIX)
 
 
 def deleted_name(tp: TopicPartition) -> str:
-    """topic-partition.uniqueid-delete (LocalLog.logDeleteDirName)."""
+    """Returns the name topic-partition.uniqueid-delete (LocalLog.logDeleteDirName)."""
     return _capped_name(tp, DELETE_SUFFIX)
 
 
 def stray_name(tp: TopicPartition) -> str:
-    """topic-partition.uniqueid-stray (LocalLog.logStrayDirName)."""
+    """Returns the name topic-partition.uniqueid-stray (LocalLog.logStrayDirName)."""
     return _capped_name(tp, STRAY_SUFFIX)
 
 
 def _capped_name(tp: TopicPartition, suffix: str) -> str:
-    """The topic is shortened to what a file name may be."""
+    """Returns a unique directory name with `suffix`, shortening the topic to fit 255 characters."""
     rest = f"-{tp.partition}.{Uuid.random().hex()}{suffix}"
     return tp.topic[: _MAX_NAME - len(rest)] + rest
 
 
 def prepare(directory: str) -> None:
-    """Makes the directory. Raises LogDirError."""
+    """Creates the directory if it is missing. Raises LogDirError."""
     try:
         Path(native(directory)).mkdir(parents=True, exist_ok=True)
     except OSError as error:

@@ -8,7 +8,7 @@ from pykbroker.log.slow_disk import DiskPace
 
 
 class LogDirectory:
-    """One of log.dirs, open and locked."""
+    """One directory of log.dirs, open and locked."""
 
     def __init__(
         self, path: str, lock: DirectoryLock, properties: MetaProperties, clean_epoch: int | None, files: Files
@@ -17,11 +17,11 @@ class LogDirectory:
         self.lock = lock
         self.id = properties.directory_id
         self.cluster_id = properties.cluster_id
-        # The broker epoch of the last clean stop, None when it was not clean.
+        # The broker epoch at the last shutdown, or None if that shutdown was unclean.
         self.clean_epoch = clean_epoch
         self.is_online = True
-        self.is_cordoned = False  # it gets no new logs
-        # Logs were renamed out of the way, and a power cut may bring them back.
+        self.is_cordoned = False  # a cordoned directory gets no new logs
+        # Whether logs were renamed to -delete or -stray without an fsync, so a power failure could undo it.
         self.has_unsynced_names = False
         self.checkpoints = OffsetCheckpoints(files, path)
         self.closed = ClosedLogs(files, path)

@@ -1,12 +1,12 @@
-"""The four offset checkpoints of one log directory: what each says of its logs. (OffsetCheckpointFile)
+"""The four offset checkpoint files of one log directory. (OffsetCheckpointFile)
 
-Written on a schedule, at a stop, and before a log of the same name, or a moved one, could be taken for another.
-As in Kafka a moved log start offset waits for log.flush.start.offset.checkpoint.interval.ms: killed before, a broker
-serves deleted records again, until their segments are gone. But a recovery point moves with it over what was never
-synced: whoever reads that one must know the start offset, too.
+They are written periodically, at shutdown, and before stale entries could apply to a recreated or moved log. As in
+Kafka, a new log start offset is saved only every log.flush.start.offset.checkpoint.interval.ms. A broker that is killed
+earlier serves deleted records again until their segments are removed. The log start offset can move the recovery point
+past unsynced data, so changed start offsets are always written before the recovery points.
 
-What is written on the schedule is chosen on the event loop and written by a thread, for its fsyncs take long. The loop
-may have to write at once meanwhile, because a log was cut or a name is used again: what was chosen later wins.
+Periodic writes capture their content on the event loop and run in a thread. The event loop may write the same file
+meanwhile, after a truncation or when a name is reused. The content that was captured last wins.
 """
 
 from collections import Counter
@@ -24,7 +24,7 @@ logger = getLogger(__name__)
 
 
 class CheckpointWrite:
-    """One checkpoint as it was when this was made: work for a thread. written() tells the event loop's side its end."""
+    """A checkpoint write with its content captured at creation. Call it in a thread, then written() on the loop."""
 
     def __init__(self, owner: "OffsetCheckpoints", name: str, logs: Iterable[UnifiedLog]) -> None:
         present = list(logs)
@@ -50,16 +50,16 @@ class OffsetCheckpoints:
     def __init__(self, files: Files, directory: str) -> None:
         self._files = files
         self._directory = directory
-        # Who is, or may soon be, in which file, also logs that are no more.
+        # For each file, the partitions that it lists or is about to list, including deleted ones.
         self._known: dict[str, frozenset[TopicPartition]] = {}
         self._starts: dict[TopicPartition, int] = {}
-        # By file, which choice of its content is the last one, and which one is in it; the latter belongs to the lock.
+        # For each file, the number of the last write prepared and of the last completed. `_writing` guards `_written`.
         self._chosen: Counter[str] = Counter()
         self._written: Counter[str] = Counter()
         self._writing = RLock()
 
     def read(self, name: str) -> dict[TopicPartition, int]:
-        """A damaged file says nothing: recovery reads more then, and logs start with their first segment."""
+        """Returns the offsets in a checkpoint. A corrupt file is logged and treated as empty."""
         try:
             found = read_offsets(self._files, self._path(name))
         except CorruptCheckpoint as error:
@@ -69,30 +69,30 @@ class OffsetCheckpoints:
         return found
 
     def write(self, name: str, logs: Iterable[UnifiedLog]) -> None:
-        """Here and now. `logs`: all that are in the directory. Raises OSError."""
+        """Writes a checkpoint synchronously. `logs` must be all logs of the directory. Raises OSError."""
         write = CheckpointWrite(self, name, logs)
         write()
         write.written()
 
     def has_moved(self, starts: dict[TopicPartition, int]) -> bool:
-        """Whether a log starts behind what is written down of it."""
+        """Returns whether any log start offset has advanced past its checkpointed value."""
         return any(start > self._starts.get(tp, 0) for tp, start in starts.items())
 
     def choose(self, name: str, offsets: dict[TopicPartition, int]) -> int:
-        """`offsets` are to be written; the number of this choice."""
+        """Registers an upcoming write of `offsets` and returns its sequence number."""
         self._known[name] = self._known.get(name, frozenset()).union(offsets)
         self._chosen[name] += 1
         return self._chosen[name]
 
     def write_chosen(self, name: str, offsets: dict[TopicPartition, int], number: int) -> None:
-        """Unless a later choice is in the file already. Raises OSError."""
+        """Writes `offsets`, unless a write with a higher sequence number has completed. Raises OSError."""
         with self._writing:
             if self._written[name] < number:
                 write_offsets(self._files, self._path(name), offsets)
                 self._written[name] = number
 
     def note(self, name: str, offsets: dict[TopicPartition, int], number: int) -> None:
-        """`offsets` are in the file, unless something else was chosen since."""
+        """Records that the file now contains `offsets`, unless a newer write has been registered."""
         if self._chosen[name] == number:
             self._note(name, offsets)
 
@@ -102,11 +102,11 @@ class OffsetCheckpoints:
             self._starts = offsets
 
     def naming(self, partitions: Collection[TopicPartition]) -> list[str]:
-        """Those that say something of any of them."""
+        """Returns the names of the checkpoint files that list any of `partitions`."""
         return [name for name, known in self._known.items() if not known.isdisjoint(partitions)]
 
     def take_over(self, log: UnifiedLog, synced: int) -> None:
-        """Notes a log of another directory, whose copy here is on disk up to `synced`. Raises OSError."""
+        """Adds entries for a log moved to this directory, whose copy is synced up to `synced`. Raises OSError."""
         for name, offset in (
             (checkpoints.LOG_START_OFFSET, log.log_start_offset),
             (checkpoints.HIGH_WATERMARK, log.high_watermark),
@@ -127,7 +127,7 @@ def _offsets(name: str, logs: Iterable[UnifiedLog]) -> dict[TopicPartition, int]
 
 
 def _start_offset(log: UnifiedLog) -> int | None:
-    """Only of logs that start behind their first segment's base: the others need no entry."""
+    """Returns the log start offset, or None if the first segment's base offset already implies it."""
     return log.log_start_offset if log.log_start_offset > log.segments[0].base_offset else None
 
 

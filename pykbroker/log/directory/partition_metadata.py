@@ -7,17 +7,17 @@ FILE_NAME = "partition.metadata"
 
 
 class CorruptPartitionMetadata(Exception):
-    """The file is there but does not say a topic id."""
+    """partition.metadata exists but has no valid topic id."""
 
 
 def write_partition_metadata(files: Files, directory: str, topic_id: Uuid) -> None:
-    """Raises OSError. Not synced: what a power cut takes the metadata log knows too."""
+    """Writes partition.metadata without fsync, since the metadata log also has the topic id. Raises OSError."""
     text = f"version: 0\ntopic_id: {topic_id}"
     files.write_atomically(f"{directory}/{FILE_NAME}", text.encode(), sync=False)
 
 
 def read_partition_metadata(files: Files, directory: str) -> Uuid | None:
-    """The topic id, None when there is no file, or an empty one. Raises CorruptPartitionMetadata."""
+    """Returns the topic id, or None if the file is missing or empty. Raises CorruptPartitionMetadata."""
     path = f"{directory}/{FILE_NAME}"
     try:
         text = files.read_bytes(path).decode("utf-8", "replace")

@@ -1,4 +1,4 @@
-"""What must be on disk before a log takes the name of an earlier one: work for a thread, for its fsyncs take long."""
+"""The fsyncs and checkpoint writes that are needed before a new log reuses the name of a deleted log."""
 
 from collections.abc import Collection, Iterable
 
@@ -9,8 +9,10 @@ from pykbroker.log.unified_log import UnifiedLog
 
 
 class Forgetting:
-    """Of earlier logs neither the files may come back, as a power cut would let them, nor may their offsets in the
-    checkpoints count. Made on the event loop, called in a thread, finish() on the loop again."""
+    """A job that stops a deleted log's files and checkpoint entries from reappearing after a power failure.
+
+    Create it on the event loop, call it in a thread, then call finish() on the event loop.
+    """
 
     def __init__(
         self,
@@ -20,17 +22,19 @@ class Forgetting:
         partitions: Collection[TopicPartition],
         logs: Iterable[UnifiedLog],
     ) -> None:
-        """`unsynced_names_in`: the directory where logs were renamed; `partitions`: whose logs are to come; `logs`: all
-        that are there."""
+        """`partitions` are about to be created, and `logs` are the directory's existing logs.
+
+        `unsynced_names_in` is the directory to fsync if logs were renamed in it, else None.
+        """
         self._files = files
         self._path = unsynced_names_in
         files_to_write = checkpoints.naming(partitions)
-        present = list(logs) if files_to_write else ()  # which is rare
+        present = list(logs) if files_to_write else ()  # rarely needed
         self._writes = [CheckpointWrite(checkpoints, name, present) for name in files_to_write]
         self._error: OSError | None = None
 
     def __bool__(self) -> bool:
-        """Whether there is anything to do."""
+        """Returns whether there is anything to do."""
         return self._path is not None or bool(self._writes)
 
     def __call__(self) -> None:
@@ -43,7 +47,7 @@ class Forgetting:
             self._error = error
 
     def finish(self) -> None:
-        """Raises the OSError that the work has met."""
+        """Records the completed writes, or raises the OSError that the job hit."""
         if self._error is not None:
             raise self._error
         for write in self._writes:

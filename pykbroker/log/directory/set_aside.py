@@ -1,7 +1,7 @@
-"""Gets the directories of deleted and stray logs out of the way, and removes the deleted ones later.
+"""Renames the directories of deleted and stray logs, and removes the deleted ones later.
 
-Windows renames no directory with an open file in it, so there the files move one by one. Until the last has moved, a
-mark in the directory tells the next start that the rest is no log.
+Windows cannot rename a directory with an open file in it, so the files are then moved one by one. Until all have moved,
+a marker file stops the next startup from loading the rest as a log.
 """
 
 import errno
@@ -19,14 +19,14 @@ MARK = "set-aside"
 
 
 class SetAside:
-    """All methods may raise OSError."""
+    """Renames and removes the directories of deleted and stray logs. All methods may raise OSError."""
 
     def __init__(self, files: Files, clock: Clock) -> None:
         self._files = files
         self._clock = clock
         # Renamed directories of deleted logs: (monotonic seconds when to remove, path).
         self.doomed: list[tuple[float, str]] = []
-        # Directories that still have files: their new path, and file.delete.delay.ms.
+        # Directories whose files have not all moved yet: old path → (new path, file.delete.delay.ms).
         self._unfinished: dict[str, tuple[str, int]] = {}
 
     def move(self, path: str, target: str, delay_ms: int = 0) -> None:
@@ -41,20 +41,20 @@ class SetAside:
             self._moved(target, delay_ms)
 
     def resume(self, path: str, tp: TopicPartition) -> bool:
-        """Whether an earlier run has marked the directory; its files then move on."""
+        """Resumes a move that an earlier run left unfinished. Returns whether `path` had the marker file."""
         if not (system.FILES_CAN_BE_HELD and os.path.exists(native(f"{path}/{MARK}"))):
             return False
         name = os.path.basename(self._files.read_bytes(f"{path}/{MARK}").decode(errors="replace"))
         if log_dir.is_doomed(name):
-            name = log_dir.deleted_name(tp)  # this start removes the earlier target
+            name = log_dir.deleted_name(tp)  # use a new name, because this startup removes the old target
         elif not name.endswith(log_dir.STRAY_SUFFIX):
-            name = log_dir.stray_name(tp)  # a torn mark must not delete anything
+            name = log_dir.stray_name(tp)  # the marker is corrupt, so keep the data as a stray log
         self._unfinished[path] = os.path.join(os.path.dirname(path), name), 0
         self._vacate(path)
         return True
 
     def claim(self, path: str) -> None:
-        """Raises HeldForNow while files of an earlier log are left at `path`."""
+        """Frees `path` for a new log. Raises HeldForNow if files of an earlier log cannot be moved yet."""
         if not self._vacate(path):
             raise HeldForNow(errno.EACCES, "Another program has a file of an earlier log open", path)
 
@@ -64,7 +64,7 @@ class SetAside:
                 self._vacate(path)
 
     def _vacate(self, path: str) -> bool:
-        """Moves the files that can move now. True: nothing of an earlier log is left at `path`."""
+        """Moves all files that are not locked. Returns True if no file of an earlier log is left at `path`."""
         if path not in self._unfinished:
             return True
         target, delay_ms = self._unfinished[path]
@@ -75,7 +75,7 @@ class SetAside:
         return True
 
     def remove_due(self, now: float) -> None:
-        """Work for a thread. A directory with a held file stays due."""
+        """Removes the directories that are due. Runs in a thread. A directory with a locked file is retried later."""
         for entry in [entry for entry in self.doomed if entry[0] <= now]:
             self._files.remove_tree(entry[1])
             if not (system.FILES_CAN_BE_HELD and os.path.exists(native(entry[1]))):
@@ -89,7 +89,7 @@ class SetAside:
                 if name != MARK and files.is_free(f"{path}/{name}"):
                     files.rename(f"{path}/{name}", f"{target}/{name}")
             except (FileHeld, FileNotFoundError):
-                continue  # opened just now, or discarded by the cleaner's thread
+                continue  # another program just opened the file, or the cleaner's thread deleted it
         if set(os.listdir(native(path))) - {MARK} or not files.is_free(path) or not files.discard(f"{path}/{MARK}"):
             return False
         files.remove_tree(path)

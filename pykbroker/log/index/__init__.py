@@ -1,7 +1,7 @@
 """The indexes of one segment.
 
-offset_index       .index: where in the .log file an offset lies                 (OffsetIndex)
-time_index         .timeindex: from which offset on records are as young         (TimeIndex)
-sparse_index       what those two have in common: an entry every few kilobytes   (AbstractIndex)
-transaction_index  .txnindex: the transactions that were aborted                 (TransactionIndex)
+offset_index       .index: offset → position in the .log file                 (OffsetIndex)
+time_index         .timeindex: timestamp → offset                             (TimeIndex)
+sparse_index       the base class of both, with an entry every few kilobytes  (AbstractIndex)
+transaction_index  .txnindex: aborted transactions                            (TransactionIndex)
 """

@@ -11,17 +11,17 @@ class OffsetIndex(SparseIndex):
     __slots__ = ()
 
     def lookup(self, offset: int) -> int:
-        """The position of the last indexed batch that ends at or before `offset`; 0 when there is none."""
+        """Returns the position of the last indexed batch that ends at or before `offset`, or 0 if there is none."""
         found = self.floor(offset - self.base_offset, 0)
         return found[1] if found else 0
 
     def entries_down_from(self, offset: int) -> Iterator[tuple[int, int]]:
-        """(last offset, position) of the last indexed batch that ends at or before `offset`, then of those before."""
+        """Yields (last offset, position) of the indexed batches that end at or before `offset`, newest first."""
         for relative, position in self.down_from(offset - self.base_offset, 0):
             yield self.base_offset + relative, position
 
     def append(self, offset: int, position: int) -> None:
-        """`offset` is the last offset of the batch at `position`."""
+        """Adds an entry for the batch at `position`, whose last offset is `offset`."""
         self._append(offset - self.base_offset, position)
 
     def truncate_to(self, offset: int) -> None:

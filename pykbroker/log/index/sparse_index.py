@@ -1,4 +1,4 @@
-"""What .index and .timeindex have in common: fixed-width, ascending entries in a file, searched by bisection."""
+"""The base class of .index and .timeindex: fixed-width, ascending entries in a file, with binary search."""
 
 import os
 from bisect import bisect_right
@@ -10,24 +10,24 @@ from pykbroker.log.files import Files, sync_path, write_all
 from pykbroker.log.held_files import HeldForNow, insisting
 from pykbroker.system import is_cached
 
-# New entries are written when they fill this much, and when the segment is flushed, sealed or closed.
+# New entries are buffered up to this many bytes, or until the segment is sealed or closed.
 WRITE_BYTES = 4096
 
 
 class CorruptIndex(Exception):
-    """The index contradicts itself or its segment: it is rebuilt from the segment."""
+    """The index is invalid or does not match its segment, and must be rebuilt from the segment."""
 
 
 class SparseIndex:
-    """Entries of `layout` (two integers each). They are read into memory when first needed.
+    """An index file whose entries are two integers in `layout`. They are loaded into memory on first use.
 
-    As Kafka's, the file of the active segment is preallocated with zeros (a hole) and trimmed when the segment is
-    sealed or closed; zeros found at loading are cut off. New entries are written in groups: whatever an unclean stop
-    loses of an index, recovery rebuilds from the segment. No file stays open.
+    As in Kafka, the active segment's file is preallocated (sparse), and trimmed when the segment is sealed or closed.
+    Trailing zeros are dropped on loading. New entries are buffered, since recovery rebuilds any that a crash loses. The
+    file is not kept open.
     """
 
     layout: Struct
-    # Slots that are kept for an entry at the roll.
+    # Slots reserved for the final entry that is added when the segment rolls.
     spare = 0
     __slots__ = ("_entries", "_files", "_full_size", "_written", "base_offset", "max_entries", "path")
 
@@ -53,7 +53,7 @@ class SparseIndex:
         return self._entries is not None
 
     def is_at_hand(self) -> bool:
-        """Whether the entries are known without the disk. Raises OSError."""
+        """Returns whether the entries are in memory or the page cache, so reading will not block. Raises OSError."""
         if self._entries is not None:
             return True
         try:
@@ -75,9 +75,9 @@ class SparseIndex:
         return self.without_preallocated_tail(data) if is_preallocated else data
 
     def without_preallocated_tail(self, data: bytearray) -> bytearray:
-        """Cuts the zeros that were preallocated; an entry whose own last bytes are zero stays whole.
+        """Strips the preallocated zeros, keeping whole an entry that itself ends in zero bytes.
 
-        A trimmed file is taken as it is: an entry of zeros says timestamp 0 at the base offset.
+        Not for trimmed files, where an all-zero entry means timestamp 0 at the base offset.
         """
         size = self.layout.size
         used = len(data.rstrip(b"\0"))
@@ -88,7 +88,7 @@ class SparseIndex:
         return len(self.entries) // self.layout.size
 
     def __iter__(self) -> Iterator[tuple[int, int]]:
-        """The entries as they stand in the file."""
+        """Iterates over the raw entries, with relative offsets."""
         return self.layout.iter_unpack(self.entries)
 
     @property
@@ -100,7 +100,7 @@ class SparseIndex:
         return self.layout.unpack_from(self.entries, index * self.layout.size)
 
     def last(self) -> tuple[int, int] | None:
-        """The last entry; of an index that was not read yet, without reading the rest."""
+        """Returns the last entry. If the index is not loaded, reads only that entry where possible."""
         if self._entries is None:
             return self._last_of_file(self._file_size())
         count = len(self)
@@ -115,17 +115,19 @@ class SparseIndex:
     def _last_of_file(self, size: int) -> tuple[int, int] | None:
         width = self.layout.size
         if size < width:
-            self._entries = bytearray()  # known without a look into the file
+            self._entries = bytearray()  # the file is too small to have an entry
             return None
-        if size >= self.max_entries * width:  # it may be preallocated
+        if size >= self.max_entries * width:  # the file may be preallocated, so load it to find the last real entry
             count = len(self)
             return self.entry(count - 1) if count else None
         with self._opened(os.O_RDONLY) as fd:
             return self.layout.unpack(self._files.pread(fd, width, (size // width - 1) * width))
 
     def checked_last(self) -> tuple[int, int] | None:
-        """The last entry. Raises CorruptIndex when the file is missing, ends within an entry, or was not trimmed: then
-        it may lack the entries that a sealed segment ends with."""
+        """Returns the last entry. Raises CorruptIndex if the file is missing, ends mid-entry, or was not trimmed.
+
+        An untrimmed file may lack its final entries.
+        """
         try:
             size = self._files.size_of(self.path)
         except FileNotFoundError:
@@ -139,12 +141,12 @@ class SparseIndex:
         return last
 
     def floor(self, key: int, field: int) -> tuple[int, int] | None:
-        """The last entry whose `field` is not above `key`."""
+        """Returns the last entry whose `field` is at most `key`, or None."""
         found = bisect_right(range(len(self)), key, key=lambda index: self.entry(index)[field])
         return self.entry(found - 1) if found else None
 
     def down_from(self, key: int, field: int) -> Iterator[tuple[int, int]]:
-        """The last entry whose `field` is not above `key`, then those before it: a damaged file is in no order."""
+        """Yields the entries whose `field` is at most `key`, last first. Checks each, as a corrupt file is unsorted."""
         found = bisect_right(range(len(self)), key, key=lambda index: self.entry(index)[field])
         for index in range(found - 1, -1, -1):
             entry = self.entry(index)
@@ -154,9 +156,9 @@ class SparseIndex:
     def _append(self, first: int, second: int) -> None:
         entries = self.entries
         entries += self.layout.pack(first, second)
-        # The first is written at once: kafka-dump-log takes a preallocated file that begins with zeros for damaged.
+        # Write the first entry immediately: kafka-dump-log reports an index that starts with zeros as corrupt.
         if not self._written or len(entries) - self._written >= WRITE_BYTES:
-            with suppress(HeldForNow):  # the entries stay pending
+            with suppress(HeldForNow):  # the entries stay buffered until the next write
                 self._write_pending()
 
     def _write_pending(self) -> None:
@@ -174,15 +176,15 @@ class SparseIndex:
             self._files.close(fd)
 
     def truncate_entries(self, count: int) -> None:
-        """Keeps the first `count` entries, in the file too. Raises OSError."""
+        """Truncates the index and its file to the first `count` entries. Raises OSError."""
         if not count:
-            self._entries = bytearray()  # what is in the file need not be read
+            self._entries = bytearray()  # avoids loading the file
         del self.entries[count * self.layout.size :]
         self._written = min(self._written, len(self.entries))
         self.trim()
 
     def reset(self) -> None:
-        """Begins empty, in a file as long as it may become: a hole, no space (AbstractIndex). Raises OSError."""
+        """Empties the index and preallocates a sparse file of the maximum size (AbstractIndex). Raises OSError."""
         self._entries = bytearray()
         self._written = 0
         fd = self._files.open(self.path, os.O_RDWR | os.O_CREAT | os.O_TRUNC)
@@ -200,18 +202,18 @@ class SparseIndex:
             self._files.truncate(fd, len(self.entries))
 
     def flush(self) -> None:
-        """fsync of what was written. Safe in a thread, also while the segment is deleted. Raises OSError."""
+        """Syncs the file. Thread-safe, even while the segment is being deleted. Raises OSError."""
         sync_path(self._files, self.path)
 
     def release(self) -> None:
-        """Forgets the entries, written down where they were not: they are loaded again when asked for."""
+        """Writes buffered entries and frees the memory. The entries are reloaded on demand."""
         self._write_pending()
-        if self._entries:  # that there are none is known for free, reading a preallocated file is not
+        if self._entries:  # keep an empty index loaded, to avoid rereading a preallocated file
             self._entries = None
             self._written = 0
 
     def abandon(self) -> None:
-        """release() for a log that is given up: a held file goes without its last entries."""
+        """Releases the index of a discarded log. If another program locks the file, drops the buffered entries."""
         try:
             self.release()
         except HeldForNow:

@@ -12,17 +12,17 @@ class TimeIndex(SparseIndex):
     __slots__ = ()
 
     def lookup(self, timestamp: int) -> tuple[int, int]:
-        """(timestamp, offset) of the last entry at or before `timestamp`; (-1, base offset) when there is none."""
+        """Returns (timestamp, offset) of the last entry at or before `timestamp`, or (-1, base offset)."""
         found = self.floor(timestamp, 0)
         return (found[0], self.base_offset + found[1]) if found else (-1, self.base_offset)
 
     def entries_down_from(self, timestamp: int) -> Iterator[tuple[int, int]]:
-        """(timestamp, offset) of the last entry at or before `timestamp`, then of those before."""
+        """Yields (timestamp, offset) of the entries at or before `timestamp`, newest first."""
         for found, relative in self.down_from(timestamp, 0):
             yield found, self.base_offset + relative
 
     def last_entry(self) -> tuple[int, int]:
-        """(timestamp, offset) of the last entry; (-1, base offset) of an empty index."""
+        """Returns (timestamp, offset) of the last entry, or (-1, base offset) if the index is empty."""
         last = self.last()
         return (last[0], self.base_offset + last[1]) if last else (-1, self.base_offset)
 
@@ -41,7 +41,7 @@ class TimeIndex(SparseIndex):
         self.truncate_entries(count)
 
     def sanity_check(self) -> None:
-        """Raises CorruptIndex unless the file is whole and its last entry can be one."""
+        """Raises CorruptIndex if the file is incomplete or its last entry has a negative value."""
         last = self.checked_last()
         if last is not None and (last[0] < 0 or last[1] < 0):
             raise CorruptIndex(f"{self.path}: the last entry {last} has a negative timestamp or offset")

@@ -18,7 +18,7 @@ class AbortedTransaction(NamedTuple):
 
 
 class TransactionIndex:
-    """Read from disk when first asked for; there is no file as long as nothing was aborted."""
+    """A segment's aborted transactions, loaded on first use. The file exists only once a transaction has aborted."""
 
     __slots__ = ("_entries", "_files", "base_offset", "path")
 
@@ -64,7 +64,10 @@ class TransactionIndex:
         entries.append(aborted)
 
     def collect(self, fetch_offset: int, upper_bound: int) -> tuple[list[AbortedTransaction], bool]:
-        """Those that touch [fetch_offset, upper_bound), and whether later segments need not be asked."""
+        """Returns the aborted transactions that overlap [fetch_offset, upper_bound), and whether that list is complete.
+
+        If it is not, the caller must also search later segments.
+        """
         found = []
         for aborted in self.entries:
             if aborted.last_offset >= fetch_offset and aborted.first_offset < upper_bound:
@@ -86,7 +89,7 @@ class TransactionIndex:
             self._files.close(fd)
 
     def reset(self) -> None:
-        """Forgets everything: the index is about to be rebuilt."""
+        """Empties the index and deletes its file, before a rebuild."""
         self._entries = []
         self._files.unlink(self.path)
 
@@ -94,5 +97,5 @@ class TransactionIndex:
         self._entries = None
 
     def flush(self) -> None:
-        """fsync of the file, where there is one. Safe in a thread. Raises OSError."""
+        """Syncs the file if it exists. Thread-safe. Raises OSError."""
         sync_path(self._files, self.path)

@@ -1,4 +1,4 @@
-"""Walks the batches of a segment or of a metadata snapshot, checksums included, and goes on behind damage."""
+"""Scans the batches of a segment or metadata snapshot, verifies checksums, and continues past corrupt data."""
 
 import os
 import zlib
@@ -31,7 +31,7 @@ _MEANT_BITS = 0x7F
 
 
 class ByteFile:
-    """A file opened for reading, with the piece that was read last at hand."""
+    """A read-only file that caches the last chunk read."""
 
     def __init__(self, path: str) -> None:
         """Raises OSError."""
@@ -42,7 +42,7 @@ class ByteFile:
         self._start = 0
 
     def read(self, position: int, length: int) -> bytes:
-        """Fewer bytes only where the file ends."""
+        """Returns `length` bytes from `position`, or fewer at the end of the file."""
         at = position - self._start
         if at < 0 or at + length > len(self._chunk):
             if length > CHUNK:
@@ -56,7 +56,7 @@ class ByteFile:
             while len(data) < length and (more := system.read_at(self._fd, length - len(data), position + len(data))):
                 data += more
         except OSError as error:
-            error.filename = self.path  # a descriptor does not tell
+            error.filename = self.path  # errors on a file descriptor carry no file name
             raise
         return data
 
@@ -70,7 +70,7 @@ class ByteFile:
 
 
 class FoundBatch(NamedTuple):
-    """A whole batch with the right checksum, of any magic. `header` is None for magic 0 and 1."""
+    """A complete batch of any magic with a valid checksum. `header` is None for magic 0 and 1."""
 
     file: ByteFile
     position: int
@@ -86,7 +86,7 @@ class FoundBatch(NamedTuple):
 
 
 class BadBytes(NamedTuple):
-    """Bytes that are no good batch; `offset` is what they claim to begin with, -1 where they claim nothing."""
+    """A range of bytes that is not a valid batch. `offset` is the base offset in its header, or -1 if unreadable."""
 
     position: int
     length: int
@@ -96,7 +96,7 @@ class BadBytes(NamedTuple):
 
 
 class _Bad(Exception):
-    """`size`: where the batch says it ends, if that can be true."""
+    """An invalid batch. `size` is the size in its header if that is plausible, else 0."""
 
     def __init__(self, kind: str, message: str, *, size: int = 0, offset: int = -1) -> None:
         super().__init__(message)
@@ -106,7 +106,10 @@ class _Bad(Exception):
 
 
 def scan(file: ByteFile, base_offset: int, *, start: int = 0) -> Iterator[FoundBatch | BadBytes]:
-    """Everything from `start`, a batch's beginning. Offsets must ascend from `base_offset`."""
+    """Yields each batch or corrupt range from byte `start`, a batch boundary.
+
+    Offsets must ascend from `base_offset`.
+    """
     position, last_offset = start, base_offset - 1
     while position < file.size:
         try:
@@ -160,7 +163,7 @@ def _parse(file: ByteFile, head: bytes, position: int, size: int) -> FoundBatch:
     last = legacy.last_offset_at(head, 0)
     has_timestamp = magic == 1 and len(head) >= LEGACY_TIMESTAMP_OFFSET + 8
     timestamp = _INT64.unpack_from(head, LEGACY_TIMESTAMP_OFFSET)[0] if has_timestamp else -1
-    # A compressed set tells its first offset only when decompressed.
+    # Use the last offset as the base offset: a compressed set's first offset requires decompression.
     return FoundBatch(file, position, size, magic, last, last, timestamp, None)
 
 
@@ -172,7 +175,7 @@ def _check_sum(batch: FoundBatch, head: bytes) -> None:
     computed = 0
     end = batch.position + batch.size
     at = batch.position + begin
-    while at < end:  # in pieces: a damaged length may claim the rest of the file
+    while at < end:  # read in chunks, because a corrupt length may span the rest of the file
         piece = batch.file.read(at, min(CHUNK, end - at))
         computed = crc32c(piece, computed) if batch.header is not None else zlib.crc32(piece, computed)
         at += len(piece) or end
@@ -182,7 +185,7 @@ def _check_sum(batch: FoundBatch, head: bytes) -> None:
 
 
 def _next_good(file: ByteFile, position: int, size: int, base_offset: int, last_offset: int) -> int:
-    """Where a good batch follows; the end of the file when there is none."""
+    """Returns the position of the next valid batch, or the file size if there is none."""
     behind = position + size
     if size and (behind >= file.size or _is_good(file, behind, base_offset, last_offset)):
         return behind
@@ -197,7 +200,7 @@ def _next_good(file: ByteFile, position: int, size: int, base_offset: int, last_
 
 
 def _candidates(chunk: bytes, base_offset: int, last_offset: int, left: int) -> Iterator[int]:
-    """Where a header might begin: all cheap checks hold."""
+    """Yields the positions in `chunk` that look like a batch header. The checksum is not verified."""
     found = chunk.find(CURRENT_MAGIC, MAGIC_OFFSET)
     while found >= 0:
         at = found - MAGIC_OFFSET

@@ -1,4 +1,4 @@
-"""The checkpoints of a log directory against the logs: recovery points, high watermarks, start and cleaner offsets."""
+"""Checks a directory's checkpoints against its logs: recovery points, high watermarks, start and cleaner offsets."""
 
 from collections.abc import Mapping
 
@@ -11,7 +11,7 @@ from pykbroker.log.inspection.report import Report, Severity
 from pykbroker.log.inspection.text_files import FlawedFile, OffsetLine, parse_offset_line, read_checkpoint
 
 _NAMES = (RECOVERY_POINT, HIGH_WATERMARK, LOG_START_OFFSET, CLEANER_OFFSET)
-# These name every partition; the other two only those that need it.
+# These checkpoints must list every partition. The other two list only the partitions that need an entry.
 _COMPLETE = (RECOVERY_POINT, HIGH_WATERMARK)
 _MEANING = {
     RECOVERY_POINT: "recovery point",
@@ -23,7 +23,7 @@ Lines = dict[TopicPartition, OffsetLine]
 
 
 class Checkpoints:
-    """Read when made. `is_clean`: they were written at the end of an orderly stop, and must say the truth exactly."""
+    """A directory's offset checkpoints. If `is_clean` (after a clean shutdown), they must match the logs exactly."""
 
     def __init__(self, directory: str, report: Report, *, is_clean: bool) -> None:
         """Raises OSError."""
@@ -70,7 +70,7 @@ class Checkpoints:
         others: set[TopicPartition],
         facts: ClusterFacts | None,
     ) -> None:
-        """Once all logs were read. `others`: partitions that are being copied here, or could not be read."""
+        """Compares the checkpoints with the checked logs. `others` are future replicas and unreadable partitions."""
         for name, lines in self._files.items():
             for tp, line in lines.items():
                 result = results.get(tp)
@@ -97,7 +97,7 @@ class Checkpoints:
         told = f"has {_MEANING[name]} {line.offset}"
         end = result.end_offset
         if line.offset > end or line.offset < 0:
-            # What lies below the recovery point was flushed: no crash can take it.
+            # Data below the recovery point was flushed, so a crash does not explain its loss.
             is_loss = self._is_clean or name in (RECOVERY_POINT, LOG_START_OFFSET)
             severity = Severity.DEFECT if is_loss else Severity.RECOVERY
             self._tell(severity, name, line, f"{told}, but the log ends at {end}")
@@ -108,7 +108,10 @@ class Checkpoints:
 
     @staticmethod
     def _must_be_the_end(name: str, line: OffsetLine, facts: ClusterFacts | None) -> bool:
-        """Everything is flushed at the end; and where no other broker has a replica, everything is committed."""
+        """Returns whether this offset must equal the log end offset after a clean shutdown.
+
+        That applies to the recovery point, and to the high watermark of a partition with a single replica.
+        """
         if name == RECOVERY_POINT:
             return True
         tp = line.topic_partition

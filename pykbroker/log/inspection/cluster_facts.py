@@ -1,4 +1,4 @@
-"""What the metadata log knows of a node's logs."""
+"""The facts from the metadata log that a node's logs are checked against."""
 
 from collections.abc import Mapping
 from typing import NamedTuple
@@ -7,7 +7,7 @@ from pykbroker.ids import Uuid
 
 
 class TopicFacts(NamedTuple):
-    """`replicas`: of each partition, the ids of the brokers that have it."""
+    """A topic as the metadata log describes it. `replicas` maps each partition to its broker ids."""
 
     topic_id: Uuid
     is_compacted: bool
@@ -15,7 +15,7 @@ class TopicFacts(NamedTuple):
 
 
 class ClusterFacts(NamedTuple):
-    """`directory_ids` and `broker_epoch` as the node registered last; -1 and none when it never did."""
+    """Topics and this node's last registration. If it never registered, there are no ids and the epoch is -1."""
 
     topics: Mapping[str, TopicFacts]
     directory_ids: tuple[Uuid, ...]

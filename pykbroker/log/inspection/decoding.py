@@ -1,5 +1,4 @@
-"""Records of the internal topics by name and field, and control records: for a person to read, and to see that they
-can be read."""
+"""Decodes control records and the records of internal topics into named fields, for display and validation."""
 
 from collections.abc import Callable
 
@@ -14,7 +13,7 @@ from pykbroker.record.control import ControlType, control_type_of, end_transacti
 from pykbroker.record.reader import Record
 
 Decoder = Callable[[Record], Row]
-# What a topic's records are; "metadata" is the metadata log and its snapshots.
+# The record format of each internal topic. "metadata" also applies to metadata snapshots.
 DECODED_TOPICS = {
     "__cluster_metadata": "metadata",
     "__consumer_offsets": "group",
@@ -31,7 +30,7 @@ _CONTROL_MESSAGES = {
 
 
 def decoder_of(kind: str) -> Decoder:
-    """`kind`: a value of DECODED_TOPICS, or anything else for plain keys and values."""
+    """Returns the decoder for `kind`, a value of DECODED_TOPICS. Any other value gives the plain key/value decoder."""
     if kind == "metadata":
         return decode_metadata
     if kind in DECODED_TOPICS.values():
@@ -47,7 +46,7 @@ def decode_plain(record: Record) -> Row:
 
 
 def _shown(name: str, data: bytes | None) -> Row:
-    """As text where it is text, else as name_hex."""
+    """Returns {name: text} if `data` is printable UTF-8, else {name_hex: hex digits}."""
     if data is None:
         return {name: None}
     try:
@@ -64,7 +63,7 @@ def decode_metadata(record: Record) -> Row:
 
 
 def decode_coordinator(folder: str, record: Record) -> Row:
-    """A record of a newer Kafka is shown as it is. Raises MalformedFrame."""
+    """Decodes a coordinator record. An unknown record type is shown as raw key and value. Raises MalformedFrame."""
     if record.key is None:
         raise MalformedFrame("a coordinator record without key")
     try:
@@ -98,5 +97,5 @@ def _control_message(kind: ControlType, value: bytes) -> Row:
 
 
 def told(error: Exception) -> str:
-    """A decoder's complaint without the code that clients get."""
+    """Returns the error's message without the Kafka error code."""
     return error.message or str(error) if isinstance(error, KafkaError) else str(error)

@@ -1,4 +1,4 @@
-"""One log directory: its own files, and every partition in it. The metadata log's other files are raft.inspection's."""
+"""Checks one log directory: its own files and every partition. raft.inspection checks the raft-specific files."""
 
 import os
 from typing import NamedTuple
@@ -32,20 +32,20 @@ _ROOT_FILES = {
 
 
 class Contents(NamedTuple):
-    """Names in the directory, sorted. `futures`: copies under way from another directory."""
+    """The partition directories, sorted by name. `futures` are unfinished moves from another directory."""
 
     partitions: dict[str, TopicPartition]
     futures: dict[str, TopicPartition]
 
 
 class DirectoryCheck:
-    """`is_clean`: the broker was stopped in order, so that everything must be right as it is."""
+    """Checks one log directory. If `is_clean` (after a clean shutdown), nothing may need recovery."""
 
     def __init__(self, path: str, report: Report, *, is_deep: bool, readers: list[BatchReader]) -> None:
         self.path = path
         self.is_clean = os.path.exists(native(f"{path}/{log_dir.CLEAN_SHUTDOWN}"))
         self.results: dict[TopicPartition, PartitionResult] = {}
-        # Partitions that the disk refused to read.
+        # Partitions that could not be read because of an I/O error.
         self.unread: set[TopicPartition] = set()
         self.properties: dict[str, Property] = {}
         self._report = report
@@ -111,7 +111,7 @@ class DirectoryCheck:
         return check_partition(place, self._report, [*self._readers, replay])
 
     def check_partitions(self, facts: ClusterFacts | None) -> None:
-        """All but the metadata log. What the disk refuses to read is a finding."""
+        """Checks every partition except the metadata log. An I/O error is reported as a finding."""
         for name, tp in self.contents.partitions.items():
             if name != METADATA_DIRECTORY:
                 result = self._try(name, tp, facts, is_clean=self.is_clean)

@@ -1,4 +1,4 @@
-"""Rows for the batches and records of a segment or metadata snapshot. (DumpLogSegments.dumpLog)"""
+"""Produces the dump-log lines for a segment or metadata snapshot. (DumpLogSegments.dumpLog)"""
 
 from collections.abc import Iterator
 
@@ -12,7 +12,7 @@ from pykbroker.record.reader import Record, iterate_records
 
 
 def dump_batches(path: str, base_offset: int, records: str, options: DumpOptions) -> Iterator[Row]:
-    """`records`: see kinds.Recognised. Raises OSError."""
+    """Yields a line per batch, record or corrupt range. `records` is as in kinds.Recognised. Raises OSError."""
     shows_records = options.records if options.records is not None else bool(records)
     count = 0
     with ByteFile(path) as file:
@@ -27,7 +27,7 @@ def dump_batches(path: str, base_offset: int, records: str, options: DumpOptions
             count += 1
             try:
                 yield _batch_row(found)
-            except KafkaError as error:  # a message of magic 0 or 1 whose fields overrun it
+            except KafkaError as error:  # a message of magic 0 or 1 whose fields exceed its size
                 yield damage(found.position, told(error), length=found.size)
                 continue
             if shows_records:

@@ -1,4 +1,4 @@
-"""Rows for indexes, producer snapshots and text files."""
+"""Produces the dump-log lines for indexes, producer snapshots and text files."""
 
 from collections.abc import Callable, Iterator
 
@@ -27,7 +27,7 @@ Reader = Callable[[bytes, int], Iterator[Row]]
 
 
 def dump_file(kind: Kind, data: bytes, base_offset: int, options: DumpOptions) -> Iterator[Row]:
-    """The rows of any file that is read whole; damage is a row too."""
+    """Yields the dump lines for a file's content. Corruption is yielded as a line, not raised."""
     count = 0
     try:
         for row in _READERS[kind](data, base_offset):
@@ -43,7 +43,7 @@ def dump_file(kind: Kind, data: bytes, base_offset: int, options: DumpOptions) -
 
 
 def _offset_of(row: Row, default: int) -> int:
-    """Up to where an entry of an index reaches; entries of other files have no such offset."""
+    """Returns the last offset that an index entry covers, or `default` for entries of other files."""
     value = row.get("last_offset", row.get("offset"))
     return default if value is None else int(value)
 
@@ -84,7 +84,7 @@ def _producer_snapshot(data: bytes, _: int) -> Iterator[Row]:
     for entry in read_entries(data):
         fields = entry._asdict()
         del fields["position"]
-        # Offsets of a producer's last batch are not where the entry stands.
+        # Rename the field, so that the offset filter does not apply to snapshot entries.
         fields["last_batch_offset"] = fields.pop("last_offset")
         yield {"row": "entry", **fields}
 

@@ -1,4 +1,4 @@
-"""Holds leader-epoch-checkpoint against the epochs that the batches bear."""
+"""Checks leader-epoch-checkpoint against the leader epochs in the batches."""
 
 from bisect import bisect_right
 
@@ -8,7 +8,7 @@ from pykbroker.log.inspection.text_files import EpochLine
 
 
 class EpochCheck:
-    """Tells each disagreement once, at the first batch that shows it."""
+    """Reports each leader epoch mismatch once, at the first batch that shows it."""
 
     def __init__(self, path: str, entries: list[EpochLine], log_start_offset: int, report: Report) -> None:
         self.latest_of_batches = -1
@@ -32,7 +32,7 @@ class EpochCheck:
         if known == epoch or batch.last_offset < self._log_start_offset:
             return
         if known == -1 and self._entries and batch.base_offset < self._log_start_offset:
-            return  # the batch reaches over the log start offset, where the checkpoint begins
+            return  # the batch straddles the log start offset, where the checkpoint begins
         if known == -1:
             self._tell_missing(batch, epoch, severity)
             return
@@ -51,7 +51,7 @@ class EpochCheck:
             self._report.add(severity, "leader epoch", self._path, message, offset=batch.base_offset)
 
     def finish(self, end_offset: int, severity: Severity) -> None:
-        """Epochs begin within the log: a leader that wrote nothing begins at its end."""
+        """Checks that every epoch starts within the log. An epoch without records may start at the log end."""
         for entry in self._entries:
             if entry.start_offset > end_offset:
                 message = f"epoch {entry.epoch} begins at {entry.start_offset}, the log ends at {end_offset}"

@@ -1,4 +1,4 @@
-"""Holds the offset and the time index of a segment against its batches, which come by one at a time."""
+"""Checks a segment's offset index and time index against its batches, one batch at a time."""
 
 from pykbroker.errors import KafkaError
 from pykbroker.log.inspection.batches import FoundBatch
@@ -8,15 +8,18 @@ from pykbroker.record.reader import iterate_records
 
 
 class OffsetIndexCheck:
-    """Each entry names a batch by its last offset and points at its beginning. Older Kafkas wrote one entry for several
-    batches appended together: the position of the first, the offset of the last. One such entry alone is damage."""
+    """Checks that each offset index entry has a batch's last offset and start position.
+
+    Older Kafka versions wrote one entry for several batches: the first one's position and the last one's offset. Such
+    entries are accepted, unless there is only one, which suggests corruption.
+    """
 
     def __init__(self, content: IndexContent) -> None:
         self.flaws = list(content.flaws)
-        # Entries that contradict each other are told as such, and not one by one again.
+        # If the index file itself is invalid, report only that and skip the per-entry checks.
         self._entries = [] if content.flaws else content.entries
         self._next = 0
-        # An entry whose position was right, and whose offset belongs to a batch still to come.
+        # An entry whose position matched a batch, but whose offset has not been reached yet.
         self._pending: Entry | None = None
         self._late: list[Entry] = []
 
@@ -37,7 +40,7 @@ class OffsetIndexCheck:
             self._pending = None
 
     def finish(self, size: int) -> list[Flaw]:
-        """`size` of the segment in bytes."""
+        """Returns all flaws found. `size` is the segment's size in bytes."""
         self._settle()
         for entry in self._entries[self._next :]:
             where = "no batch begins there" if entry.second < size else f"the segment has {size} bytes"
@@ -56,7 +59,7 @@ class OffsetIndexCheck:
 
 
 class TimeIndexCheck:
-    """Each entry is the largest timestamp so far, and the offset of the batch (or record) that has it."""
+    """Checks that each time index entry has the largest timestamp so far, and the offset of its batch or record."""
 
     def __init__(self, content: IndexContent) -> None:
         self.flaws = list(content.flaws)
@@ -79,7 +82,7 @@ class TimeIndexCheck:
             self._flaw(entry, "no record with that timestamp is there")
 
     def finish(self, *, is_sealed: bool) -> list[Flaw]:
-        """`is_sealed`: the last entry is that of the whole segment."""
+        """Returns all flaws found. If `is_sealed`, the last entry must have the segment's largest timestamp."""
         for entry in self._entries[self._next :]:
             self._flaw(entry, "no batch holds that offset")
         last = self._entries[-1].first if self._entries else -1
@@ -94,7 +97,7 @@ class TimeIndexCheck:
 
 
 def _has_record(batch: FoundBatch, entry: Entry) -> bool:
-    """Older Kafkas noted the very record."""
+    """Returns whether a record in the batch matches the entry. Older Kafka versions indexed records, not batches."""
     try:
         records = iterate_records(batch.data())
         return any(record.offset == entry.second and record.timestamp == entry.first for record in records)

@@ -1,4 +1,4 @@
-"""Entries of .index, .timeindex and .txnindex with their byte positions, and what is wrong with the files alone."""
+"""Parses .index, .timeindex and .txnindex files, and finds the flaws that show without reading the segment."""
 
 from collections.abc import Iterator
 from struct import Struct
@@ -15,7 +15,7 @@ TRANSACTION_LAYOUT = Struct(">hqqqq")
 
 
 class Entry(NamedTuple):
-    """Of .index: (offset, position in the segment); of .timeindex: (timestamp, offset). Offsets are absolute."""
+    """An index entry: (offset, segment position) in .index, (timestamp, offset) in .timeindex. Offsets are absolute."""
 
     position: int
     first: int
@@ -24,7 +24,7 @@ class Entry(NamedTuple):
 
 class IndexContent(NamedTuple):
     entries: list[Entry]
-    # Bytes of zeros behind the entries: the file of an active segment is as long as it may become.
+    # The number of zero bytes after the entries. An active segment's index is preallocated to its maximum size.
     preallocated: int
     flaws: list[Flaw]
 
@@ -82,7 +82,7 @@ def _read(data: bytes, layout: Struct) -> IndexContent:
 
 
 def read_transaction_index(data: bytes, base_offset: int) -> tuple[list[tuple[int, AbortedTransaction]], list[Flaw]]:
-    """(position, entry) of each, and what is wrong."""
+    """Returns a list of (byte position, entry), and the flaws found."""
     width = TRANSACTION_LAYOUT.size
     flaws = list(_transaction_flaws(data, base_offset))
     rows = TRANSACTION_LAYOUT.iter_unpack(memoryview(data)[: len(data) // width * width])

@@ -1,4 +1,4 @@
-"""Which of Kafka's files a path is, by its name and by that of its directory."""
+"""Identifies the type of a Kafka file from its name and its directory's name."""
 
 import os
 import re
@@ -26,7 +26,7 @@ class Kind(Enum):
 
 
 class Recognised(NamedTuple):
-    """`records`: how to read the records, "" as plain keys and values; `base_offset`: in the file's name, else 0."""
+    """A file's type. `records` names the record decoder ("" for plain). `base_offset` is from the file name, or 0."""
 
     kind: Kind
     base_offset: int
@@ -52,14 +52,14 @@ _BY_NAME = {
     log_dir.CLEAN_SHUTDOWN: Kind.CLEAN_SHUTDOWN,
     "quorum-state": Kind.QUORUM_STATE,
 }
-# What an operation under way appends to a file's name.
+# The suffixes that an operation in progress adds to a file name.
 _STATE = re.compile(r"(\.(deleted|cleaned|swap|part|tmp))+$")
 _DIRECTORY = re.compile(r"(?P<topic>.+)-[0-9]+(\.[0-9a-f]{32}-(delete|future|stray))?")
 _BASE_OFFSET = re.compile(r"[0-9]{20}")
 
 
 def recognise(path: str) -> Recognised | None:
-    """None for a file that is none of Kafka's."""
+    """Returns the type of the file at `path`, or None if it is not a Kafka file."""
     folder, name = os.path.split(os.path.abspath(path))
     name = _STATE.sub("", name)
     kind = _BY_NAME.get(name) or _BY_SUFFIX.get(os.path.splitext(name)[1])

@@ -1,4 +1,4 @@
-"""Keeps a broker from starting on a directory while it is read, and finds the one that runs on it."""
+"""Locks a data directory during inspection, which blocks broker startup and detects a running broker."""
 
 import os
 from types import TracebackType
@@ -9,10 +9,10 @@ from pykbroker.log.directory.log_dir import LOCK, LogDirError
 
 
 class ReadLock:
-    """A shared lock on .lock, where there is such a file: nothing is made. Brokers, ours and Kafka's, want it alone."""
+    """A shared lock on .lock, if that file exists. It conflicts with the exclusive lock of pykbroker and Kafka."""
 
     def __init__(self, directory: str) -> None:
-        """Raises LogDirError when a broker has it, OSError."""
+        """Acquires the lock. Raises LogDirError if a broker holds it, or OSError."""
         self._fd = -1
         try:
             self._fd = system.open_file(f"{directory}/{LOCK}", os.O_RDONLY)

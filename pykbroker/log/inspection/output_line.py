@@ -1,4 +1,4 @@
-"""A line of a dump: what a person or a script reads of one batch, record, entry or piece of damage."""
+"""A line of dump-log output, which describes one batch, record, entry or corrupt range."""
 
 from typing import Any, NamedTuple
 
@@ -7,8 +7,11 @@ DAMAGE = "damage"
 
 
 class DumpOptions(NamedTuple):
-    """`records`: show the records of segments; None: only those that are decoded by name. `offset`: from the batch or
-    entry that holds it. `maximum`: of batches or entries a file."""
+    """The options of dump-log.
+
+    `records` selects whether records are shown (None: only for internal topics). Output starts at the batch or entry
+    that contains `offset`. `maximum` limits the batches or entries per file.
+    """
 
     records: bool | None = None
     offset: int = 0

@@ -1,4 +1,4 @@
-"""One partition's directory: which files there are, all segments in order, what they must agree upon."""
+"""Checks one partition directory: its file names, all segments in order, and their consistency."""
 
 import os
 import re
@@ -30,8 +30,10 @@ _PARTLY_WRITTEN = ".checkpoint.part"
 
 
 class PartitionPlace(NamedTuple):
-    """What the log directory knows of a partition. `log_start_offset` as its checkpoint says, 0 when it says nothing;
-    `may_be_compacted`: offsets may be missing; `is_left_open`: an orderly stop does not close the last segment."""
+    """A partition to check, with its checkpointed offsets (0 if there is no entry).
+
+    `may_be_compacted` allows offset gaps. `is_left_open` means that a clean shutdown does not close the last segment.
+    """
 
     directory: str
     topic_partition: TopicPartition
@@ -43,7 +45,10 @@ class PartitionPlace(NamedTuple):
 
 
 class PartitionResult(NamedTuple):
-    """`end_offset` behind the last good batch; `epoch` the largest that a batch bears, -1 for none."""
+    """The result of a partition check.
+
+    `end_offset` follows the last valid batch. `epoch` is the highest seen, or -1.
+    """
 
     topic_id: Uuid | None
     first_offset: int
@@ -53,7 +58,7 @@ class PartitionResult(NamedTuple):
 
 
 def check_partition(place: PartitionPlace, report: Report, readers: list[BatchReader]) -> PartitionResult:
-    """Reads everything. Raises OSError."""
+    """Checks all files of a partition. Raises OSError."""
     names = sorted(os.listdir(native(place.directory)))
     bases = segment_offsets(names)
     _name_leftovers(place, names, set(bases), report)
@@ -62,7 +67,7 @@ def check_partition(place: PartitionPlace, report: Report, readers: list[BatchRe
     log_start = max(place.log_start_offset, bases[0] if bases else 0)
     epochs_from = log_start
     if epoch_lines and not place.is_clean:
-        # The checkpoint of log start offsets is written now and then, epochs go at once.
+        # After a crash the log start offset checkpoint may be stale, but epochs are truncated immediately.
         epochs_from = max(log_start, epoch_lines[0].start_offset)
     epochs = EpochCheck(f"{place.directory}/{leader_epochs.FILE_NAME}", epoch_lines, epochs_from, report)
     if not bases:
@@ -108,7 +113,7 @@ def _topic_id(place: PartitionPlace, report: Report) -> Uuid | None:
 def _epochs(place: PartitionPlace, names: list[str], has_segments: bool, report: Report) -> list[EpochLine]:
     path = f"{place.directory}/{leader_epochs.FILE_NAME}"
     if leader_epochs.FILE_NAME not in names:
-        return []  # a log to which no leader ever wrote has none; batches will tell
+        return []  # normal if no leader ever wrote to the log; otherwise EpochCheck reports the missing epochs
     severity = Severity.DEFECT if place.is_clean or not has_segments else Severity.RECOVERY
     try:
         entries = read_checkpoint(Files().read_bytes(path), parse_epoch_line)
@@ -121,8 +126,8 @@ def _epochs(place: PartitionPlace, names: list[str], has_segments: bool, report:
 
 
 def _name_leftovers(place: PartitionPlace, names: list[str], bases: set[int], report: Report) -> None:
-    """Files that are no part of the log as it should be."""
-    # In the middle of a replacement the index may have its final name already.
+    """Reports leftover, orphaned and unknown files in the partition directory."""
+    # During a segment swap, an index may get its final name before its .log file does.
     is_swapping = not place.is_clean and any(name.endswith(SWAP) for name in names)
     orphans = Severity.RECOVERY if is_swapping else Severity.DEFECT
     deleted = [name for name in names if name.endswith(DELETED)]
@@ -150,7 +155,7 @@ def _is_expected(name: str) -> bool:
 
 
 def _check_snapshot_names(place: PartitionPlace, names: list[str], end_offset: int, report: Report) -> None:
-    """Those in the middle of a segment are of earlier stops, and no harm."""
+    """Reports producer snapshots beyond the log end. Mid-segment snapshots from earlier shutdowns are harmless."""
     severity = Severity.DEFECT if place.is_clean else Severity.RECOVERY
     for name in names:
         if not _SNAPSHOT.fullmatch(name):

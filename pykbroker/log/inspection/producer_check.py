@@ -1,4 +1,4 @@
-"""Replays a log's producers, and holds their snapshots and the transaction indexes against what comes out."""
+"""Replays a log's producer state, and checks producer snapshots and transaction indexes against the result."""
 
 import os
 from typing import NamedTuple
@@ -26,11 +26,10 @@ class Marker(NamedTuple):
 
 
 class ProducerCheck:
-    """Goes along with the batches, segment by segment.
+    """Replays the producer state batch by batch, to check snapshots and transaction indexes.
 
-    The state starts over from each good snapshot, as a broker's does: producers that expired are not in it, and memory
-    stays that of one segment. `is_exact`: nothing was compacted so far, so that every batch still tells how it was
-    appended.
+    As in a broker, the state is reloaded from each valid snapshot, which drops expired producers and bounds memory.
+    `is_exact` is true until compaction is detected. After that, only partial checks are possible.
     """
 
     def __init__(self, directory: str, tp: TopicPartition, report: Report) -> None:
@@ -40,11 +39,11 @@ class ProducerCheck:
         self._state = ProducerStateManager(Files(), directory, tp, _UNUSED_EXPIRATION_MS)
         self._aborted: list[AbortedTransaction] = []
         self._markers: dict[int, Marker] = {}
-        # Whether the state holds all that came before, as far as a broker remembers it.
+        # Whether the replayed state is complete: it started at offset 0 or a snapshot, and missed no batch.
         self._is_known = False
 
     def begin(self, base_offset: int, severity: Severity) -> None:
-        """At the first segment."""
+        """Initializes the state at the first segment's base offset."""
         self._is_known = base_offset == 0
         self.at_snapshot(base_offset, severity)
 
@@ -53,7 +52,7 @@ class ProducerCheck:
         self._markers.clear()
 
     def lose(self) -> None:
-        """Batches are missing: what follows cannot be told until the next snapshot."""
+        """Discards the state because batches are missing. It stays unknown until the next snapshot."""
         self._is_known = False
         self._state.clear()
 
@@ -77,7 +76,7 @@ class ProducerCheck:
     # The transaction index
 
     def check_transaction_index(self, path: str, base_offset: int, severity: Severity) -> None:
-        """At a segment's end."""
+        """Checks a segment's transaction index. Call after the segment's last batch."""
         data = _read_if_there(path) or b""
         entries, flaws = read_transaction_index(data, base_offset)
         for flaw in flaws:
@@ -121,7 +120,7 @@ class ProducerCheck:
     # Snapshots
 
     def at_snapshot(self, offset: int, severity: Severity) -> None:
-        """At an offset that a snapshot may be of."""
+        """Checks the producer snapshot at `offset`, if there is one."""
         path = self._state.snapshot_path(offset)
         data = _read_if_there(path)
         if data is None:
@@ -156,7 +155,7 @@ class ProducerCheck:
             return f"{who} wrote offset {entry.last_offset}, which is not before the snapshot's offset"
         known = self._state.producers.get(entry.producer_id)
         if known is None:
-            # Compaction removes what a producer wrote.
+            # Compaction may have removed all of the producer's batches.
             return f"{who} has no batch before the snapshot" if self.is_exact else None
         expected = _as_entry(known)
         if not self.is_exact:

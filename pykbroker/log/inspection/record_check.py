@@ -1,4 +1,4 @@
-"""Sees that records can be read: those of coordinators and control batches always, all others when asked."""
+"""Checks that records can be decoded: always for internal topics and control batches, optionally for all."""
 
 from pykbroker.errors import KafkaError, MalformedFrame
 from pykbroker.log.inspection.batches import FoundBatch
@@ -8,7 +8,7 @@ from pykbroker.record.reader import iterate_records
 
 
 class RecordCheck:
-    """`is_deep`: every record is decompressed and read, whatever the topic."""
+    """Checks that a topic's records can be decoded. `is_deep` enables this for non-internal topics too."""
 
     def __init__(self, topic: str, report: Report, *, is_deep: bool) -> None:
         self._decode = decoder_of(DECODED_TOPICS.get(topic, ""))

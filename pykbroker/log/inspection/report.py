@@ -1,4 +1,4 @@
-"""What an inspection finds: where exactly, what kind, and whether a broker's next start repairs it."""
+"""The findings of an inspection: location, kind, and whether the next broker start repairs the problem."""
 
 from collections import Counter
 from collections.abc import Callable
@@ -8,14 +8,14 @@ from typing import NamedTuple
 
 class Severity(Enum):
     DEFECT = "defect"
-    # The broker was not stopped in order; its next start repairs this by itself.
+    # Caused by an unclean shutdown. The next start repairs it automatically.
     RECOVERY = "needs recovery"
-    # A file that nobody needs, or that tells of an interrupted operation: named, not blamed.
+    # Informational only: an unneeded file, or a leftover of an interrupted operation.
     NOTE = "note"
 
 
 class Finding(NamedTuple):
-    """`position` in bytes and `offset` of a record are -1 where there is none."""
+    """One problem found. `position` (in bytes) and `offset` are -1 if they do not apply."""
 
     severity: Severity
     kind: str
@@ -34,7 +34,7 @@ class Finding(NamedTuple):
 
 
 class Report:
-    """Passes findings on as they come; of one kind in one file only so many, for a broken disk has millions."""
+    """Counts findings and passes them to a callback, limited per file and kind since a bad disk can cause millions."""
 
     PER_FILE_AND_KIND = 20
 
@@ -62,7 +62,7 @@ class Report:
 
 
 class Flaw(NamedTuple):
-    """What is wrong at one byte of one file, before anybody judges it."""
+    """A problem at a byte position of a file, not yet assigned a severity."""
 
     position: int
     message: str

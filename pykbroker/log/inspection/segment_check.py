@@ -1,4 +1,4 @@
-"""One segment and its indexes: every batch is read once, and everything that tells of batches is held against it."""
+"""Checks one segment: reads each batch once, and compares indexes, epochs and producer state with it."""
 
 import os
 from typing import NamedTuple, Protocol
@@ -20,14 +20,17 @@ _EMPTY = IndexContent([], 0, [])
 
 
 class BatchReader(Protocol):
-    """Whoever wants to see the batches too; `path` of the segment."""
+    """An observer that receives every valid batch, with the `path` of its segment."""
 
     def take(self, path: str, batch: FoundBatch) -> None: ...
 
 
 class Place(NamedTuple):
-    """A segment and what is known of it. `is_flushed`: recovery trusts it, so that it must be right as it is;
-    `is_closed`: its indexes have their last entries, and end with them."""
+    """A segment to check.
+
+    If `is_flushed`, recovery skips the segment, so it must be valid. If `is_closed`, its indexes must be complete and
+    trimmed.
+    """
 
     directory: str
     base_offset: int
@@ -37,7 +40,7 @@ class Place(NamedTuple):
 
     @property
     def severity(self) -> Severity:
-        """Of flaws that recovery repairs."""
+        """Returns the severity of a recoverable flaw: a defect if the segment is flushed, as recovery skips it."""
         return Severity.DEFECT if self.is_flushed else Severity.RECOVERY
 
     def path(self, suffix: str) -> str:
@@ -45,7 +48,7 @@ class Place(NamedTuple):
 
 
 class Companions(NamedTuple):
-    """What goes along with all segments of a log."""
+    """State shared by the checks of all segments of one log."""
 
     report: Report
     producers: ProducerCheck
@@ -55,7 +58,7 @@ class Companions(NamedTuple):
 
 
 class SegmentCheck:
-    """`end_offset` is the offset behind the batches seen so far, and goes on from segment to segment."""
+    """Checks a log's segments in order. `end_offset` is the offset after the last batch seen so far."""
 
     def __init__(self, companions: Companions, start_offset: int) -> None:
         self.end_offset = start_offset
@@ -66,7 +69,7 @@ class SegmentCheck:
         self._epochs = companions.epochs
         self._readers = companions.readers
         self._may_be_compacted = companions.may_be_compacted
-        # After damage nobody knows which offset comes next.
+        # False after corrupt data, when the next expected offset is unknown.
         self._is_sure_of_next = True
 
     def run(self, place: Place) -> None:
@@ -90,7 +93,7 @@ class SegmentCheck:
         self._producers.check_transaction_index(place.path(".txnindex"), place.base_offset, place.severity)
 
     def at_next_segment(self, base_offset: int) -> None:
-        """Where the next segment begins; what the last ones of this one told may be missing."""
+        """Handles an offset gap before the next segment, which makes the replayed producer state incomplete."""
         if self.end_offset < base_offset:
             if self._may_be_compacted:
                 self._producers.is_exact = False

@@ -1,4 +1,4 @@
-"""A producer snapshot's entries with their byte positions. (ProducerStateManager.readSnapshot)"""
+"""Parses a producer snapshot into entries with byte positions. (ProducerStateManager.readSnapshot)"""
 
 from struct import Struct
 from typing import NamedTuple
@@ -13,7 +13,7 @@ _VERSION = 1
 
 
 class SnapshotEntry(NamedTuple):
-    """-1 where there is no sequence, offset, coordinator epoch or open transaction. Timestamp in milliseconds."""
+    """One producer in a snapshot. Absent values are -1. `timestamp` is in milliseconds."""
 
     position: int
     producer_id: int

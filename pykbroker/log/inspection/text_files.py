@@ -1,4 +1,4 @@
-"""Kafka's small text files, read strictly: what is wrong stands with its byte. (CheckpointFile, MetaProperties …)"""
+"""Strict parsers for Kafka's small text files. Errors include the byte position. (CheckpointFile, MetaProperties …)"""
 
 import json
 import re
@@ -15,7 +15,7 @@ _TOPIC = re.compile(rb"[a-zA-Z0-9._-]{1,249}")
 
 
 class FlawedFile(Exception):
-    """The file as a whole does not say what it should."""
+    """The file cannot be parsed. `flaw` has the byte position and the reason."""
 
     def __init__(self, position: int, message: str) -> None:
         super().__init__(message)
@@ -46,12 +46,12 @@ def lines_of(data: bytes) -> list[Line]:
         lines.append(Line(position, text.removesuffix(b"\r")))
         position += len(text) + 1
     if lines and not lines[-1].text:
-        lines.pop()  # behind the last newline
+        lines.pop()  # the empty string after the final newline
     return lines
 
 
 def read_checkpoint(data: bytes, parse: Callable[[Line], Value]) -> list[Value]:
-    """Version, count, and one entry a line. An empty file has none, as for Kafka. Raises FlawedFile."""
+    """Parses a checkpoint file. As in Kafka, an empty file has no entries. Raises FlawedFile."""
     lines = lines_of(data)
     if not lines:
         return []
@@ -75,7 +75,7 @@ class OffsetLine(NamedTuple):
 
 
 def parse_offset_line(line: Line) -> OffsetLine:
-    """topic partition offset. Raises FlawedFile."""
+    """Parses a "topic partition offset" line. Raises FlawedFile."""
     topic, partition, offset = line.fields(3)
     if not _TOPIC.fullmatch(topic):
         raise FlawedFile(line.position, f"{_shown(topic)} is not a valid topic name")
@@ -90,13 +90,13 @@ class EpochLine(NamedTuple):
 
 
 def parse_epoch_line(line: Line) -> EpochLine:
-    """epoch start-offset. Raises FlawedFile."""
+    """Parses an "epoch start-offset" line. Raises FlawedFile."""
     epoch, offset = line.fields(2)
     return EpochLine(line.position, line.number(epoch), line.number(offset))
 
 
 def epoch_flaws(entries: list[EpochLine]) -> list[Flaw]:
-    """Both columns ascend."""
+    """Returns a flaw for each entry whose epoch or start offset does not increase."""
     flaws = []
     epoch, start = -1, -1
     for entry in entries:
@@ -108,7 +108,7 @@ def epoch_flaws(entries: list[EpochLine]) -> list[Flaw]:
 
 
 def read_topic_id(data: bytes) -> Uuid:
-    """Of partition.metadata. Raises FlawedFile."""
+    """Returns the topic id in the content of partition.metadata. Raises FlawedFile."""
     lines = lines_of(data)
     if not lines or lines[0].text != b"version: 0":
         raise FlawedFile(0, f"{_shown(lines[0].text) if lines else 'nothing'} where version: 0 is expected")
@@ -134,7 +134,7 @@ class Property(NamedTuple):
 
 
 def read_meta_properties(data: bytes) -> dict[str, Property]:
-    """Raises FlawedFile unless it is a whole meta.properties of version 1."""
+    """Parses meta.properties. Raises FlawedFile unless it is complete and of version 1."""
     found = {}
     for line in lines_of(data):
         if not line.text or line.text.startswith(b"#"):
@@ -162,7 +162,7 @@ def read_meta_properties(data: bytes) -> dict[str, Property]:
 
 
 def read_clean_shutdown(data: bytes) -> int:
-    """The broker epoch, -1 of an old file that does not say it. Raises FlawedFile."""
+    """Returns the broker epoch, or -1 for the empty file that older Kafka versions write. Raises FlawedFile."""
     if not data:
         return -1
     fields = read_json(data)

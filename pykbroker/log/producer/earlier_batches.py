@@ -1,7 +1,7 @@
-"""What snapshots forget of producers: the batches before the last one, which a client may send again after a crash.
+"""Recovers each producer's earlier batches after a crash, so that retries of them are detected as duplicates.
 
-Kafka recovers the last batch alone, and tells a client with several under way that its sequence is out of order,
-which many cannot get over. The end of the log knows better.
+A snapshot has only the last batch. Kafka therefore returns OUT_OF_ORDER_SEQUENCE_NUMBER to a client that retries
+several in-flight batches, which is fatal for many clients. This module reads the earlier ones from the log's tail.
 """
 
 from collections import defaultdict
@@ -12,12 +12,12 @@ from pykbroker.log.producer.state import ProducerStateManager
 from pykbroker.log.segment import BatchAt, LogSegment
 from pykbroker.record.batch import increment_sequence
 
-# Five batches as large as they may be by default.
+# Five batches of the default maximum size.
 TAIL_BYTES = 5 << 20
 
 
 def remember_batches(producers: ProducerStateManager, segments: Sequence[LogSegment]) -> None:
-    """Completes the batches of all producers from the last segments. Raises OSError, CorruptBatch."""
+    """Adds each producer's earlier batches from the log's tail to its state. Raises OSError, CorruptBatch."""
     wanted = {
         entry.producer_id: entry
         for entry in producers.active()
@@ -40,7 +40,7 @@ def remember_batches(producers: ProducerStateManager, segments: Sequence[LogSegm
 
 
 def tail(segments: Sequence[LogSegment]) -> Iterator[BatchAt]:
-    """The batches of the last bytes of a log, in order; at least those."""
+    """Yields the batches in at least the last TAIL_BYTES of the log, in order."""
     places: list[tuple[LogSegment, int]] = []
     left = TAIL_BYTES
     for segment in reversed(segments):
@@ -54,7 +54,7 @@ def tail(segments: Sequence[LogSegment]) -> Iterator[BatchAt]:
 
 
 def prepend(entry: ProducerEntry, earlier: Sequence[BatchMetadata]) -> None:
-    """As far as the sequences go on without a gap."""
+    """Prepends `earlier` batches to the producer's entry for as long as their sequences are contiguous."""
     for batch in reversed(earlier):
         following = entry.batches[0].first_sequence
         if len(entry.batches) == NUM_BATCHES_TO_RETAIN or increment_sequence(batch.last_sequence, 1) != following:

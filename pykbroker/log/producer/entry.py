@@ -1,4 +1,4 @@
-"""What a log remembers of one producer id: epoch, its last batches, its open transaction. (ProducerStateEntry)"""
+"""The state of one producer id in a log: epoch, last batches, open transaction. (ProducerStateEntry)"""
 
 from typing import NamedTuple
 
@@ -15,7 +15,7 @@ _INT32_MAX = 0x7FFFFFFF
 
 
 class BatchMetadata(NamedTuple):
-    """An appended batch, kept to recognise it when a producer sends it again. Timestamp in milliseconds."""
+    """An appended batch, kept to detect a retry of it. `timestamp` is in milliseconds."""
 
     last_sequence: int
     last_offset: int
@@ -42,7 +42,7 @@ class ProducerEntry:
         last_timestamp: int = -1,
         first_offset: int = NO_TRANSACTION,
     ) -> None:
-        """`first_offset` is that of the open transaction."""
+        """`first_offset` is the first offset of the producer's open transaction."""
         self.producer_id = producer_id
         self.epoch = epoch
         self.coordinator_epoch = coordinator_epoch
@@ -55,7 +55,7 @@ class ProducerEntry:
         return self.batches[-1].last_sequence if self.batches else NO_SEQUENCE
 
     def find_duplicate(self, header: BatchHeader) -> BatchMetadata | None:
-        """The batch of the same epoch and sequences among the last five, when there is one."""
+        """Returns the batch among the last five with the same epoch and sequences, or None."""
         if header.producer_epoch != self.epoch:
             return None
         last_sequence = header.last_sequence
@@ -65,7 +65,7 @@ class ProducerEntry:
         return None
 
     def check_epoch(self, epoch: int, offset: int, where: TopicPartition) -> None:
-        """Raises INVALID_PRODUCER_EPOCH for an epoch that was superseded."""
+        """Raises INVALID_PRODUCER_EPOCH if `epoch` is older than the producer's current epoch."""
         if epoch < self.epoch:
             raise KafkaError(
                 ErrorCode.INVALID_PRODUCER_EPOCH,
@@ -74,7 +74,7 @@ class ProducerEntry:
             )
 
     def check_sequence(self, header: BatchHeader, offset: int, where: TopicPartition) -> None:
-        """Raises OUT_OF_ORDER_SEQUENCE_NUMBER unless the batch follows what is here."""
+        """Raises OUT_OF_ORDER_SEQUENCE_NUMBER unless the batch has the next expected sequence."""
         if self.epoch == NO_EPOCH:
             return
         first = header.base_sequence

@@ -1,4 +1,4 @@
-"""Brings the producers' state up to an offset by replaying batches. (UnifiedLog.rebuildProducerState)"""
+"""Rebuilds the producer state up to an offset by replaying batches. (UnifiedLog.rebuildProducerState)"""
 
 from collections.abc import Sequence
 
@@ -7,7 +7,7 @@ from pykbroker.log.segment import LogSegment
 
 
 def catch_up(producers: ProducerStateManager, segments: Sequence[LogSegment], end_offset: int) -> None:
-    """Replays what lies between the state's end and `end_offset`. The transaction indexes are right already."""
+    """Replays the batches from the state's end offset to `end_offset`. Does not update the transaction indexes."""
     start = producers.map_end_offset
     if start < end_offset:
         first = sum(segment.base_offset <= start for segment in segments) - 1

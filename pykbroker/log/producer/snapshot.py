@@ -1,4 +1,4 @@
-"""NNN.snapshot files: all producers at an offset, with a CRC-32C. (ProducerStateManager.writeSnapshot)"""
+"""Reads and writes .snapshot files: the producer state at an offset. (ProducerStateManager.writeSnapshot)"""
 
 import os
 from collections.abc import Iterable
@@ -10,7 +10,7 @@ from pykbroker.log.producer.entry import BatchMetadata, ProducerEntry
 from pykbroker.record.crc32c import crc32c
 from pykbroker.system.paths import native
 
-# version, crc, number of entries; the checksum covers what follows it.
+# version, CRC-32C of the rest of the file, number of entries
 _HEADER = Struct(">hIi")
 _CHECKED_FROM = 6
 # producer id, epoch, last sequence, last offset, offset delta, timestamp, coordinator epoch, transaction's first offset
@@ -20,7 +20,7 @@ _DIGITS = 20
 
 
 class CorruptSnapshot(Exception):
-    """The file is torn, of an unknown version, or its checksum is wrong: the state is rebuilt from the segments."""
+    """The snapshot is truncated, has an unknown version or a wrong checksum. The state is then rebuilt from the log."""
 
 
 def write_snapshot(files: Files, path: str, producers: Iterable[ProducerEntry], *, sync: bool) -> None:
@@ -76,6 +76,6 @@ def _entry(fields: tuple[int, ...]) -> ProducerEntry:
 
 
 def snapshot_offsets(directory: str) -> list[int]:
-    """The offsets of all snapshots, ascending."""
+    """Returns the offsets of the directory's snapshots, ascending."""
     names = (name for name in os.listdir(native(directory)) if name.endswith(".snapshot"))
     return sorted(int(name[:_DIGITS]) for name in names if len(name) == _DIGITS + 9 and name[:_DIGITS].isdigit())

@@ -20,7 +20,7 @@ SUFFIX = ".snapshot"
 
 
 class ProducerStateManager:
-    """Checked before an append, updated after it, snapshotted when a segment rolls and at a clean stop."""
+    """A log's producer state: checked before an append, updated after it, saved on a roll and a clean shutdown."""
 
     def __init__(
         self,
@@ -31,13 +31,13 @@ class ProducerStateManager:
         *,
         snapshots: list[int] | None = None,
     ) -> None:
-        """`snapshots`: the offsets of those in the directory, which need not be listed then."""
+        """`snapshots` are the offsets of the existing snapshots, if known. This saves listing the directory."""
         self._files = files
         self.directory = directory
         self.topic_partition = topic_partition
         self.expiration_ms = expiration_ms
         self.producers: dict[int, ProducerEntry] = {}
-        # Offset behind the last batch that this state knows.
+        # The offset after the last batch applied to this state.
         self.map_end_offset = 0
         self.last_snapshot_offset = -1
         # Completed transactions whose marker the high watermark has not passed: first offset → marker's offset.
@@ -47,14 +47,16 @@ class ProducerStateManager:
 
     @property
     def snapshots(self) -> list[int]:
-        """The offsets of all snapshots, ascending: the directory is listed once."""
+        """Returns the offsets of all snapshots, ascending. The directory is listed only once."""
         if self._known_snapshots is None:
             self._known_snapshots = snapshot_offsets(self.directory)
         return self._known_snapshots
 
     def check(self, header: BatchHeader, offset: int, *, is_client: bool) -> BatchMetadata | None:
-        """The appended batch that this one repeats, else None. Raises INVALID_PRODUCER_EPOCH,
-        OUT_OF_ORDER_SEQUENCE_NUMBER or INVALID_TXN_STATE."""
+        """Validates a batch. Returns the original batch if this one is a duplicate, else None.
+
+        Raises INVALID_PRODUCER_EPOCH, OUT_OF_ORDER_SEQUENCE_NUMBER or INVALID_TXN_STATE.
+        """
         entry = self.producers.get(header.producer_id)
         if entry is None:
             return None
@@ -87,7 +89,7 @@ class ProducerStateManager:
             )
 
     def append_data(self, header: BatchHeader, first_offset: int) -> None:
-        """Notes a data batch that is in the log at `first_offset`."""
+        """Updates the state for a data batch appended at `first_offset`."""
         entry = self._entry(header.producer_id)
         entry.add_batch(header, first_offset + header.last_offset_delta)
         if header.is_transactional and entry.first_offset == NO_TRANSACTION:
@@ -95,7 +97,7 @@ class ProducerStateManager:
             self._open[header.producer_id] = first_offset
 
     def append_marker(self, header: BatchHeader, record: Record) -> AbortedTransaction | None:
-        """Notes the end of a transaction; what belongs in the transaction index when it was an abort."""
+        """Applies a commit or abort marker. For an abort, returns the entry for the transaction index."""
         control_type = control_type_of(record.key)
         if control_type not in (ControlType.COMMIT, ControlType.ABORT):
             return None
@@ -112,7 +114,7 @@ class ProducerStateManager:
         return AbortedTransaction(header.producer_id, first_offset, header.last_offset, last_stable)
 
     def replay(self, header: BatchHeader, batch: Buffer) -> AbortedTransaction | None:
-        """Notes a batch that recovery or replication found in the log."""
+        """Applies a batch from recovery or replication without validation. Returns an aborted transaction, if any."""
         if not header.has_producer_id:
             return None
         if not header.is_control:
@@ -128,31 +130,31 @@ class ProducerStateManager:
         return entry
 
     def has_transactions(self) -> bool:
-        """Some are open, or ended where the high watermark has not come to."""
+        """Returns whether any transaction is open, or has a marker that the high watermark has not passed."""
         return bool(self._open or self._unreplicated)
 
     def oldest_open_transaction(self) -> tuple[int, int] | None:
-        """Its first offset and its producer id."""
+        """Returns (first offset, producer id) of the oldest open transaction, or None."""
         return min((offset, producer) for producer, offset in self._open.items()) if self._open else None
 
     def first_unstable_offset(self) -> int | None:
-        """The first offset of the earliest transaction that is open, or whose end is not replicated yet."""
+        """Returns the first offset of the earliest transaction that is open or whose marker is not yet replicated."""
         if not self._open and not self._unreplicated:
             return None
         return min([*self._open.values(), *self._unreplicated])
 
     def on_high_watermark(self, offset: int) -> None:
-        """Transactions whose marker lies below the high watermark are stable."""
+        """Marks transactions as stable if their marker is below the high watermark."""
         if self._unreplicated:
             self._unreplicated = {first: last for first, last in self._unreplicated.items() if last >= offset}
 
     def on_log_start_offset(self, offset: int) -> None:
-        """Ended transactions before the log's start are stable; open ones stay so until their marker comes."""
+        """Marks transactions that ended before the log start offset as stable. Open ones stay open."""
         self._unreplicated = {first: last for first, last in self._unreplicated.items() if last >= offset}
         self.map_end_offset = max(self.map_end_offset, offset)
 
     def expire(self, now_ms: int) -> None:
-        """Forgets producers without an open transaction that were silent for producer.id.expiration.ms."""
+        """Removes producers that have no open transaction and were idle for producer.id.expiration.ms."""
         expired = [
             producer_id
             for producer_id, entry in self.producers.items()
@@ -168,18 +170,18 @@ class ProducerStateManager:
         return segment_path(self.directory, offset, SUFFIX)
 
     def take_snapshot(self, *, sync: bool = False) -> None:
-        """Writes NNN.snapshot for the current end, unless it is there. Raises OSError."""
+        """Writes a snapshot for the current end offset, unless one exists. Raises OSError."""
         if self.map_end_offset > self.last_snapshot_offset:
             write_snapshot(self._files, self.snapshot_path(self.map_end_offset), self.producers.values(), sync=sync)
             self.last_snapshot_offset = self.map_end_offset
             self._known_snapshots = sorted({*self.snapshots, self.map_end_offset})
 
     def begin_at(self, offset: int) -> None:
-        """Where no producer is known, and the directory tells as much."""
+        """Starts with an empty state at `offset`, which the caller knows to match the files on disk."""
         self.map_end_offset = self.last_snapshot_offset = offset
 
     def load(self, log_start_offset: int, end_offset: int, now_ms: int) -> None:
-        """Starts over from the latest good snapshot between the two (truncateAndReload); those outside go."""
+        """Loads the latest valid snapshot in the offset range, and deletes those outside it (truncateAndReload)."""
         self.clear()
         self.map_end_offset = self.last_snapshot_offset = log_start_offset
         self.delete_snapshots_before(log_start_offset + 1)
@@ -215,21 +217,21 @@ class ProducerStateManager:
         self._discard_snapshots(lambda found: found < offset)
 
     def delete_snapshots_at(self, offsets: Collection[int]) -> None:
-        """Of segments that are no more."""
+        """Deletes the snapshots at `offsets`, the base offsets of removed segments."""
         self._discard_snapshots(lambda found: found in offsets)
 
     def delete_snapshots_from(self, offset: int) -> None:
-        """All snapshots at or behind `offset`: they describe a history that was cut off."""
+        """Deletes all snapshots at or after `offset`, because they describe truncated records."""
         self._delete_snapshots(lambda found: found >= offset)
 
     def remove_stray_snapshots(self, segment_offsets: set[int]) -> None:
-        """Keeps those that a segment starts at, and the newest behind them all (removeStraySnapshots)."""
+        """Deletes snapshots that are not at a base offset, except the newest after all (removeStraySnapshots)."""
         found = self.snapshots
         newest = found[-1] if found and found[-1] > max(segment_offsets) else None
         self._discard_snapshots(lambda offset: offset not in segment_offsets and offset != newest)
 
     def _discard_snapshots(self, is_superfluous: Callable[[int], bool]) -> None:
-        """For snapshots that are still true: one that another program holds may stay."""
+        """Deletes snapshots that are valid but no longer needed. A file locked by another program is skipped."""
         self._known_snapshots = [
             offset
             for offset in self.snapshots

@@ -1,8 +1,8 @@
-"""The records of one v2 batch, decompressed, walked over at the cost that each job can bear.
+"""Parsers for the decompressed records of a v2 batch, each optimized for one use.
 
-walk         what a validator must know; takes what producers send, at a quarter of scan's cost
-scan         what Kafka's readers say of a batch, damage by damage: where walk gave up
-keys         the keys alone, for the cleaner's offset map
-spans        where each record lies, for copying some of them; and where keys gave up
-plain_batch  the whole validation, in one breath, of the batch that nearly all producers send
+walk         the fast parser for validation, at a quarter of scan's cost
+scan         the fallback for walk, which reproduces Kafka's errors exactly
+keys         extracts only the keys, for the cleaner's offset map
+spans        finds each record's byte range for copying; also the fallback for keys
+plain_batch  fast-path validation of the most common kind of batch
 """

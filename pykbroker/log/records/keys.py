@@ -1,8 +1,8 @@
-"""The keys of a batch's records and nothing else: the right walk for building the cleaner's offset map.
+"""Extracts only the keys of a batch's records, for the cleaner's offset map.
 
-Most of a cleaning's time goes here. Records that are all alike, as machines write them, are taken by columns: each byte
-of a record's head is one, so a few slices and comparisons do in place of a loop. Others are walked through one by one,
-lengths of up to two bytes decoded in place. At anything odd both give up, and `spans` judges.
+Most of a cleaning's time is spent here. If all records have the same layout, a few strided slices ("columns") replace
+the loop. Other batches are parsed record by record, with varints of up to two bytes decoded inline. Both paths return
+None for anything unusual, and the caller falls back to `spans`.
 """
 
 from functools import lru_cache
@@ -12,9 +12,9 @@ from typing import NamedTuple
 from pykbroker.errors import MalformedFrame
 from pykbroker.record.varints import read_varint, read_varlong
 
-# Where fewer records than these are in a batch, a loop is done before columns are.
+# For fewer records than this, the plain loop is faster than strided slices.
 _MANY = 8
-# The zigzag varints of the offset deltas, in columns: one byte up to 63, two up to 8191.
+# The expected zigzag varint bytes of offset deltas 0, 1, 2 …: one byte up to 63, two bytes up to 8191.
 _ONE_BYTE = 64
 _TWO_BYTES = 8192
 _ONLY = bytes(range(0, 2 * _ONE_BYTE, 2))
@@ -23,7 +23,7 @@ _HIGH = bytes(delta >> 6 for delta in range(_ONE_BYTE, _TWO_BYTES))
 
 
 class Keys(NamedTuple):
-    """In order. Where they are consecutive, the offset deltas are 0, 1, 2 …"""
+    """A batch's keys in order. `is_consecutive` means that the offset deltas are 0, 1, 2 …"""
 
     keys: list[bytes]
     is_consecutive: bool
@@ -31,7 +31,7 @@ class Keys(NamedTuple):
 
 
 def walk_keys(data: bytes, count: int) -> Keys | None:
-    """Of `count` records that fill the decompressed payload. None: not sound, or a key is missing, or unusual."""
+    """Returns the keys of the `count` records in `data`, or None if a record is invalid, keyless or unusual."""
     try:
         alike = _alike(data, count) if _MANY <= count <= _TWO_BYTES else None
         return alike or _walk(data, count)
@@ -45,10 +45,10 @@ def _walk(data: bytes, count: int) -> Keys | None:
     end = 0
     is_consecutive, has_tombstone = True, False
     for expected in range(0, 2 * count, 2):
-        # In zigzag form odd is negative, however long the number is.
+        # A zigzag varint is negative if its first byte is odd, whatever its length.
         size = data[end]
         if size < 128:
-            pos = end + 2  # behind the attributes too: no bit of them is defined
+            pos = end + 2  # also skips the unused attributes byte
             end += 1 + (size >> 1)
         elif (second := data[end + 1]) < 128:
             pos = end + 3
@@ -91,7 +91,7 @@ def _walk(data: bytes, count: int) -> Keys | None:
 
 
 def _alike(data: bytes, count: int) -> Keys | None:
-    """Of records of one size, with keys of one size; None: they are not."""
+    """Returns the keys if all records have the same size and key size, else None."""
     first = _columns(data, 0, min(count, _ONE_BYTE), (_ONLY,))
     if first is None:
         return None
@@ -106,11 +106,14 @@ def _alike(data: bytes, count: int) -> Keys | None:
 
 
 def _columns(data: bytes, start: int, count: int, offsets: tuple[bytes, ...]) -> tuple[list[bytes], bool, int] | None:
-    """Keys, whether tombstones, end of `count` alike records; `offsets`: the columns of their offset deltas."""
+    """Returns (keys, are tombstones, end position) for `count` records of identical layout, else None.
+
+    `offsets` has the expected bytes of the offset deltas, one sequence per varint byte.
+    """
     size, size_end = _short_varint(data, start)
     length = size_end - start + (size >> 1)
     end = start + count * length
-    timestamp = size_end + 1  # behind the attributes: no bit of them is defined
+    timestamp = size_end + 1  # skips the unused attributes byte
     if data[timestamp] > 127:
         return None
     key_size, key = _short_varint(data, timestamp + 1 + len(offsets))
@@ -130,7 +133,7 @@ def _columns(data: bytes, start: int, count: int, offsets: tuple[bytes, ...]) ->
 
 
 def _short_varint(data: bytes, pos: int) -> tuple[int, int]:
-    """In zigzag form, and where it ends; -1, which no size can be, when it has more than two bytes."""
+    """Returns (raw zigzag value, end position) of a varint. The value is -1 if it has more than two bytes."""
     byte = data[pos]
     if byte < 128:
         return byte, pos + 1

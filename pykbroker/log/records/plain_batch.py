@@ -1,7 +1,7 @@
-"""The batch that nearly all producers send, validated in one breath: uncompressed, create time, nothing special.
+"""Fast-path validation for the most common batch: uncompressed, CreateTime, no other attributes.
 
-It must say of such a batch exactly what validate_and_stamp says; of any other it says nothing (None), so every refusal
-and every rewrite is the validator's. tests/log/records/test_plain_batch.py holds both against each other.
+The result must equal that of validate_and_stamp. For any other batch it returns None, so only the validator rejects or
+rewrites batches. tests/log/records/test_plain_batch.py compares the two.
 """
 
 from struct import Struct
@@ -24,7 +24,10 @@ _UNPACK_OWN = Struct(">8xi11xi8xqq").unpack_from
 def stamp_plain(
     records: WritableBuffer, config: LogConfig, next_offset: int, leader_epoch: int, now_ms: int
 ) -> tuple[int, int, int] | None:
-    """(last offset, largest timestamp, producer id) of a batch that is good as it is, stamped; None: look closer."""
+    """Validates a plain batch and writes its base offset and leader epoch in place.
+
+    Returns (last offset, max timestamp, producer id), or None if the full validator must check the batch.
+    """
     size = len(records)
     if size < HEADER_SIZE or size > config.max_message_bytes:
         return None
@@ -60,8 +63,10 @@ def stamp_plain(
 
 
 def stamp_own(records: WritableBuffer, next_offset: int, leader_epoch: int) -> tuple[int, int] | None:
-    """(last offset, largest timestamp) of what a coordinator nearly always writes, stamped: a single batch that no
-    producer's state depends on. None: look closer."""
+    """Writes base offset and leader epoch into a coordinator's batch, and returns (last offset, max timestamp).
+
+    Returns None unless `records` is a single batch without a producer id.
+    """
     length, last_delta, max_ms, producer_id = _UNPACK_OWN(records)
     if producer_id >= 0 or length + LOG_OVERHEAD != len(records):
         return None

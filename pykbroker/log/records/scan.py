@@ -1,7 +1,7 @@
-"""The records of a produced batch exactly as Kafka's iterators find them, damage by damage: the slow walk.
+"""The slow record parser, which reproduces the errors of Kafka's iterators exactly.
 
-It is the right one where `walk` gave up: then it matters which of Kafka's three readers it was, and which of several
-faults it met first.
+Used when `walk` returns None. The error then depends on which of its three readers Kafka would use, and on which fault
+that reader meets first.
 """
 
 from collections.abc import Callable, Iterator
@@ -14,7 +14,7 @@ from pykbroker.record.varints import read_varint, read_varlong
 
 
 class Seen(NamedTuple):
-    """Of one record, as LogValidator looks at it."""
+    """The fields of one record that LogValidator checks."""
 
     timestamp_delta: int
     offset_delta: int
@@ -22,14 +22,14 @@ class Seen(NamedTuple):
 
 
 def scan_buffer(data: bytes, count: int) -> Iterator[Seen]:
-    """Uncompressed records (DefaultRecordBatch.uncompressedIterator). Raises InvalidRecord, UNKNOWN_SERVER_ERROR."""
+    """Yields uncompressed records (DefaultRecordBatch.uncompressedIterator). Raises InvalidRecord, KafkaError."""
     pos = 0
     for _ in range(count):
         try:
             length, pos = read_varint(data, pos)
         except IndexError:
             raise InvalidRecord("Incorrect declared batch size, premature EOF reached") from None
-        except MalformedFrame as error:  # Java has no catch around this one
+        except MalformedFrame as error:  # Kafka does not catch this exception, so the client gets an unknown error
             raise KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, str(error)) from None
         record, pos = _read_whole(data, pos, length)
         yield record
@@ -38,18 +38,23 @@ def scan_buffer(data: bytes, count: int) -> Iterator[Seen]:
 
 
 def scan_stream(data: bytes, count: int, failure: KafkaError | None) -> Iterator[Seen]:
-    """Decompressed records, to be re-encoded (DefaultRecord.readFrom of a stream); `failure` lies behind `data`."""
+    """Yields decompressed records that will be re-encoded (DefaultRecord.readFrom on a stream).
+
+    `failure` is the decompression error, if any, to raise at the end of `data`.
+    """
     return _scan_stream(data, count, failure, _read_from_stream)
 
 
 def scan_skipping(data: bytes, count: int, failure: KafkaError | None) -> Iterator[Seen]:
-    """Decompressed records that stay as they are: a record's length is not held against its fields
-    (DefaultRecord.readPartiallyFrom); `failure` lies behind `data`. Raises InvalidRecord, `failure`."""
+    """Yields decompressed records without checking their length against their fields (readPartiallyFrom).
+
+    For batches that are stored unchanged. Raises InvalidRecord, or `failure` at the end of `data`.
+    """
     return _scan_stream(data, count, failure, _read_partially)
 
 
 class _Ended(Exception):
-    """A read needs bytes behind the end of the stream."""
+    """A read went past the end of the stream."""
 
 
 def _scan_stream(
@@ -81,12 +86,12 @@ def _read_from_stream(data: bytes, pos: int) -> tuple[Seen, int]:
 
 
 def _read_whole(data: bytes, pos: int, length: int) -> tuple[Seen, int]:
-    """A record of `length` bytes at `pos`, all its fields read. Raises InvalidRecord."""
+    """Parses all fields of the record of `length` bytes at `pos`. Raises InvalidRecord."""
     end = pos + length
     if end > len(data):
         raise InvalidRecord(f"Invalid record size: expected {length} bytes, {len(data) - pos} are left")
     try:
-        data[pos]  # the attributes must be there
+        data[pos]  # raises IndexError if the attributes byte is missing
         record, pos = _read_fields(data, pos + 1)
     except (IndexError, MalformedFrame, _Ended):
         raise InvalidRecord("Found invalid record structure") from None

@@ -1,7 +1,6 @@
-"""Where each record of a batch lies, and what decides whether it stays: the right walk for copying some of them.
+"""Finds the byte range of each record in a batch, and the fields that decide whether compaction keeps it.
 
-The cleaner copies their bytes and decodes none. This is the dearer one of its two walks, see `keys`; what is odd to
-that one is judged here.
+The cleaner copies retained records as bytes. This parser is slower than `keys`, and is also its fallback.
 """
 
 from typing import Final
@@ -10,7 +9,7 @@ from pykbroker.errors import MalformedFrame
 from pykbroker.record.damage import InvalidRecord
 from pykbroker.record.varints import read_varint, read_varlong
 
-# start, position behind the timestamp delta, end, timestamp delta, offset delta, key, whether it has a value
+# (start, position after the timestamp delta, end, timestamp delta, offset delta, key, has a value)
 Span = tuple[int, int, int, int, int, bytes | None, bool]
 START: Final = 0
 TAIL: Final = 1
@@ -22,8 +21,10 @@ HAS_VALUE: Final = 6
 
 
 def record_spans(data: bytes, count: int, wanted: bytes | None = None) -> list[Span]:
-    """All `count` records of the decompressed payload, or only those that have a 1 in `wanted`: the others are skipped,
-    not looked at. Raises InvalidRecord."""
+    """Returns the spans of the `count` records in `data`. Raises InvalidRecord.
+
+    If `wanted` is given, records whose byte in it is 0 are skipped without parsing.
+    """
     if count < 0:
         raise InvalidRecord(f"Found invalid record count {count} in a batch of {len(data)} bytes of records")
     try:
@@ -42,11 +43,11 @@ def _walk(data: bytes, wanted: bytes) -> tuple[list[Span], int]:
     end = 0
     for is_wanted in wanted:
         start = end
-        # In zigzag form odd is negative, however long the number is.
+        # A zigzag varint is negative if its first byte is odd, whatever its length.
         byte = data[start]
         if byte < 128:
             end = start + 1 + (byte >> 1)
-            pos = start + 2  # behind the attributes too: no bit of them is defined
+            pos = start + 2  # also skips the unused attributes byte
         elif (second := data[start + 1]) < 128:
             end = start + 2 + ((byte & 127 | second << 7) >> 1)
             pos = start + 3

@@ -1,22 +1,18 @@
-"""What a validator must know of a batch's records, in less than a microsecond each.
+"""The fast record parser for validating produced batches, at under a microsecond per record.
 
-The right walk for every batch that a client sends: it takes records as producers write them and gives up at anything
-odd, which `scan` then judges. Lengths of up to two bytes, offsets one by one, null or short keys are decoded in place;
-`range` counts in zigzag form.
+It handles records as producers normally write them. For anything unusual it returns None, and the caller falls back to
+`scan`. Varints of up to two bytes are decoded inline, and offset deltas are compared in zigzag form.
 """
 
 from pykbroker.errors import MalformedFrame
 from pykbroker.protocol.primitives import read_varint, read_varlong
 
-# largest, smallest timestamp delta (milliseconds), whether some record has no key
+# (largest timestamp delta, smallest timestamp delta, whether any record has no key). Deltas are in milliseconds.
 Walked = tuple[int, int, bool]
 
 
 def walk_records(data: bytes, count: int) -> Walked | None:
-    """Of `count` > 0 records that fill the decompressed payload, their offset deltas 0, 1, 2 …
-
-    None: not sound, or not consecutive, or unusual.
-    """
+    """Parses the `count` > 0 records in `data`. Returns None if they are invalid, non-consecutive or unusual."""
     try:
         return _walk(data, count)
     except (IndexError, MalformedFrame):
@@ -32,7 +28,7 @@ def _walk(data: bytes, count: int) -> Walked | None:
         size = data[pos]
         if size < 128:
             end = pos + 1 + (size >> 1)
-            pos += 2  # behind the attributes too: no bit of them is defined
+            pos += 2  # also skips the unused attributes byte
         elif (second := data[pos + 1]) < 128:
             end = pos + 2 + ((size & 127 | second << 7) >> 1)
             pos += 3
@@ -53,7 +49,7 @@ def _walk(data: bytes, count: int) -> Walked | None:
         if delta != last_delta:
             last_delta = delta
             delta = delta >> 1 ^ -(delta & 1)
-            # Not max() and min(): a call costs as much as the rest of a record.
+            # Avoid max() and min(): a call costs as much as parsing the rest of the record.
             if delta > largest:
                 largest = delta
             if delta < smallest:
@@ -93,13 +89,13 @@ def _walk(data: bytes, count: int) -> Walked | None:
             pos += value
             value = -(value < 0)
         pos = _skip_headers(data, pos, end) if data[pos] else pos + 1
-        if pos != end or (size | key | value) & 1:  # in zigzag form odd is negative
+        if pos != end or (size | key | value) & 1:  # an odd zigzag value is a negative length
             return None
     return (largest, smallest, is_keyless) if pos == len(data) else None
 
 
 def _skip_headers(data: bytes, pos: int, end: int) -> int:
-    """The position behind a record's headers, -1 where they are odd. Raises MalformedFrame."""
+    """Returns the position after a record's headers, or -1 if they are invalid. Raises MalformedFrame."""
     count, pos = read_varint(data, pos)
     if count < 0 or count > end - pos:
         return -1

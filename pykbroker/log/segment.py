@@ -270,7 +270,7 @@ class LogSegment:
             logger.warning("%s contradicts its segment: reading all batches", self.time_index.path)
             return self._largest_of_batches()
         except KafkaError as error:  # broken framing: what there is of the index is the best that is known
-            logger.warning("%s cannot be held against its segment: %s", self.time_index.path, error)
+            logger.warning("%s cannot be checked against its segment: %s", self.time_index.path, error)
             return timestamp, offset
 
     def _largest_of_batches(self) -> tuple[int, int]:

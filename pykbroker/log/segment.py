@@ -33,13 +33,13 @@ from pykbroker.system import is_cached
 from pykbroker.system.paths import native
 
 logger = getLogger(__name__)
-_RANDOM = Random()  # the global generator belongs to the test that runs the broker
+_RANDOM = Random()  # not the global generator, which a test that embeds the broker may have seeded
 INT32_MAX = 0x7FFFFFFF
 _SUFFIXES = (".log", ".index", ".timeindex", ".txnindex")
 DELETED_SUFFIX = ".deleted"
-# How much of a segment is read at once when batches are walked.
+# Bytes read at a time when scanning a segment's batches.
 SCAN_CHUNK = 1 << 20
-# Finding one batch behind an index entry reads little: entries lie index.interval.bytes apart.
+# Bytes read at a time when looking up one batch. Small, because index entries are index.interval.bytes apart.
 FIND_CHUNK = 8192
 
 LEGACY_TIMESTAMP_OFFSET = 18
@@ -55,7 +55,7 @@ class Region(NamedTuple):
 
 
 class BatchAt(NamedTuple):
-    """A batch found in a segment, of any magic: what is needed to index and to skip it. Timestamps in milliseconds."""
+    """The location, offsets and max timestamp (in milliseconds) of a batch of any magic in a segment."""
 
     position: int
     size: int
@@ -67,12 +67,12 @@ class BatchAt(NamedTuple):
 
 
 def segment_path(directory: str, base_offset: int, suffix: str) -> str:
-    """Kafka's file name: the base offset in 20 digits."""
+    """Returns the path of a segment file. As in Kafka, the name is the base offset in 20 digits."""
     return f"{directory}/{base_offset:020d}{suffix}"
 
 
 class LogSegment:
-    """Appends are sequential and come from one task; reads are regions of the file, no bytes touched."""
+    """One segment of a log. Only one task appends to it. Reads return file regions instead of bytes."""
 
     __slots__ = (
         "_file",
@@ -98,7 +98,7 @@ class LogSegment:
     def __init__(
         self, files: Files, directory: str, base_offset: int, config: LogConfig, now_ms: int, size: int
     ) -> None:
-        """`size` in bytes of the .log file as it stands; `now_ms` counts as creation until the first append."""
+        """`size` is the .log file's size in bytes. `now_ms` is used as the creation time for time-based rolling."""
         self._files = files
         self._file: LogFile | None = None
         self.directory = directory
@@ -112,14 +112,14 @@ class LogSegment:
         self.time_index = TimeIndex(files, f"{stem}.timeindex", base_offset, config.segment_index_bytes)
         self.transaction_index = TransactionIndex(files, f"{stem}.txnindex", base_offset)
         self.bytes_since_last_index_entry = 0
-        # The indexes may be full: nobody has looked since they got their last entries.
+        # Whether should_roll() must check for full indexes, because entries were added since its last check.
         self._has_new_entry = True
-        # None: ask the time index (of a segment that was loaded, not written).
+        # None for a loaded segment until largest_timestamp() reads the time index.
         self.max_timestamp: int | None = None if size else -1
         self.offset_of_max_timestamp = base_offset
         self.first_timestamp: int | None = None
         self._tail = TailPositions()
-        # What a thread writes behind the end, to be appended next.
+        # The batch that a thread is writing past the end of the segment, to be appended next (see slow_disk).
         self.ahead: WriteAhead | None = None
 
     def path(self, suffix: str) -> str:
@@ -127,22 +127,22 @@ class LogSegment:
 
     @property
     def file(self) -> LogFile:
-        """Who uses its number holds it meanwhile: see close_file()."""
+        """Returns the .log file, opening it if needed. Keep the reference while using its descriptor."""
         file = self._file
         if file is None:
             file = self._file = LogFile(self._files, self.path(".log"))
         return file
 
     def close_file(self) -> None:
-        """Until it is needed again; whoever holds it goes on."""
+        """Drops the reference to the .log file. Current readers keep it open, and it is reopened on demand."""
         self._file = None
 
     def use_file(self, file: LogFile) -> None:
-        """Reads from `file`, which goes by another name: a segment in the middle of being swapped in."""
+        """Makes the segment read from `file`, which may have another name, such as during a swap."""
         self._file = file
 
     def forget_indexes(self) -> None:
-        """Empties all indexes: they are about to be rebuilt from the batches. Raises OSError."""
+        """Empties all indexes before they are rebuilt from the batches. Raises OSError."""
         self.offset_index.reset()
         self.time_index.reset()
         self.transaction_index.reset()
@@ -160,14 +160,14 @@ class LogSegment:
         self.bytes_since_last_index_entry += batch.size
 
     def seal_indexes(self) -> None:
-        """The time index gets its last entry; both files end behind theirs. Raises OSError."""
+        """Adds the final time index entry and trims both index files. Raises OSError."""
         self.time_index.maybe_append(self.largest_timestamp(), self.offset_of_max_timestamp, even_if_full=True)
         self.offset_index.trim()
         self.time_index.trim()
         self.bytes_since_last_index_entry = 0
 
     def create(self) -> None:
-        """Makes the files of a new segment. Raises OSError."""
+        """Creates the files of a new segment. Raises OSError."""
         fd = self._files.open(self.path(".log"))
         try:
             if self.config.preallocate:
@@ -179,7 +179,7 @@ class LogSegment:
         self.time_index.reset()
 
     def append(self, data: Buffer, last_offset: int, max_timestamp: int) -> None:
-        """Writes one batch behind the rest and indexes it. Raises OSError."""
+        """Appends one batch and indexes it. Raises OSError."""
         position = self._write(data)
         self._note(position, len(data), last_offset, max_timestamp)
 
@@ -192,7 +192,7 @@ class LogSegment:
 
     def _write(self, data: Buffer) -> int:
         if self.max_timestamp is None:
-            self.largest_timestamp()  # while the time index still tells of all that is here
+            self.largest_timestamp()  # load it now, while the time index still covers all batches
         position = self.size
         file = self._file or self.file
         length = len(data)
@@ -204,13 +204,13 @@ class LogSegment:
         return position
 
     def write_ahead(self, data: Buffer) -> WriteAhead:
-        """A thread shall write what is appended next, or dropped."""
+        """Returns a thread job that writes `data` past the end of the segment, ready for the next append."""
         self.drop_ahead()
         self.ahead = WriteAhead(self._files, self.file, data, self.size)
         return self.ahead
 
     def _is_ahead(self, data: Buffer) -> bool:
-        """Whether a thread has written it already; anything else that it wrote goes. Raises OSError."""
+        """Returns whether a thread has already written `data`. Discards any other pre-written data. Raises OSError."""
         ahead = self.ahead
         assert ahead is not None
         ahead.end()
@@ -221,7 +221,7 @@ class LogSegment:
         return False
 
     def drop_ahead(self) -> None:
-        """Nothing is to stay behind the end, nor to come there from a thread. Raises OSError."""
+        """Cancels the thread's pending write, and truncates what it wrote past the end. Raises OSError."""
         ahead, self.ahead = self.ahead, None
         if ahead is None:
             return
@@ -232,7 +232,7 @@ class LogSegment:
                 self._files.truncate(ahead.file.fileno(), self.config.segment_bytes)
 
     def _note(self, position: int, size: int, last_offset: int, max_timestamp: int) -> None:
-        """Remembers and indexes a batch that was just written."""
+        """Updates the timestamps, indexes and tail cache for a batch that was just written."""
         if position == 0:
             self.first_timestamp = max_timestamp
         largest = self.max_timestamp
@@ -251,14 +251,16 @@ class LogSegment:
         self.bytes_since_last_index_entry = 0
 
     def largest_timestamp(self) -> int:
-        """The largest timestamp in milliseconds, -1 when there is none."""
+        """Returns the largest timestamp in milliseconds, or -1 if there is none."""
         if self.max_timestamp is None:
             self.max_timestamp, self.offset_of_max_timestamp = self._largest_of_time_index()
         return self.max_timestamp
 
     def _largest_of_time_index(self) -> tuple[int, int]:
-        """Its last entry, held against the batch that it tells and those that end the segment: on it depends which
-        segments retention deletes and searches skip. Where they contradict it all batches are asked."""
+        """Returns (largest timestamp, offset) from the time index, or from a full scan if the index is wrong.
+
+        Retention and searches depend on it, so the entry is checked against its batch and the segment's last batches.
+        """
         timestamp, offset = self.time_index.last_entry()
         try:
             told = self.find(offset) if timestamp >= 0 else None
@@ -269,7 +271,7 @@ class LogSegment:
                 return timestamp, offset
             logger.warning("%s contradicts its segment: reading all batches", self.time_index.path)
             return self._largest_of_batches()
-        except KafkaError as error:  # broken framing: what there is of the index is the best that is known
+        except KafkaError as error:  # the segment is corrupt, so the index entry is the best value available
             logger.warning("%s cannot be checked against its segment: %s", self.time_index.path, error)
             return timestamp, offset
 
@@ -284,7 +286,7 @@ class LogSegment:
         return os.stat(native(self.path(".log"))).st_mtime_ns // 1_000_000
 
     def should_roll(self, size: int, max_timestamp: int, max_offset: int, now_ms: int) -> bool:
-        """Whether `size` bytes up to `max_offset` need a new segment (LogSegment.shouldRoll)."""
+        """Returns whether appending `size` bytes up to `max_offset` needs a new segment (LogSegment.shouldRoll)."""
         config = self.config
         if self.size > config.segment_bytes - size:
             return self.size > 0
@@ -301,15 +303,17 @@ class LogSegment:
         return self._has_new_entry
 
     def first_batch_timestamp(self) -> int:
-        """The first batch's largest timestamp, -1 when there is none."""
+        """Returns the first batch's largest timestamp, or -1 if there is none."""
         if self.first_timestamp is None:
             batch = next(self.batches(0), None)
             self.first_timestamp = batch.max_timestamp if batch is not None else -1
         return self.first_timestamp
 
     def batches(self, position: int, *, chunk_size: int = SCAN_CHUNK, is_hurried: bool = False) -> Iterator[BatchAt]:
-        """Every whole batch from `position`, a batch's start. Raises CorruptBatch where the bytes are none, NeedsDisk
-        when `is_hurried`."""
+        """Yields each complete batch from `position`, which must be a batch boundary.
+
+        Raises CorruptBatch for invalid data, and NeedsDisk if `is_hurried` and the read would block.
+        """
         end = self.size
         file = self.file
         chunk = b""
@@ -334,13 +338,13 @@ class LogSegment:
                 raise CorruptBatch(f"A batch of {size} bytes at {position} is smaller than its header")
             header = unpack_header(chunk, at)
             return BatchAt(position, size, magic, header.base_offset, header.last_offset, header.max_timestamp, header)
-        # A compressed set of magic 0 or 1 tells its first offset only when decompressed; nobody here needs it.
+        # Use the last offset as the base offset: a legacy compressed set's first offset requires decompression.
         last_offset = legacy.last_offset_at(chunk, at)
         timestamp = -1 if magic == 0 else _LEGACY_TIMESTAMP.unpack_from(chunk, at + LEGACY_TIMESTAMP_OFFSET)[0]
         return BatchAt(position, size, magic, last_offset, last_offset, timestamp, None)
 
     def read(self, position: int, length: int) -> bytes:
-        """Bytes of the file. Raises CorruptBatch when it ends before."""
+        """Reads `length` bytes at `position`. Raises CorruptBatch if the file is too short."""
         file = self.file
         data = self._files.pread(file.fileno(), length, position)
         while len(data) < length:
@@ -351,8 +355,10 @@ class LogSegment:
         return data
 
     def locate(self, offset: int, is_hurried: bool = False) -> tuple[int, int] | None:
-        """(position, size) of the first batch whose last offset is not below `offset`; the tail needs no reading.
-        Raises NeedsDisk when `is_hurried`."""
+        """Returns (position, size) of the first batch that ends at or after `offset`, or None.
+
+        Raises NeedsDisk if `is_hurried` and the lookup would block. Recent batches need no read.
+        """
         found = self._tail.find(offset, self.size)
         if found is not None:
             return found
@@ -362,7 +368,7 @@ class LogSegment:
         return None if batch is None else (batch.position, batch.size)
 
     def look_for(self, offset: int) -> Callable[[], object]:
-        """Work for a thread, after which find() needs no disk. Raises OSError."""
+        """Returns a thread job that loads the page cache, so that find(offset) will not block. Raises OSError."""
         twin = LogSegment(self._files, self.directory, self.base_offset, self.config, self.created_ms, self.size)
         twin.use_file(self.file)
         if not self.offset_index.is_loaded:
@@ -371,15 +377,17 @@ class LogSegment:
         return lambda: next((batch for batch in batches if batch.last_offset >= offset), None)
 
     def find(self, offset: int, *, is_hurried: bool = False) -> BatchAt | None:
-        """The first batch whose last offset is `offset` or behind it. Raises NeedsDisk when `is_hurried`."""
+        """Returns the first batch that ends at or after `offset`, or None. May raise NeedsDisk if `is_hurried`."""
         for batch in self.batches_from(offset, chunk_size=FIND_CHUNK, is_hurried=is_hurried):
             if batch.last_offset >= offset:
                 return batch
         return None
 
     def batches_from(self, offset: int, *, chunk_size: int = SCAN_CHUNK, is_hurried: bool = False) -> Iterator[BatchAt]:
-        """Every whole batch from one at or before `offset` that the index tells. An entry that is contradicted by the
-        batch it tells does not count, for records would be skipped: the one before it is asked."""
+        """Iterates over the batches from the last index entry at or before `offset`.
+
+        If an entry does not match its batch, uses the previous entry, so that no records are skipped.
+        """
         for last_offset, position in self.offset_index.entries_down_from(offset):
             batches = self.batches(position, chunk_size=chunk_size, is_hurried=is_hurried)
             try:
@@ -392,14 +400,14 @@ class LogSegment:
         return self.batches(0, chunk_size=chunk_size, is_hurried=is_hurried)
 
     def batches_for_timestamp(self, timestamp: int, start_offset: int) -> Iterator[BatchAt]:
-        """The batches that may hold the first record at or behind both."""
+        """Yields the batches that may contain the first record at or after both `timestamp` and `start_offset`."""
         offset = max(self._offset_before(timestamp), start_offset)
         for batch in self.batches_from(offset):
             if batch.max_timestamp >= timestamp and batch.last_offset >= start_offset:
                 yield batch
 
     def _offset_before(self, timestamp: int) -> int:
-        """Where the time index says to begin: only an entry that is true of the batch it tells counts."""
+        """Returns the offset to search for `timestamp` from. Skips time index entries that do not match the log."""
         for told, offset in self.time_index.entries_down_from(timestamp):
             batch = self.find(offset)
             if batch is not None and _is_at(batch, told, offset):
@@ -408,7 +416,7 @@ class LogSegment:
         return self.base_offset
 
     def truncate_to(self, offset: int) -> int:
-        """Drops the batches from the one that holds `offset`; returns the bytes dropped. Raises OSError."""
+        """Truncates at the batch that contains `offset`, and returns the bytes removed. Raises OSError."""
         batch = self.find(offset)
         self.offset_index.truncate_to(offset)
         self.time_index.truncate_to(offset)
@@ -424,7 +432,7 @@ class LogSegment:
         return dropped
 
     def _find_largest_timestamp(self) -> None:
-        """The time index, and the batches behind its last entry (LogSegment.readLargestTimestamp)."""
+        """Recomputes the largest timestamp from the time index and later batches (LogSegment.readLargestTimestamp)."""
         self.max_timestamp, self.offset_of_max_timestamp = self.time_index.last_entry()
         for batch in self.batches_from(self.offset_of_max_timestamp, chunk_size=FIND_CHUNK):
             if batch.max_timestamp > self.max_timestamp:
@@ -432,7 +440,7 @@ class LogSegment:
                 self.offset_of_max_timestamp = batch.last_offset
 
     def truncate_bytes(self, size: int) -> None:
-        """For good, also when nothing is written and flushed behind it before the broker stops. Raises OSError."""
+        """Truncates the file to `size` bytes and syncs it, since no later flush may follow. Raises OSError."""
         self.drop_ahead()
         file = self.file
         self._files.truncate(file.fileno(), size)
@@ -441,7 +449,7 @@ class LogSegment:
         self._tail.clear()
 
     def become_inactive(self) -> None:
-        """A newer segment takes the appends: the indexes are complete and trimmed, and forgotten until needed."""
+        """Seals the segment after a roll: completes and trims its indexes, and closes its files."""
         self.drop_ahead()
         self._end_file()
         self.seal_indexes()
@@ -449,13 +457,13 @@ class LogSegment:
         self.release()
 
     def _end_file(self) -> None:
-        """Cuts what was preallocated behind the batches."""
+        """Truncates the preallocated space after the last batch."""
         if self.config.preallocate:
             file = self.file
             self._files.truncate(file.fileno(), self.size)
 
     def flush(self) -> None:
-        """fsync of the segment and its indexes. Safe in a thread: it reads no broker state that changes."""
+        """Syncs the segment and its indexes. Thread-safe, because it reads no mutable broker state."""
         file = self._file
         if file is not None:
             self._files.fsync(file.fileno())
@@ -473,19 +481,19 @@ class LogSegment:
         self.release()
 
     def release(self) -> None:
-        """Closes the files; they open again when needed."""
+        """Closes the files and unloads the indexes. They are reopened on demand."""
         self._file = None
         self.offset_index.release()
         self.time_index.release()
         self.transaction_index.release()
 
     def can_be_deleted(self) -> bool:
-        """False while another program holds a file that mark_deleted() would rename or replace."""
+        """Returns False while another program locks a file that mark_deleted() would rename or replace."""
         return self._files.is_free(*(self.path(suffix + end) for suffix in _SUFFIXES for end in ("", DELETED_SUFFIX)))
 
     @insisting()
     def mark_deleted(self) -> list[str]:
-        """Renames all files to .deleted and returns them: they are unlinked after file.delete.delay.ms."""
+        """Renames all files to .deleted and returns the new paths, to be unlinked after file.delete.delay.ms."""
         self.release()
         renamed = []
         for suffix in _SUFFIXES:
@@ -496,12 +504,12 @@ class LogSegment:
         return renamed
 
     def sanity_check(self) -> None:
-        """Raises CorruptIndex when an index is missing or cannot be this segment's (LogSegment.sanityCheck)."""
+        """Raises CorruptIndex if an index is missing or does not fit this segment (LogSegment.sanityCheck)."""
         self.offset_index.sanity_check(self.size)
         self.time_index.sanity_check()
         _ = self.transaction_index.entries
 
 
 def _is_at(batch: BatchAt, timestamp: int, offset: int) -> bool:
-    """Whether a time index's entry of the two is this batch's."""
+    """Returns whether the time index entry (timestamp, offset) matches `batch`."""
     return (batch.max_timestamp, batch.last_offset) == (timestamp, offset)

@@ -9,7 +9,7 @@ from typing import Any, Final, Generic, TypeAlias, TypeVar, cast
 import outcome
 import trio
 
-from pykbroker.threads import SHORT_TURNS
+from pykbroker.system.threads import SHORT_TURNS
 
 T = TypeVar("T")
 # What a function gives that is asked often: the answer when it is there, which wakes no task, else a coroutine for it.

@@ -25,26 +25,25 @@ MAX_FILES = 25
 ONE_AN_API = {"handlers/broker", "handlers/controller"}
 
 LAYERS = {
-    0: {"errors", "ids", "clock", "threads", "verify", "system", "happenings", "moments"},
+    0: {"errors", "ids", "clock", "verify", "system", "text", "diagnostics/events", "capture/redaction"},
     1: {"protocol", "record"},
-    2: {"metadata", "log", "config", "security", "serde", "capture"},
+    2: {"metadata", "log", "config", "security", "serde"},
     3: {"raft", "controller", "replica", "coordinator", "quota", "telemetry"},
     4: {"network", "controller_link", "share"},
-    5: {"handlers", "controller/apis", "dispatch", "request", "served", "services", "channel", "pending"}
-    | {"observability", "sasl_session", "metered_request", "first_request", "why"},
-    6: {"node", "web", "cli", "console", "testing", "demo", "__main__", "__init__"},
+    5: {"handlers", "controller/apis", "dispatch", "request", "services", "channel", "pending"}
+    | {"observability", "capture", "state", "diagnostics"},
+    6: {"node", "admin", "web", "cli", "supervisor", "testing", "demo", "__main__", "__init__"},
 }
 # `controller/apis` stands above the folder that it lies in.
 LAYER_OF = {package: layer for layer, packages in LAYERS.items() for package in packages}
 # Besides the layers strictly below: what one package may import of its own layer or above.
 ALSO = {
-    "happenings": {"clock", "ids"},
+    "diagnostics/events": {"clock", "ids"},
     "protocol": {"protocol"},
     "record": {"record", "protocol"},
-    "config": {"metadata", "capture"},
-    "capture": {"config"},
-    "log": {"capture"},
-    "security": {"metadata", "config", "request", "capture"},
+    "config": {"metadata"},
+    "capture/redaction": {"config", "protocol"},
+    "security": {"metadata", "config", "request"},
     "raft": {"log", "pending"},
     "controller": {"raft", "request", "pending"},
     "replica": {"coordinator", "request", "services", "pending"},
@@ -56,7 +55,7 @@ ALSO = {
 }
 # Packages in which some modules import each other; no other may join them.
 HAVE_CIRCLES = {"cli", "coordinator", "share"}
-TRIO_PLACES = ("network/", "node/", "web/", "cli/", "testing/")
+TRIO_PLACES = ("network/", "node/", "web/", "cli/", "testing/", "admin/")
 TRIO_FILES = {"pending.py"}
 
 
@@ -75,7 +74,8 @@ def is_generated(name: str) -> bool:
 def package_of(name: str) -> str:
     """The entry of LAYERS to which a module of ours belongs: `log/segment.py` to log."""
     own = name.removesuffix(".py")
-    return own if own in LAYER_OF else own.split("/")[0]
+    inner = "/".join(own.split("/")[:2])
+    return inner if inner in LAYER_OF else own.split("/")[0]
 
 
 @cache

@@ -6,8 +6,8 @@ from pathlib import Path
 import pytest
 
 from compat_tests.brokers import Served
-from pykbroker.cli import client_files
-from pykbroker.cli.daily import client_config
+from pykbroker.cli.client import client_config
+from pykbroker.node import client_files
 
 pytestmark = pytest.mark.own_broker
 

@@ -10,8 +10,8 @@ from kafka import KafkaAdminClient
 
 from compat_tests.brokers import Served
 from compat_tests.java.tools import ToolShell
-from pykbroker.cli import client_files
-from pykbroker.cli.secured import Secured
+from pykbroker.node import client_files
+from pykbroker.node.secured import Secured
 
 pytestmark = [pytest.mark.own_broker, pytest.mark.timeout(300)]
 USERS = {

@@ -9,7 +9,7 @@ import pytest
 from confluent_kafka import Producer
 from kafka import codec
 
-from pykbroker.cli.daily import reader, topic_facts
+from pykbroker.cli.client import reader, topic_facts
 
 pytestmark = pytest.mark.own_broker
 ROW = '{"id":"é","n":"1"}'

@@ -117,7 +117,7 @@ def test_the_output_of_an_interrupted_save_is_rejected(cli, topic):
 @pytest.mark.parametrize("number", SIGNALS)
 def test_a_signal_during_save_keeps_the_former_file(cli, topic, number):
     script = (
-        "import sys, time; from pykbroker.cli.daily.reader import Reader; from pykbroker.cli.main import main;"
+        "import sys, time; from pykbroker.cli.client.reader import Reader; from pykbroker.cli.main import main;"
         "Reader.assign = lambda *_: [print(flush=True), *iter(lambda: time.sleep(0.01), 0)];"
         "sys.exit(main(sys.argv[1:]))"
     )

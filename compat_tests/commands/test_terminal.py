@@ -9,7 +9,7 @@ from subprocess import PIPE
 import pytest
 
 from compat_tests.commands.running import PROGRAM, on_terminal
-from pykbroker.cli.daily import groups
+from pykbroker.cli.client import groups
 from pykbroker.cli.main import NAMES
 
 pytestmark = pytest.mark.own_broker

@@ -7,9 +7,9 @@ import trio
 from kafka import KafkaProducer
 from kafka.errors import KafkaError, PolicyViolationError
 
-from pykbroker.cli.loop_clock import LoopClock
+from pykbroker.admin.faults.requests import requests
 from pykbroker.config.parse import load
-from pykbroker.testing.faults.requests import requests
+from pykbroker.node.loop_clock import LoopClock
 from pykbroker.web.api.cluster.overview import cluster
 from pykbroker.web.api.endpoint import Site
 from pykbroker.web.api.faults.routes import list_faults, switch_off, switch_on

@@ -15,7 +15,7 @@ from playwright.sync_api import expect
 from pykbroker.record.batch import stamp
 from pykbroker.record.builder import build_batch
 from pykbroker.record.compression import Codec
-from pykbroker.testing import saved_topic
+from pykbroker.serde import saved_topic
 from tests.web.records.test_avro import DATUM, ORDER, SHOWN, encoded
 from tests.web.served import COMMAND, Served, served
 from tests.web.test_topics import binary

@@ -12,8 +12,8 @@ from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient
 
 from pykbroker.cli.main import main
-from pykbroker.web.telling.cards import running
-from pykbroker.web.telling.client import Client, NoAnswer
+from pykbroker.web.diagnostics.client import Client, NoAnswer
+from pykbroker.web.diagnostics.discovery import running
 
 pytestmark = pytest.mark.own_broker
 SMALL = {"message.max.bytes": "1000", "num.partitions": "2", "offsets.topic.num.partitions": "1"}

@@ -14,6 +14,7 @@ if TYPE_CHECKING:
 HIDDEN = "[hidden]"
 # Kafka has no definition of these settings, but they are known to be harmless.
 _HARMLESS_SETTINGS = frozenset(("super.users", "allow.everyone.if.no.acl.found", "config.providers", "create.topics"))
+_HARMLESS_OF_PROVIDERS = r"config\.providers\.[^.]+\.(class|param\.allowed\.paths|param\.allowlist\.pattern)"
 # All other bytes are hidden, so that the secrets of a future API are too.
 _HARMLESS_BYTES = frozenset(("metadata", "member_metadata", "assignment", "member_assignment", "user_data", "metrics"))
 _PUNCTUATION = "'\"`:;,.)"
@@ -27,7 +28,9 @@ def is_secret_setting(name: str) -> bool:
     from pykbroker.config.types import PASSWORD
 
     row = TOPIC.get(name) or GROUP.get(name) or CLIENT_METRICS.get(name) or row_of(name)
-    return row[0] == PASSWORD if row else name not in _HARMLESS_SETTINGS
+    if row:
+        return row[0] == PASSWORD
+    return name not in _HARMLESS_SETTINGS and not re.fullmatch(_HARMLESS_OF_PROVIDERS, name)
 
 
 def redact_setting(name: str, value: str) -> str:

@@ -7,11 +7,11 @@ from collections.abc import Sequence
 from contextlib import ExitStack
 from typing import TYPE_CHECKING
 
-from pykbroker.capture.escaping import escape_text
 from pykbroker.cli.output import as_json, run_quietly
 from pykbroker.cli.parser import Parser
 from pykbroker.cli.progress import Progress
 from pykbroker.system.paths import native, plain
+from pykbroker.text.escaping import escape_text
 
 if TYPE_CHECKING:
     from pykbroker.log.inspection.batches import FoundBatch

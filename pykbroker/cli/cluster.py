@@ -61,7 +61,7 @@ def _run(options: Namespace) -> int:
 def _way() -> str:
     """What to do where no console runs. Others are named, not asked: they may be somebody else's."""
     from pykbroker.cli.directories import shown
-    from pykbroker.console.socket_path import listening
+    from pykbroker.supervisor.socket_path import listening
 
     others = [f"--data-dir {shown(directory)}" for directory in listening()]
     if others:
@@ -76,7 +76,7 @@ def _show(answer: dict[str, Any], options: Namespace) -> int:
     elif error:
         print(f"pykbroker cluster: {error}", file=sys.stderr)
     elif options.command == "status":
-        from pykbroker.console.status import as_text
+        from pykbroker.supervisor.status import as_text
 
         print("\n".join(as_text(answer)))
     return BROKEN if error else 0
@@ -84,7 +84,7 @@ def _show(answer: dict[str, Any], options: Namespace) -> int:
 
 def ask(directory: str, command: str, broker: int | None = None) -> dict[str, Any]:
     """The console's answer; "error" tells why it was not done. Raises OSError."""
-    from pykbroker.console import socket_path
+    from pykbroker.supervisor import socket_path
 
     request = {"command": command} if broker is None else {"command": command, "broker": broker}
     with socket_path.connect(directory) as connection:

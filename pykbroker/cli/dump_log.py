@@ -6,10 +6,10 @@ from argparse import ArgumentParser, BooleanOptionalAction, Namespace
 from collections.abc import Iterator, Sequence
 from typing import Any
 
-from pykbroker.capture.escaping import escape_text
 from pykbroker.cli.output import as_json, run_quietly
 from pykbroker.cli.parser import Parser
 from pykbroker.system.paths import native
+from pykbroker.text.escaping import escape_text
 
 DESCRIPTION = """\
 Shows files of a data directory, ours or Apache Kafka's, and changes nothing: segments (.log), offset, time and

@@ -38,12 +38,12 @@ COMMANDS = {
     "serve": "cli.serve:main",
     "demo": "demo.main:main",
     "open": "cli.why:open_main",
-    "topics": "cli.daily.arguments:topics",
-    "produce": "cli.daily.arguments:produce",
-    "consume": "cli.daily.arguments:consume",
-    "groups": "cli.daily.arguments:groups",
-    "save": "cli.daily.arguments:save",
-    "load": "cli.daily.arguments:load",
+    "topics": "cli.client.arguments:topics",
+    "produce": "cli.client.arguments:produce",
+    "consume": "cli.client.arguments:consume",
+    "groups": "cli.client.arguments:groups",
+    "save": "cli.client.arguments:save",
+    "load": "cli.client.arguments:load",
     "why": "cli.why:why_main",
     "watch": "cli.why:watch_main",
     "cluster": "cli.cluster:main",
@@ -53,7 +53,7 @@ COMMANDS = {
     "wire": "cli.wire:main",
     "dump-log": "cli.dump_log:main",
     "check-dir": "cli.check_dir:main",
-    "completion": "cli.daily.completion:main",
+    "completion": "cli.client.completion:main",
     "help": "cli.help:main",
 }
 NAMES = tuple(COMMANDS)
@@ -67,7 +67,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     terminal.choose_encodings()
     try:
         if COMPLETING in os.environ:
-            from pykbroker.cli.daily.completion import answer
+            from pykbroker.cli.client.completion import answer
 
             return answer()
         return run(list(sys.argv[1:] if arguments is None else arguments))

@@ -7,8 +7,8 @@ import sys
 from collections.abc import Callable
 from typing import Any, TextIO
 
-from pykbroker.capture.escaping import escape_json
 from pykbroker.system import terminal
+from pykbroker.text.escaping import escape_json
 
 INTERRUPTED = 130
 _encode = json.JSONEncoder(ensure_ascii=False, separators=(",", ":")).encode

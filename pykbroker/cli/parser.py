@@ -5,8 +5,8 @@ from argparse import ArgumentParser, Namespace, RawDescriptionHelpFormatter
 from functools import partial
 from typing import Any, NoReturn
 
-from pykbroker.capture.escaping import escape_text
 from pykbroker.cli.main import COMPLETING
+from pykbroker.text.escaping import escape_text
 
 MISUSED = 2
 _UNKNOWN = "unrecognized arguments: "
@@ -36,7 +36,7 @@ class Parser(ArgumentParser):
     def print_help(self, file: Any = None) -> None:
         """Completion reaches a command's parser by --help, which runs nothing."""
         if COMPLETING in os.environ:
-            from pykbroker.cli.daily.completion import complete
+            from pykbroker.cli.client.completion import complete
 
             complete(self)
         super().print_help(file)

@@ -12,13 +12,13 @@ from typing import TYPE_CHECKING
 import trio
 
 from pykbroker import system
-from pykbroker.cli.loop_clock import LoopClock
-from pykbroker.console.lines import HAS_CONSOLE
 from pykbroker.log.descriptors import raise_limit
+from pykbroker.node.loop_clock import LoopClock
 from pykbroker.node.shared_server import BrokerFailure, StartError
 from pykbroker.node.stop_signals import stop_signals
 from pykbroker.observability.line_writer import unblock
-from pykbroker.web.telling.private_port import open_private_port
+from pykbroker.supervisor.lines import HAS_CONSOLE
+from pykbroker.web.diagnostics.private_port import open_private_port
 
 if TYPE_CHECKING:
     from pykbroker.config.broker_config import BrokerConfig
@@ -131,7 +131,7 @@ def _private_port(broker: "OwnBroker", nursery: trio.Nursery) -> Callable[[list[
     offer = partial(open_private_port, nursery, broker.reports, page=broker.page)
     if HAS_CONSOLE not in os.environ:
         return offer
-    from pykbroker.console.findings import ToConsole
+    from pykbroker.supervisor.findings import ToConsole
 
     console = ToConsole()
     broker.listeners.append(console.tell)

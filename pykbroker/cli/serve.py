@@ -13,9 +13,9 @@ from pykbroker.cli.directories import at_home, data_dir, need_home, shown, usual
 from pykbroker.cli.parser import Parser
 
 if TYPE_CHECKING:
-    from pykbroker.cli.secured import Secured
     from pykbroker.cli.users import User
     from pykbroker.config.broker_config import BrokerConfig
+    from pykbroker.node.secured import Secured
     from pykbroker.web.own_broker import OwnBroker
     from pykbroker.web.port import Page
 
@@ -165,8 +165,8 @@ def secured_by(options: Namespace) -> "Secured | None":
     """None without --tls and --user. Raises ConfigError."""
     if not (options.tls or options.users):
         return None
-    from pykbroker.cli.secured import Secured
     from pykbroker.cli.users import by_name
+    from pykbroker.node.secured import Secured
 
     secured = Secured(has_tls=options.tls, users=by_name(options.users))
     secured.check(options.settings)
@@ -181,7 +181,7 @@ def forget_clients(directory: str) -> None:
         return
     from logging import getLogger
 
-    from pykbroker.cli.client_files import remove_own
+    from pykbroker.node.client_files import remove_own
 
     log = getLogger("pykbroker.broker")
     try:
@@ -228,7 +228,7 @@ def _refuse_cluster(config: "BrokerConfig") -> None:
 
 def _run_cluster(options: Namespace) -> int:
     """Raises ConfigError, StartError."""
-    from pykbroker.cli.run_console import run
+    from pykbroker.cli.run_supervisor import run
 
     if options.stop_with_stdin:
         _prepare_stdin()

@@ -14,9 +14,9 @@ from pykbroker.config.errors import ConfigError
 from pykbroker.observability.log_setup import one_line
 from pykbroker.system.browser import open_browser
 from pykbroker.system.runtime import VARIABLE
-from pykbroker.web.telling.cards import Card, running
-from pykbroker.web.telling.client import Client, NoAnswer
-from pykbroker.why import words
+from pykbroker.text import words
+from pykbroker.web.diagnostics.client import Client, NoAnswer
+from pykbroker.web.diagnostics.discovery import Card, running
 
 WELL, WRONG = 0, 1
 _USUAL_PORT = 9092

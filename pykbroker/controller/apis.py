@@ -7,7 +7,7 @@ this process.
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, cast
 
-from pykbroker.dispatch import Dispatcher, Session
+from pykbroker.dispatch.dispatcher import Dispatcher, Session
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.request import FORWARDED, RequestContext
 from pykbroker.services import Services

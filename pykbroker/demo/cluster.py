@@ -9,7 +9,7 @@ from tempfile import TemporaryFile
 from typing import NamedTuple
 
 from pykbroker.system.processes import python_apart
-from pykbroker.web.telling.client import Client, NoAnswer
+from pykbroker.web.diagnostics.client import Client, NoAnswer
 
 BROKERS = (1, 2, 3)
 PATIENCE = 60.0  # seconds for which a command waits for its effect

@@ -14,7 +14,7 @@ from collections.abc import Iterator
 from contextlib import closing
 from typing import TYPE_CHECKING
 
-from pykbroker.cli.daily.library import hush_closing, lack
+from pykbroker.cli.client.library import hush_closing, lack
 from pykbroker.cli.output import is_coloured, run_quietly
 from pykbroker.cli.parser import Parser
 

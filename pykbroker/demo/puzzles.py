@@ -14,7 +14,7 @@ from pykbroker.demo.cluster import PATIENCE, DemoError
 from pykbroker.demo.programs import Seller, Service
 from pykbroker.demo.stage import Stage
 from pykbroker.demo.tour import Answer
-from pykbroker.why import words
+from pykbroker.text import words
 
 _DAY_MS = 86_400_000
 _RECORDS = len(shop.CUSTOMERS)

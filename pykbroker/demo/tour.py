@@ -8,7 +8,7 @@ from pykbroker.demo import shop
 from pykbroker.demo.cluster import BROKERS, PATIENCE, DemoError
 from pykbroker.demo.programs import Program, Seller, Service
 from pykbroker.demo.stage import ORDERS, Stage
-from pykbroker.why import words
+from pykbroker.text import words
 
 Answer = Iterator[str]
 _LONGEST_WATCHED = 20.0  # seconds of catching up, after which the prompt returns

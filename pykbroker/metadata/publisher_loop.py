@@ -4,7 +4,7 @@ import trio
 
 from pykbroker.clock import Clock
 from pykbroker.metadata.publisher import MetadataPublisher
-from pykbroker.threads import SHORT_TURNS
+from pykbroker.system.threads import SHORT_TURNS
 
 # So long are steps taken, in seconds, before others have their turn: thousands of partitions take seconds.
 PIECE = 0.01

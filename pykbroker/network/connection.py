@@ -13,6 +13,8 @@ from typing import Any, Protocol, TypeVar
 import trio
 
 from pykbroker.clock import Clock
+from pykbroker.diagnostics.events.connections import Caller
+from pykbroker.diagnostics.events.journal import JOURNAL, note
 from pykbroker.errors import (
     AuthenticationFailed,
     FrameTooLarge,
@@ -21,8 +23,6 @@ from pykbroker.errors import (
     VersionRemoved,
     drop_traceback,
 )
-from pykbroker.happenings.connections import Caller
-from pykbroker.happenings.journal import JOURNAL, note
 from pykbroker.network.buffer_pool import BufferPool
 from pykbroker.network.guess_protocol import guess_mistake, guess_protocol
 from pykbroker.network.memory_budget import Claim, MemoryBudget

@@ -28,9 +28,11 @@ from pykbroker.coordinator.elections import Elections
 from pykbroker.coordinator.group.service import OFFSETS_TOPIC, GroupCoordinatorService
 from pykbroker.coordinator.transaction.marker_writer import MarkerWriter
 from pykbroker.coordinator.transaction.service import Elsewhere, TransactionCoordinatorService
-from pykbroker.dispatch import Dispatcher, Session
+from pykbroker.diagnostics.events.journal import JOURNAL
+from pykbroker.diagnostics.why_loop import Why
+from pykbroker.dispatch.dispatcher import Dispatcher, Session
+from pykbroker.dispatch.served import SERVED, TELEMETRY
 from pykbroker.errors import KafkaError
-from pykbroker.happenings.journal import JOURNAL
 from pykbroker.ids import DIRECTORY_UNASSIGNED, Endpoint, TopicPartition, Uuid
 from pykbroker.log.cleaner.cleaner_loop import CleanerLoop
 from pykbroker.log.directory.log_dir import LogDirError
@@ -52,8 +54,6 @@ from pykbroker.replica.fetch_session import FetchSessionCache
 from pykbroker.replica.producer_ids import ProducerIdManager
 from pykbroker.replica.replica_manager import ReplicaManager
 from pykbroker.replica.replication_quota import ReplicationQuota
-from pykbroker.served import SERVED, TELEMETRY
-from pykbroker.why.why_loop import Why
 
 if TYPE_CHECKING:
     from pykbroker.channel import Connect

@@ -2,7 +2,7 @@
 
 from collections import OrderedDict
 
-from pykbroker.happenings.connections import LONGEST_NAME
+from pykbroker.diagnostics.events.connections import LONGEST_NAME
 from pykbroker.protocol.apis import API_TABLE, ApiKey
 from pykbroker.request import NODE, RequestContext
 

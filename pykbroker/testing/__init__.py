@@ -25,23 +25,23 @@ from importlib.util import find_spec
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
+    from pykbroker.admin.faults.exchange import Request
     from pykbroker.errors import KafkaError
-    from pykbroker.testing.face.fault import Fault
-    from pykbroker.testing.faults.exchange import Request
+    from pykbroker.serde.record import Record
+    from pykbroker.testing.api.fault import Fault
     from pykbroker.testing.kafka_broker import KafkaBroker
     from pykbroker.testing.plugin import kafka_fixture
-    from pykbroker.testing.record import Record
 
 __all__ = ["Fault", "KafkaBroker", "KafkaError", "Record", "Request"]
 # kafka_fixture needs pytest, and `import *` must work without it.
 if sys.modules.get("pytest") or find_spec("pytest"):
     __all__ += ["kafka_fixture"]
 _PLACES = {
-    "Fault": "testing.face.fault",
+    "Fault": "testing.api.fault",
     "KafkaBroker": "testing.kafka_broker",
     "KafkaError": "errors",
-    "Record": "testing.record",
-    "Request": "testing.faults.exchange",
+    "Record": "serde.record",
+    "Request": "admin.faults.exchange",
     "kafka_fixture": "testing.plugin",
 }
 

@@ -3,14 +3,14 @@
 from collections.abc import Iterable, Mapping
 from typing import Any, Self
 
+from pykbroker.admin import client_settings
 from pykbroker.testing.aio import awaitable
-from pykbroker.testing.face.breaking import AsyncBreaking, Breaking
-from pykbroker.testing.face.brokers import AsyncBrokers, Brokers
-from pykbroker.testing.face.filling import AsyncFilling, Filling
-from pykbroker.testing.face.looking import AsyncLooking, Looking
-from pykbroker.testing.face.timing import AsyncTiming, Timing
-from pykbroker.testing.face.waiting import AsyncWaiting, Waiting
-from pykbroker.testing.inside import client_settings
+from pykbroker.testing.api.brokers import AsyncBrokers, Brokers
+from pykbroker.testing.api.faults import AsyncBreaking, Breaking
+from pykbroker.testing.api.filling import AsyncFilling, Filling
+from pykbroker.testing.api.inspection import AsyncLooking, Looking
+from pykbroker.testing.api.timing import AsyncTiming, Timing
+from pykbroker.testing.api.waits import AsyncWaiting, Waiting
 from pykbroker.testing.link import Link
 from pykbroker.testing.monkey_patching import patching_library
 from pykbroker.testing.options import Options, as_texts, as_topics

@@ -3,13 +3,13 @@
 from collections.abc import Awaitable, Callable
 from typing import Concatenate, ParamSpec, Protocol, TypeVar
 
+from pykbroker.admin.local.cluster import LocalCluster
 from pykbroker.testing.aio import IS_WORKER
-from pykbroker.testing.inside.kit import Kit
 from pykbroker.testing.loop_thread import running_loop
 
 P = ParamSpec("P")
 T = TypeVar("T")
-Operation = Callable[Concatenate[Kit, P], Awaitable[T]]
+Operation = Callable[Concatenate[LocalCluster, P], Awaitable[T]]
 
 
 class Link(Protocol):

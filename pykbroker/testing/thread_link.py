@@ -4,14 +4,14 @@ import atexit
 import os
 from functools import partial
 
+from pykbroker.admin.local.nodes import Nodes
 from pykbroker.testing import forks
 from pykbroker.testing.assembly import assemble
-from pykbroker.testing.inside.first_topics import create_first_topics
-from pykbroker.testing.inside.nodes import Nodes
 from pykbroker.testing.link import Operation, P, T
 from pykbroker.testing.loop_thread import LoopThread
 from pykbroker.testing.monkey_patching import patching_library
 from pykbroker.testing.options import Options
+from pykbroker.testing.setup.first_topics import create_first_topics
 from pykbroker.testing.timing.clock import WoundClock
 
 

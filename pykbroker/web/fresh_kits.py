@@ -8,8 +8,8 @@ from typing import Any, NamedTuple
 
 import trio
 
+from pykbroker.admin.client_settings import bootstrap_servers
 from pykbroker.config.definitions import BROKER
-from pykbroker.testing.inside.client_settings import bootstrap_servers
 from pykbroker.testing.options import Options, as_texts, as_topics
 from pykbroker.testing.remote.call import Call
 from pykbroker.testing.thread_link import ThreadLink
@@ -73,7 +73,7 @@ class FreshKits:
         settings = as_texts(options.settings)
         for setting, text in settings.items():
             _check_setting(setting, text)
-        chosen = Options(**options._asdict() | {"settings": settings, "topics": as_topics(options.topics)})
+        chosen = Options(**options._asdict())._replace(settings=settings, topics=as_topics(options.topics))
         if not 1 <= options.brokers <= MAX_BROKERS:
             raise ValueError(f"brokers: a fresh kit starts with 1 to {MAX_BROKERS}")
         if len(self._kits) + self._starting >= MAX_KITS:

@@ -3,8 +3,8 @@
 from difflib import get_close_matches
 from functools import partial
 
-from pykbroker.testing.remote.catalog import catalog
-from pykbroker.testing.remote.values import shape_of, to_json
+from pykbroker.admin.catalog import catalog
+from pykbroker.admin.json_values import shape_of, to_json
 from pykbroker.web.fresh_kits import FreshKits, KitOptions
 from pykbroker.web.messages import Refusal, Request, Response, Route, json_response
 from pykbroker.web.openapi import document

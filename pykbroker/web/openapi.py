@@ -4,12 +4,12 @@ from collections.abc import Mapping
 from inspect import getdoc
 
 from pykbroker import __version__
-from pykbroker.testing.remote.catalog import Entry
-from pykbroker.testing.remote.values import Schema, shape_of
+from pykbroker.admin.catalog import Entry
+from pykbroker.admin.json_values import Schema, shape_of
+from pykbroker.diagnostics.event import Event
 from pykbroker.web.api.endpoint import Endpoint, endpoints
 from pykbroker.web.fresh_kits import FreshKit, KitOptions
 from pykbroker.web.messages import STREAM
-from pykbroker.why.event import Event
 
 _TEXT = {"type": "string"}
 _ERROR = {

@@ -6,18 +6,18 @@ from typing import TYPE_CHECKING, Any, cast
 import trio
 
 from pykbroker.node.broker import Broker
-from pykbroker.web.telling.question import Question, Report
-from pykbroker.web.telling.sources import ask_broker
+from pykbroker.web.diagnostics.question import Question, Report
+from pykbroker.web.diagnostics.sources import ask_broker
 
 if TYPE_CHECKING:
-    from pykbroker.cli.loop_clock import LoopClock
-    from pykbroker.cli.secured import Secured
+    from pykbroker.admin.local.cluster import LocalCluster
+    from pykbroker.admin.local.node import Node
+    from pykbroker.admin.local_broker import LocalBroker
     from pykbroker.config.broker_config import BrokerConfig
-    from pykbroker.testing.inside.kit import Kit
-    from pykbroker.testing.inside.node import Node
+    from pykbroker.diagnostics.event import Event
+    from pykbroker.node.loop_clock import LoopClock
+    from pykbroker.node.secured import Secured
     from pykbroker.web.port import HttpPort, Page
-    from pykbroker.web.probing.probe import Inside
-    from pykbroker.why.event import Event
 
 
 class OwnBroker:
@@ -31,11 +31,11 @@ class OwnBroker:
         self._first_life = trio.CancelScope()
         self._shall_end = trio.Event()
         self._node: Node | None = None
-        self._inside: Inside | None = None
+        self._inside: LocalBroker | None = None
         self.has_persistent_data = True
         self.listeners: list[Callable[[Event], None]] = []
         self._first: Broker
-        self._kit: Kit
+        self._kit: LocalCluster
         self._address: tuple[str, int]
         self._nursery: trio.Nursery
 
@@ -105,7 +105,7 @@ class OwnBroker:
 
     async def probe(self, number: int, function: Callable[..., Awaitable[Any]], arguments: dict[str, Any]) -> Any:
         """Attaches no kit."""
-        from pykbroker.web.probing.probe import Absent, Inside
+        from pykbroker.admin.local_broker import BrokerUnavailable, LocalBroker
 
         broker = self._first if self._node is None else self._node.broker
         serves = not broker.is_stopping and (self._node is None or self._node.is_serving)
@@ -113,9 +113,9 @@ class OwnBroker:
             self._inside.client.close()
             self._inside = None
         if not serves:
-            raise Absent(f"broker {number} does not serve")
+            raise BrokerUnavailable(f"broker {number} does not serve")
         if self._inside is None:
-            self._inside = Inside(broker, self._address, self, self._nursery)
+            self._inside = LocalBroker(broker, self._address, self, self._nursery)
         return await function(self._inside, **arguments)
 
     async def call(self, operation: Callable[..., Awaitable[Any]], arguments: dict[str, Any]) -> Any:
@@ -126,8 +126,8 @@ class OwnBroker:
         return await self._kit.run(operation, arguments)
 
     def _attach(self) -> None:
+        from pykbroker.admin.local.nodes import Nodes
         from pykbroker.testing.assembly import assemble
-        from pykbroker.testing.inside.nodes import Nodes
         from pykbroker.testing.options import Options
         from pykbroker.testing.timing.clock import ProcessClock
 

@@ -3,9 +3,9 @@
 from collections.abc import Awaitable, Callable
 from typing import Any
 
-from pykbroker.console.console_loop import Console
-from pykbroker.console.supervisor import State
-from pykbroker.web.telling.question import Question, Report
+from pykbroker.supervisor.supervisor import State
+from pykbroker.supervisor.supervisor_loop import Console
+from pykbroker.web.diagnostics.question import Question, Report
 
 
 class OwnCluster:
@@ -26,7 +26,7 @@ class OwnCluster:
         return await self._console.reports(question)
 
     async def probe(self, number: int, function: Callable[..., Awaitable[Any]], arguments: dict[str, Any]) -> Any:
-        from pykbroker.web.probing.remote import send
+        from pykbroker.admin.rpc.remote import send
 
         return await send(number, self._console.findings.ports.get(number), function, arguments)
 

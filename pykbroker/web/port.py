@@ -16,7 +16,7 @@ from pykbroker.config.listeners import listeners, security_protocols
 from pykbroker.network.listener import BindError, bind
 from pykbroker.node.shared_server import StartError
 from pykbroker.observability.line_writer import say
-from pykbroker.web.telling.question import Question, Report
+from pykbroker.web.diagnostics.question import Question, Report
 
 if TYPE_CHECKING:
     from pykbroker.config.broker_config import BrokerConfig

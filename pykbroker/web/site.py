@@ -6,12 +6,12 @@ from contextlib import asynccontextmanager
 import trio
 
 from pykbroker.web.api.endpoint import Site, endpoints
+from pykbroker.web.diagnostics.routes import TellingRoutes
 from pykbroker.web.fresh_kits import FreshKits
 from pykbroker.web.kit_routes import KitRoutes
 from pykbroker.web.page_routes import page_routes
 from pykbroker.web.port import Owner
 from pykbroker.web.routing import Serve, server
-from pykbroker.web.telling.routes import TellingRoutes
 
 _ENDPOINTS, _PAGE = endpoints(), page_routes()  # at import, which a worker thread does
 

@@ -2,10 +2,10 @@
 
 from collections.abc import Awaitable, Callable
 
+from pykbroker.admin.failures import describe
 from pykbroker.config.errors import ConfigError
 from pykbroker.errors import KafkaError
 from pykbroker.node.shared_server import StartError
-from pykbroker.testing.remote.failures import describe
 from pykbroker.web.messages import Response, json_response
 
 # A wait that runs out is no 408, which some clients answer by sending the request again.

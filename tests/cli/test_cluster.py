@@ -11,7 +11,7 @@ import pytest
 
 from pykbroker.cli.cluster import default_cluster_directory
 from pykbroker.cli.main import main
-from pykbroker.console import socket_path
+from pykbroker.supervisor import socket_path
 
 STATUS = {
     "cluster_id": "c",

@@ -5,8 +5,8 @@ from typing import ClassVar
 
 import pytest
 
-from pykbroker.cli.loop_clock import LONGEST_TURN, LoopClock
 from pykbroker.clock import SystemClock
+from pykbroker.node.loop_clock import LONGEST_TURN, LoopClock
 
 
 class Machine:
@@ -26,7 +26,7 @@ def machine(monkeypatch: pytest.MonkeyPatch) -> Machine:
         left_out = 0.0
 
     monkeypatch.setattr("pykbroker.clock.time.monotonic", machine.monotonic)
-    monkeypatch.setattr("pykbroker.cli.loop_clock.SystemClock", Fresh)
+    monkeypatch.setattr("pykbroker.node.loop_clock.SystemClock", Fresh)
     machine.clock = Fresh
     return machine
 

@@ -7,9 +7,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from pykbroker.cli import client_files, serve
+from pykbroker.cli import serve
 from pykbroker.cli.directories import wiping
-from pykbroker.cli.secured import Secured
 from pykbroker.cli.serve import load_config, parser, secured_by
 from pykbroker.config.broker_config import BrokerConfig
 from pykbroker.config.errors import ConfigError
@@ -17,6 +16,8 @@ from pykbroker.config.listener_config import ListenerConfig
 from pykbroker.config.properties import parse_properties
 from pykbroker.log.directory.log_dir import FOR_CLIENTS
 from pykbroker.metadata.image import ScramCredential
+from pykbroker.node import client_files
+from pykbroker.node.secured import Secured
 from pykbroker.security.sasl.client import log_in
 from pykbroker.security.sasl.conversation import Identity, Refused
 from pykbroker.security.sasl.jaas import LoginModule, parse_jaas

@@ -3,7 +3,8 @@
 import struct
 from collections.abc import Callable, Iterator
 
-from pykbroker.dispatch import LARGEST_CONTROL_REQUEST
+from pykbroker.dispatch.dispatcher import LARGEST_CONTROL_REQUEST
+from pykbroker.dispatch.served import SERVED, TELEMETRY
 from pykbroker.protocol.apis import API_TABLE
 from pykbroker.protocol.damage import MAX_ELEMENTS
 from pykbroker.protocol.enums import CoordinatorType
@@ -11,7 +12,6 @@ from pykbroker.protocol.headers import encode_request_header
 from pykbroker.protocol.message import Message
 from pykbroker.protocol.messages.create_topics import CreatableTopic, CreateTopicsRequest, CreateTopicsResponse
 from pykbroker.protocol.messages.find_coordinator import FindCoordinatorRequest
-from pykbroker.served import SERVED, TELEMETRY
 from tests.flood.requests import Shape, World, large_request
 
 TOPICS, FULL_TOPICS = 300, 3000

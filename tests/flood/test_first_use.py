@@ -13,6 +13,7 @@ from typing import Any
 
 import pytest
 
+from pykbroker.dispatch.served import SERVED, TELEMETRY
 from pykbroker.protocol.apis import API_TABLE, ApiKey
 from pykbroker.protocol.headers import decode_response_header
 from pykbroker.protocol.message import Message
@@ -22,7 +23,6 @@ from pykbroker.protocol.messages.init_producer_id import InitProducerIdRequest
 from pykbroker.protocol.messages.join_group import JoinGroupRequest, JoinGroupRequestProtocol
 from pykbroker.protocol.messages.produce import PartitionProduceData, ProduceRequest, TopicProduceData
 from pykbroker.protocol.messages.share_fetch import FetchPartition, FetchTopic, ShareFetchRequest
-from pykbroker.served import SERVED, TELEMETRY
 from tests.flood.frames import LEFT_OUT, framed
 from tests.flood.requests import BATCH, Shape, World, large_request
 from tests.handlers import group_requests as requests

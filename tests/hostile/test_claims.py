@@ -6,9 +6,9 @@ from typing import Any
 
 import pytest
 
+from pykbroker.dispatch.served import SERVED, TELEMETRY
 from pykbroker.protocol.apis import API_TABLE, ApiKey
 from pykbroker.protocol.primitives import write_uvarint
-from pykbroker.served import SERVED, TELEMETRY
 from tests.golden_data import golden_lines
 from tests.hostile.broker_process import WatchedBroker, framed, header
 from tools.fuzz.corpus import header_of

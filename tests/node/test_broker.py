@@ -10,7 +10,6 @@ import pytest
 import trio
 import trio.testing
 
-from pykbroker.cli.loop_clock import LoopClock
 from pykbroker.config.broker_config import BrokerConfig
 from pykbroker.errors import KafkaError
 from pykbroker.ids import DIRECTORY_UNASSIGNED, Uuid
@@ -20,6 +19,7 @@ from pykbroker.metadata import publisher_loop
 from pykbroker.metadata.delta import MetadataDelta
 from pykbroker.metadata.features import supported_features
 from pykbroker.node.broker import Broker, StartError
+from pykbroker.node.loop_clock import LoopClock
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.enums import AlterConfigOp, ConfigResourceType
 from pykbroker.protocol.error_codes import ErrorCode

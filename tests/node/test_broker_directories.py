@@ -8,11 +8,11 @@ import pytest
 import trio
 import trio.testing
 
-from pykbroker.cli.loop_clock import LoopClock
 from pykbroker.ids import TopicPartition
 from pykbroker.log.files import Buffer, Files
 from pykbroker.log.log_manager import LogDirectory
 from pykbroker.node.broker import Broker, BrokerFailure
+from pykbroker.node.loop_clock import LoopClock
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages.metadata import MetadataRequest, MetadataRequestTopic
 from pykbroker.protocol.messages.produce import PartitionProduceData, ProduceRequest, TopicProduceData

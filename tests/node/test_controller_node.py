@@ -10,7 +10,6 @@ from typing import Any
 import pytest
 import trio
 
-from pykbroker.cli.loop_clock import LoopClock
 from pykbroker.config.broker_config import BrokerConfig
 from pykbroker.controller.result import ControllerResult
 from pykbroker.ids import METADATA_TOPIC_ID, Uuid
@@ -18,6 +17,7 @@ from pykbroker.log.directory.log_dir import read_meta_properties
 from pykbroker.log.files import Files
 from pykbroker.network.node_channel import SocketChannel
 from pykbroker.node.controller_node import ControllerNode
+from pykbroker.node.loop_clock import LoopClock
 from pykbroker.node.shared_server import BrokerFailure, StartError
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.error_codes import ErrorCode

@@ -5,7 +5,7 @@ from typing import Any
 
 import trio
 
-from pykbroker.cli.loop_clock import LoopClock
+from pykbroker.node.loop_clock import LoopClock
 from pykbroker.protocol.enums import AlterConfigOp, ConfigResourceType
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages.alter_replica_log_dirs import (

@@ -7,8 +7,8 @@ from types import SimpleNamespace
 import pytest
 import trio
 
-from pykbroker.cli.loop_clock import LoopClock
 from pykbroker.clock import SystemClock
+from pykbroker.node.loop_clock import LoopClock
 from pykbroker.protocol.messages.add_partitions_to_txn import AddPartitionsToTxnRequest, AddPartitionsToTxnTopic
 from pykbroker.protocol.messages.api_versions import ApiVersionsRequest
 from pykbroker.protocol.messages.end_txn import EndTxnRequest

@@ -258,7 +258,7 @@ def test_a_snapshot_older_than_the_log_is_refused(tmp_path):
     write_snapshot(log, 1, "a")
     for first in sorted(name for name in os.listdir(log.directory) if name.endswith(".log"))[:2]:
         os.unlink(os.path.join(log.directory, first))
-    with pytest.raises(MalformedFrame, match="behind"):
+    with pytest.raises(MalformedFrame, match="after the end of"):
         list(open_log(tmp_path).load())
 
 

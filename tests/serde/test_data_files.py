@@ -11,8 +11,8 @@ from hypothesis import strategies as st
 
 from pykbroker.serde import csv_cells, text
 from pykbroker.serde.options import ReadOptions
+from pykbroker.serde.tables import records_of
 from pykbroker.serde.text import in_memory, plain_lines, text_lines
-from pykbroker.testing.tables import records_of
 
 ANNA = [{"id": "1", "name": "Anna"}]
 PARQUET = b"PAR1\x15\x04\x15\x20\nid\n\x00\x00PAR1"

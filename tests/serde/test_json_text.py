@@ -2,8 +2,8 @@
 
 import pytest
 
+from pykbroker.admin.json_values import shape_of
 from pykbroker.serde.json_text import dumps, loads
-from pykbroker.testing.remote.values import shape_of
 
 
 @pytest.mark.parametrize(

@@ -5,6 +5,7 @@ from typing import Any
 
 import trio
 
+from pykbroker.dispatch.served import SERVED, TELEMETRY
 from pykbroker.ids import ZERO_UUID
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.enums import AlterConfigOp, ConfigResourceType
@@ -18,7 +19,6 @@ from pykbroker.protocol.messages.incremental_alter_configs import (
 )
 from pykbroker.protocol.messages.push_telemetry import PushTelemetryRequest
 from pykbroker.record.compression import Codec, compress
-from pykbroker.served import SERVED, TELEMETRY
 from tests.node.test_broker import Client, is_served, running
 
 VERSIONS = ApiVersionsRequest(client_software_name="my-client", client_software_version="1.2")

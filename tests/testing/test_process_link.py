@@ -11,12 +11,12 @@ from pathlib import Path
 import pytest
 
 from pykbroker import testing
+from pykbroker.admin.catalog import catalog
 from pykbroker.config.errors import ConfigError
 from pykbroker.errors import KafkaError
 from pykbroker.node.shared_server import BrokerFailure
 from pykbroker.testing.options import Options
 from pykbroker.testing.process_link import ProcessLink
-from pykbroker.testing.remote.catalog import catalog
 from pykbroker.testing.thread_link import ThreadLink
 
 
@@ -25,7 +25,7 @@ def call(link, name, *arguments, **named):
 
 
 def test_every_operation_has_a_form_in_json_and_a_name_of_its_own():
-    source = "".join(path.read_text("utf-8") for path in Path(testing.__file__).parent.rglob("*.py"))
+    source = "".join(path.read_text("utf-8") for path in Path(testing.__file__).parent.parent.rglob("*.py"))
     assert sorted(re.findall(r"^@operation\nasync def (\w+)", source, re.MULTILINE)) == list(catalog())
 
 

@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 
 from pykbroker.testing import Fault, KafkaBroker
-from pykbroker.testing.face.fault import AsyncFault
-from pykbroker.testing.face.timing import AsyncKafkaClock, KafkaClock
+from pykbroker.testing.api.fault import AsyncFault
+from pykbroker.testing.api.timing import AsyncKafkaClock, KafkaClock
 from pykbroker.testing.kafka_broker import AsyncKafkaBroker
 
 MANUAL = Path(__file__).resolve().parents[2] / "pykbroker" / "manual"

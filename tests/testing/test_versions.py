@@ -5,6 +5,7 @@ import socket
 import pytest
 
 from pykbroker.config.errors import ConfigError
+from pykbroker.dispatch.served import TELEMETRY
 from pykbroker.protocol.apis import API_TABLE, ApiKey
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.headers import decode_response_header, encode_request_header
@@ -15,7 +16,6 @@ from pykbroker.protocol.messages.fetch import FetchRequest
 from pykbroker.protocol.messages.metadata import MetadataRequest
 from pykbroker.protocol.messages.produce import ProduceRequest
 from pykbroker.protocol.messages.update_features import FeatureUpdateKey, UpdateFeaturesRequest
-from pykbroker.served import TELEMETRY
 from pykbroker.testing import KafkaBroker
 from pykbroker.testing.versions.releases import ABSENT, RELEASES, release_of
 

@@ -5,7 +5,7 @@ import os
 
 import pytest
 
-from pykbroker.testing.remote.catalog import catalog
+from pykbroker.admin.catalog import catalog
 from pykbroker.web.fresh_kits import MAX_KITS
 from tests.web.served import JSON, served
 

@@ -3,8 +3,8 @@
 import pytest
 import trio
 
+from pykbroker.web.diagnostics.routes import MAX_POLLS_PER_SECOND, TellingRoutes
 from pykbroker.web.messages import Refusal, Request
-from pykbroker.web.telling.routes import MAX_POLLS_PER_SECOND, TellingRoutes
 
 
 async def sweeps(query):

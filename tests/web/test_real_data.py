@@ -6,8 +6,8 @@ from contextlib import closing
 import pytest
 from confluent_kafka import Consumer, TopicPartition
 
-from pykbroker.testing import saved_topic
-from pykbroker.testing.record import NewRecord
+from pykbroker.serde import saved_topic
+from pykbroker.serde.record import NewRecord
 from tests.web import served as serving
 from tests.web.served import served
 

@@ -1,7 +1,7 @@
 import pytest
 
 from pykbroker.testing import KafkaBroker
-from pykbroker.web.telling import tail
+from pykbroker.web.diagnostics import tail
 from tests.testing.faults.wire import Wire, produce
 
 

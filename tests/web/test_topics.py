@@ -11,8 +11,8 @@ from urllib.request import Request, urlopen
 import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
 
-from pykbroker.testing import saved_topic
-from pykbroker.testing.record import NewRecord
+from pykbroker.serde import saved_topic
+from pykbroker.serde.record import NewRecord
 from tests.handlers.cluster_asker import eventually
 from tests.web.records.test_avro import DATUM, ORDER, SHOWN, encoded, record_type
 from tests.web.served import served

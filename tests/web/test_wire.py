@@ -7,6 +7,8 @@ from types import SimpleNamespace
 
 import pytest
 
+from pykbroker.capture.abridged import answer_of_parts, records_of
+from pykbroker.capture.wire_exchange import Exchange
 from pykbroker.metadata.image import MetadataImage
 from pykbroker.protocol.apis import API_TABLE
 from pykbroker.protocol.embedded.consumer_protocol import ConsumerProtocolSubscription
@@ -24,8 +26,6 @@ from pykbroker.protocol.schema import schemas
 from pykbroker.record.builder import build_batch
 from pykbroker.web.api.wire.decoded import decode
 from pykbroker.web.api.wire.summary import summarize
-from pykbroker.why.wire.abridged import answer_of_parts, records_of
-from pykbroker.why.wire.exchange import Exchange
 from tests.testing.faults.wire import Wire, fetch, produce
 from tests.web.served import served
 

@@ -4,10 +4,10 @@ import itertools
 
 import pytest
 
+from pykbroker.capture.wire_exchange import Exchange
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.web.api.wire import recording as limits
 from pykbroker.web.api.wire.recording import Recording
-from pykbroker.why.wire.exchange import Exchange
 
 IDS = itertools.count()
 

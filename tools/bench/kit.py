@@ -10,8 +10,8 @@ import time
 from pathlib import Path
 from statistics import median
 
+from pykbroker.admin.local.cluster import LocalCluster
 from pykbroker.testing import KafkaBroker
-from pykbroker.testing.inside.kit import Kit
 from tools.bench.wire import Wire, batch_of, create_topic_frame, produce_error, produce_frame
 
 NAME = "kit"
@@ -33,7 +33,7 @@ TARGETS = {
 }
 
 
-async def _data_directory(kit: Kit) -> str:
+async def _data_directory(kit: LocalCluster) -> str:
     return kit.nodes.any().broker.logs.directories[0].path
 
 

@@ -16,9 +16,9 @@ import trio
 import trio.testing
 
 from pykbroker.config.broker_config import BrokerConfig
-from pykbroker.dispatch import Dispatcher, LargeRequest, Session, Suspended
+from pykbroker.dispatch.dispatcher import Dispatcher, LargeRequest, Session, Suspended
+from pykbroker.dispatch.first_request import FirstRequest
 from pykbroker.errors import KafkaError, MalformedFrame
-from pykbroker.first_request import FirstRequest
 from pykbroker.ids import Uuid
 from pykbroker.node.broker import Broker
 from pykbroker.protocol.apis import ApiKey

@@ -1,12 +1,12 @@
 """ApiVersions (18): which APIs in which versions, and the feature levels."""
 
-from pykbroker.dispatch import advertised
+from pykbroker.dispatch.dispatcher import advertised
+from pykbroker.dispatch.served import SERVED, TELEMETRY
 from pykbroker.errors import KafkaError
 from pykbroker.handlers.api_versions_view import api_versions, check_request, within_reach
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages.api_versions import ApiVersionsRequest, ApiVersionsResponse
 from pykbroker.request import RequestContext
-from pykbroker.served import SERVED, TELEMETRY
 from pykbroker.services import Services
 
 

@@ -8,11 +8,11 @@ from collections.abc import Coroutine
 from functools import partial
 from typing import Any
 
+from pykbroker.diagnostics.events.produced import BatchRefused, note_refusal
 from pykbroker.errors import KafkaError, MalformedFrame, drop_traceback
 from pykbroker.handlers.authorization import may
 from pykbroker.handlers.cluster_view import endpoints
 from pykbroker.handlers.large_messages import COLLECTIONS, empty
-from pykbroker.happenings.produced import BatchRefused, note_refusal
 from pykbroker.ids import Uuid
 from pykbroker.log.flush_loop import flush_appended
 from pykbroker.log.unified_log import CLIENT, LogAppendInfo

@@ -2,9 +2,9 @@
 
 import logging
 
+from pykbroker.diagnostics.events.connections import LONGEST_NAME, Caller, LoginMismatch
+from pykbroker.diagnostics.events.journal import JOURNAL, note
 from pykbroker.errors import KafkaError
-from pykbroker.happenings.connections import LONGEST_NAME, Caller, LoginMismatch
-from pykbroker.happenings.journal import JOURNAL, note
 from pykbroker.observability.repeats import once
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages.sasl_handshake import SaslHandshakeRequest, SaslHandshakeResponse

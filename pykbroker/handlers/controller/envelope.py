@@ -3,7 +3,7 @@
 import ipaddress
 
 from pykbroker.controller.controller import Controller
-from pykbroker.dispatch import Session
+from pykbroker.dispatch.dispatcher import Session
 from pykbroker.errors import KafkaError, MalformedFrame
 from pykbroker.ids import TokenPrincipal
 from pykbroker.protocol.apis import API_TABLE

@@ -22,7 +22,7 @@ from pykbroker.log.housekeeping_loop import write_checkpoint
 from pykbroker.log.index.sparse_index import CorruptIndex
 from pykbroker.log.log_manager import LogManager
 from pykbroker.log.unified_log import UnifiedLog
-from pykbroker.threads import SHORT_TURNS
+from pykbroker.system.threads import SHORT_TURNS
 
 if TYPE_CHECKING:
     from pykbroker.log.cleaner.cleaning import CleanerConfig, Steps

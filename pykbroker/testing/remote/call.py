@@ -6,7 +6,7 @@ from typing import Any
 
 import trio
 
-from pykbroker.testing.inside.kit import Kit
+from pykbroker.admin.local.cluster import LocalCluster
 
 
 class Call:
@@ -19,7 +19,7 @@ class Call:
         self._token: trio.lowlevel.TrioToken | None = None
         self._is_cancelled = False
 
-    async def run(self, kit: Kit) -> Any:
+    async def run(self, kit: LocalCluster) -> Any:
         self._token = trio.lowlevel.current_trio_token()
         if not self._is_cancelled:
             with self._scope:

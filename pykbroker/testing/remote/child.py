@@ -13,11 +13,11 @@ import traceback
 from contextlib import closing, suppress
 from typing import IO, Any
 
+from pykbroker.admin.catalog import catalog
+from pykbroker.admin.failures import describe
+from pykbroker.admin.json_values import to_json
 from pykbroker.testing.options import Options
 from pykbroker.testing.remote.call import Call
-from pykbroker.testing.remote.catalog import catalog
-from pykbroker.testing.remote.failures import describe
-from pykbroker.testing.remote.values import to_json
 from pykbroker.testing.thread_link import ThreadLink
 
 

@@ -10,7 +10,7 @@ from pykbroker.ids import Uuid
 from pykbroker.testing.timing.machine import Machine
 
 if TYPE_CHECKING:
-    from pykbroker.cli.loop_clock import LoopClock
+    from pykbroker.node.loop_clock import LoopClock
 
 MACHINE: Final = Machine()
 

@@ -3,21 +3,21 @@
 from functools import partial
 from typing import Any
 
+from pykbroker.admin.faults.exchange import Exchange
+from pykbroker.admin.faults.failing import Fail
+from pykbroker.admin.faults.registry import FaultState
+from pykbroker.admin.faults.rows import Place
+from pykbroker.admin.faults.rules import Match
+from pykbroker.admin.groups import Groups
+from pykbroker.admin.local.cluster import LocalCluster, operation
 from pykbroker.coordinator.group.classic.group import ClassicGroup
 from pykbroker.coordinator.group.group_shard import GroupShard
 from pykbroker.coordinator.shard import Outcome
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages.leave_group import LeaveGroupRequest, MemberIdentity
-from pykbroker.testing.faults.exchange import Exchange
-from pykbroker.testing.faults.failing import Fail
-from pykbroker.testing.faults.registry import FaultState
-from pykbroker.testing.faults.rows import Place
-from pykbroker.testing.faults.rules import Match
-from pykbroker.testing.inside.groups import Groups
-from pykbroker.testing.inside.kit import Kit, operation
+from pykbroker.testing.timing.advancing import settled
 from pykbroker.testing.timing.members import HEARTBEATS, session_timer
-from pykbroker.testing.timing.winding import settled
 
 _JOINS = frozenset({ApiKey.JOIN_GROUP, *HEARTBEATS.values()} - {ApiKey.HEARTBEAT})
 
@@ -25,7 +25,7 @@ _JOINS = frozenset({ApiKey.JOIN_GROUP, *HEARTBEATS.values()} - {ApiKey.HEARTBEAT
 class Eviction(Fail):
     """Refuses each join with an error that clients retry. Holding the join would hold up the client's commits too."""
 
-    def __init__(self, kit: Kit, group: str, client_id: str) -> None:
+    def __init__(self, kit: LocalCluster, group: str, client_id: str) -> None:
         match = Match(_JOINS, Place(group=group), client_id)
         description = f"evict({group!r}, {client_id!r})"
         super().__init__(kit, description, match, ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, after=False)
@@ -36,7 +36,7 @@ class Eviction(Fail):
 
 
 @operation
-async def evict(kit: Kit, group: str, client_id: str) -> FaultState:
+async def evict(kit: LocalCluster, group: str, client_id: str) -> FaultState:
     """Removes the client from the group, and keeps it out until the fault is lifted."""
     found = Groups(kit.nodes).find(group)
     known = found[1].groups.get(group) if found else None

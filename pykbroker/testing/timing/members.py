@@ -9,20 +9,20 @@ from functools import partial
 from math import inf
 from typing import TYPE_CHECKING
 
+from pykbroker.admin.faults.exchange import Exchange
+from pykbroker.admin.faults.failing import Fail
+from pykbroker.admin.faults.requests import Requests
+from pykbroker.admin.faults.rows import Place
+from pykbroker.admin.faults.rules import Rule, Rules
+from pykbroker.admin.faults.transport import CutOff, Delay, Disconnect
+from pykbroker.admin.local.cluster import LocalCluster, Part
+from pykbroker.admin.local.node import Node
 from pykbroker.coordinator.group.classic.group import ClassicGroup
 from pykbroker.coordinator.group.classic.member import heartbeat_timer
 from pykbroker.coordinator.group.classic.rebalance import join_timer, sync_timer
 from pykbroker.coordinator.timers import Timers
-from pykbroker.dispatch import Session
+from pykbroker.dispatch.dispatcher import Session
 from pykbroker.protocol.apis import ApiKey
-from pykbroker.testing.faults.exchange import Exchange
-from pykbroker.testing.faults.failing import Fail
-from pykbroker.testing.faults.requests import Requests
-from pykbroker.testing.faults.rows import Place
-from pykbroker.testing.faults.rules import Rule, Rules
-from pykbroker.testing.faults.transport import CutOff, Delay, Disconnect
-from pykbroker.testing.inside.kit import Kit, Part
-from pykbroker.testing.inside.node import Node
 
 if TYPE_CHECKING:
     from pykbroker.coordinator.group.groups import Group
@@ -52,7 +52,7 @@ class _Heard:
 
 
 class Members(Part):
-    def __init__(self, kit: Kit) -> None:
+    def __init__(self, kit: LocalCluster) -> None:
         super().__init__(kit)
         self._heard: dict[Node, dict[tuple[str, str], _Heard]] = {}  # by group id and member id
         self._open: set[Session] = set()

@@ -3,8 +3,8 @@
 from typing import TYPE_CHECKING, cast
 from weakref import WeakSet
 
-from pykbroker.testing.inside.kit import Kit, Part
-from pykbroker.testing.inside.node import Node
+from pykbroker.admin.local.cluster import LocalCluster, Part
+from pykbroker.admin.local.node import Node
 
 if TYPE_CHECKING:
     from pykbroker.channel import NodeChannel
@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 
 
 class Peers(Part):
-    def __init__(self, kit: Kit) -> None:
+    def __init__(self, kit: LocalCluster) -> None:
         super().__init__(kit)
         self._channels: WeakSet[SocketChannel] = WeakSet()
 

@@ -5,7 +5,9 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any
 
-from pykbroker.dispatch import ServedApi
+from pykbroker.admin.local.cluster import LocalCluster, Part
+from pykbroker.admin.local.node import Node
+from pykbroker.dispatch.dispatcher import ServedApi
 from pykbroker.errors import KafkaError, MalformedFrame
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.error_codes import ErrorCode
@@ -13,8 +15,6 @@ from pykbroker.protocol.messages.api_versions import ApiVersion, ApiVersionsResp
 from pykbroker.protocol.messages.update_features import UpdateFeaturesRequest
 from pykbroker.request import NODE, RequestContext
 from pykbroker.services import Services
-from pykbroker.testing.inside.kit import Kit, Part
-from pykbroker.testing.inside.node import Node
 from pykbroker.testing.versions.releases import ABSENT, Release, release_of
 
 # Followers choose their versions by metadata.version, which releases with ZooKeeper do not have.
@@ -26,7 +26,7 @@ _KEPT_AT_LOAD = ("loaded", "max_version", "prepared", "requests")
 class Versions(Part):
     """Raises ConfigError for an unknown release."""
 
-    def __init__(self, kit: Kit) -> None:
+    def __init__(self, kit: LocalCluster) -> None:
         super().__init__(kit)
         self._release = release_of(kit.options.version)
 

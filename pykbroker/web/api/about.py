@@ -3,8 +3,8 @@
 from typing import NamedTuple
 
 from pykbroker import __version__
+from pykbroker.admin.local_broker import LocalBroker, probe
 from pykbroker.web.api.endpoint import Site, endpoint
-from pykbroker.web.probing.probe import Inside, probe
 
 
 class About(NamedTuple):
@@ -17,7 +17,7 @@ class About(NamedTuple):
 
 
 @probe
-async def registered(inside: Inside) -> list[int]:
+async def registered(inside: LocalBroker) -> list[int]:
     return list(inside.broker.image.brokers)
 
 

@@ -12,10 +12,10 @@ from urllib.parse import parse_qsl
 
 import trio
 
-from pykbroker.testing.remote.values import Schema, Shape, parameters_of, shape_of, to_json
+from pykbroker.admin.json_values import Schema, Shape, parameters_of, shape_of, to_json
+from pykbroker.admin.rpc.brokers import Brokers
 from pykbroker.web.messages import Request, Response, Route, json_response
 from pykbroker.web.port import Owner
-from pykbroker.web.probing.brokers import Brokers
 from pykbroker.web.statuses import with_status
 
 T = TypeVar("T")

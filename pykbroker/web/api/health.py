@@ -2,16 +2,16 @@
 
 import trio
 
+from pykbroker.admin.local_broker import BrokerUnavailable, LocalBroker, probe
 from pykbroker.pending import Pending
 from pykbroker.web.api.endpoint import Site, endpoint
 from pykbroker.web.messages import Response, json_response
-from pykbroker.web.probing.probe import Absent, Inside, probe
 
 PATIENCE = 5.0  # seconds; Prometheus gives a scrape 10
 
 
 @probe
-async def is_unfenced(inside: Inside) -> bool:
+async def is_unfenced(inside: LocalBroker) -> bool:
     own = inside.broker.image.brokers.get(inside.broker.node_id)
     return own is not None and not own.fenced
 
@@ -34,7 +34,7 @@ class RollCall:
     async def _ask(self, number: int, answer: Pending[bool | None]) -> None:
         try:
             answer.complete(await self._site.brokers.ask(number, is_unfenced))
-        except Absent:
+        except BrokerUnavailable:
             answer.complete(None)
         except Exception as error:  # the callers raise it; here it would close the port
             answer.fail(error)

@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 from typing import NamedTuple
 
+from pykbroker.admin.local_broker import LocalBroker, probe
 from pykbroker.capture.redaction import redact_setting
 from pykbroker.config.broker_config import BrokerConfig
 from pykbroker.config.definitions import BROKER, BROKER_SYNONYMS, QUOTA_BROKER
@@ -18,7 +19,6 @@ from pykbroker.metadata.image import ConfigsImage
 from pykbroker.pending import in_thread
 from pykbroker.web.api.endpoint import Site, endpoint
 from pykbroker.web.api.listing import Listing
-from pykbroker.web.probing.probe import Inside, probe
 
 _OF_AUTHORIZER = ("super.users", "allow.everyone.if.no.acl.found")
 
@@ -99,7 +99,7 @@ def _why_outranked(name: str, config: BrokerConfig) -> str | None:
 class _Described:
     """Describes the settings again only when they may have changed."""
 
-    def __init__(self, inside: Inside) -> None:
+    def __init__(self, inside: LocalBroker) -> None:
         self._broker = inside.broker
         self._last: tuple[BrokerConfig, ConfigsImage, list[BrokerSetting]] | None = None
 
@@ -111,7 +111,7 @@ class _Described:
 
 
 @probe
-async def of_broker(inside: Inside, listing: Listing, only: str) -> Settings:
+async def of_broker(inside: LocalBroker, listing: Listing, only: str) -> Settings:
     rows = [
         one
         for one in await inside.part(_Described).rows()

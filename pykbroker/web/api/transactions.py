@@ -4,13 +4,13 @@ from heapq import nlargest, nsmallest
 from operator import attrgetter
 from typing import NamedTuple
 
+from pykbroker.admin.local_broker import BrokerUnavailable, LocalBroker, probe
 from pykbroker.coordinator.transaction.transaction_metadata import AT_REST, NEVER_MS, STATE_NAMES, TransactionMetadata
 from pykbroker.ids import TopicPartition
 from pykbroker.metadata.topic_names import GROUP_METADATA_TOPIC
 from pykbroker.pending import compute, pause_after
 from pykbroker.web.api.endpoint import Site, endpoint
 from pykbroker.web.api.listing import MOST_ROWS, Listing
-from pykbroker.web.probing.probe import Absent, Inside, probe
 
 _MOST_PARTITIONS = 20
 _MOST_HELD = 100
@@ -58,7 +58,7 @@ class Coordinated(NamedTuple):
 
 
 @probe
-async def held_partitions(inside: Inside) -> list[HeldPartition]:
+async def held_partitions(inside: LocalBroker) -> list[HeldPartition]:
     held = []
     for count, partition in enumerate(inside.broker.replicas, 1):
         await pause_after(count)
@@ -74,7 +74,7 @@ def _worst(held: list[HeldPartition]) -> list[HeldPartition]:
 
 
 @probe
-async def coordinated(inside: Inside, listing: Listing, producer_ids: list[int]) -> Coordinated:
+async def coordinated(inside: LocalBroker, listing: Listing, producer_ids: list[int]) -> Coordinated:
     runtime = inside.broker.transactions.runtime
     # A shard that still loads is left out; transactions.all() would refuse the whole list.
     known = [one for at in runtime.partitions() if runtime.is_active(at) for one in runtime.shard(at).committed()]
@@ -93,7 +93,7 @@ def _open_first(one: TransactionMetadata) -> tuple[bool, str]:
     return one.state in AT_REST, one.transactional_id
 
 
-def _described(inside: Inside, one: TransactionMetadata) -> Transaction:
+def _described(inside: LocalBroker, one: TransactionMetadata) -> Transaction:
     return Transaction(
         one.transactional_id,
         STATE_NAMES[one.state],
@@ -116,7 +116,7 @@ async def transactions(site: Site, match: str = "", skip: int = 0, limit: int = 
     held = _worst([one for rows in (await site.brokers.ask_all(held_partitions)).values() for one in rows])
     answers = (await site.brokers.ask_all(coordinated, listing, [one.producer_id for one in held])).values()
     if not answers:
-        raise Absent("no broker serves at the moment")
+        raise BrokerUnavailable("no broker serves at the moment")
     ids = {producer: name for answer in answers for producer, name in answer.ids.items()}
     rows = sorted((one for answer in answers for one in answer.first), key=lambda one: (one.age_ms is None, one.id))
     named = [one._replace(transaction=ids.get(one.producer_id)) for one in held]

@@ -12,10 +12,10 @@ import trio
 import trio.testing
 
 from pykbroker.clock import ManualClock
-from pykbroker.dispatch import SERVED, Dispatcher, LargeRequest, Suspended
+from pykbroker.dispatch.dispatcher import SERVED, Dispatcher, LargeRequest, Suspended
+from pykbroker.dispatch.metered_request import MeteredRequest
 from pykbroker.errors import MalformedFrame
 from pykbroker.ids import ZERO_UUID, Uuid
-from pykbroker.metered_request import MeteredRequest
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.headers import decode_response_header, encode_request_header
 from pykbroker.protocol.message import Message

@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from pykbroker.coordinator.context import ACTIVE
-from pykbroker.dispatch import Dispatcher, Suspended
+from pykbroker.dispatch.dispatcher import Dispatcher, Suspended
 from pykbroker.handlers.broker import offset_commit
 from pykbroker.ids import TopicPartition, Uuid
 from pykbroker.metadata.topics import TopicImage
@@ -23,8 +23,8 @@ from pykbroker.protocol.messages.offset_commit import (
     OffsetCommitRequestTopic,
     OffsetCommitResponse,
 )
+from tests.dispatch.test_dispatcher import frame
 from tests.replica.stand import Stand, partition_image
-from tests.test_dispatch import frame
 
 OFFSETS = TopicPartition("__consumer_offsets", 0)
 IDS = {name: Uuid(name.encode() * 16) for name in "abcd"}

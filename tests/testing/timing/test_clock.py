@@ -4,8 +4,8 @@ import re
 
 import pytest
 
-from pykbroker.cli.loop_clock import LoopClock
 from pykbroker.clock import SystemClock
+from pykbroker.node.loop_clock import LoopClock
 from pykbroker.protocol.messages import alter_client_quotas as quotas
 from pykbroker.testing import KafkaBroker
 from pykbroker.testing.timing.clock import ProcessClock, WoundClock

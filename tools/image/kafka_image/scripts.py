@@ -8,9 +8,9 @@ from kafka.admin import KafkaAdminClient
 from kafka.errors import KafkaError, KafkaTimeoutError
 
 from pykbroker.cli import main as cli
-from pykbroker.cli.daily import client_config
-from pykbroker.cli.daily.connection import told
-from pykbroker.cli.daily.screen import Failure, Misuse
+from pykbroker.cli.client import client_config
+from pykbroker.cli.client.connection import told
+from pykbroker.cli.client.screen import Failure, Misuse
 from pykbroker.cli.output import run_quietly
 from pykbroker.cli.parser import Parser
 from pykbroker.protocol.apis import API_TABLE

@@ -8,7 +8,7 @@ from typing import Any
 from kafka.admin import ConfigResource, KafkaAdminClient
 from kafka.errors import TopicAlreadyExistsError, for_code
 
-from pykbroker.cli.daily.screen import Failure
+from pykbroker.cli.client.screen import Failure
 from pykbroker.ids import Uuid
 
 

@@ -16,8 +16,8 @@ from pykbroker.coordinator.group.classic.group import (
 from pykbroker.coordinator.group.classic.member import ClassicMember, heartbeat_timer
 from pykbroker.coordinator.group.classic.records import classic_group_record
 from pykbroker.coordinator.shard import Outcome
-from pykbroker.happenings.journal import note
-from pykbroker.happenings.members import MemberLeft, SessionExpired
+from pykbroker.diagnostics.events.group_members import MemberLeft, SessionExpired
+from pykbroker.diagnostics.events.journal import note
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages.join_group import JoinGroupResponse, JoinGroupResponseMember
 from pykbroker.protocol.messages.sync_group import SyncGroupResponse

@@ -5,17 +5,17 @@ from typing import NamedTuple
 
 import trio
 
+from pykbroker.admin import lifecycle
+from pykbroker.admin.local.cluster import LocalCluster
+from pykbroker.admin.local_broker import LocalBroker, probe
 from pykbroker.errors import KafkaError
 from pykbroker.protocol.enums import ElectionType
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages.elect_leaders import ElectLeadersRequest
-from pykbroker.testing.inside import lives
-from pykbroker.testing.inside.kit import Kit
 from pykbroker.web.api.about import registered
 from pykbroker.web.api.endpoint import Site, endpoint
-from pykbroker.web.probing.probe import Inside, probe
 
-_ACTIONS = {"stop": lives.stop, "kill": lives.kill, "start": lives.start}
+_ACTIONS = {"stop": lifecycle.stop, "kill": lifecycle.kill, "start": lifecycle.start}
 _PATIENCE, _PAUSE = 60.0, 0.2  # seconds
 
 
@@ -32,8 +32,10 @@ async def change_broker(site: Site, broker: int, action: str) -> None:
     if action not in _ACTIONS:
         raise ValueError(f"action must be stop, kill or start, not {action!r}")
 
-    @wraps(_ACTIONS[action])  # a console goes by the name; Kit.run would take the operation itself for a test's
-    async def by_hand(kit: Kit, **arguments: int) -> None:
+    @wraps(
+        _ACTIONS[action]
+    )  # a console goes by the name; LocalCluster.run would take the operation itself for a test's
+    async def by_hand(kit: LocalCluster, **arguments: int) -> None:
         await _ACTIONS[action](kit, **arguments)
 
     await site.owner.call(by_hand, {"id": broker})
@@ -49,7 +51,7 @@ async def change_broker(site: Site, broker: int, action: str) -> None:
 
 
 @probe
-async def elect(inside: Inside) -> Election:
+async def elect(inside: LocalBroker) -> Election:
     request = ElectLeadersRequest(election_type=ElectionType.PREFERRED, topic_partitions=None, timeout_ms=10_000)
     answer = await inside.client.ask(request)
     if answer.error_code:

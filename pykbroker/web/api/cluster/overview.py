@@ -6,6 +6,7 @@ from typing import NamedTuple
 
 import trio
 
+from pykbroker.admin.local_broker import BrokerUnavailable, LocalBroker, probe
 from pykbroker.ids import Endpoint
 from pykbroker.metadata.features import KRAFT_VERSION
 from pykbroker.metadata.image import BrokerRegistration
@@ -16,7 +17,6 @@ from pykbroker.protocol.messages.describe_quorum import DescribeQuorumRequest, P
 from pykbroker.system import disk_space
 from pykbroker.web.api.cluster.partitions import PartitionCounts, count_partitions
 from pykbroker.web.api.endpoint import Site, endpoint
-from pykbroker.web.probing.probe import Absent, Inside, probe
 
 _CONTROLLER_PATIENCE = 2.0  # seconds
 
@@ -57,7 +57,7 @@ class Cluster(NamedTuple):
 class _Counted:
     """Counts the partitions again only when the topics have changed."""
 
-    def __init__(self, _: Inside) -> None:
+    def __init__(self, _: LocalBroker) -> None:
         self._last: tuple[TopicsImage, PartitionCounts] | None = None
 
     async def of(self, topics: TopicsImage) -> PartitionCounts:
@@ -67,7 +67,7 @@ class _Counted:
 
 
 @probe
-async def from_metadata(inside: Inside) -> Cluster:
+async def from_metadata(inside: LocalBroker) -> Cluster:
     controller, image = await _controller(inside), inside.broker.image
     return Cluster(
         [_registered(one) for one in image.brokers.values()],
@@ -84,7 +84,7 @@ def _registered(broker: BrokerRegistration) -> ClusterBroker:
     return ClusterBroker(broker.id, state, listeners=broker.endpoints, rack=broker.rack)
 
 
-async def _controller(inside: Inside) -> int | None:
+async def _controller(inside: LocalBroker) -> int | None:
     """Metadata would name some broker, as in Kafka."""
     with trio.move_on_after(_CONTROLLER_PATIENCE):
         answer = await inside.client.ask(DescribeQuorumRequest([TopicData("__cluster_metadata", [PartitionData(0)])]))
@@ -93,7 +93,7 @@ async def _controller(inside: Inside) -> int | None:
 
 
 @probe
-async def usage(inside: Inside) -> tuple[int, tuple[LogDirectory, ...]]:
+async def usage(inside: LocalBroker) -> tuple[int, tuple[LogDirectory, ...]]:
     logs, sampler = inside.broker.logs, inside.broker.dispatcher.sampler
     sizes: Counter[str] = Counter()
     for count, log in enumerate(logs.all(), 1):
@@ -120,7 +120,7 @@ async def cluster(site: Site) -> Cluster:
     running = await site.brokers.ask_all(usage)
     try:
         known = await site.brokers.ask_any(from_metadata)
-    except Absent:
+    except BrokerUnavailable:
         known = Cluster([])
     brokers = {one.id: one for one in known.brokers}
     for number in site.brokers.ids:

@@ -2,11 +2,10 @@
 
 from typing import Any, NamedTuple
 
-from pykbroker.testing.faults import operations
-from pykbroker.testing.faults.registry import Faults, StandingFault
-from pykbroker.testing.inside import disks
-from pykbroker.testing.inside.kit import Kit
-from pykbroker.testing.remote.catalog import entry_of
+from pykbroker.admin.catalog import entry_of
+from pykbroker.admin.faults import disks, operations
+from pykbroker.admin.faults.registry import Faults, StandingFault
+from pykbroker.admin.local.cluster import LocalCluster
 
 KINDS = {
     "fail": entry_of(operations.fail),
@@ -33,7 +32,7 @@ class Fault(NamedTuple):
     lost: list[int]
 
 
-async def make(kit: Kit, kind: str, arguments: dict[str, Any]) -> StandingFault:
+async def make(kit: LocalCluster, kind: str, arguments: dict[str, Any]) -> StandingFault:
     made = await KINDS[kind].function(kit, **arguments)
     return kit.part(Faults).get(made.id)
 

@@ -4,9 +4,9 @@
 
 from typing import NamedTuple
 
+from pykbroker.admin.faults.names import EVERY_API, api_keys
 from pykbroker.protocol.apis import API_TABLE
 from pykbroker.protocol.error_codes import ErrorCode
-from pykbroker.testing.faults.names import EVERY_API, api_keys
 from pykbroker.web.api.endpoint import Site, endpoint
 from pykbroker.web.api.faults.kinds import KINDS, Fault
 from pykbroker.web.api.faults.single import SingleFaults

@@ -2,8 +2,8 @@
 
 from typing import Any
 
-from pykbroker.testing.faults.registry import Faults
-from pykbroker.testing.inside.kit import Kit
+from pykbroker.admin.faults.registry import Faults
+from pykbroker.admin.local.cluster import LocalCluster
 from pykbroker.web.api.faults.kinds import Fault, make, shown
 from pykbroker.web.own_broker import OwnBroker
 
@@ -23,9 +23,9 @@ class SingleFaults:
             await self._owner.call(_lift, {"number": number})
 
 
-async def _standing(kit: Kit) -> list[Fault]:
+async def _standing(kit: LocalCluster) -> list[Fault]:
     return [shown(one) for one in kit.part(Faults).since_clear() if not one.is_lifted]
 
 
-async def _lift(kit: Kit, number: int) -> None:
+async def _lift(kit: LocalCluster, number: int) -> None:
     await kit.part(Faults).get(number).lift()

@@ -6,31 +6,31 @@ from typing import Any
 
 import trio
 
-from pykbroker.testing.faults.registry import StandingFault
+from pykbroker.admin.faults.registry import StandingFault
+from pykbroker.admin.local_broker import BrokerUnavailable, LocalBroker, probe
+from pykbroker.admin.rpc.brokers import Brokers
 from pykbroker.web.api.faults.kinds import Fault, make, shown
-from pykbroker.web.probing.brokers import Brokers
-from pykbroker.web.probing.probe import Absent, Inside, probe
 
 
-def _copies(_: Inside) -> dict[int, StandingFault]:
+def _copies(_: LocalBroker) -> dict[int, StandingFault]:
     """By the id that a fault has in the whole cluster."""
     return {}
 
 
 @probe
-async def make_copy(inside: Inside, number: int, kind: str, arguments: dict[str, Any]) -> Fault:
+async def make_copy(inside: LocalBroker, number: int, kind: str, arguments: dict[str, Any]) -> Fault:
     await trio.to_thread.run_sync(import_module, "pykbroker.testing.assembly")  # else the loop would import the kit
     made = inside.part(_copies)[number] = await inside.call_kit(make, {"kind": kind, "arguments": arguments})
     return shown(made)
 
 
 @probe
-async def list_copies(inside: Inside) -> dict[int, Fault]:
+async def list_copies(inside: LocalBroker) -> dict[int, Fault]:
     return {number: shown(one) for number, one in inside.part(_copies).items()}
 
 
 @probe
-async def lift_copies(inside: Inside, ids: list[int]) -> None:
+async def lift_copies(inside: LocalBroker, ids: list[int]) -> None:
     for number in ids:
         if (copy := inside.part(_copies).pop(number, None)) is not None:
             await copy.lift()
@@ -60,7 +60,7 @@ class SpreadFaults:
             if broker is not None:
                 made = {broker: await self._brokers.ask(broker, make_copy, number, kind, arguments)}
             elif not (made := await self._brokers.ask_all(make_copy, number, kind, arguments)):
-                raise Absent("no broker serves at the moment")
+                raise BrokerUnavailable("no broker serves at the moment")
             self._seen[number] = made
             return self._merged(number, list(made))
 

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from pykbroker.coordinator.group.classic.group import ClassicGroup
 from pykbroker.coordinator.group.consumer.group import ConsumerGroup
 from pykbroker.coordinator.group.group_types import STREAMS
-from pykbroker.why.view import GroupView
+from pykbroker.diagnostics.view import GroupView
 
 if TYPE_CHECKING:
     from pykbroker.coordinator.group.streams.group import StreamsGroup

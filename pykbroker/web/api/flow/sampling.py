@@ -2,13 +2,13 @@
 
 import trio
 
+from pykbroker.admin.local_broker import BrokerUnavailable
 from pykbroker.web.api.endpoint import Site
 from pykbroker.web.api.flow.group import HISTORY
 from pykbroker.web.api.flow.picture import Picture
 from pykbroker.web.api.flow.scan import Changes, changes
 from pykbroker.web.api.flow.steps import run
 from pykbroker.web.port import LOG
-from pykbroker.web.probing.probe import Absent
 
 _SHARE_OF_A_CORE = 0.015
 _SHORTEST_PAUSE, _LONGEST_PAUSE = 1.0, 20.0  # seconds
@@ -31,7 +31,7 @@ class Flow:
         self._wanted, self._next_sample = trio.Event(), trio.Event()
 
     async def picture(self, *, fresh: bool = False) -> Picture:
-        """The latest. `fresh` waits for a new sample, as is due after a change. Raises Absent."""
+        """The latest. `fresh` waits for a new sample, as is due after a change. Raises BrokerUnavailable."""
         self._asked_at = trio.current_time()
         if not self._is_running:
             self._is_running = True
@@ -42,7 +42,7 @@ class Flow:
         if not self._is_running:
             raise RuntimeError("sampling the brokers has failed: see the log")
         if not self._has_answers:
-            raise Absent("no broker serves at the moment")
+            raise BrokerUnavailable("no broker serves at the moment")
         return self._picture
 
     async def _run(self) -> None:
@@ -84,7 +84,7 @@ class Flow:
                     parts.clear()
                 parts.append(part)
                 token = part.token
-        except (Absent, trio.TooSlowError):
+        except (BrokerUnavailable, trio.TooSlowError):
             parts.clear()
         else:
             self._tokens[number] = token

@@ -1,4 +1,4 @@
-"""Inside a broker: what has changed since the last sample."""
+"""LocalBroker a broker: what has changed since the last sample."""
 
 from collections.abc import Callable, Mapping
 from math import inf
@@ -7,6 +7,7 @@ from typing import Generic, NamedTuple, TypeVar
 
 import trio
 
+from pykbroker.admin.local_broker import LocalBroker, probe
 from pykbroker.coordinator.group.group_types import SHARE
 from pykbroker.protocol.messages.describe_share_group_offsets import (
     DescribeShareGroupOffsetsRequest,
@@ -15,7 +16,6 @@ from pykbroker.protocol.messages.describe_share_group_offsets import (
 from pykbroker.replica.topic_stats import Flow
 from pykbroker.web.api.flow.group_state import GroupState, state_of
 from pykbroker.web.api.flow.steps import Steps, run
-from pykbroker.web.probing.probe import Inside, probe
 
 T = TypeVar("T")
 # The topic's id, its number of partitions, and number, start, end and bytes of each that the broker leads.
@@ -95,7 +95,7 @@ class _Clients:
 
 
 class _Scan:
-    def __init__(self, inside: Inside) -> None:
+    def __init__(self, inside: LocalBroker) -> None:
         self._broker = inside.broker
         self._client = inside.client
         self._token = token_hex(8)
@@ -183,7 +183,7 @@ class _Scan:
 
 
 @probe
-async def changes(inside: Inside, token: str) -> Changes:
+async def changes(inside: LocalBroker, token: str) -> Changes:
     """`token`: of the last answer. With any other the broker tells everything again."""
     scan = inside.part(_Scan)
     async with scan.lock:

@@ -3,7 +3,7 @@
 import time
 from typing import Any, NamedTuple
 
-from pykbroker import moments
+from pykbroker.admin.local_broker import LocalBroker, probe
 from pykbroker.coordinator.group.group_types import SHARE
 from pykbroker.errors import KafkaError
 from pykbroker.ids import TopicPartition
@@ -13,14 +13,14 @@ from pykbroker.protocol.messages import alter_share_group_offsets as share
 from pykbroker.protocol.messages import offset_commit as commit
 from pykbroker.protocol.messages.delete_groups import DeleteGroupsRequest
 from pykbroker.replica.list_offsets import CONSUMER, offset_for
+from pykbroker.serde import position as moments
+from pykbroker.text import words
 from pykbroker.web.api.endpoint import Site, endpoint
 from pykbroker.web.api.flow.group import Group
 from pykbroker.web.api.flow.group_state import Offsets
 from pykbroker.web.api.flow.sampling import Flow
 from pykbroker.web.api.flow.topic import Partition
 from pykbroker.web.api.groups.detail import find
-from pykbroker.web.probing.probe import Inside, probe
-from pykbroker.why import words
 
 Partitions = dict[tuple[str, int], Partition]
 _COMMIT_BY_NAME = 9  # later versions of OffsetCommit take topic ids
@@ -46,7 +46,7 @@ class OffsetPlan(NamedTuple):
 
 
 @probe
-async def offsets_at(inside: Inside, partitions: list[tuple[str, int]], timestamp: int) -> list[int]:
+async def offsets_at(inside: LocalBroker, partitions: list[tuple[str, int]], timestamp: int) -> list[int]:
     """-1 where no record is that new."""
     found = []
     for key in partitions:
@@ -57,7 +57,7 @@ async def offsets_at(inside: Inside, partitions: list[tuple[str, int]], timestam
 
 
 @probe
-async def commit_offsets(inside: Inside, name: str, offsets: Offsets) -> None:
+async def commit_offsets(inside: LocalBroker, name: str, offsets: Offsets) -> None:
     request = commit.OffsetCommitRequest(group_id=name)
     for topic, wanted in offsets.items():
         rows = [commit.OffsetCommitRequestPartition(partition_index=n, committed_offset=at) for n, at in wanted.items()]
@@ -67,7 +67,7 @@ async def commit_offsets(inside: Inside, name: str, offsets: Offsets) -> None:
 
 
 @probe
-async def alter_share_offsets(inside: Inside, name: str, offsets: Offsets) -> None:
+async def alter_share_offsets(inside: LocalBroker, name: str, offsets: Offsets) -> None:
     request, row_of = share.AlterShareGroupOffsetsRequest(group_id=name), share.AlterShareGroupOffsetsRequestPartition
     for topic, wanted in offsets.items():
         rows = [row_of(partition_index=number, start_offset=at) for number, at in wanted.items()]
@@ -77,7 +77,7 @@ async def alter_share_offsets(inside: Inside, name: str, offsets: Offsets) -> No
 
 
 @probe
-async def delete(inside: Inside, name: str) -> None:
+async def delete(inside: LocalBroker, name: str) -> None:
     _check(*(await inside.client.ask(DeleteGroupsRequest(groups_names=[name]))).results)
 
 

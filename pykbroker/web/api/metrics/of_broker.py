@@ -5,6 +5,7 @@ from collections.abc import Iterable, Iterator
 from itertools import chain
 from typing import Any
 
+from pykbroker.admin.local_broker import LocalBroker, probe
 from pykbroker.coordinator.group.classic.group import ClassicGroup
 from pykbroker.log.log_manager import LogManager
 from pykbroker.node.broker import Broker
@@ -15,7 +16,6 @@ from pykbroker.system.usage import Usage, usage
 from pykbroker.web.api.metrics.of_groups import groups_of
 from pykbroker.web.api.metrics.of_replicas import REPLICA, REPLICAS, count_replicas
 from pykbroker.web.api.metrics.table import Packed, Row, Table, pack
-from pykbroker.web.probing.probe import Inside, probe
 
 _RUNNING = 3  # of Kafka's BrokerState
 
@@ -97,7 +97,7 @@ TABLES: list[Table[Any]] = [
 
 
 @probe
-async def broker_rows(inside: Inside) -> dict[str, Packed]:
+async def broker_rows(inside: LocalBroker) -> dict[str, Packed]:
     """The rows of TABLES, by their keys."""
     broker, server = inside.broker, inside.broker.socket_server
     total, topics = await _total(broker.replicas.stats), broker.replicas.stats.topics.copy()

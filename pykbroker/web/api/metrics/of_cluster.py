@@ -4,11 +4,11 @@ from collections import Counter
 from collections.abc import Iterable, Iterator
 from typing import Any
 
+from pykbroker.admin.local_broker import LocalBroker, probe
 from pykbroker.metadata.image import MetadataImage
 from pykbroker.metadata.topics import NO_LEADER, PartitionImage
 from pykbroker.pending import pause_after
 from pykbroker.web.api.metrics.table import Packed, Row, Table, pack
-from pykbroker.web.probing.probe import Inside, probe
 
 BROKERS = Table[int]("kafka_", (), ("brokers", "Brokers that clients are told of.", int))
 BROKER = Table[int]("kafka_", ("id", "address"), ("broker_info", "1 for each broker that clients are told of.", int))
@@ -37,7 +37,7 @@ TABLES: list[Table[Any]] = [CONTROLLER, BROKERS, BROKER, TOPIC, PARTITION]
 
 
 @probe
-async def cluster_rows(inside: Inside, own: list[int], has_console: bool) -> dict[str, Packed]:
+async def cluster_rows(inside: LocalBroker, own: list[int], has_console: bool) -> dict[str, Packed]:
     """The rows of TABLES, by their keys. `own`: the brokers behind the port. A console runs the controller."""
 
     def is_own(partition: PartitionImage) -> bool:
@@ -61,7 +61,7 @@ async def cluster_rows(inside: Inside, own: list[int], has_console: bool) -> dic
     return {table.key: await pack(rows[table]) for table in TABLES}
 
 
-def _brokers(inside: Inside) -> Iterator[Row]:
+def _brokers(inside: LocalBroker) -> Iterator[Row]:
     listener = next(iter(inside.broker.socket_server.connection_counts()))
     for one in inside.broker.image.brokers.values():
         if not one.fenced and (endpoint := one.endpoint(listener)) is not None:

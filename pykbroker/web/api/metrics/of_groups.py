@@ -3,6 +3,7 @@
 from collections.abc import Iterable, Iterator, Mapping
 from typing import TYPE_CHECKING, NamedTuple
 
+from pykbroker.admin.local_broker import LocalBroker, probe
 from pykbroker.coordinator.group.group_shard import GroupShard
 from pykbroker.ids import TopicPartition
 from pykbroker.log.unified_log import UnifiedLog
@@ -10,7 +11,6 @@ from pykbroker.node.broker import Broker
 from pykbroker.pending import pause_after
 from pykbroker.web.api.metrics.exposition import Exposition
 from pykbroker.web.api.metrics.table import Packed, Row, Table, pack, unpack
-from pykbroker.web.probing.probe import Inside, probe
 
 if TYPE_CHECKING:
     from pykbroker.coordinator.group.groups import Group
@@ -61,7 +61,7 @@ def groups_of(broker: Broker) -> Iterator[tuple["Group", GroupShard]]:
 
 
 @probe
-async def group_rows(inside: Inside) -> GroupRows:
+async def group_rows(inside: LocalBroker) -> GroupRows:
     members = (MEMBERS.row(len(group.members), group.group_id) for group, _ in groups_of(inside.broker))
     return GroupRows(await pack(members), await pack(_commits(inside.broker)))
 
@@ -78,7 +78,7 @@ def _commits(broker: Broker) -> Iterator[Row]:
 
 
 @probe
-async def offset_rows(inside: Inside) -> Packed:
+async def offset_rows(inside: LocalBroker) -> Packed:
     return await pack(OFFSETS.row(one.log, *one.topic_partition) for one in inside.broker.replicas if one.is_leader)
 
 

@@ -6,6 +6,7 @@ from typing import TypeVar
 
 import trio
 
+from pykbroker.admin.local_broker import BrokerUnavailable
 from pykbroker.web.api.endpoint import Site, endpoint
 from pykbroker.web.api.health import RollCall
 from pykbroker.web.api.metrics import of_broker, of_cluster, of_groups
@@ -13,7 +14,6 @@ from pykbroker.web.api.metrics.exposition import CONTENT_TYPE, Exposition
 from pykbroker.web.api.metrics.table import Table, unpack
 from pykbroker.web.messages import Refusal, Response
 from pykbroker.web.own_broker import OwnBroker
-from pykbroker.web.probing.probe import Absent
 
 T = TypeVar("T")
 NO_BROKER = "none"
@@ -55,7 +55,7 @@ async def _add_brokers(site: Site, out: Exposition, wanted: list[int], living: l
 async def _add_cluster(site: Site, out: Exposition, living: list[int]) -> None:
     ask, has_console = site.brokers.ask, not isinstance(site.owner, OwnBroker)
     for number in living:
-        with suppress(Absent):
+        with suppress(BrokerUnavailable):
             rows = await ask(number, of_cluster.cluster_rows, site.brokers.ids, has_console)
             for table in of_cluster.TABLES:
                 await out.add(table, unpack(rows[table.key]))
@@ -71,7 +71,7 @@ async def _of_each(numbers: list[int], ask: Callable[[int], Awaitable[T]]) -> di
     results: dict[int, T] = {}
 
     async def ask_one(number: int) -> None:
-        with suppress(Absent):
+        with suppress(BrokerUnavailable):
             results[number] = await ask(number)
 
     async with trio.open_nursery() as nursery:

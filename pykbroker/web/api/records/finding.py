@@ -4,11 +4,12 @@ import time
 from functools import partial
 from typing import NamedTuple
 
+from pykbroker.admin.local_broker import BrokerUnavailable
 from pykbroker.config.sources.text_file import decode
-from pykbroker.moments import OffsetChanges
 from pykbroker.pending import in_thread
-from pykbroker.testing import saved_topic
-from pykbroker.testing.record import NewRecord
+from pykbroker.serde import saved_topic
+from pykbroker.serde.position import OffsetChanges
+from pykbroker.serde.record import NewRecord
 from pykbroker.web.api.endpoint import Site, endpoint
 from pykbroker.web.api.records.avro import LARGEST, AvroReader, announces_avro, parse_schema, schema_id
 from pykbroker.web.api.records.registry import Registry
@@ -16,7 +17,6 @@ from pykbroker.web.api.records.search import STEP, NoSuchTopic, Search, Step, st
 from pykbroker.web.api.records.walk import Content, FoundRecord
 from pykbroker.web.api.topics.describing import metadata_of
 from pykbroker.web.messages import Response
-from pykbroker.web.probing.probe import Absent
 
 _MOST_RECORDS = 500
 _QUICK_STEP = 6 << 20
@@ -119,7 +119,7 @@ def _moment(at: str, utc_offset: int, changes: OffsetChanges) -> tuple[str, floa
 
 def _need_leaders(found: Step) -> None:
     if found.absent:
-        raise Absent(f"no leader answers for partition {found.absent[0]}")
+        raise BrokerUnavailable(f"no leader answers for partition {found.absent[0]}")
 
 
 async def _with_avro(site: Site, records: list[FoundRecord], key_schema: str, schema: str) -> list[FoundRecord]:

@@ -7,20 +7,20 @@ from pathlib import PurePath
 from secrets import randbelow
 from typing import NamedTuple
 
+from pykbroker.admin.json_values import to_json
+from pykbroker.admin.local_broker import BrokerUnavailable, LocalBroker, probe
+from pykbroker.admin.writer import partition_for, send_batch
 from pykbroker.errors import KafkaError
 from pykbroker.metadata.topic_names import is_internal
 from pykbroker.pending import in_thread
+from pykbroker.serde import saved_topic, tables
+from pykbroker.serde.batches import batch_of, fitting_batch, size_of
 from pykbroker.serde.options import ReadOptions
+from pykbroker.serde.record import NewRecord
 from pykbroker.serde.text import in_memory, plain_lines, text_lines
-from pykbroker.testing import saved_topic, tables
-from pykbroker.testing.batches import batch_of, fitting_batch, size_of
-from pykbroker.testing.inside.writer import partition_for, send_batch
-from pykbroker.testing.record import NewRecord
-from pykbroker.testing.remote.values import to_json
 from pykbroker.web.api.endpoint import Site, endpoint
 from pykbroker.web.api.records.search import NoSuchTopic
 from pykbroker.web.messages import Response, json_response
-from pykbroker.web.probing.probe import Absent, Inside, probe
 
 _LARGEST_FILE, _MOST_RECORDS = 10_000_000, 200_000
 _MAX_RECORD_BYTES = 200_000_000  # of all records: each row of CSV repeats the column names
@@ -97,7 +97,7 @@ async def produce_file(
     for batch in batches:
         try:
             await _send(site, target, batch)
-        except (KafkaError, Absent) as error:
+        except (KafkaError, BrokerUnavailable) as error:
             raise LookupError(f"Stopped after {written:,} of {total:,} records: {error}") from error
         written += batch.records
     headers = (("Pykbroker-Warnings", json.dumps(warnings)),) if warnings else ()
@@ -105,7 +105,7 @@ async def produce_file(
 
 
 @probe
-async def target_of(inside: Inside, topic: str) -> _Target:
+async def target_of(inside: LocalBroker, topic: str) -> _Target:
     broker = inside.broker
     if is_internal(topic):
         raise ValueError(f"{topic} is an internal topic, which only the brokers write")
@@ -116,13 +116,13 @@ async def target_of(inside: Inside, topic: str) -> _Target:
 
 
 @probe
-async def append(inside: Inside, topic: str, partition: int, batch: bytes) -> int:
+async def append(inside: LocalBroker, topic: str, partition: int, batch: bytes) -> int:
     return (await send_batch(inside.client, topic, partition, batch)).base_offset
 
 
 async def _send(site: Site, target: _Target, batch: _Batch) -> int:
     if (leader := target.leaders[batch.partition]) < 0:
-        raise Absent(f"partition {batch.partition} of {target.topic} has no leader")
+        raise BrokerUnavailable(f"partition {batch.partition} of {target.topic} has no leader")
     return await site.brokers.ask(leader, append, target.topic, batch.partition, batch.data)
 
 

@@ -4,13 +4,13 @@ import heapq
 from collections.abc import Iterator
 from typing import NamedTuple
 
+from pykbroker.admin.local_broker import BrokerUnavailable, LocalBroker, probe
 from pykbroker.log.unified_log import UnifiedLog
-from pykbroker.moments import OffsetChanges, Position, parse
 from pykbroker.pending import Turn
+from pykbroker.serde.position import OffsetChanges, Position, parse
 from pykbroker.web.api.endpoint import Site
 from pykbroker.web.api.records.sieve import Sieve, Wanted
 from pykbroker.web.api.records.walk import WHOLE, FoundRecord, Mark, Walk
-from pykbroker.web.probing.probe import Absent, Inside, probe
 
 STEP = 64 << 20  # in the sieve's measure of work
 _ANSWER = 1 << 20  # bytes of records after which a step ends
@@ -80,7 +80,7 @@ async def step(site: Site, search: Search) -> Step:
     answers = await site.brokers.ask_all(search_here, search)
     shares = [one for one in answers.values() if one is not None]
     if not shares:
-        raise NoSuchTopic(search.topic) if answers else Absent("no broker serves at the moment")
+        raise NoSuchTopic(search.topic) if answers else BrokerUnavailable("no broker serves at the moment")
     bounds = {number: one for share in shares for number, one in share.bounds.items()}
     begun = {number: one.low if search.oldest_first else one.high for number, one in bounds.items()}
     reached, records = dict(begun), []
@@ -119,7 +119,7 @@ def _merged(shares: list[Share], search: Search) -> Iterator[Mark]:
 
 
 @probe
-async def search_here(inside: Inside, search: Search) -> Share | None:
+async def search_here(inside: LocalBroker, search: Search) -> Share | None:
     topic = inside.broker.image.topics.get(search.topic)
     if topic is None:
         return None

@@ -11,7 +11,7 @@ from pykbroker.network.file_region import read_region
 from pykbroker.pending import in_thread
 from pykbroker.record.compression import Codec
 from pykbroker.replica.fetch_read import POSITION
-from pykbroker.testing.record import exact_name
+from pykbroker.serde.record import exact_name
 from pykbroker.web.api.records.sieve import Hit, Sieve
 
 WHOLE = 2**31  # as `cut`: nothing is left out, and a header name that is not UTF-8 keeps its bytes

@@ -2,14 +2,14 @@
 
 import trio
 
+from pykbroker.admin.local_broker import LocalBroker, probe
+from pykbroker.admin.topics import BROKER_DEFAULT, PATIENCE, creation_request
 from pykbroker.errors import KafkaError
 from pykbroker.metadata.topic_names import is_internal
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages.delete_topics import DeleteTopicsRequest, DeleteTopicState
-from pykbroker.testing.inside.topics import BROKER_DEFAULT, PATIENCE, creation_request
 from pykbroker.web.api.endpoint import Site, endpoint
 from pykbroker.web.api.flow.sampling import Flow
-from pykbroker.web.probing.probe import Inside, probe
 
 
 @endpoint("POST", "/api/topics/create")
@@ -41,14 +41,14 @@ async def remove_topic(site: Site, name: str) -> None:
 
 
 @probe
-async def create(inside: Inside, name: str, partitions: int, replicas: int, configs: dict[str, str]) -> None:
+async def create(inside: LocalBroker, name: str, partitions: int, replicas: int, configs: dict[str, str]) -> None:
     [row] = (await inside.client.ask(creation_request(name, partitions, replicas, configs))).topics
     if row.error_code:
         raise KafkaError(ErrorCode(row.error_code), row.error_message)
 
 
 @probe
-async def delete(inside: Inside, name: str) -> None:
+async def delete(inside: LocalBroker, name: str) -> None:
     request = DeleteTopicsRequest(topics=[DeleteTopicState(name)], timeout_ms=PATIENCE * 1000)
     [row] = (await inside.client.ask(request)).responses
     if row.error_code:
@@ -56,7 +56,7 @@ async def delete(inside: Inside, name: str) -> None:
 
 
 @probe
-async def learn(inside: Inside, name: str, *, exists: bool) -> None:
+async def learn(inside: LocalBroker, name: str, *, exists: bool) -> None:
     """Waits until this broker has applied the change. It may never see it: a producer can create the topic again."""
     broker = inside.broker
 

@@ -3,15 +3,15 @@
 from functools import partial
 from typing import NamedTuple
 
+from pykbroker.admin.local_broker import LocalBroker, probe
 from pykbroker.metadata.topic_names import is_internal
 from pykbroker.pending import in_thread, pause_after
 from pykbroker.protocol.messages.describe_configs import DescribeConfigsRequest, DescribeConfigsResource
+from pykbroker.text.near_names import closest
 from pykbroker.web.api.endpoint import Site, endpoint
 from pykbroker.web.api.flow.sampling import Flow
 from pykbroker.web.api.listing import page_of
 from pykbroker.web.api.topics.listing import names_at
-from pykbroker.web.probing.probe import Inside, probe
-from pykbroker.why.near_names import closest
 
 _TOPIC_RESOURCE = 2
 _TOPIC_SOURCE, _DEFAULT_SOURCE = 1, 5
@@ -116,7 +116,7 @@ async def group_positions(site: Site, topic: str, partition: int) -> list[GroupP
 
 
 @probe
-async def metadata_of(inside: Inside, name: str, skip: int = 0, limit: int = 0) -> TopicDescription | None:
+async def metadata_of(inside: LocalBroker, name: str, skip: int = 0, limit: int = 0) -> TopicDescription | None:
     topic = inside.broker.image.topics.get(name)
     if topic is None:
         return None
@@ -131,7 +131,7 @@ async def metadata_of(inside: Inside, name: str, skip: int = 0, limit: int = 0) 
 
 
 @probe
-async def led_logs(inside: Inside, name: str) -> dict[int, _Log]:
+async def led_logs(inside: LocalBroker, name: str) -> dict[int, _Log]:
     topic, logs = inside.broker.image.topics.get(name), {}
     for number in topic.partitions if topic else ():
         partition = inside.broker.replicas.find(name, number)
@@ -143,7 +143,7 @@ async def led_logs(inside: Inside, name: str) -> dict[int, _Log]:
     return logs
 
 
-async def _differing(inside: Inside, name: str) -> list[TopicConfig]:
+async def _differing(inside: LocalBroker, name: str) -> list[TopicConfig]:
     request = DescribeConfigsRequest([DescribeConfigsResource(_TOPIC_RESOURCE, name, None)], include_synonyms=True)
     found = []
     for one in (await inside.client.ask(request)).results[0].configs:

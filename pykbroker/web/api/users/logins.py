@@ -4,6 +4,7 @@ from collections import Counter
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, NamedTuple, cast
 
+from pykbroker.admin.local_broker import LocalBroker, probe
 from pykbroker.config.listener_config import ListenerConfig
 from pykbroker.config.listeners import client_listeners
 from pykbroker.pending import pause_after
@@ -11,7 +12,6 @@ from pykbroker.protocol.enums import SCRAM_MECHANISM_MECHANISM_NAME, ScramMechan
 from pykbroker.request import NODE
 from pykbroker.web.api.endpoint import Site, endpoint
 from pykbroker.web.api.listing import MOST_ROWS, Listing
-from pykbroker.web.probing.probe import Inside, probe
 
 if TYPE_CHECKING:
     from pykbroker.security.sasl.listener import SaslSettings
@@ -66,7 +66,7 @@ class Connections(NamedTuple):
 
 
 @probe
-async def known_users(inside: Inside, listing: Listing) -> Users:
+async def known_users(inside: LocalBroker, listing: Listing) -> Users:
     mechanisms: dict[tuple[str, str], set[str]] = {}
     for count, (name, source, mechanism) in enumerate(_credentials(inside), 1):
         await pause_after(count)
@@ -77,7 +77,7 @@ async def known_users(inside: Inside, listing: Listing) -> Users:
     return Users(list(_listeners(inside)), authorizer, total, rows)
 
 
-def _credentials(inside: Inside) -> Iterator[tuple[str, str, str]]:
+def _credentials(inside: LocalBroker) -> Iterator[tuple[str, str, str]]:
     for login in inside.broker.dispatcher.logins.values():
         settings = cast("SaslSettings", login)
         yield from [(name, "settings", one) for one in settings.mechanisms for name in settings.users(one)]
@@ -85,7 +85,7 @@ def _credentials(inside: Inside) -> Iterator[tuple[str, str, str]]:
         yield name, "cluster", SCRAM_MECHANISM_MECHANISM_NAME[ScramMechanism(kind)]
 
 
-def _listeners(inside: Inside) -> Iterator[Listener]:
+def _listeners(inside: LocalBroker) -> Iterator[Listener]:
     config, logins = inside.broker.config, inside.broker.dispatcher.logins
     for name, protocol, _, _ in client_listeners(config):
         own = ListenerConfig(config, name)
@@ -101,7 +101,7 @@ async def users(site: Site, match: str = "", skip: int = 0, limit: int = 100) ->
 
 
 @probe
-async def connected(inside: Inside, match: str) -> list[Connected]:
+async def connected(inside: LocalBroker, match: str) -> list[Connected]:
     sampler = inside.broker.dispatcher.sampler
     counts: Counter[tuple[str, str, str, str]] = Counter()
     for count, one in enumerate([] if sampler is None else list(sampler.sessions), 1):

@@ -2,11 +2,11 @@
 
 from typing import NamedTuple
 
+from pykbroker.admin.local_broker import LocalBroker, probe
 from pykbroker.metadata.image import AclImage, QuotaEntity
 from pykbroker.protocol.enums import AclOperation, AclPermissionType, PatternType, ResourceType
 from pykbroker.web.api.endpoint import Site, endpoint
 from pykbroker.web.api.listing import Listing
-from pykbroker.web.probing.probe import Inside, probe
 
 
 class Acl(NamedTuple):
@@ -40,7 +40,7 @@ class Quotas(NamedTuple):
 
 
 @probe
-async def stored_acls(inside: Inside, listing: Listing) -> Acls:
+async def stored_acls(inside: LocalBroker, listing: Listing) -> Acls:
     return Acls(*await listing.page(map(_in_words, inside.broker.image.acls.values())))
 
 
@@ -63,7 +63,7 @@ async def acls(site: Site, match: str = "", skip: int = 0, limit: int = 100) -> 
 
 
 @probe
-async def stored_quotas(inside: Inside, listing: Listing) -> Quotas:
+async def stored_quotas(inside: LocalBroker, listing: Listing) -> Quotas:
     stored = inside.broker.image.client_quotas
     rows = (Quota(_named(entity), *one) for entity, values in stored.items() for one in values.items())
     return Quotas(*await listing.page(rows))

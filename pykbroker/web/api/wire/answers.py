@@ -3,11 +3,11 @@
 from collections.abc import Callable
 from typing import Any
 
+from pykbroker.capture.abridged import records_of
 from pykbroker.errors import KafkaError, MalformedFrame
 from pykbroker.protocol.embedded.consumer_protocol import ConsumerProtocolAssignment
 from pykbroker.protocol.message import Message
-from pykbroker.why import words
-from pykbroker.why.wire.abridged import records_of
+from pykbroker.text import words
 
 OK = "ok"
 NO_RECORDS = "no records"

@@ -5,7 +5,8 @@ from functools import lru_cache
 from time import monotonic
 from typing import NamedTuple
 
-from pykbroker.dispatch import Session
+from pykbroker.admin.local_broker import LocalBroker, probe
+from pykbroker.dispatch.dispatcher import Session
 from pykbroker.errors import MalformedFrame
 from pykbroker.pending import Turn
 from pykbroker.protocol.messages.api_versions import ApiVersionsRequest
@@ -13,7 +14,6 @@ from pykbroker.web.api.endpoint import Site, endpoint
 from pykbroker.web.api.listing import page_of
 from pykbroker.web.api.wire.recorder import Recorder
 from pykbroker.web.api.wire.recording import Lane, client_of
-from pykbroker.web.probing.probe import Inside, probe
 
 _MOST_NAMES = 10  # of software, users and hosts, for one client id
 
@@ -40,7 +40,7 @@ class Clients(NamedTuple):
 
 
 @probe
-async def clients_here(inside: Inside, match: str) -> list[Client]:
+async def clients_here(inside: LocalBroker, match: str) -> list[Client]:
     recorder, found, turn = inside.part(Recorder), [], Turn(monotonic)
     await recorder.check([lane for _, lane in recorder.recording.lanes()], recorder.for_counts)
     conversations = dict(recorder.recording.conversations)

@@ -4,18 +4,18 @@ import json
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from pykbroker.capture.escaping import escape_json
+from pykbroker.capture.abridged import records_of
 from pykbroker.capture.redaction import HIDDEN, may_quote_secret, redact_field
+from pykbroker.capture.wire_exchange import Exchange
 from pykbroker.ids import Uuid
 from pykbroker.protocol.message_classes import embedded_class, error_of
 from pykbroker.protocol.schema import FieldSchema, schemas
 from pykbroker.record.batch import BatchHeader
 from pykbroker.record.compression import CODEC_NAMES
+from pykbroker.text import words
+from pykbroker.text.escaping import escape_json
 from pykbroker.web.api.wire.answers import embedded
 from pykbroker.web.api.wire.summary import why_no_response
-from pykbroker.why import words
-from pykbroker.why.wire.abridged import records_of
-from pykbroker.why.wire.exchange import Exchange
 
 if TYPE_CHECKING:
     from pykbroker.metadata.image import MetadataImage

@@ -6,14 +6,14 @@ from typing import TypeVar
 
 import trio
 
+from pykbroker.admin.local_broker import LocalBroker, probe
+from pykbroker.capture.wire_exchange import Exchange
 from pykbroker.metadata.image import MetadataImage
 from pykbroker.pending import Turn, in_thread
 from pykbroker.protocol.schema import schemas
 from pykbroker.web.api.endpoint import Site, endpoint
 from pykbroker.web.api.wire.recording import Entry, Lane, Recording
 from pykbroker.web.api.wire.summary import Summary, decoding, first_error, summarize
-from pykbroker.web.probing.probe import Inside, probe
-from pykbroker.why.wire.exchange import Exchange
 
 T = TypeVar("T")
 _LONGEST = 3600  # seconds
@@ -43,7 +43,7 @@ class Ration:
 class Recorder:
     """Of one broker. `recording` is empty while nothing is recorded."""
 
-    def __init__(self, inside: Inside) -> None:
+    def __init__(self, inside: LocalBroker) -> None:
         self._inside = inside
         self._sampler = inside.broker.why.sampler
         self._lease: trio.CancelScope | None = None
@@ -144,7 +144,7 @@ def _fairly(backlogs: dict[Lane, list[Entry]], ration: Ration) -> Iterator[tuple
 
 
 @probe
-async def record_here(inside: Inside, seconds: float, every_request_of: str | None) -> None:
+async def record_here(inside: LocalBroker, seconds: float, every_request_of: str | None) -> None:
     recorder = inside.part(Recorder)
     recorder.record_for(seconds)
     if every_request_of is not None:

@@ -10,11 +10,11 @@ from functools import partial
 from itertools import islice
 from math import inf
 
-from pykbroker.dispatch import Session
+from pykbroker.capture.watchers import listen_again
+from pykbroker.capture.wire_exchange import Exchange
+from pykbroker.diagnostics.requests import LONGEST_CLIENT_ID
+from pykbroker.dispatch.dispatcher import Session
 from pykbroker.web.api.wire.summary import Summary
-from pykbroker.why.requests import LONGEST_CLIENT_ID
-from pykbroker.why.wire.exchange import Exchange
-from pykbroker.why.wire.watchers import listen_again
 
 # While fewer requests than the first number are kept in this second, one lane may keep as many as the second.
 _SHARES = ((300, 300), (1000, 50), (3000, 10))

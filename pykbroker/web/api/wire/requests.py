@@ -7,6 +7,7 @@ from operator import attrgetter
 from time import monotonic, perf_counter
 from typing import NamedTuple
 
+from pykbroker.admin.local_broker import LocalBroker, probe
 from pykbroker.pending import Turn
 from pykbroker.protocol.apis import API_TABLE
 from pykbroker.web.api.endpoint import Site, endpoint
@@ -14,7 +15,6 @@ from pykbroker.web.api.wire.decoded import WireMessages, decode
 from pykbroker.web.api.wire.recorder import Recorder
 from pykbroker.web.api.wire.recording import Entry, Lane
 from pykbroker.web.api.wire.summary import Summary, decoding
-from pykbroker.web.probing.probe import Inside, probe
 
 _MOST_LISTED = 200
 _MOST_BYTES = 256 * 1024  # of the frames that one answer has in full
@@ -97,7 +97,7 @@ class Wanted(NamedTuple):
 
 
 @probe
-async def requests_here(inside: Inside, wanted: Wanted, limit: int, decoded: bool) -> WireRequests:
+async def requests_here(inside: LocalBroker, wanted: Wanted, limit: int, decoded: bool) -> WireRequests:
     recorder = inside.part(Recorder)
     named = [(API_TABLE[key].name, lane) for key, lane in recorder.recording.lanes(wanted.client)]
     lanes = [lane for api, lane in named if wanted.api in ("", api.lower())]
@@ -112,7 +112,7 @@ async def requests_here(inside: Inside, wanted: Wanted, limit: int, decoded: boo
 
 
 async def _rows(
-    inside: Inside, entries: Iterator[Entry], wanted: Wanted, limit: int, decoded: bool
+    inside: LocalBroker, entries: Iterator[Entry], wanted: Wanted, limit: int, decoded: bool
 ) -> tuple[list[WireRequest], int | None]:
     """The first entries that fit, and where the older ones begin."""
     recorder, turn, size = inside.part(Recorder), Turn(monotonic), 0
@@ -134,7 +134,7 @@ async def _rows(
     return rows, None
 
 
-async def _row(inside: Inside, entry: Entry, summary: Summary, decoded: bool) -> WireRequest:
+async def _row(inside: LocalBroker, entry: Entry, summary: Summary, decoded: bool) -> WireRequest:
     one, most = entry.exchange, None if decoded else _MOST_NAMES
     return WireRequest(
         id=one.id,
@@ -160,7 +160,7 @@ async def _row(inside: Inside, entry: Entry, summary: Summary, decoded: bool) ->
 
 
 @probe
-async def request_here(inside: Inside, number: int) -> WireRequest:
+async def request_here(inside: LocalBroker, number: int) -> WireRequest:
     recorder = inside.part(Recorder)
     entry = recorder.find(number)
     return await _row(inside, entry, await recorder.summary(entry), decoded=True)

@@ -4,12 +4,12 @@ from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
 
+from pykbroker.admin.faults.rows import Place, Rows
+from pykbroker.capture.wire_exchange import Exchange
 from pykbroker.pending import in_thread
 from pykbroker.protocol.message_classes import error_of
-from pykbroker.testing.faults.rows import Place, Rows
+from pykbroker.text import words
 from pykbroker.web.api.wire import answers
-from pykbroker.why import words
-from pykbroker.why.wire.exchange import Exchange
 
 if TYPE_CHECKING:
     from pykbroker.metadata.image import MetadataImage

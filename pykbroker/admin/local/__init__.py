@@ -1,0 +1,1 @@
+"""The brokers in this process."""

@@ -1,0 +1,168 @@
+"""One broker of a kit, which may be stopped and started again."""
+
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Protocol
+
+import trio
+
+from pykbroker.admin.local.arrivals import Arrivals, Changes, Watcher
+from pykbroker.admin.local_client import LocalClient
+from pykbroker.config.listeners import WILDCARDS, advertised_listeners
+from pykbroker.config.sources.hosts import is_here, is_number
+from pykbroker.ids import Endpoint
+from pykbroker.log.files import Files
+from pykbroker.node.broker import Broker
+from pykbroker.node.shared_server import BrokerFailure, StartError
+from pykbroker.testing.setup.node_settings import host_and_port, on_ports
+
+if TYPE_CHECKING:
+    from pykbroker.config.broker_config import BrokerConfig
+    from pykbroker.metadata.delta import MetadataDelta
+    from pykbroker.metadata.image import MetadataImage
+    from pykbroker.testing.timing.clock import WoundClock
+
+
+class Cluster(Protocol):
+    """What a node needs of Nodes."""
+
+    nursery: trio.Nursery
+    clock: "WoundClock"
+    arrivals: Arrivals
+    changes: Changes
+    has_test: bool
+    on_broker: Callable[["Node"], None]
+    on_metadata: list[Callable[["Node"], None]]
+
+    def failed(self, name: str, error: Exception) -> None: ...
+
+    def fence(self, node: "Node") -> None: ...
+
+    async def spread(self) -> None: ...
+
+
+class Node:
+    """One broker, again and again on the same data and the same port."""
+
+    def __init__(self, nodes: Cluster, config: "BrokerConfig", host: str, files: Files) -> None:
+        self.number = config.node_id
+        self.host, self.port = host, 0
+        self.endpoints: list[Endpoint] = []  # the listeners for clients, with the ports that they got
+        self.addresses: dict[str, str] = {}  # where clients connect, by listener
+        self.files = files
+        self.is_serving = False
+        self.is_stopped_by_test = False
+        self.has_met_full_disk = False
+        self.metadata_offset = -1  # up to which the broker has acted on the controller's decisions
+        self.broker: Broker
+        self.client: LocalClient
+        self._nodes = nodes
+        self.config = config
+        self._scope = trio.CancelScope()
+        self._ended = trio.Event()
+        self._starting = trio.Lock()
+
+    @property
+    def is_end_expected(self) -> bool:
+        return self.is_stopped_by_test or self.has_met_full_disk
+
+    async def start(self) -> None:
+        """Returns when the broker serves. Raises StartError."""
+        async with self._starting:
+            if self.is_serving and (self.broker.is_stopping or self._scope.cancel_called):
+                await self._ended.wait()
+            if self.is_serving:
+                return
+            config = on_ports(self.config, self.endpoints)
+            self._begin(Broker(config, self._nodes.clock, files=self.files), trio.CancelScope())
+            try:
+                await self._nodes.nursery.start(self._run)
+            except BaseException:
+                self._nodes.fence(self)  # it may have registered, which would keep the next start out
+                raise
+
+    def adopt(self, broker: Broker, port: int, scope: trio.CancelScope) -> None:
+        """Takes a broker that serves already, inside `scope`. The task that runs it must call ended()."""
+        self._begin(broker, scope)
+        self._serves(port)
+
+    def _begin(self, broker: Broker, scope: trio.CancelScope) -> None:
+        self.broker, self._scope, self._ended = broker, scope, trio.Event()
+        self.is_stopped_by_test = self.has_met_full_disk = False
+        self.metadata_offset = -1
+        self._nodes.on_broker(self)
+
+    def _serves(self, port: int) -> None:
+        nodes, broker = self._nodes, self.broker
+        self.port, self.endpoints = port, broker.bound_endpoints
+        self.addresses = {each.listener: host_and_port(self._host_of(each), each.port) for each in self.endpoints}
+        self.client = LocalClient(broker.dispatcher, (self.host, port), nodes.spread)
+        self.is_serving = True
+        if nodes.has_test:
+            self.watch_appends()
+        broker.follow_metadata(self)
+
+    def _host_of(self, endpoint: Endpoint) -> str:
+        """Returns the advertised host, unless the advertised address belongs to a proxy or another machine."""
+        host, port = (advertised_listeners(self.config) or {}).get(endpoint.listener, ("", 0))
+        if port not in (0, endpoint.port) or (is_number(host) and not is_here(host)):
+            host = ""
+        return next((each for each in (host, endpoint.host, self.host) if each not in WILDCARDS), "127.0.0.1")
+
+    def watch_appends(self) -> None:
+        nodes = self._nodes
+        self.broker.follow_metadata(Watcher(self.broker.replicas, nodes.arrivals, nodes.changes, nodes.clock))
+
+    def on_metadata_update(self, delta: "MetadataDelta", image: "MetadataImage") -> None:
+        self.metadata_offset = image.offset
+        for observer in self._nodes.on_metadata:
+            observer(self)
+        self._nodes.changes.happened()
+
+    async def _run(self, task_status: trio.TaskStatus[None]) -> None:
+        def ready(_: str, port: int) -> None:
+            if not self.broker.is_stopping:
+                self._serves(port)
+                task_status.started()
+
+        try:
+            with self._scope:
+                await self.broker.run(ready)
+        except Exception as error:  # a bug too must reach the test, and not end the loop that the test waits for
+            if self.is_serving:
+                self.ended(error)
+            elif isinstance(error, BrokerFailure):
+                raise StartError(str(error)) from error
+            else:
+                raise
+        else:
+            self.ended(None)
+
+    def ended(self, error: Exception | None) -> None:
+        """The broker's run() has returned, was cancelled, or has raised `error`."""
+        self.is_serving = False
+        self.client.close()
+        self._ended.set()
+        if error is not None and not (self.has_met_full_disk and _is_of_disk(error)):
+            self._nodes.failed(f"broker {self.number}", error)
+        self._nodes.fence(self)
+        self._nodes.changes.happened()
+
+    async def stop(self) -> None:
+        """In order."""
+        self.is_stopped_by_test = True
+        if self.is_serving:
+            self.broker.stop()
+            await self._ended.wait()
+
+    async def kill(self) -> None:
+        """As a crash of its process would end it."""
+        self.is_stopped_by_test = True
+        if self.is_serving:
+            self._scope.cancel()
+            await self._ended.wait()
+
+
+def _is_of_disk(error: Exception) -> bool:
+    if isinstance(error, ExceptionGroup):
+        return all(map(_is_of_disk, error.exceptions))
+    return isinstance(error, BrokerFailure | OSError)

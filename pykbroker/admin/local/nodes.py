@@ -1,0 +1,218 @@
+"""The brokers of one KafkaBroker, and the controller of a cluster. All of it runs in the loop's thread."""
+
+import shutil
+from collections.abc import Awaitable, Callable, Coroutine, Sequence
+from typing import TYPE_CHECKING, Any, TypeVar
+
+import trio
+
+from pykbroker.admin.local.arrivals import Arrivals, Changes
+from pykbroker.admin.local.node import Node
+from pykbroker.node.secured import Secured
+from pykbroker.node.shared_server import BrokerFailure
+from pykbroker.node.unsynced_files import UnsyncedFiles
+from pykbroker.system.scratch import make_scratch_folder
+from pykbroker.testing.options import Options
+from pykbroker.testing.setup.node_settings import NodeSettings
+
+if TYPE_CHECKING:
+    from pykbroker.config.broker_config import BrokerConfig
+    from pykbroker.controller.controller import Controller
+    from pykbroker.node.broker import Broker
+    from pykbroker.testing.timing.clock import WoundClock
+
+T = TypeVar("T")
+
+
+class _CheckedChanges(Changes):
+    """Ends every wait as soon as `check` raises."""
+
+    def __init__(self, check: Callable[[], None]) -> None:
+        super().__init__()
+        self._check = check
+
+    async def until(self, find: Callable[[], T | Coroutine[Any, Any, T | None] | None]) -> T:
+        def checked() -> T | Coroutine[Any, Any, T | None] | None:
+            self._check()
+            return find()
+
+        return await super().until(checked)
+
+
+class Nodes:
+    """Call start() or adopt() once. `controller`: None for a single broker, which is its own.
+
+    `has_test`: False while only the page uses the kit, which then records neither appends nor requests.
+    """
+
+    def __init__(self, options: Options, secured: Secured | None = None, *, has_test: bool = True) -> None:
+        self.has_test = has_test
+        self.secured = secured or Secured(has_tls=options.tls, users=options.users)
+        self.changes: Changes = _CheckedChanges(self.check)
+        self.arrivals = Arrivals()
+        self.all: dict[int, Node] = {}
+        self.controller: Controller | None = None
+        self.failure: BrokerFailure | None = None
+        self.is_failure_told = False
+        self.on_failure: Callable[[BrokerFailure], None] = lambda _: None
+        self.on_broker: Callable[[Node], None]
+        self.on_metadata: list[Callable[[Node], None]] = []  # called when a broker has acted on new metadata
+        self.nursery: trio.Nursery
+        self.clock: WoundClock
+        self._options = options
+        self.folder: str | None = None
+        self._controller_port = 0
+        self._settings: NodeSettings
+
+    # Start and end
+
+    async def start(self, nursery: trio.Nursery, clock: "WoundClock") -> None:
+        """Returns when all brokers serve and know each other. Raises ConfigError, StartError."""
+        self.nursery, self.clock = nursery, clock
+        self.folder = make_scratch_folder("pykbroker-")
+        self._settings = NodeSettings(self._options, self.secured, self.folder)
+        if self._options.brokers > 1:
+            await nursery.start(self._run_controller)
+        await together(Node.start, [self.add() for _ in range(self._options.brokers)])
+        await self.spread()
+
+    def adopt(
+        self,
+        nursery: trio.Nursery,
+        clock: "WoundClock",
+        broker: "Broker",
+        config: "BrokerConfig",
+        host: str,
+        port: int,
+        scope: trio.CancelScope,
+    ) -> Node:
+        """Takes a broker that serves already (see Node.adopt). Its data are never removed."""
+        self.nursery, self.clock = nursery, clock
+        node = self.all[config.node_id] = Node(self, config, host, broker.logs.files)
+        node.adopt(broker, port, scope)
+        return node
+
+    def add(self) -> Node:
+        """One more broker, not started yet. Raises ConfigError."""
+        number = max(self.all, default=0) + 1
+        config = self._settings.broker(number, self._controller_port)
+        node = self.all[number] = Node(self, config, self._options.host, UnsyncedFiles())
+        return node
+
+    async def _run_controller(self, task_status: trio.TaskStatus[None]) -> None:
+        from pykbroker.node.controller_node import ControllerNode
+
+        node = ControllerNode(self._settings.controller(), self.clock, files=UnsyncedFiles())
+
+        def ready(_: str, port: int) -> None:
+            self.controller, self._controller_port = node.server.controller, port
+            task_status.started()
+
+        try:
+            await node.run(ready)
+        except Exception as error:  # as for a broker: the test gets it
+            if self.controller is None:
+                raise
+            self.controller = None
+            self.failed("the controller", error)
+            await together(Node.kill, self.serving())  # they would wait for the controller without end
+
+    async def stop(self) -> None:
+        """Stops all brokers in order."""
+        await together(Node.stop, self.serving())
+
+    def remove_data(self) -> None:
+        if self.folder is not None:
+            shutil.rmtree(self.folder, ignore_errors=True)
+
+    # Failures that no test has asked for
+
+    def failed(self, name: str, error: Exception) -> None:
+        if self.failure is None:
+            first = _first(error)
+            self.failure = BrokerFailure(f"{name} has failed: {type(first).__name__}: {first}")
+            self.failure.__cause__ = error
+            self.changes.happened()
+            self.on_failure(self.failure)
+
+    def check(self) -> None:
+        """Raises BrokerFailure once a node has failed."""
+        if self.failure is not None:
+            self.is_failure_told = True
+            raise self.failure.with_traceback(None)
+
+    def check_once(self) -> None:
+        """As check(), unless the failure was raised before. Any thread may ask."""
+        if not self.is_failure_told:
+            self.check()
+
+    # The controller
+
+    def fence(self, node: Node) -> None:
+        """Spares the cluster the wait for the session of a broker that has ended."""
+        if self.controller is not None:
+            self.controller.broker_died(node.number)
+
+    async def spread(self) -> None:
+        """Returns when all brokers that run have acted on what the controller has decided so far."""
+        self.check()
+        if self.controller is not None:
+            offset = self.controller.image.offset
+            await self.changes.until(lambda: all(node.metadata_offset >= offset for node in self.serving()) or None)
+
+    def controller_for(self, purpose: str) -> "Controller":
+        """Raises ValueError for a single broker."""
+        self.check()
+        if self.controller is None:
+            raise ValueError(f"{purpose} needs a cluster: use KafkaBroker(brokers=3) or the fixture kafka_cluster")
+        return self.controller
+
+    # Finding brokers
+
+    def listeners(self) -> dict[str, str]:
+        """Returns the addresses of all brokers by listener, in the order of the setting. Any thread may call this."""
+        known = [node.addresses for node in list(self.all.values()) if node.addresses]
+        return {name: ",".join(addresses[name] for addresses in known) for name in known[0]}
+
+    def serving(self) -> list[Node]:
+        return [node for node in self.all.values() if node.is_serving]
+
+    def named(self, number: int | None) -> list[Node]:
+        """The broker with this id, or all for None. Raises ValueError."""
+        self.check()
+        if number is None:
+            return list(self.all.values())
+        if number not in self.all:
+            raise ValueError(f"there is no broker {number!r}: the ids are {', '.join(map(str, self.all))}")
+        return [self.all[number]]
+
+    def any(self) -> Node:
+        """Raises LookupError."""
+        self.check()
+        for node in self.serving():
+            return node
+        raise LookupError("no broker of this KafkaBroker runs")
+
+    def leader(self, topic: str, partition: int) -> Node:
+        """The broker that leads the partition, as its own metadata say. Raises LookupError."""
+        self.check()
+        for node in self.serving():
+            found = node.broker.replicas.find(topic, partition)
+            if found is not None and found.is_leader:
+                return node
+        raise LookupError(f"{topic}-{partition} has no leader")
+
+
+async def together(action: Callable[[Node], Awaitable[None]], nodes: Sequence[Node]) -> None:
+    """Raises the first error by itself, so that callers can catch a StartError."""
+    try:
+        async with trio.open_nursery() as nursery:
+            for node in nodes:
+                nursery.start_soon(action, node)
+    except ExceptionGroup as errors:
+        first = _first(errors)
+        raise first from first.__cause__
+
+
+def _first(error: Exception) -> Exception:
+    return _first(error.exceptions[0]) if isinstance(error, ExceptionGroup) else error

@@ -1,0 +1,47 @@
+"""Waits until the brokers of a kit have got over a change of leaders, so that the test's next line sees the outcome."""
+
+from collections.abc import Iterator
+
+import trio
+
+from pykbroker.admin.local.cluster import LocalCluster
+from pykbroker.admin.local.node import Node
+from pykbroker.metadata.topic_names import GROUP_METADATA_TOPIC, TRANSACTION_STATE_TOPIC
+
+# Seconds. Replicas that take longer are held up by a throttle or a fault of the test, and catch up later.
+PATIENCE = 10.0
+_LOADING_PAUSE = 0.001
+
+
+async def settle(kit: LocalCluster) -> None:
+    """Returns when all brokers know the leaders, replicas that can be in sync are, and coordinators have loaded."""
+    nodes = kit.nodes
+    await nodes.spread()
+    await kit.within(PATIENCE, lambda: all(all(_caught_up(node)) for node in nodes.serving()) or None)
+    await nodes.spread()
+    with trio.move_on_after(PATIENCE):
+        # A coordinator loads on this loop, and announces the end to nobody.
+        while not all(map(_has_loaded, nodes.serving())):  # noqa: ASYNC110
+            await trio.sleep(_LOADING_PAUSE)
+
+
+def _caught_up(node: Node) -> Iterator[bool]:
+    replicas = node.broker.replicas
+    if replicas.replication is None:
+        return
+    for partition in replicas:
+        if partition.is_leader:
+            # A new leader shows the last records of the old one only after its followers have fetched.
+            yield partition.is_under_min_isr or partition.log.high_watermark >= partition.epoch_start_offset
+        elif replicas.replication.fetchers.fetcher_of(partition) is not None:
+            yield node.number in partition.isr
+
+
+def _has_loaded(node: Node) -> bool:
+    broker = node.broker
+    is_active = {
+        GROUP_METADATA_TOPIC: broker.groups.runtime.is_active,
+        TRANSACTION_STATE_TOPIC: broker.transactions.runtime.is_active,
+    }
+    led = (partition.topic_partition for partition in broker.replicas if partition.is_leader)
+    return all(is_active[topic](index) for topic, index in led if topic in is_active)

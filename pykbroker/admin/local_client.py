@@ -1,0 +1,74 @@
+"""Requests that the kit makes itself: by the handlers that serve everybody, without a connection, past faults,
+authorization and the list of requests."""
+
+from collections.abc import Awaitable, Callable
+from typing import TYPE_CHECKING, Any
+
+import trio
+
+from pykbroker.dispatch.dispatcher import Session
+from pykbroker.errors import KafkaError
+from pykbroker.network.file_region import read_region
+from pykbroker.protocol.apis import API_TABLE
+from pykbroker.protocol.error_codes import ErrorCode
+from pykbroker.protocol.headers import decode_response_header, encode_request_header
+from pykbroker.protocol.message_classes import response_class
+from pykbroker.request import NODE
+
+if TYPE_CHECKING:
+    from pykbroker.dispatch.dispatcher import Dispatcher
+    from pykbroker.protocol.message import Message
+
+CLIENT_ID = "pykbroker.testing"
+
+
+class LocalClient:
+    """Of one broker; for the event loop's thread."""
+
+    def __init__(
+        self, dispatcher: "Dispatcher", address: tuple[str, int], spread: Callable[[], Awaitable[None]]
+    ) -> None:
+        """`spread` returns when all brokers know what the controller has decided."""
+        self._spread = spread
+        self._waiting: set[trio.CancelScope] = set()
+        self._clock = dispatcher.broker.clock
+        self._session = Session(dispatcher, "PLAINTEXT", "PLAINTEXT", ("127.0.0.1", 0), address, NODE)
+
+    async def ask(self, request: "Message", version: int | None = None) -> Any:
+        """The response, by the newest version that is served if none is named."""
+        key = request.API_KEY
+        if version is None:
+            version = API_TABLE[key].max_version
+        frame = bytearray()
+        encode_request_header(frame, key, version, 1, CLIENT_ID)
+        request.encode_into(frame, version)
+        answer: Any = self._session.begin(memoryview(frame), self._clock.monotonic())
+        if hasattr(answer, "finish"):
+            answer = await self._finish(answer)
+        if isinstance(answer, tuple):
+            answer = b"".join(map(_read, answer[0]))
+        _, position = decode_response_header(answer, key, version, 4)
+        response, _ = response_class(key).decode(answer, version, position)
+        return response
+
+    async def _finish(self, begun: Any) -> Any:
+        answer = None
+        with trio.CancelScope() as scope:
+            self._waiting.add(scope)
+            try:
+                answer = await begun.finish()
+            finally:
+                self._waiting.remove(scope)
+        await self._spread()
+        if scope.cancelled_caught:
+            raise KafkaError(ErrorCode.BROKER_NOT_AVAILABLE, "The broker ended before it answered")
+        return answer
+
+    def close(self) -> None:
+        """Fails the requests that still wait: a broker that has ended never answers them."""
+        for scope in self._waiting:
+            scope.cancel()
+
+
+def _read(part: Any) -> bytes:
+    return bytes(part) if isinstance(part, (bytes, bytearray, memoryview)) else read_region(part)

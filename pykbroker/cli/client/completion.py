@@ -1,0 +1,115 @@
+"""Tab in bash, zsh and fish. The script of `pykbroker completion` runs pykbroker again, and argcomplete answers."""
+
+import os
+import re
+from argparse import ArgumentParser, Namespace
+from collections.abc import Iterable
+from functools import partial
+from typing import Any
+
+from pykbroker.cli import main as program
+from pykbroker.cli.client.arguments import VERBS
+from pykbroker.cli.parser import Parser
+
+_SETUP = """\
+bash, in ~/.bashrc:                    eval "$(pykbroker completion bash)"
+zsh, in ~/.zshrc after compinit:       eval "$(pykbroker completion zsh)"
+fish, in ~/.config/fish/config.fish:   pykbroker completion fish | source"""
+_MOST_NAMES = 10
+
+
+def main(arguments: list[str]) -> int:
+    parser = Parser("pykbroker completion", "Prints the script that completes commands, options and names.", _SETUP)
+    parser.add_argument("shell", type=str.lower, choices=("bash", "zsh", "fish"))
+    shell = parser.parse_args(arguments).shell
+    from argcomplete.shell_integration import shellcode
+
+    print(shellcode(["pykbroker"], shell=shell))
+    return 0
+
+
+def answer() -> int:
+    """Finds the parser of the command on the shell's line."""
+    from argcomplete.lexers import split_line
+
+    _, begun, _, words, _ = split_line(os.environ["COMP_LINE"], int(os.environ["COMP_POINT"]))
+    first = int(os.environ[program.COMPLETING])  # the number of the first word that argcomplete parses
+    if [*words[first:], begun][0].startswith("-"):
+        return program.run(["serve", "--help"])
+    if len(words) <= first:
+        about = dict(re.findall(r"pykbroker \[?([a-z-]+).*?  +(\w.*)", program.USAGE))
+        return _offer({name: about[name] for name in program.NAMES})
+    os.environ[program.COMPLETING] = str(first + 1)
+    if words[first] == "help":
+        from pykbroker.cli.help import read_pages
+
+        return _offer(dict.fromkeys(program.NAMES, "") | {page.name: page.title for page in read_pages()})
+    if words[first] == "wire":
+        return _offer(["decode", "encode", "show"], "--version")
+    return program.run([words[first], "--help"])  # Parser.print_help calls complete()
+
+
+def _offer(words: Iterable[str], *options: str) -> int:
+    parser = ArgumentParser()
+    action: Any = parser.add_argument("word")
+    action.completer = lambda **_: words
+    for option in options:
+        parser.add_argument(option)
+    complete(parser)
+    return 0
+
+
+def complete(parser: ArgumentParser) -> None:
+    """Answers the shell and ends the process."""
+    from argcomplete import autocomplete
+
+    command = parser.prog.removeprefix("pykbroker ")
+    if parser.get_default("is_client"):
+        actions: list[Any] = parser._actions
+        if command in VERBS:
+            for _ in range(_MOST_NAMES):
+                parser.add_argument("names", action="append")
+        for action in actions:
+            if not action.option_strings and action.nargs in ("?", "*"):
+                action.nargs = 1  # argparse would take these words for finished at the first option
+            if action.dest not in ("file", "config") and not action.choices:
+                action.completer = partial(_values, command, action.dest)
+    autocomplete(parser, always_complete_options=False)
+
+
+def _values(command: str, option: str, parsed_args: Namespace, **_: Any) -> dict[str, str]:
+    words: list[str] = []
+    if option in ("topic", "group"):
+        words = _names(f"{option}s", parsed_args)
+    elif option in ("offset", "to"):
+        words = ["start", "end"]
+    elif option in ("set", "unset"):
+        from pykbroker.config.definitions import TOPIC
+
+        words = [f"{name}=" if option == "set" else name for name in TOPIC]
+    elif option == "names":
+        match parsed_args.names or []:
+            case []:
+                words = [*VERBS[command], *_names(command, parsed_args)]
+            case ["reset", _, *_]:
+                words = _names("topics", parsed_args)
+            case ["describe" | "alter" | "delete" | "reset", *_]:
+                words = _names(command, parsed_args)
+    return dict.fromkeys(words, "")
+
+
+def _names(kind: str, options: Namespace) -> list[str]:
+    """Empty where no broker answers: Tab is no place for a complaint."""
+    from pykbroker.cli.client import library
+
+    if library.lack():
+        return []
+    from pykbroker.cli.client import connection, group_facts, screen, topic_facts
+
+    try:
+        with connection.connected(options) as kafka:
+            names = list(topic_facts.find(kafka) if kind == "topics" else group_facts.listed(kafka))
+    except (screen.Failure, OSError):
+        return []
+    # Any client can name a group, so names that could mean something to a shell are not offered.
+    return [name for name in names if re.fullmatch(r"[\w.][\w .:@/+-]*", name)]

@@ -1,0 +1,78 @@
+"""pykbroker consume: in place of kafka-console-consumer and kcat -C."""
+
+import sys
+from argparse import Namespace
+from collections.abc import Callable
+from contextlib import closing
+from typing import Any
+
+from pykbroker.cli.client import topic_facts
+from pykbroker.cli.client.connection import Kafka
+from pykbroker.cli.client.reader import Reader
+from pykbroker.cli.client.screen import Misuse, remark
+from pykbroker.cli.client.template import Template
+from pykbroker.cli.client.topic_facts import END
+from pykbroker.cli.output import goes_to_file
+from pykbroker.cli.progress import Progress
+from pykbroker.serde.position import Position
+from pykbroker.serde.record import exact_headers
+from pykbroker.serde.saved_topic import json_line
+from pykbroker.text import words
+from pykbroker.text.escaping import escape_json
+
+_JSON_FIELDS = ("topic", "partition", "offset", "timestamp", "key", "value")
+
+
+def run(kafka: Kafka, options: Namespace) -> None:
+    isolation = options.isolation_level or kafka.settings.get("isolation.level", "read_committed").lower()
+    if isolation not in ("read_committed", "read_uncommitted"):
+        raise Misuse(f"isolation.level={isolation}: it is read_committed or read_uncommitted")
+    partitions = topic_facts.chosen(topic_facts.require(kafka, options.topic), options.partition)
+    ends = topic_facts.offsets(kafka, partitions, END, isolation)
+    if options.exit and isolation == "read_committed":
+        topic_facts.remark_on_open_transactions(kafka, partitions)
+    position = options.offset or Position("start" if options.exit else "end")
+    reset = "latest" if options.group and position.kind == "end" else "earliest"
+    with closing(Reader(kafka, ends if options.exit else None, isolation, options.group, reset)) as reader:
+        total = 0
+        if options.group:
+            reader.subscribe(options.topic)
+        else:
+            reader.assign(starts := topic_facts.offsets_at(kafka, position, ends))
+            total = sum(ends.values()) - sum(starts.values())
+        if sys.stderr.isatty() and not options.exit and position.kind == "end":
+            how = f"as {words.name(options.group)}" if options.group else "from now on (-o start shows all)"
+            remark(f"Reading {words.names(options.topic)} {how}. Ctrl-C ends it.")
+        has_bar = bool(total and options.exit and goes_to_file())
+        with Progress(total, sys.stderr, "records", is_wanted=has_bar) as bar:
+            count = _print_all(reader, options, bar)
+    if not count and sys.stderr.isatty():
+        look = f"groups {words.name(options.group)}" if options.group else f"topics {options.topic[0]}"
+        remark(f"No records{' with this key' if options.key else ''} there. `pykbroker {look}` shows the offsets.")
+
+
+def _print_all(reader: Reader, options: Namespace, bar: Progress) -> int:
+    shown, count, most = _format(options), 0, options.count or sys.maxsize
+    while count < most and not reader.is_done:
+        # A group commits all that it has polled, so it must not poll more than it prints.
+        records = reader.poll(most - count) if options.group else reader.poll()
+        records = [one for one in records if options.key is None or one.key == options.key][: most - count]
+        sys.stdout.buffer.writelines(map(shown, records))
+        sys.stdout.buffer.flush()
+        count += len(records)
+        bar.add(reader.passed)
+        if options.group:
+            reader.commit()
+    return count
+
+
+def _format(options: Namespace) -> Callable[[Any], bytes]:
+    if options.json:
+        return _as_json
+    template: Template = options.format or Template(r"%v\n")
+    return template.for_terminal if sys.stdout.isatty() else template.raw
+
+
+def _as_json(record: Any) -> bytes:
+    fields = {key: getattr(record, key) for key in _JSON_FIELDS} | {"headers": exact_headers(record.headers)}
+    return escape_json(json_line(fields)).encode()

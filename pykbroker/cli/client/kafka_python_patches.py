@@ -1,0 +1,184 @@
+"""What kafka-python 3.0 lacks, added on its own connections so that TLS and logins still apply."""
+
+import sys
+from contextlib import suppress
+from functools import cache
+from types import SimpleNamespace
+from typing import Any, Self
+
+from kafka import codec, errors
+from kafka.net.compat import KafkaNetClient
+from kafka.protocol.api_header import RequestHeader, ResponseHeader
+from kafka.protocol.metadata import MetadataRequest
+from kafka.protocol.producer import ProduceRequest
+from kafka.record import default_records, legacy_records
+
+from pykbroker.protocol.messages import consumer_group_describe as consumer
+from pykbroker.protocol.messages import share_group_describe as share
+from pykbroker.record.builder import decode_header_name
+from pykbroker.record.compression import Codec, compress, decompress
+from pykbroker.serde.record import NewRecord
+
+# By the type of group: API key, version, request, response.
+DESCRIBED: dict[str, tuple[int, int, Any, Any]] = {
+    "consumer": (69, 0, consumer.ConsumerGroupDescribeRequest, consumer.ConsumerGroupDescribeResponse),
+    "share": (77, 1, share.ShareGroupDescribeRequest, share.ShareGroupDescribeResponse),
+}
+
+
+def add_snappy() -> None:
+    """kafka-python wants python-snappy, a wrapper around the cramjam that pykbroker has anyway."""
+    if not codec.has_snappy():
+        import cramjam
+
+        codec.snappy = SimpleNamespace(
+            compress=lambda data: bytes(cramjam.snappy.compress_raw(data)),
+            decompress=lambda data: bytes(cramjam.snappy.decompress_raw(data)),
+        )
+
+
+def add_lz4() -> None:
+    """Gives kafka-python the broker's LZ4 codec if the package lz4 is not installed."""
+    if not codec.has_lz4():
+        codec.lz4 = SimpleNamespace(
+            compress=lambda data: compress(Codec.LZ4, data),
+            decompress=lambda data: decompress(Codec.LZ4, data, sys.maxsize),
+        )
+        for module in (codec, default_records, legacy_records):  # each has bound these names at its import
+            module.lz4_encode, module.lz4_decode = codec.lz4.compress, codec.lz4.decompress
+
+
+@cache
+def accept_binary_header_names() -> None:
+    """Makes the consumer read header names that are not UTF-8. Kafka stores them, but kafka-python raises."""
+    read = default_records.DefaultRecordBatch._read_msg
+
+    def read_any(batch: Any) -> Any:
+        try:
+            return read(batch)
+        except UnicodeDecodeError:  # the position is still at the start of the record
+            batch._buffer = _LenientBuffer(batch._buffer)
+            return read(batch)
+
+    default_records.DefaultRecordBatch._read_msg = read_any
+
+
+class _LenientBuffer(bytearray):
+    """The bytes of a batch. Header names are the only slices that kafka-python decodes."""
+
+    def __getitem__(self, index: Any) -> Any:
+        part = super().__getitem__(index)
+        return _LenientBuffer(part) if isinstance(index, slice) else part
+
+    def decode(self, encoding: str = "utf-8", errors: str = "strict") -> str:
+        return decode_header_name(bytes(self))
+
+
+def network_client(**config: Any) -> Any:
+    """For the argument `kafka_client`. It raises where the first connection fails, as after a wrong password."""
+    client = KafkaNetClient(**config)
+    manager, connect = client._manager, client._manager.get_connection
+    failures: list[Exception] = []
+
+    def watched(node_id: Any, *arguments: Any, **keywords: Any) -> Any:
+        if failures:  # kafka-python would try until its time is up
+            raise failures.pop()
+        connection = connect(node_id, *arguments, **keywords)
+        if manager.cluster.is_bootstrap(node_id):
+            connection.close_future.add_errback(failures.append)
+        return connection
+
+    manager.get_connection = watched
+    return client
+
+
+def join(reader: Any, timeout_ms: int) -> bool:
+    """Waits until a KafkaConsumer is in its group. Its poll() drops an assignment that comes between two calls."""
+    return bool(reader._coordinator.poll(timeout_ms=timeout_ms))
+
+
+def advertised(admin: Any) -> dict[int, str]:
+    """The address of each broker, without a request."""
+    return {broker.node_id: f"{broker.host}:{broker.port}" for broker in admin._manager.cluster.brokers()}
+
+
+def positions(reader: Any) -> dict[Any, int]:
+    """Of a KafkaConsumer, whose position() goes through all partitions for each one."""
+    return {partition: one.offset for partition, one in reader._subscription.all_consumed_offsets().items()}
+
+
+def auto_create(admin: Any, topic: str) -> int:
+    """Asks for the topic as a producer does. The error code, unless it only says that the topic is not there yet."""
+    request = MetadataRequest(topics=[MetadataRequest.MetadataRequestTopic(name=topic)], allow_auto_topic_creation=True)
+    code: int = _send(admin, request, None).topics[0].error_code
+    return 0 if errors.for_code(code).retriable else code
+
+
+def describe_group(admin: Any, kind: str, name: str) -> Any:
+    """A group of a type in DESCRIBED, as its coordinator tells it."""
+    coordinator = admin._manager.run(admin._find_coordinator_id, name)
+    return _send(admin, _Describe(kind, name), coordinator).groups[0]
+
+
+def flush(producer: Any, timeout: float) -> None:
+    """KafkaProducer.flush() gives up on a batch that is split because the broker found it too large."""
+    while producer._accumulator._incomplete.all():
+        with suppress(errors.UnknownError):
+            producer.flush(timeout)
+
+
+def is_refused(record: NewRecord) -> bool:
+    """Whether KafkaProducer refuses this record, which Kafka allows."""
+    if record.value is None and record.key is None:
+        return True
+    return any(value is None or isinstance(name, bytes) for name, value in record.headers or ())
+
+
+def produce_batch(admin: Any, topic: str, partition: int, leader: int, batch: bytes) -> None:
+    """Raises KafkaError."""
+    data = [(topic, [(partition, batch)])]
+    request = ProduceRequest(transactional_id=None, acks=-1, timeout_ms=30_000, topic_data=data, max_version=9)
+    if code := _send(admin, request, leader).responses[0].partition_responses[0].error_code:
+        raise errors.for_code(code)()
+
+
+def _send(admin: Any, request: Any, broker: int | None) -> Any:
+    async def exchange() -> Any:
+        return await admin._manager.send(request, node_id=broker)
+
+    return admin._manager.run(exchange)
+
+
+class _Describe:
+    """Our own messages, in the three roles that kafka-python's parser knows: request, header and response class."""
+
+    def __init__(self, kind: str, name: str) -> None:
+        self.API_KEY, self.API_VERSION, request, self._response = DESCRIBED[kind]
+        self._request = request(group_ids=[name])
+        self.header = self
+
+    def with_header(self, correlation_id: int, client_id: str) -> None:
+        self.correlation_id = correlation_id
+        self._head = RequestHeader(
+            request_api_key=self.API_KEY,
+            request_api_version=self.API_VERSION,
+            correlation_id=correlation_id,
+            client_id=client_id,
+        )
+
+    def encode(self, **_: bool) -> bytes:
+        out = bytearray(self._head.encode(flexible=True))
+        self._request.encode_into(out, self.API_VERSION)
+        return len(out).to_bytes(4) + out
+
+    def expect_response(self) -> bool:
+        return True
+
+    def get_response_class(self) -> Self:
+        return self
+
+    def parse_header(self, data: Any) -> Any:
+        return ResponseHeader.decode(data, flexible=True)
+
+    def decode(self, data: Any) -> Any:
+        return self._response.decode(bytes(data.read()), self.API_VERSION)[0]

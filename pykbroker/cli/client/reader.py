@@ -1,0 +1,113 @@
+"""Records out of topics, up to a fixed end or without one."""
+
+from typing import Any
+
+from kafka import ConsumerRebalanceListener, KafkaConsumer, errors
+
+from pykbroker.cli.client import kafka_python_patches
+from pykbroker.cli.client.connection import Kafka
+from pykbroker.cli.client.screen import Failure, remark
+from pykbroker.cli.client.topic_facts import Offsets
+
+_MOST_AT_ONCE = 2000
+_POLL_MS = 200
+_JOIN_MS = 330_000  # a rebalance may wait five minutes for a slow member
+_CLOSE_MS = 3000
+_FETCH_BYTES = 8 << 20
+
+
+class _Joining(ConsumerRebalanceListener):  # type: ignore[misc]
+    """Tells a member that was given no partition from one that still waits."""
+
+    is_waiting = False
+
+    def on_partitions_revoked(self, revoked: Any) -> None:
+        self.is_waiting = True
+
+    def on_partitions_assigned(self, assigned: Any) -> None:
+        self.is_waiting = False
+
+
+class Reader:
+    """Begin with assign() or subscribe(). `reset`: where to read on without a valid offset."""
+
+    def __init__(
+        self, kafka: Kafka, ends: Offsets | None, isolation: str, group: str | None = None, reset: str = "earliest"
+    ) -> None:
+        kafka_python_patches.accept_binary_header_names()
+        self._consumer = KafkaConsumer(
+            **kafka.arguments,
+            group_id=group,
+            isolation_level=isolation,
+            auto_offset_reset=reset,
+            enable_auto_commit=False,
+            allow_auto_create_topics=False,
+            exclude_internal_topics=False,
+            fetch_max_bytes=_FETCH_BYTES,
+            fetch_max_wait_ms=500 if ends is None else 20,
+            metrics_enabled=False,
+        )
+        self._ends, self._patience = ends, kafka.patience
+        self._joining = _Joining()
+        self._positions: Offsets = {}
+        self._committed: Offsets = {}
+        self._idle_polls = 0
+        self.is_done = False
+        self.passed = 0  # offsets that the last poll went past
+
+    def assign(self, starts: Offsets) -> None:
+        self._consumer.assign(list(starts))
+        for partition, offset in starts.items():
+            self._consumer.seek(partition, offset)
+        self._note_positions()
+
+    def subscribe(self, topics: list[str]) -> None:
+        self._joining.is_waiting = True
+        self._consumer.subscribe(topics, listener=self._joining)
+        self._consumer.topics()  # a leader that joins without metadata would first assign no partitions
+
+    def poll(self, most: int = _MOST_AT_ONCE) -> list[Any]:
+        """Raises Failure if the end does not come nearer."""
+        if not kafka_python_patches.join(self._consumer, _JOIN_MS):
+            raise Failure("joining the group took too long: its coordinator is gone, or a rebalance does not end")
+        records: list[Any] = []
+        for partition, batch in self._consumer.poll(_POLL_MS, min(most, _MOST_AT_ONCE)).items():
+            kept = batch if self._ends is None else [one for one in batch if one.offset < self._ends.get(partition, 0)]
+            if len(kept) < len(batch):
+                self._consumer.seek(partition, batch[len(kept)].offset)  # a commit must not cover what was dropped
+            records += kept
+        self._note_positions()
+        return records
+
+    def _note_positions(self) -> None:
+        """Positions show the end, since transactions and compaction leave offsets without a record."""
+        before, assigned = self._positions, self._consumer.assignment()
+        now = self._positions = kafka_python_patches.positions(self._consumer)
+        self.passed = sum(offset - before.get(partition, offset) for partition, offset in now.items())
+        if self._ends is None:
+            return
+        finished = {partition for partition, offset in now.items() if offset >= self._ends.get(partition, 0)}
+        self._consumer.pause(*finished)
+        self.is_done = finished == assigned and not self._joining.is_waiting
+        if now != before or self._joining.is_waiting:
+            self._idle_polls = 0
+        elif not self.is_done:
+            self._idle_polls += 1
+            if self._idle_polls * _POLL_MS > self._patience * 1000:
+                topic, number = min(assigned - finished)
+                raise Failure(
+                    f"partition {number} of {topic} stopped short of its end: its broker or the topic is gone"
+                )
+
+    def commit(self) -> None:
+        """Of all that poll() has returned."""
+        if self._positions != self._committed and not self._joining.is_waiting:
+            try:
+                self._consumer.commit(timeout_ms=self._patience * 1000)
+            except (errors.CommitFailedError, errors.RebalanceInProgressError):
+                remark("The group is rebalancing, so the last records may be read once more.")
+            else:
+                self._committed = self._positions
+
+    def close(self) -> None:
+        self._consumer.close(autocommit=False, timeout_ms=_CLOSE_MS)

@@ -1,0 +1,34 @@
+"""From parsed arguments to an exit code: 0 done, 1 failed, 2 misused, 130 ended by Ctrl-C."""
+
+from argparse import Namespace
+from importlib import import_module
+
+from pykbroker.cli.client import library
+from pykbroker.cli.client.screen import Failure, remark
+from pykbroker.cli.client.signals import interruptible
+from pykbroker.cli.output import run_quietly
+
+
+def run(program: str, command: str, options: Namespace) -> int:
+    """`command`: MODULE:FUNCTION in this package."""
+    try:
+        with interruptible():
+            return run_quietly(lambda: _run(command, options))
+    except Failure as failure:
+        remark(f"{program}: {failure}")
+        return failure.exit_code
+    except OSError as error:
+        remark(": ".join(str(part) for part in (program, error.filename, error.strerror or error) if part))
+        return Failure.exit_code
+
+
+def _run(command: str, options: Namespace) -> int:
+    if lack := library.lack():
+        raise Failure(lack)
+    from pykbroker.cli.client.connection import connected
+
+    library.hush_closing()
+    module, _, function = command.partition(":")
+    with connected(options) as kafka:
+        getattr(import_module(f"pykbroker.cli.client.{module}"), function)(kafka, options)
+    return 0

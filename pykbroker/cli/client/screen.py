@@ -1,0 +1,80 @@
+"""What the commands show and ask. Results go to standard output, remarks and questions to standard error."""
+
+import re
+import sys
+from argparse import Namespace
+from collections.abc import Iterable, Sequence
+from contextlib import suppress
+from difflib import get_close_matches
+from itertools import zip_longest
+from typing import Any
+
+from pykbroker.capture.redaction import redact_text
+from pykbroker.cli.output import as_json
+from pykbroker.observability.log_setup import one_line
+from pykbroker.system import terminal
+from pykbroker.text import words
+
+
+class Failure(Exception):
+    """Ends a command with its sentence."""
+
+    exit_code = 1
+
+
+class Misuse(Failure):
+    exit_code = 2
+
+
+def missing(kind: str, name: str, known: Iterable[str]) -> Failure:
+    """`kind`: topic or group."""
+    folded = {one.lower(): one for one in known}
+    near = get_close_matches(name.lower(), folded, n=1)
+    advice = f"did you mean {words.name(folded[near[0]])}?" if near else f"`pykbroker {kind}s` lists those there are"
+    return Failure(f"there is no {kind} {words.name(name)}; {advice}")
+
+
+def remark(text: str) -> None:
+    with suppress(OSError):  # the remark may be about standard output itself
+        sys.stdout.flush()
+    over_bar = "\r\x1b[K" if terminal.obeys_escapes(sys.stderr) else ""
+    print(over_bar + one_line(redact_text(text)), file=sys.stderr, flush=True)
+
+
+def result(options: Namespace, text: str, **fields: Any) -> None:
+    print(as_json(fields) if options.json else one_line(text))
+
+
+def figure(number: int | None) -> str:
+    return "-" if number is None else f"{number:,}"
+
+
+def table(rows: Iterable[Sequence[str]], *, figures: Sequence[int] = ()) -> None:
+    """Aligned on a terminal, with tabs in a pipe. `figures`: the columns whose cells begin with a number."""
+    cells = [[one_line(cell) for cell in row] for row in rows]
+    if not sys.stdout.isatty():
+        sys.stdout.writelines("\t".join(row) + "\n" for row in cells)
+        return
+    columns = [_aligned(column, at in figures) for at, column in enumerate(zip_longest(*cells, fillvalue=""))]
+    sys.stdout.writelines("   ".join(row).rstrip() + "\n" for row in zip(*columns, strict=True))
+
+
+def _aligned(column: Sequence[str], has_figures: bool) -> list[str]:
+    if has_figures:
+        firsts = [len(cell.partition(" ")[0]) for cell in column]
+        widest = max(firsts)
+        column = [" " * (widest - first) + cell for first, cell in zip(firsts, column, strict=True)]
+    width = max(map(len, column))
+    return [cell.ljust(width) for cell in column]
+
+
+def confirm(options: Namespace, question: str) -> None:
+    """Raises Failure unless --yes was given or a person agrees."""
+    if options.yes:
+        return
+    if not (sys.stdin.isatty() and sys.stderr.isatty()):
+        raise Misuse(f"{question} Add --yes to do so. Nothing was changed.")
+    sys.stdout.flush()
+    print(f"{one_line(question)} [y/N] ", end="", file=sys.stderr, flush=True)
+    if not re.fullmatch(r"y|yes", sys.stdin.readline().strip().lower()):
+        raise Failure("Nothing was changed.")

@@ -1,0 +1,43 @@
+"""The input of produce and load: a file or standard input, read piece by piece."""
+
+import io
+import os
+import sys
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import Any, TypeAlias
+
+from pykbroker.cli.client.screen import Failure
+from pykbroker.cli.progress import Progress
+
+File: TypeAlias = "io.BufferedReader[Any]"
+
+
+class _Counted(io.FileIO):
+    bar: Progress
+
+    def readinto(self, buffer: Any) -> int:
+        count = super().readinto(buffer) or 0
+        self.bar.add(count)
+        return count
+
+
+def name_of(path: str) -> str:
+    return "standard input" if path == "-" else path
+
+
+def can_be_read_twice(path: str) -> bool:
+    """Such a file is checked to its end before the first record is written."""
+    return path != "-" and os.path.isfile(path) and not path.startswith("/dev/")
+
+
+@contextmanager
+def opened(path: str) -> Iterator[File]:
+    """Shows a bar while it is read. A ValueError in the block becomes a Failure that names the file."""
+    with _Counted(sys.stdin.fileno(), closefd=False) if path == "-" else _Counted(path) as raw:
+        size = os.fstat(raw.fileno()).st_size if raw.seekable() else 0
+        with Progress(size, sys.stderr, is_wanted=size >= 1 << 20) as raw.bar:
+            try:
+                yield io.BufferedReader(raw)
+            except ValueError as error:
+                raise Failure(f"{name_of(path)}: {error}") from None

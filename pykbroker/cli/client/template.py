@@ -1,0 +1,74 @@
+"""The format of `consume -f`, with the letters of kcat and rpk."""
+
+import os
+import re
+from argparse import ArgumentTypeError
+from collections.abc import Callable
+from datetime import datetime
+from typing import Any
+
+from pykbroker.text.escaping import escape_text
+
+LETTERS = """\
+%v value (or %s)   %k key   %h headers   %t topic   %p partition   %o offset
+%T time in milliseconds   %d date and time   %V (or %S) and %K sizes of value and key   %% \\n \\r \\t \\xNN"""
+_ESCAPES = {"%%": b"%", r"\n": b"\n", r"\r": b"\r", r"\t": b"\t", r"\0": b"\0", "\\\\": b"\\"}
+
+
+def _size(data: bytes | None) -> bytes:
+    return b"%d" % (-1 if data is None else len(data))
+
+
+def _headers(record: Any) -> bytes:
+    from pykbroker.serde.record import name_bytes  # imported late, because --help and completion load this module
+
+    return b",".join(name_bytes(name) + b"=" + (value or b"") for name, value in record.headers)
+
+
+def _date(record: Any) -> bytes:
+    try:
+        return datetime.fromtimestamp(record.timestamp / 1000).astimezone().isoformat("T", "milliseconds").encode()
+    except (ValueError, OverflowError, OSError):  # a producer may give any number as the time
+        return b"%d" % record.timestamp
+
+
+_FIELDS: dict[str, Callable[[Any], bytes]] = {
+    "%v": lambda record: record.value or b"",
+    "%k": lambda record: record.key or b"",
+    "%h": _headers,
+    "%t": lambda record: record.topic.encode(),
+    "%p": lambda record: b"%d" % record.partition,
+    "%o": lambda record: b"%d" % record.offset,
+    "%T": lambda record: b"%d" % record.timestamp,
+    "%d": _date,
+    "%V": lambda record: _size(record.value),
+    "%K": lambda record: _size(record.key),
+}
+_FIELDS |= {"%s": _FIELDS["%v"], "%S": _FIELDS["%V"]}
+
+
+class Template:
+    """Raises ArgumentTypeError."""
+
+    def __init__(self, text: str) -> None:
+        self._parts = [_part(piece) for piece in re.split(r"(%.?|\\x[0-9a-fA-F]{2}|\\.)", text) if piece]
+
+    def raw(self, record: Any) -> bytes:
+        return b"".join([part if isinstance(part, bytes) else part(record) for part in self._parts])
+
+    def for_terminal(self, record: Any) -> bytes:
+        return b"".join([part if isinstance(part, bytes) else _harmless(part(record)) for part in self._parts])
+
+
+def _harmless(data: bytes) -> bytes:
+    return escape_text(data.decode(errors="backslashreplace")).encode()
+
+
+def _part(piece: str) -> bytes | Callable[[Any], bytes]:
+    if piece in _ESCAPES:
+        return _ESCAPES[piece]
+    if piece in _FIELDS:
+        return _FIELDS[piece]
+    if piece.startswith("%"):
+        raise ArgumentTypeError(f"{piece!r} stands for nothing; there are {' '.join(_FIELDS)} and %%")
+    return bytes.fromhex(piece[2:]) if len(piece) == 4 and piece.startswith(r"\x") else os.fsencode(piece)

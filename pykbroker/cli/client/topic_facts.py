@@ -1,0 +1,141 @@
+"""What the brokers tell about topics. No question here creates one."""
+
+from collections.abc import Iterable
+from typing import Any, NamedTuple
+
+from kafka import TopicPartition, errors
+from kafka.admin import ConfigResource
+
+from pykbroker.cli.client import kafka_python_patches
+from pykbroker.cli.client.connection import Kafka, check
+from pykbroker.cli.client.screen import Failure, missing, remark
+from pykbroker.serde.position import Position
+from pykbroker.text import words
+
+START, END = -2, -1  # as timestamps of ListOffsets
+Offsets = dict[TopicPartition, int]
+
+
+class Replicas(NamedTuple):
+    """`leader`: -1 while there is none."""
+
+    leader: int
+    replicas: list[int]
+    in_sync: list[int]
+
+
+class Topic(NamedTuple):
+    name: str
+    is_internal: bool
+    partitions: dict[TopicPartition, Replicas]
+
+
+def find(kafka: Kafka, names: Iterable[str] | None = None) -> dict[str, Topic]:
+    """Those of `names` that exist, or all."""
+    found = {}
+    for row in kafka.ask(kafka.admin.describe_topics, None if names is None else list(names)):
+        if row["error_code"] == errors.InvalidTopicError.errno:
+            raise Failure(f"{words.name(row['name'])} cannot be a topic: use up to 249 of a-z A-Z 0-9 . _ -")
+        if row["error_code"] != errors.UnknownTopicOrPartitionError.errno:
+            check(row["name"], row["error_code"])
+            found[row["name"]] = _topic(row)
+    return dict(sorted(found.items()))
+
+
+def _topic(row: dict[str, Any]) -> Topic:
+    partitions = {}
+    for one in sorted(row["partitions"], key=lambda one: one["partition_index"]):
+        replicas = Replicas(one["leader_id"], one["replica_nodes"], one["isr_nodes"])
+        partitions[TopicPartition(row["name"], one["partition_index"])] = replicas
+    return Topic(row["name"], row["is_internal"], partitions)
+
+
+def require(kafka: Kafka, names: list[str]) -> list[Topic]:
+    """Raises Failure if one does not exist."""
+    found = find(kafka, names)
+    for name in names:
+        if name not in found:
+            raise missing("topic", name, find(kafka))
+    return list(found.values())
+
+
+def with_leader(topics: Iterable[Topic]) -> list[TopicPartition]:
+    return [partition for topic in topics for partition, own in topic.partitions.items() if own.leader >= 0]
+
+
+def chosen(topics: Iterable[Topic], numbers: list[int] | None = None) -> list[TopicPartition]:
+    """These partitions of each topic, or all. Raises Failure if one is missing or has no leader."""
+    found = []
+    for topic in topics:
+        for number in sorted(set(numbers or range(len(topic.partitions)))):
+            partition = TopicPartition(topic.name, number)
+            if partition not in topic.partitions:
+                raise Failure(f"{topic.name} has no partition {number}: its last is {len(topic.partitions) - 1}")
+            if topic.partitions[partition].leader < 0:
+                raise Failure(f"partition {number} of {topic.name} has no leader: start the brokers that hold it")
+            found.append(partition)
+    return found
+
+
+def offsets(
+    kafka: Kafka, partitions: Iterable[TopicPartition], time: int, isolation: str = "read_uncommitted"
+) -> Offsets:
+    found = kafka.ask(kafka.admin.list_partition_offsets, dict.fromkeys(partitions, time), isolation)
+    return {partition: one.offset for partition, one in sorted(found.items())}
+
+
+def offsets_at(kafka: Kafka, position: Position, ends: Offsets) -> Offsets:
+    if position.kind == "time":
+        found = offsets(kafka, ends, position.number)
+        return {partition: found[partition] if 0 <= found[partition] < end else end for partition, end in ends.items()}
+    starts = offsets(kafka, ends, START)
+    return {partition: position.within(starts[partition], end) for partition, end in ends.items()}
+
+
+def sizes(kafka: Kafka, topics: list[Topic]) -> dict[TopicPartition, int]:
+    """Bytes of the largest replica; none where the broker does not tell them to this user."""
+    wanted = {topic.name: list(range(len(topic.partitions))) for topic in topics}
+    try:
+        brokers = kafka.ask(kafka.admin.describe_log_dirs, wanted)
+    except errors.IncompatibleBrokerVersion:
+        return {}
+    found: dict[TopicPartition, int] = {}
+    for topic in (topic for broker in brokers for folder in broker["log_dirs"] for topic in folder["topics"]):
+        for row in topic["partitions"]:
+            partition = TopicPartition(topic["name"], row["partition_index"])
+            found[partition] = max(found.get(partition, 0), row["partition_size"])
+    return found
+
+
+def configs(kafka: Kafka, name: str, *, with_defaults: bool = False) -> dict[str, str]:
+    """Empty where the user may not see them."""
+    rows = kafka.ask(kafka.admin.describe_configs, [ConfigResource("topic", name)], False, "all")["topic"][name]
+    return {
+        key: row["value"]
+        for key, row in sorted(rows.items())
+        if row["value"] is not None and (with_defaults or row["config_source"] == "DYNAMIC_TOPIC_CONFIG")
+    }
+
+
+def broker_config(kafka: Kafka, name: str) -> str | None:
+    """Of any one broker; None where the user may not see it."""
+    broker = str(min(kafka_python_patches.advertised(kafka.admin)))
+    rows = kafka.ask(kafka.admin.describe_configs, [ConfigResource("broker", broker, [name])], False, "all")
+    value: str | None = rows["broker"][broker].get(name, {}).get("value")
+    return value
+
+
+def producers(kafka: Kafka, topic: Topic) -> dict[int, int] | None:
+    """The time of the last record by producer id. Brokers know idempotent producers only; None if they don't tell."""
+    try:
+        found = kafka.ask(kafka.admin.describe_producers, with_leader([topic]))
+    except (errors.IncompatibleBrokerVersion, errors.AuthorizationError):
+        return None
+    return dict(sorted((one.producer_id, one.last_timestamp) for own in found.values() for one in own.active_producers))
+
+
+def remark_on_open_transactions(kafka: Kafka, partitions: list[TopicPartition]) -> None:
+    """Such a transaction hides all later records of its partition from readers of committed ones."""
+    ends, stable = offsets(kafka, partitions, END), offsets(kafka, partitions, END, "read_committed")
+    if hidden := sum(max(0, ends[partition] - stable[partition]) for partition in partitions):
+        remark(f"An open transaction holds back the last {words.count(hidden, 'record')}.")

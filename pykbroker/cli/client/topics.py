@@ -1,0 +1,189 @@
+"""pykbroker topics: in place of kafka-topics, and of kafka-configs for topics."""
+
+import time
+from argparse import Namespace
+from collections import defaultdict
+from typing import Any
+
+from kafka import errors
+from kafka.admin import AlterConfigOp, ConfigResource, NewPartitions
+
+from pykbroker.capture.redaction import redact_text
+from pykbroker.cli.client import group_facts, topic_facts
+from pykbroker.cli.client.connection import Kafka, check, check_text
+from pykbroker.cli.client.screen import confirm, figure, remark, result, table
+from pykbroker.cli.client.topic_facts import END, START, Topic
+from pykbroker.cli.output import as_json
+from pykbroker.text import words
+
+Report = dict[str, Any]  # a topic as --json prints it
+_DEFAULT = -1  # leaves the number of partitions or replicas to the broker
+
+
+def run(kafka: Kafka, options: Namespace) -> None:
+    verbs = {"list": _list, "describe": _describe, "create": _create, "alter": _alter, "delete": _delete}
+    verbs[options.verb](kafka, options)
+
+
+def _list(kafka: Kafka, options: Namespace) -> None:
+    reports = _reports(kafka, [one for one in topic_facts.find(kafka).values() if options.all or not one.is_internal])
+    if options.json:
+        print(as_json(reports))
+    elif reports:
+        table(map(_summary, reports), figures=(1, 2, 3))
+    else:
+        remark("There are no topics yet. `pykbroker topics create orders` makes one.")
+
+
+def _reports(kafka: Kafka, topics: list[Topic]) -> list[Report]:
+    led = topic_facts.with_leader(topics)
+    starts, ends = topic_facts.offsets(kafka, led, START), topic_facts.offsets(kafka, led, END)
+    sizes = topic_facts.sizes(kafka, topics)
+    readers = defaultdict(list)
+    for group in group_facts.find(kafka).values():
+        for name in group.topics:
+            readers[name].append(group.name)
+    return [
+        {
+            "name": topic.name,
+            "records": sum(ends[one] - starts[one] for one in topic.partitions if one in ends),
+            "bytes": sum(sizes.get(one, 0) for one in topic.partitions) if sizes else None,
+            "groups": readers[topic.name],
+            "partitions": [
+                {"partition": one.partition, "start": starts.get(one), "end": ends.get(one), "bytes": sizes.get(one)}
+                | replicas._asdict()
+                for one, replicas in topic.partitions.items()
+            ],
+        }
+        for topic in topics
+    ]
+
+
+def _summary(report: Report) -> list[str]:
+    offline = sum(row["leader"] < 0 for row in report["partitions"])
+    return [
+        report["name"],
+        words.count(len(report["partitions"]), "partition") + (f" ({offline} without a leader)" if offline else ""),
+        words.count(report["records"], "record"),
+        _size(report["bytes"]),
+        f"read by {words.names(report['groups'])}" if report["groups"] else "no group reads it",
+    ]
+
+
+def _size(number: int | None) -> str:
+    return "-" if number is None else words.size(number)
+
+
+def _describe(kafka: Kafka, options: Namespace) -> None:
+    topics = topic_facts.require(kafka, options.names)
+    for topic, report in zip(topics, _reports(kafka, topics), strict=True):
+        configs = _redacted(topic_facts.configs(kafka, topic.name))
+        producers = topic_facts.producers(kafka, topic)
+        if options.json:
+            print(as_json(report | {"configs": configs, "producers": producers}))
+            continue
+        print(f"{topic.name}: {', '.join(_summary(report)[1:4])}\n")
+        head = ["partition", "start", "end", "size", "leader", "replicas", "in sync"]
+        table([head, *map(_partition, report["partitions"])], figures=(0, 1, 2, 4))
+        print()
+        rows = [["config", _config(name, value)] for name, value in configs.items()]
+        if not rows:
+            is_told = topic_facts.configs(kafka, topic.name, with_defaults=True)
+            rows = [["config", "the defaults" if is_told else "the broker does not tell"]]
+        readers = ", ".join(map(words.name, report["groups"])) or "no group"
+        table([*rows, ["written by", _writers(producers)], ["read by", readers]])
+
+
+def _partition(row: dict[str, Any]) -> list[str]:
+    brokers = [",".join(map(str, row[key])) for key in ("replicas", "in_sync")]
+    leader = "none" if row["leader"] < 0 else str(row["leader"])
+    return [str(row["partition"]), figure(row["start"]), figure(row["end"]), _size(row["bytes"]), leader, *brokers]
+
+
+def _redacted(configs: dict[str, str]) -> dict[str, str]:
+    """Hides secrets in URLs. The broker has accepted these names, and it returns no value for a secret one."""
+    return {name: redact_text(value) for name, value in configs.items()}
+
+
+def _config(name: str, value: str) -> str:
+    if value.isdecimal() and name.endswith((".ms", ".bytes")):
+        return f"{name}={value} ({words.duration(int(value) / 1000) if name.endswith('.ms') else _size(int(value))})"
+    return f"{name}={value}"
+
+
+def _writers(producers: dict[int, int] | None) -> str:
+    if not producers:
+        return "the broker does not tell" if producers is None else "no idempotent producer of late"
+    age = words.duration(max(0, time.time() - max(producers.values()) / 1000))
+    return f"{words.count(len(producers), 'idempotent producer')}; the last record is {age} old"
+
+
+def create(kafka: Kafka, name: str, partitions: int, configs: dict[str, str], replicas: int = _DEFAULT) -> Topic:
+    """Returns when each partition has a leader. Raises Failure."""
+    wish = {"num_partitions": partitions, "replication_factor": replicas, "configs": configs}
+    [row] = kafka.admin.create_topics({name: wish}, raise_errors=False)["topics"]
+    check(name, row["error_code"], row.get("error_message"))
+    return when_ready(kafka, name)
+
+
+def when_ready(kafka: Kafka, name: str, partitions: int = 1) -> Topic:
+    """Brokers learn of new partitions a moment after the controller has answered."""
+
+    def look() -> Topic:
+        found = topic_facts.find(kafka, [name])
+        if name not in found or len(found[name].partitions) < partitions:
+            raise errors.LeaderNotAvailableError(f"the new partitions of {name} are not ready yet")
+        topic_facts.offsets(kafka, topic_facts.with_leader(found.values()), END)
+        return found[name]
+
+    topic: Topic = kafka.ask(look)
+    return topic
+
+
+def _create(kafka: Kafka, options: Namespace) -> None:
+    configs = dict(options.set or ())
+    shown = _redacted(configs)
+    for name in options.names:
+        if options.if_not_exists and topic_facts.find(kafka, [name]):
+            result(options, f"{name} exists already.", name=name, created=False)
+            continue
+        topic = create(kafka, name, options.partitions or _DEFAULT, configs, options.replicas or _DEFAULT)
+        parts = [words.count(len(topic.partitions), "partition"), *(_config(*pair) for pair in shown.items())]
+        result(options, f"Created {name}: {', '.join(parts)}.", name=name, created=True)
+
+
+def _alter(kafka: Kafka, options: Namespace) -> None:
+    configs, unset = dict(options.set or ()), options.unset or []
+    shown = _redacted(configs)
+    changes = configs | dict.fromkeys(unset, (AlterConfigOp.DELETE, None))
+    for name, _, partitions in topic_facts.require(kafka, options.names):
+        count = options.partitions or len(partitions)
+        # A first pass only validates, so that a mistake in one half leaves the other undone.
+        for is_trial in (True, False):
+            if changes:
+                resources = [ConfigResource("topic", name, changes)]
+                answer = kafka.admin.alter_configs(resources, validate_only=is_trial, raise_on_unknown=False)
+                check_text(name, answer["topic"][name])
+            if count != len(partitions):
+                wish = {name: NewPartitions(count)}
+                [row] = kafka.admin.create_partitions(wish, validate_only=is_trial, raise_errors=False).results
+                check(name, row.error_code, row.error_message)
+        when_ready(kafka, name, count)
+        parts = [words.count(count, "partition"), *(_config(*pair) for pair in shown.items())]
+        parts += [f"the default {key}" for key in unset]
+        result(options, f"{name} now has {', '.join(parts)}.", name=name, partitions=count, set=shown, unset=unset)
+
+
+def _delete(kafka: Kafka, options: Namespace) -> None:
+    names = list(topic_facts.find(kafka, options.names)) if options.if_exists else options.names
+    if not names:
+        return
+    reports = _reports(kafka, topic_facts.require(kafka, names))
+    if not (options.yes or options.json):
+        table(map(_summary, reports), figures=(1, 2, 3))
+    records = {report["name"]: report["records"] for report in reports}
+    confirm(options, f"Delete {words.names(records)} with {words.count(sum(records.values()), 'record')}?")
+    for name, count in records.items():
+        [row] = kafka.admin.delete_topics([name], raise_errors=False)["topics"]
+        check(name, row["error_code"], row.get("error_message"))
+        result(options, f"Deleted {name} with {words.count(count, 'record')}.", name=name, deleted=True, records=count)

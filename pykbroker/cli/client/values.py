@@ -1,0 +1,79 @@
+"""The values of options, as argparse's `type`: each raises ArgumentTypeError."""
+
+import os
+import re
+import time
+from argparse import ArgumentTypeError
+
+from pykbroker.serde import position as moments
+
+_MAX_NAME = 32_767  # bytes of a string in Kafka's protocol
+
+
+def name(text: str) -> str:
+    """Of a topic or group."""
+    if not text or re.search(r"[\ud800-\udfff]", text) or len(text.encode()) > _MAX_NAME:
+        raise ArgumentTypeError(f"{text[:40]!r} is not a name: give UTF-8 text of 1 to {_MAX_NAME:,} bytes")
+    return text
+
+
+def number(text: str, least: int = 0, most: int = 2**31 - 1) -> int:
+    if not re.fullmatch(r"[0-9]{1,10}", text.strip()) or not least <= int(text) <= most:
+        raise ArgumentTypeError(f"{text!r} is not a whole number from {least} to {most}")
+    return int(text)
+
+
+def count(text: str) -> int:
+    return number(text, least=1)
+
+
+def replicas(text: str) -> int:
+    return number(text, least=1, most=2**15 - 1)
+
+
+def numbers(text: str) -> list[int]:
+    return [number(part) for part in text.split(",")]
+
+
+def seconds(text: str) -> float:
+    span = moments.milliseconds(text) or moments.milliseconds(f"{text}s")
+    if not span or span > 3_600_000:
+        raise ArgumentTypeError(f"{text!r} is not a duration of up to an hour, such as 5, 500ms or 2m")
+    return span / 1000
+
+
+def position(text: str) -> moments.Position:
+    try:
+        return moments.parse(text, time.time(), None)
+    except ValueError as error:
+        raise ArgumentTypeError(str(error)) from None
+
+
+def header(text: str) -> tuple[str, bytes]:
+    """Keeps spaces around the name and the value, because they are part of the record."""
+    key, value = _pair(text)
+    return key, os.fsencode(value)
+
+
+def separator(text: str) -> bytes:
+    if not text:
+        raise ArgumentTypeError("the separator is empty")
+    return os.fsencode(text.replace(r"\t", "\t"))
+
+
+def config(text: str) -> tuple[str, str]:
+    """A topic's config. Those in milliseconds take 1d, those in bytes 10MB or 1GiB; the broker judges all else."""
+    key, value = _pair(name(text))
+    key, value = key.strip().lower(), value.strip()
+    if key.endswith(".ms") and (span := moments.milliseconds(value)) is not None:
+        return key, str(span)
+    if key.endswith(".bytes") and (size := re.fullmatch(r"(\d{1,15}(?:\.\d+)?) ?([kmgt])(i?)b?", value.lower())):
+        return key, str(round(float(size[1]) * (1024 if size[3] else 1000) ** " kmgt".index(size[2])))
+    return key, value
+
+
+def _pair(text: str) -> tuple[str, str]:
+    key, sign, value = text.partition("=")
+    if not (key.strip() and sign):
+        raise ArgumentTypeError(f"{text!r} is not NAME=VALUE")
+    return name(key), value

@@ -1,0 +1,195 @@
+"""A cluster on this machine: `pykbroker serve --brokers N`, until SIGTERM or Ctrl-C."""
+
+import logging
+import os
+import sys
+from argparse import Namespace
+from collections.abc import Awaitable, Callable, Iterator, Sequence
+from contextlib import ExitStack, contextmanager
+from functools import partial
+from typing import TYPE_CHECKING, Any
+
+import trio
+
+from pykbroker.cli.cluster import default_cluster_directory
+from pykbroker.cli.directories import at_home, need_home, shown, temporary_directory
+from pykbroker.cli.http_port import open_port
+from pykbroker.cli.main import main
+from pykbroker.cli.run_broker import BROKEN, STOP_LINE, format_fresh_for, read_input, spare_the_garbage_collector
+from pykbroker.cli.serve import forget_clients, secured_by
+from pykbroker.config.environment import cluster_id
+from pykbroker.config.errors import ConfigError
+from pykbroker.config.parse import given, load
+from pykbroker.network.listener import BindError, bind
+from pykbroker.node.loop_clock import LoopClock
+from pykbroker.node.shared_server import StartError
+from pykbroker.observability.line_writer import say, unblock
+from pykbroker.supervisor.launcher import Launcher
+from pykbroker.supervisor.predecessors_loop import is_served
+from pykbroker.supervisor.settings import CONTROLLER, MAX_BROKERS, Plan
+from pykbroker.supervisor.supervisor_loop import Console
+from pykbroker.system.processes import has_linux_ways
+from pykbroker.web.own_cluster import OwnCluster
+from pykbroker.web.port import HttpPort, Page
+
+if TYPE_CHECKING:
+    from pykbroker.node.secured import Secured
+
+LOG = logging.getLogger("pykbroker.console")
+Companion = Callable[[Console], Awaitable[None]]
+
+
+def run(options: Namespace, default_port: int) -> int:
+    """The exit code. Raises ConfigError, StartError."""
+    with _directory(options) as directory:
+        plan = Plan(
+            directory,
+            options.brokers,
+            options.host or "localhost",
+            default_port if options.port is None else options.port,
+            options.config,
+            tuple(options.settings),
+            options.log_level,
+            options.log_format,
+        )
+        _check(plan)
+        _check_ports(plan)
+        secured = secured_by(options)
+        return _run(plan if secured is None else _secure(plan, secured), options, secured)
+
+
+def _secure(plan: Plan, secured: "Secured") -> Plan:
+    """All nodes share the authority and the users. Raises ConfigError."""
+    secured.provide(plan.directory, [plan.host])
+    chosen = {name: setting.value for name, setting in given(plan.config, os.environ, plan.settings).items()}
+    security = secured.settings([CONTROLLER, secured.protocol], chosen)
+    return plan._replace(protocol=secured.protocol, security=security)
+
+
+@contextmanager
+def _directory(options: Namespace) -> Iterator[str]:
+    """Raises ConfigError."""
+    if not options.ephemeral:
+        chosen = at_home(options.data_dir) if options.data_dir is not None else default_cluster_directory()
+        if "," in chosen:
+            raise ConfigError(f"--data-dir {chosen}: a cluster has one directory, and its name may have no comma")
+        yield os.path.abspath(need_home(chosen))
+        return
+    with temporary_directory() as folder:
+        yield folder
+
+
+def _check(plan: Plan) -> None:
+    """Raises ConfigError, StartError."""
+    if not 1 <= plan.brokers <= MAX_BROKERS:
+        raise ConfigError(f"--brokers {plan.brokers}: must be from 1 to {MAX_BROKERS}")
+    if plan.port and plan.port + plan.brokers - 1 > 65535:
+        raise ConfigError(f"--port {plan.port}: there are not {plan.brokers} ports from there on")
+    own = plan.own_setting()
+    if own is not None:
+        raise ConfigError(
+            f"--set {own}: with --brokers this is decided for each node; choose by --host, --port and --data-dir"
+        )
+    more = plan.folder(f"broker-{plan.brokers + 1}")
+    if os.path.exists(more):
+        raise StartError(
+            f"{more} belongs to a broker that --brokers {plan.brokers} leaves out: its copies would be missing; "
+            "name as many brokers as before, and stop one by pykbroker cluster stop"
+        )
+
+
+def _check_ports(plan: Plan) -> None:
+    """Before anything starts, for it would all have to end again. Raises StartError."""
+    for number in range(1, plan.brokers + 1):
+        port = plan.first_port(number)
+        # A broker of an earlier console that still stops will give its port back.
+        if port and not is_served(plan.folder(f"broker-{number}")):
+            try:
+                for one in bind(plan.host, port):
+                    one.close()
+            except BindError as error:
+                raise StartError(str(error)) from error
+
+
+def _run(plan: Plan, options: Namespace, secured: "Secured | None") -> int:
+    """Raises ConfigError, StartError."""
+    config = load(plan.config, os.environ, plan.controller())
+    wanted = cluster_id(os.environ, config.log_dirs or config.log_dir)
+    if wanted is not None:
+        format_fresh_for(config, wanted)
+    is_usual = options.data_dir is None and not options.ephemeral
+    command = "pykbroker cluster" if is_usual else f"pykbroker cluster --data-dir {shown(plan.directory)}"
+    on_ready = partial(_announce, plan=plan, command=command, is_ephemeral=options.ephemeral, secured=secured)
+    chosen = set(given(plan.config, os.environ, plan.settings))
+    try:
+        with _launcher() as processes, ExitStack() as held:
+            companions: list[Companion] = [_watch_stdin] if options.stop_with_stdin else []
+            page = None
+            if port := open_port(options, config):  # after the launcher, so that no forked broker inherits the socket
+                held.callback(port.close)
+                companions.append(partial(_serve_http, port))
+                page = port.page
+            on_ready = partial(on_ready, page=page)
+            unblock()
+            return trio.run(
+                _run_console, companions, plan, config, chosen, processes, on_ready, command, page, clock=LoopClock()
+            )
+    except (ConfigError, StartError):
+        raise
+    except Exception as error:
+        LOG.critical("The console stops because of an error", exc_info=error)
+        return BROKEN
+
+
+@contextmanager
+def _launcher() -> Iterator[Launcher]:
+    """Forked brokers start sooner and share memory, but only Linux has all that they need."""
+    if sys.platform == "linux" and has_linux_ways():  # the type checker understands only the first
+        from pykbroker.supervisor import spawner
+        from pykbroker.supervisor.processes_loop import Processes
+
+        with spawner.start(main) as channel:
+            yield Processes(channel)
+    else:
+        from pykbroker.supervisor.spawned_loop import SpawnedProcesses
+
+        yield SpawnedProcesses("pykbroker.cli.run_spawned", STOP_LINE)
+
+
+async def _serve_http(port: HttpPort, console: Console) -> None:
+    await console.ready.wait()
+    await port.serve(OwnCluster(console))
+
+
+async def _watch_stdin(console: Console) -> None:
+    while await read_input(sys.stdin.fileno()):
+        pass
+    LOG.warning("standard input has ended: stopping")
+    console.stop()
+
+
+async def _run_console(companions: Sequence[Companion], *arguments: Any) -> int:
+    return await Console(*arguments).run(*companions)
+
+
+def _announce(
+    addresses: Sequence[str],
+    plan: Plan,
+    command: str,
+    *,
+    is_ephemeral: bool,
+    secured: "Secured | None" = None,
+    page: Page | None = None,
+) -> None:
+    spare_the_garbage_collector()
+    joined = ",".join(addresses)
+    for_clients = [] if secured is None else secured.write_client_files(joined)
+    if secured is None:
+        forget_clients(plan.directory)
+    say(f"pykbroker ready: {joined}", sys.stdout)
+    LOG.info("Data in %s; `%s status` tells more", plan.directory, command)
+    if sys.stderr.isatty():
+        from pykbroker.cli.banner import greet
+
+        title = f"{plan.brokers} Kafka 4.4 compatible brokers"
+        greet(title, joined, None if is_ephemeral else [plan.directory], for_clients, page)

@@ -1,0 +1,153 @@
+"""Settings made for a container, for another machine or for ZooKeeper's Kafka, as they are meant on this machine.
+
+Kafka's images open a listener for each address that clients are told; a container knows names that nobody else does.
+"""
+
+from typing import NamedTuple
+
+from pykbroker.config.errors import ConfigError
+from pykbroker.config.sources import hosts
+from pykbroker.config.sources.setting import COMMAND_LINE, Setting, is_variable
+from pykbroker.config.sources.single_node import live_alone
+
+Settings = dict[str, Setting]
+LISTENERS, ADVERTISED = "listeners", "advertised.listeners"
+_HOST_SIGNS = frozenset("0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ%._:-")
+_DEFAULT_PORT = "9092"
+# The image of wurstmeister runs a command for the host to tell; a client is told the address by which it came instead.
+_COMMAND = "_{HOSTNAME_COMMAND}"
+
+
+class _Entry(NamedTuple):
+    name: str
+    host: str
+    port: str
+
+
+def adapt(settings: Settings, *, runs_here: bool = True) -> list[str]:
+    """Changes what cannot be meant here; returns what to say of it. Raises ConfigError."""
+    _take_old_names(settings)
+    roles = settings.get("process.roles")
+    if roles is not None and "broker" not in roles.value:
+        return []
+    _derive_listeners(settings)
+    if not runs_here:
+        return []
+    if roles is not None and "controller" not in roles.value:
+        _refuse_strange_hosts(settings)
+        return []
+    return [*_replace_strange_hosts(settings), *live_alone(settings)]
+
+
+def _take_old_names(settings: Settings) -> None:
+    """Kafka before 3.0 had one listener in four settings; some images still take them."""
+    if LISTENERS in settings or ADVERTISED in settings:
+        return
+    host = settings.get("advertised.host.name") or settings.get("host.name")
+    port = settings.get("port") or settings.get("advertised.port")
+    found = [setting for setting in (host, port) if setting is not None and setting.value.strip()]
+    if not found or (port is not None and not port.value.strip().isdecimal()):
+        return
+    name = (host.value.strip() if host is not None else "") or "localhost"
+    number = port.value.strip() if port is not None else _DEFAULT_PORT
+    settings[ADVERTISED] = Setting(ADVERTISED, f"PLAINTEXT://{name}:{number}", found[-1].source)
+    settings[LISTENERS] = Setting(LISTENERS, _opened("PLAINTEXT", name, number), found[-1].source)
+    for old in ("advertised.host.name", "host.name", "advertised.port", "port"):
+        settings.pop(old, None)
+
+
+def _derive_listeners(settings: Settings) -> None:
+    """Where clients are told to come, somebody listens."""
+    advertised = settings.get(ADVERTISED)
+    if advertised is None or advertised.source == COMMAND_LINE or LISTENERS in settings:
+        return
+    entries = _split(advertised.value)
+    found = [entry for entry in map(_entry, entries) if entry is not None]
+    if len(found) < len(entries):
+        return  # the check of advertised.listeners tells why not
+    if len(found) == 1 and found[0].name.upper() == "PLAINTEXT" and not is_variable(advertised):
+        # Kafka has a listener of that name by itself; only the images open the port that is told.
+        found = [found[0]._replace(port=_DEFAULT_PORT)]
+    listeners = ",".join(_opened(*entry) for entry in found)
+    settings[LISTENERS] = Setting(LISTENERS, listeners, advertised.source)
+
+
+def _opened(name: str, host: str, port: str) -> str:
+    """On all addresses, as in the images, but not where only this machine can come. In a container localhost is told
+    to those who come from outside."""
+    is_private = hosts.is_loopback(host) or not (host == _COMMAND or hosts.is_known(host))
+    return f"{name}://{'localhost' if is_private and not hosts.is_container() else ''}:{port}"
+
+
+def _refuse_strange_hosts(settings: Settings) -> None:
+    """Others need a broker of a larger cluster where it says. Raises ConfigError."""
+    listeners = settings.get(LISTENERS)
+    if listeners is None or listeners.source == COMMAND_LINE:
+        return
+    for entry in map(_entry, _split(listeners.value)):
+        if entry is not None and not hosts.is_here(entry.host):
+            raise ConfigError(
+                f"{listeners}: {entry.host} is not this machine: leave the host out, as in {entry.name}://:{entry.port}"
+            )
+
+
+def _replace_strange_hosts(settings: Settings) -> list[str]:
+    """A host that is no address of this machine cannot be listened on, a name that nobody knows here is not told."""
+    listeners = settings.get(LISTENERS)
+    if listeners is None or listeners.source == COMMAND_LINE:
+        return []
+    ports, moved = {}, {}  # by listener: its port; the host that it cannot have here
+    entries = _split(listeners.value)
+    for index, text in enumerate(entries):
+        if entry := _entry(text):
+            ports[entry.name.upper()] = entry.port
+            if not hosts.is_here(entry.host):
+                moved[entry.name.upper()] = entry.host
+                entries[index] = f"{entry.name}://localhost:{entry.port}"
+    settings[LISTENERS] = listeners._replace(value=",".join(entries))
+    remarks = []
+    if moved:
+        told = ", ".join(dict.fromkeys(moved.values()))
+        remarks.append(f"{listeners.source}: {told} is not this machine; on localhost instead: {', '.join(moved)}")
+    return remarks + _withhold_strange_names(settings, ports, moved)
+
+
+def _withhold_strange_names(settings: Settings, ports: dict[str, str], moved: dict[str, str]) -> list[str]:
+    """Clients are told the address by which they came. Another port is a proxy's: that stays."""
+    advertised = settings.get(ADVERTISED)
+    if advertised is None or advertised.source == COMMAND_LINE:
+        return []
+    unknown = {}
+    entries = _split(advertised.value)
+    for index, text in enumerate(entries):
+        entry = _entry(text)
+        if entry is None or ports.get(entry.name.upper()) != entry.port:
+            continue
+        name, host = entry.name.upper(), entry.host
+        is_moved = host == moved.get(name)
+        if not (is_moved or host == _COMMAND or not hosts.is_known(host)):
+            continue
+        entries[index] = f"{entry.name}://:{entry.port}"
+        if host != _COMMAND and not is_moved:
+            unknown[name] = host
+    settings[ADVERTISED] = advertised._replace(value=",".join(entries))
+    if not unknown:
+        return []
+    told = ", ".join(dict.fromkeys(unknown.values()))
+    return [
+        f"{advertised.source}: nobody here knows {told}; clients of {', '.join(unknown)} are told the address by which "
+        "they came"
+    ]
+
+
+def _split(value: str) -> list[str]:
+    return [entry.strip() for entry in value.split(",")]
+
+
+def _entry(text: str) -> _Entry | None:
+    """One of listeners or advertised.listeners; None for what is none, which others tell."""
+    name, separator, address = text.partition("://")
+    host, colon, port = address.rpartition(":")
+    host = host.removeprefix("[").removesuffix("]")
+    is_host = host == _COMMAND or _HOST_SIGNS.issuperset(host)
+    return _Entry(name, host, port) if separator and colon and is_host and port.isdecimal() else None

@@ -1,0 +1,142 @@
+"""The first batches of a sampled Produce request, as far as the request's first bytes show them."""
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+from functools import cached_property
+from itertools import islice
+from typing import NamedTuple
+from weakref import WeakKeyDictionary
+
+from pykbroker.diagnostics.requests import Answered, Asked
+from pykbroker.diagnostics.view import View
+from pykbroker.errors import KafkaError, MalformedFrame
+from pykbroker.ids import TopicPartition, Uuid
+from pykbroker.metadata.topics import TopicsImage
+from pykbroker.protocol import primitives as wire
+from pykbroker.protocol.arrays import read_tags
+from pykbroker.protocol.fast_produce import FLEXIBLE_FROM, TOPIC_IDS_FROM
+from pykbroker.protocol.headers import decode_request_header
+from pykbroker.record.batch import HEADER_SIZE, BatchHeader, unpack_header
+from pykbroker.record.compression import decompress
+
+_MAX_BATCHES = 12
+_MOST_RECORDS = 4
+_MOST_DECOMPRESSED = 32 * 1024
+_LARGEST_ANSWER = 4096  # bytes; about a hundred partitions
+_VALUE_START = 16  # bytes
+_ACKS_AND_TIMEOUT = 6  # bytes
+
+
+class Glimpse(NamedTuple):
+    """Of one record. `value_start` is empty for a tombstone. `has_headers` is true too where they were cut off."""
+
+    key: bytes | None
+    value_start: bytes
+    has_headers: bool
+
+
+@dataclass
+class Batch:
+    """`is_alone`: the request has no other batch. `payload`: the readable bytes after the header."""
+
+    partition: TopicPartition
+    topic_id: Uuid
+    header: BatchHeader
+    is_alone: bool
+    payload: bytes
+
+    @cached_property
+    def glimpses(self) -> list[Glimpse]:
+        """Returns the first records. Returns none for a large compressed batch."""
+        return self.first_records(_MOST_RECORDS)
+
+    def first_records(self, limit: int) -> list[Glimpse]:
+        return _glimpses(self.header, self.payload, limit) if self.payload else []
+
+
+_ALREADY_READ: WeakKeyDictionary[Answered, list[Batch]] = WeakKeyDictionary()  # several rules read one response
+
+
+def stored_batch(answered: Answered, view: View) -> Batch | None:
+    """Returns the first of stored_batches(), if there is one."""
+    return next(iter(stored_batches(answered, view)), None)
+
+
+def stored_batches(answered: Answered, view: View) -> list[Batch]:
+    """Returns the first batches of a request. Returns none if it is unreadable or any of its batches was rejected."""
+    if answered not in _ALREADY_READ:
+        _ALREADY_READ[answered] = _read(answered, view.broker.image.topics)
+    return _ALREADY_READ[answered]
+
+
+def _read(answered: Answered, topics: TopicsImage) -> list[Batch]:
+    if answered.size > _LARGEST_ANSWER:
+        return []
+    response = answered.response  # None for acks=0
+    if response is not None and any(row.error_code for one in response.responses for row in one.partition_responses):
+        return []
+    found: list[Batch] = []
+    try:
+        for batch in islice(_batches(answered.asked, topics), _MAX_BATCHES):
+            found.append(batch)
+    except (MalformedFrame, KafkaError):  # the head ends here
+        return found
+    return found
+
+
+def _batches(asked: Asked, topics: TopicsImage) -> Iterator[Batch]:
+    """Reads the head by hand, because the codecs reject a frame that is cut off."""
+    head, is_flexible = asked.head, asked.version >= FLEXIBLE_FROM
+    read_string = wire.read_compact_nullable_string if is_flexible else wire.read_nullable_string
+    read_count = _read_compact_count if is_flexible else wire.read_int32
+    _, position = read_string(head, decode_request_header(head).body_position)
+    topic_count, position = read_count(head, position + _ACKS_AND_TIMEOUT)
+    for _ in range(topic_count):
+        key, position = (
+            wire.read_uuid(head, position) if asked.version >= TOPIC_IDS_FROM else read_string(head, position)
+        )
+        topic = topics.by_id(key) if isinstance(key, Uuid) else topics.get(key or "")
+        partition_count, position = read_count(head, position)
+        if topic is None or partition_count < 1:
+            return
+        for _ in range(partition_count):
+            index, position = wire.read_int32(head, position)
+            size, position = read_count(head, position)
+            if size < HEADER_SIZE:
+                return
+            header, end = unpack_header(wire.take(head, position, HEADER_SIZE)), position + size
+            payload = head[position + HEADER_SIZE : end] if not header.codec or end <= len(head) else b""
+            is_alone = topic_count == partition_count == 1
+            yield Batch(TopicPartition(topic.name, index), topic.id, header, is_alone, payload)
+            position = read_tags(head, end)[1] if is_flexible else end
+        position = read_tags(head, position)[1] if is_flexible else position
+
+
+def _read_compact_count(head: bytes, position: int) -> tuple[int, int]:
+    number, position = wire.read_uvarint(head, position)
+    return number - 1, position
+
+
+def _glimpses(header: BatchHeader, payload: bytes, limit: int) -> list[Glimpse]:
+    found: list[Glimpse] = []
+    try:
+        data, position = bytes(decompress(header.codec, payload, _MOST_DECOMPRESSED)), 0
+        for _ in range(min(header.record_count, limit)):
+            size, position = wire.read_varint(data, position)
+            if size < 0:
+                break
+            found.append(_glimpse(data[position : position + size]))
+            position += size
+    except (MalformedFrame, KafkaError):  # too much to decompress, or the head ends here
+        return found
+    return found
+
+
+def _glimpse(record: bytes) -> Glimpse:
+    _, position = wire.read_varlong(record, 1)  # the timestamp, behind the attributes
+    _, position = wire.read_varint(record, position)  # the offset
+    size, position = wire.read_varint(record, position)
+    key = None if size < 0 else wire.take(record, position, size)
+    size, position = wire.read_varint(record, position + max(size, 0))
+    size = max(size, 0)
+    return Glimpse(key, wire.take(record, position, min(size, _VALUE_START)), record[position + size :] != b"\0")

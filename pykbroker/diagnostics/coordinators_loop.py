@@ -1,0 +1,91 @@
+"""Asks the cluster's coordinators for the group of a suspicious consumer, with the requests of an admin client."""
+
+import logging
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import ExitStack, closing
+from typing import Any
+
+import trio
+
+from pykbroker.channel import NodeChannel
+from pykbroker.diagnostics.starts import Identified, Start
+from pykbroker.diagnostics.view import of_classic
+from pykbroker.errors import KafkaError, MalformedFrame, NodeUnreachable
+from pykbroker.ids import TopicPartition
+from pykbroker.protocol.apis import ApiKey
+from pykbroker.protocol.error_codes import ErrorCode
+from pykbroker.protocol.messages.consumer_group_describe import ConsumerGroupDescribeRequest
+from pykbroker.protocol.messages.describe_groups import DescribeGroupsRequest
+from pykbroker.protocol.messages.list_groups import ListGroupsRequest
+from pykbroker.protocol.messages.offset_fetch import OffsetFetchRequest
+
+LOG = logging.getLogger("pykbroker.why")
+_TIMEOUT = 15.0  # seconds
+_MOST_GROUPS = 200  # with members, of one coordinator
+_AT_ONCE = 10  # groups in one answer, which is decoded on the broker's loop
+_Holding = tuple[str, str, TopicPartition]  # client id, host, partition
+
+
+async def identify(starts: list[Start], channels: Iterable[NodeChannel], note: Callable[[Identified], None]) -> None:
+    """Notes each start that exactly one group fits. `channels`: to all live brokers; they are closed at the end."""
+    with ExitStack() as stack:
+        try:
+            await _identify(starts, [stack.enter_context(closing(one)) for one in channels], note)
+        except (NodeUnreachable, MalformedFrame, KafkaError) as error:
+            LOG.debug("The group of a consumer stays unknown: %s", error)
+
+
+async def _identify(starts: list[Start], channels: list[NodeChannel], note: Callable[[Identified], None]) -> None:
+    clients = {one.peer.client for one in starts}
+    holders: dict[_Holding, dict[str, NodeChannel]] = defaultdict(dict)
+    for channel in channels:
+        for group in await _described_groups(channel):
+            for holding in _holdings(group, clients):
+                holders[holding][group.group_id] = channel
+            await trio.lowlevel.checkpoint()
+    for start in starts:
+        if len(found := holders[start.peer.client, start.peer.host, start.partition]) == 1:
+            [(name, channel)] = found.items()
+            note(Identified(start, name, await _committed(channel, name, start.partition.topic)))
+
+
+async def _ask(channel: NodeChannel, key: ApiKey, version: int, request: Any) -> Any:
+    response = await channel.send(key, version, request, timeout=_TIMEOUT)
+    if code := getattr(response, "error_code", 0):
+        raise KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, f"{key.name} was answered with error {code}")
+    return response
+
+
+async def _described_groups(channel: NodeChannel) -> list[Any]:
+    states = ["Stable", "PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling"]
+    listed = (await _ask(channel, ApiKey.LIST_GROUPS, 5, ListGroupsRequest(states_filter=states))).groups
+    if len(listed) > _MOST_GROUPS:
+        raise KafkaError(ErrorCode.POLICY_VIOLATION, f"{len(listed)} groups are too many to look through")
+    groups = []
+    for at in range(0, len(listed), _AT_ONCE):
+        some = [one for one in listed[at : at + _AT_ONCE] if one.protocol_type == "consumer"]
+        if names := [one.group_id for one in some if one.group_type.lower() == "classic"]:
+            groups += (await _ask(channel, ApiKey.DESCRIBE_GROUPS, 5, DescribeGroupsRequest(groups=names))).groups
+        if names := [one.group_id for one in some if one.group_type.lower() == "consumer"]:
+            request = ConsumerGroupDescribeRequest(group_ids=names)
+            groups += (await _ask(channel, ApiKey.CONSUMER_GROUP_DESCRIBE, 0, request)).groups
+    return groups
+
+
+def _holdings(group: Any, clients: set[str]) -> Iterator[_Holding]:
+    for member in group.members:
+        if member.client_id not in clients:
+            continue
+        if hasattr(member, "member_assignment"):
+            _, partitions = of_classic(member.member_metadata, member.member_assignment)
+        else:
+            rows = member.assignment.topic_partitions
+            partitions = [TopicPartition(row.topic_name, number) for row in rows for number in row.partitions]
+        yield from ((member.client_id, member.client_host.lstrip("/"), one) for one in partitions)
+
+
+async def _committed(channel: NodeChannel, group: str, topic: str) -> dict[int, int]:
+    response = await _ask(channel, ApiKey.OFFSET_FETCH, 7, OffsetFetchRequest(group_id=group, topics=None))
+    rows = (row for one in response.topics if one.name == topic for row in one.partitions)
+    return {row.partition_index: row.committed_offset for row in rows if row.committed_offset >= 0}

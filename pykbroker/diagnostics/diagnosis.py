@@ -1,0 +1,72 @@
+"""Plays happenings and sweeps to all rules. Without I/O."""
+
+import logging
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Iterator
+from functools import cache, partial
+from importlib import import_module
+from pkgutil import walk_packages
+
+from pykbroker.diagnostics import rules
+from pykbroker.diagnostics.episodes import Episodes
+from pykbroker.diagnostics.requests import Answered, Asked
+from pykbroker.diagnostics.rule import Rule, Said
+from pykbroker.diagnostics.view import View
+
+LOG = logging.getLogger("pykbroker.why")
+
+
+@cache
+def all_rules() -> list[type[Rule]]:
+    """Imports them, which is work for a thread."""
+    modules = [import_module(one.name) for one in walk_packages(rules.__path__, f"{rules.__name__}.")]
+    return [
+        kind
+        for module in modules
+        for kind in vars(module).values()
+        if isinstance(kind, type) and issubclass(kind, Rule) and kind.__module__ == module.__name__
+    ]
+
+
+def name_of(rule: Rule) -> str:
+    return type(rule).__module__.rpartition(".")[2]
+
+
+class Diagnosis:
+    def __init__(self, kinds: Iterable[type[Rule]]) -> None:
+        self._rules = [kind() for kind in kinds]
+        self.episodes = Episodes({name_of(rule): rule.CAUSED_BY for rule in self._rules})
+        self._hearing: dict[object, list[Rule]] = defaultdict(list)  # by API key or by type of happening
+        self._failed: set[Rule] = set()
+        for rule in self._rules:
+            for kind in (*rule.APIS, *rule.HAPPENINGS):
+                self._hearing[kind].append(rule)
+
+    def play(self, happenings: Iterable[tuple[float, object]], view: View) -> Iterator[None]:
+        """The happenings, then a sweep at view.now; in short steps, between which the broker may serve others."""
+        now = view.now
+        for view.now, one in happenings:
+            for rule in self._hearing[one.key if isinstance(one, (Asked, Answered)) else type(one)]:
+                self._run(rule, partial(_hear, rule, one), view, is_state=False)
+            yield
+        view.now = now
+        for rule in self._rules:
+            self._run(rule, rule.sweep, view, is_state=True)
+            yield
+
+    def _run(self, rule: Rule, step: Callable[[View], Said], view: View, *, is_state: bool) -> None:
+        try:
+            for said in step(view):
+                self.episodes.take(name_of(rule), said, view.now, is_state=is_state)
+        except Exception:  # advice must never stop the broker
+            if rule not in self._failed:
+                self._failed.add(rule)
+                LOG.exception("The rule %s has a bug", name_of(rule))
+
+
+def _hear(rule: Rule, happening: object, view: View) -> Said:
+    if isinstance(happening, Asked):
+        return rule.asked(happening, view)
+    if isinstance(happening, Answered):
+        return rule.answered(happening, view)
+    return rule.happened(happening, view)

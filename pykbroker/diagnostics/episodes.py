@@ -1,0 +1,86 @@
+"""Sentences in, episodes out: told once, counted when repeated, ended when over. Without I/O."""
+
+from collections import deque
+from collections.abc import Hashable, Iterator
+
+from pykbroker.diagnostics.rule import Over, Sentence
+
+MOST_OPEN = 100  # of one rule
+MOST_KEPT = 500
+
+
+class Episode:
+    """`sentence`: the latest one. Times are monotonic seconds."""
+
+    def __init__(self, rule: str, sentence: Sentence, now: float) -> None:
+        self.rule = rule
+        self.sentence = sentence
+        self.first = self.latest = now
+        self.count = 0
+        self.is_state = False  # a sweep said it
+        self.id = 0  # from 1 on, once it is told
+        self.has_ended = False
+        self.ends_silently = False
+
+    @property
+    def is_certain(self) -> bool:
+        return self.count >= self.sentence.times and self.latest - self.first >= self.sentence.after
+
+    def shares_a_name(self, other: "Episode") -> bool:
+        own, theirs = self.sentence, other.sentence
+        if own.group is not None and theirs.group is not None:
+            return own.group == theirs.group
+        return own.client is not None and own.client == theirs.client
+
+
+class Episodes:
+    """`told`: the latest ones, the newest last. `causes`: Rule.CAUSED_BY by rule."""
+
+    def __init__(self, causes: dict[str, tuple[str, ...]]) -> None:
+        self.told: deque[Episode] = deque(maxlen=MOST_KEPT)
+        self._causes = causes
+        self._open: dict[str, dict[Hashable, Episode]] = {rule: {} for rule in causes}
+        self._ended: list[Episode] = []
+        self._count = 0
+
+    def open(self) -> list[Episode]:
+        """Told or not, without the consequences of others."""
+        return [one for own in self._open.values() for one in own.values() if one.id or not self._has_cause(one)]
+
+    def take(self, rule: str, said: Sentence | Over, now: float, *, is_state: bool = False) -> None:
+        own = self._open[rule]
+        episode = own.get(said.subject)
+        if isinstance(said, Over):
+            if episode is not None:
+                self._end(episode, is_silent=said.is_silent)
+            return
+        if episode is None:
+            if len(own) >= MOST_OPEN:
+                return
+            episode = own[said.subject] = Episode(rule, said, now)
+        episode.sentence, episode.latest, episode.is_state = said, now, is_state
+        episode.count = max(episode.count, 1) if is_state else episode.count + 1
+
+    def settle(self, now: float) -> Iterator[Episode]:
+        """After the sweep at `now`: the episodes that are told or have ended since the last one."""
+        for episode in self.open():
+            is_stale = episode.is_state and episode.latest < now
+            if not episode.id and episode.is_certain and not is_stale:
+                episode.id = self._count = self._count + 1
+                self.told.append(episode)
+                yield episode
+        for episode in [one for own in self._open.values() for one in own.values()]:
+            if now - episode.latest > (0 if episode.is_state else episode.sentence.lasts):
+                self._end(episode, is_silent=not episode.is_state)
+        ended, self._ended = self._ended, []
+        yield from ended
+
+    def _has_cause(self, episode: Episode) -> bool:
+        causes = (one for rule in self._causes[episode.rule] for one in self._open.get(rule, {}).values())
+        return any(map(episode.shares_a_name, causes))
+
+    def _end(self, episode: Episode, *, is_silent: bool) -> None:
+        del self._open[episode.rule][episode.sentence.subject]
+        episode.has_ended, episode.ends_silently = True, is_silent
+        if episode.id:
+            self._ended.append(episode)

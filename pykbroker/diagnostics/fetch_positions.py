@@ -1,0 +1,35 @@
+"""What a Fetch reads, and for which group."""
+
+from pykbroker.diagnostics.requests import Asked, Peer
+from pykbroker.diagnostics.view import View
+from pykbroker.ids import TopicPartition
+
+MOST_PARTITIONS = 500  # that a rule looks at in one step
+
+
+def positions(asked: Asked, view: View) -> dict[TopicPartition, int] | None:
+    """Fetch offsets, with those that an incremental fetch leaves to its session. None: unreadable or too many."""
+    if (request := asked.request) is None:
+        return None
+    session = view.broker.fetch_sessions.get(request.session_id)
+    rows = session.rows.values() if session else ()
+    if max(len(rows), sum(len(topic.partitions) for topic in request.topics)) > MOST_PARTITIONS:
+        return None
+    found = {TopicPartition(row.name, row.partition): row.fetch_offset for row in rows if row.name}
+    for topic in request.topics:
+        if name := view.topic_name(topic.topic, topic.topic_id):
+            found |= {TopicPartition(name, row.partition): row.fetch_offset for row in topic.partitions}
+    return found
+
+
+def group_of(peer: Peer, partition: TopicPartition, view: View) -> str | None:
+    """The group of a fetching client, if only one fits: a Fetch names none."""
+    groups = [
+        group.name
+        for group in view.groups.values()
+        if any(one.client_id == peer.client for _, one in group.group.members.items())
+        and any(
+            (one.client, one.host) == (peer.client, peer.host) and partition in one.partitions for one in group.members
+        )
+    ]
+    return groups[0] if len(groups) == 1 else None

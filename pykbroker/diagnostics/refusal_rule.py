@@ -1,0 +1,51 @@
+"""What the rules about refused connections share: one episode for a client at a port, until that client gets in."""
+
+from typing import ClassVar, NamedTuple
+
+from pykbroker.diagnostics.events.connections import Caller
+from pykbroker.diagnostics.recent import Recent
+from pykbroker.diagnostics.requests import Asked
+from pykbroker.diagnostics.rule import Over, Rule, Said, Sentence
+from pykbroker.diagnostics.view import View
+from pykbroker.protocol.apis import ApiKey
+from pykbroker.text import words
+
+_LASTS = 60.0  # seconds
+# Another client of the same name may still be refused: librdkafka tries again after 10 s at most.
+_QUIET = 12.0
+
+
+class _Refusals(NamedTuple):
+    in_a_row: int  # 0 once the client has got in
+    latest: float
+
+
+class RefusalRule(Rule):
+    APIS = (ApiKey.METADATA,)  # the first request of every client that has got in
+    IN_A_ROW: ClassVar[int] = 1  # refusals before one is told
+
+    def __init__(self) -> None:
+        self._refusals: Recent[tuple[str, str, int], _Refusals] = Recent()
+
+    def refused(self, caller: Caller, predicate: str, view: View) -> Said:
+        """`predicate`: the sentence after the client's name."""
+        subject = caller.client, caller.host, caller.port
+        before = self._refusals.get(subject)
+        in_a_row = before.in_a_row + 1 if before and view.now - before.latest <= _LASTS else 1
+        self._refusals[subject] = _Refusals(in_a_row, view.now)
+        if in_a_row >= self.IN_A_ROW:
+            text = f"{words.client(caller.client, caller.host)} {predicate}"
+            yield Sentence(subject, text, "error", client=caller.client or None, lasts=_LASTS)
+
+    def asked(self, asked: Asked, view: View) -> Said:
+        peer = asked.peer
+        for client in (peer.client, ""):  # a TLS hello has no client.id
+            if before := self._refusals.get(subject := (client, peer.host, peer.local_port)):
+                self._refusals[subject] = before._replace(in_a_row=0)
+        return ()
+
+    def sweep(self, view: View) -> Said:
+        for subject, (in_a_row, latest) in list(self._refusals.items()):
+            if view.now - latest > (_LASTS if in_a_row else _QUIET):
+                del self._refusals[subject]
+                yield Over(subject, is_silent=in_a_row > 0)

@@ -1,0 +1,84 @@
+"""The authorizer refuses a client. Only an error in the answer counts: a list that leaves things out is healthy."""
+
+from pykbroker.diagnostics.error_rows import AFTER_LOGIN, error_rows
+from pykbroker.diagnostics.events.permissions import Denied
+from pykbroker.diagnostics.recent import Recent
+from pykbroker.diagnostics.requests import Answered, Asked, Peer
+from pykbroker.diagnostics.rule import Rule, Said, Sentence
+from pykbroker.diagnostics.view import View
+from pykbroker.protocol.apis import ApiKey
+from pykbroker.protocol.enums import AclOperation, ResourceType
+from pykbroker.protocol.error_codes import ErrorCode
+from pykbroker.text import words
+
+_RESOURCES: dict[int, int] = {
+    ErrorCode.TOPIC_AUTHORIZATION_FAILED: ResourceType.TOPIC,
+    ErrorCode.GROUP_AUTHORIZATION_FAILED: ResourceType.GROUP,
+    ErrorCode.CLUSTER_AUTHORIZATION_FAILED: ResourceType.CLUSTER,
+    ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED: ResourceType.TRANSACTIONAL_ID,
+}
+# Clients fail at DESCRIBE first, but an ACL for that alone would only lead them to the next refusal.
+_NEEDED: dict[tuple[int, int], str] = {
+    (ApiKey.METADATA, ResourceType.TOPIC): "READ for a consumer or WRITE for a producer",
+    (ApiKey.FIND_COORDINATOR, ResourceType.GROUP): "READ for a consumer",
+    (ApiKey.FIND_COORDINATOR, ResourceType.TRANSACTIONAL_ID): "WRITE for a producer",
+}
+
+
+class MissingPermission(Rule):
+    APIS = AFTER_LOGIN
+    HAPPENINGS = (Denied,)
+
+    def __init__(self) -> None:
+        self._denied: Recent[tuple[str, int, int, int], Denied] = Recent()
+
+    def happened(self, happening: object, view: View) -> Said:
+        assert isinstance(happening, Denied)
+        self._denied[*happening.connection, happening.api_key, happening.resource_type] = happening
+        return ()
+
+    def answered(self, answered: Answered, view: View) -> Said:
+        if view.broker.authorizer is None:
+            return
+        peer = answered.asked.peer
+        for row in error_rows(answered):
+            if row.code in _RESOURCES:
+                denied = self._denied.get((peer.host, peer.port, answered.key, _RESOURCES[row.code]))
+                yield _by_denial(peer, denied) if denied else _by_answer(answered.asked, row.code, row.topic(view))
+
+
+def _by_denial(peer: Peer, denied: Denied) -> Sentence:
+    kind, operation = ResourceType(denied.resource_type), AclOperation(denied.operation)
+    named = f"{kind.name.lower().replace('_', '.')} {words.name(denied.name)}"
+    remedy = "Add an ACL that allows it"
+    if denied.is_by_acl:
+        remedy = "Remove the ACL that denies it"
+    elif operation == AclOperation.CREATE and denied.api_key == ApiKey.METADATA:
+        remedy = "The topic does not exist: create it, or add an ACL that allows the client to"
+    elif operation == AclOperation.DESCRIBE and (needed := _NEEDED.get((denied.api_key, kind))):
+        remedy = f"Add an ACL: {needed} includes DESCRIBE"
+    resource = "the cluster" if kind == ResourceType.CLUSTER else named
+    return Sentence(
+        (peer.principal, operation, resource),
+        f"{_who(peer)} lacks the permission {operation.name} on {resource}. {remedy}.",
+        "error",
+        group=denied.name if kind == ResourceType.GROUP else None,
+        topic=denied.name if kind == ResourceType.TOPIC else None,
+        client=peer.client or None,
+    )
+
+
+def _by_answer(asked: Asked, code: int, topic: str | None) -> Sentence:
+    """Where a controller on another node has decided, or no single resource was refused."""
+    about = f" for topic {words.name(topic)}" if topic else ""
+    is_idempotent = asked.key == ApiKey.INIT_PRODUCER_ID and code == ErrorCode.CLUSTER_AUTHORIZATION_FAILED
+    text = (
+        f"{_who(asked.peer)} may not send {asked.api}{about} ({ErrorCode(code).name}). "
+        f"Add an ACL that allows {'WRITE on its topic' if is_idempotent else 'it'}."
+    )
+    subject = asked.peer.principal, asked.api, topic
+    return Sentence(subject, text, "error", topic=topic, client=asked.peer.client or None)
+
+
+def _who(peer: Peer) -> str:
+    return f"{words.client(peer.client, peer.host)} ({words.name(peer.principal)})"

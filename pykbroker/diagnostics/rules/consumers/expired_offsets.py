@@ -1,0 +1,38 @@
+"""A group comes back after its offsets have expired."""
+
+from pykbroker.diagnostics.events.offsets import OffsetsExpired
+from pykbroker.diagnostics.positions import committed_offsets
+from pykbroker.diagnostics.recent import Recent
+from pykbroker.diagnostics.requests import Answered
+from pykbroker.diagnostics.rule import Rule, Said, Sentence
+from pykbroker.diagnostics.view import View
+from pykbroker.protocol.apis import ApiKey
+from pykbroker.text import words
+
+
+class ExpiredOffsets(Rule):
+    APIS = (ApiKey.OFFSET_FETCH,)
+    HAPPENINGS = (OffsetsExpired,)
+
+    def __init__(self) -> None:
+        self._expired: Recent[str, OffsetsExpired] = Recent()
+
+    def happened(self, happening: object, view: View) -> Said:
+        if isinstance(happening, OffsetsExpired):
+            self._expired[happening.group] = happening
+        return ()
+
+    def answered(self, answered: Answered, view: View) -> Said:
+        for group, partition, offset in committed_offsets(answered, view) if self._expired else ():
+            expired = self._expired.get(group)
+            # The group went with its offsets. A member brings it back; a tool that only asks does not.
+            if expired is None or partition not in expired.partitions or view.group(group) is None:
+                continue
+            del self._expired[group]
+            if offset < 0:
+                text = (
+                    f"Group {words.name(group)} lost its offsets of {words.name(partition.topic)} after "
+                    f"{words.duration(expired.retention_ms / 1000)} without use (offsets.retention.minutes), and now "
+                    "starts where auto.offset.reset says. Raise the broker's setting above the group's longest pause."
+                )
+                yield Sentence(group, text, group=group, topic=partition.topic, client=answered.asked.peer.client)

@@ -1,0 +1,40 @@
+"""Records arrive late, because each Fetch waits for more bytes than there are."""
+
+from pykbroker.diagnostics.fetch_positions import group_of
+from pykbroker.diagnostics.requests import Answered
+from pykbroker.diagnostics.rule import Over, Rule, Said, Sentence
+from pykbroker.diagnostics.view import View
+from pykbroker.ids import TopicPartition
+from pykbroker.protocol.apis import ApiKey
+from pykbroker.text import words
+
+LEAST_WAIT = 1.0  # seconds; shorter waits are ordinary tuning for throughput
+IN_A_ROW = 5
+
+
+class FetchWaits(Rule):
+    APIS = (ApiKey.FETCH,)
+
+    def answered(self, answered: Answered, view: View) -> Said:
+        peer, request = answered.asked.peer, answered.asked.request
+        if request is None or request.min_bytes <= 1 or (wait := request.max_wait_ms / 1000) < LEAST_WAIT:
+            return
+        subject = peer.client, peer.host, request.min_bytes, wait
+        if view.now - answered.asked.at < 0.9 * wait:
+            yield Over(subject, is_silent=True)
+            return
+        sizes = {
+            TopicPartition(name, row.partition_index): len(row.records)
+            for topic in (answered.response.responses if answered.response else ())
+            for row in topic.partitions
+            if row.records and (name := view.topic_name(topic.topic, topic.topic_id))
+        }
+        if 0 < sum(sizes.values()) < request.min_bytes:
+            partition = min(sizes)
+            text = (
+                f"{words.client(peer.client, peer.host)} gets records of {words.name(partition.topic)} up to "
+                f"{words.duration(wait)} late (fetch.max.wait.ms), because each fetch waits for "
+                f"{words.size(request.min_bytes)} (fetch.min.bytes). Set fetch.min.bytes=1."
+            )
+            names = group_of(peer, partition, view), partition.topic, peer.client
+            yield Sentence(subject, text, "warning", *names, times=IN_A_ROW, lasts=60 + wait)

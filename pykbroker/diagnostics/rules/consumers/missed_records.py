@@ -1,0 +1,88 @@
+"""A group asks for records that retention has removed. An old commit alone proves nothing, as clients read ahead."""
+
+from typing import NamedTuple
+
+from pykbroker.diagnostics.positions import Fetched, PositionRule
+from pykbroker.diagnostics.recent import Recent
+from pykbroker.diagnostics.requests import Peer
+from pykbroker.diagnostics.rule import Over, Said, Sentence
+from pykbroker.diagnostics.starts import Start
+from pykbroker.diagnostics.view import View
+from pykbroker.ids import TopicPartition
+from pykbroker.protocol.error_codes import ErrorCode
+from pykbroker.text import words
+
+_LEAST_SHOWN = 3.0  # seconds, so that a record which arrives at once does not keep the loss from being told
+
+
+class _Starving(NamedTuple):
+    """A consumer for which retention has left nothing in the partition."""
+
+    sentence: Sentence
+    start: Start
+    ends: tuple[int, int]
+    since: float
+
+
+class MissedRecords(PositionRule):
+    HEARS_STRANGERS = True
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._reached: Recent[tuple[Peer, TopicPartition], int] = Recent()
+        self._refused: Recent[tuple[Peer, TopicPartition], int] = Recent(100)  # offsets, until the group is known
+        self._starving: Recent[tuple[str, str], _Starving] = Recent(100)
+
+    def fetched(self, start: Start, fetched: Fetched, view: View) -> Said:
+        key = start.peer, start.partition
+        if fetched.offset < self._reached.get(key, start.offset):
+            return  # the program went back to records that it has had
+        self._reached[key] = fetched.offset + fetched.has_records
+        if fetched.error != ErrorCode.OFFSET_OUT_OF_RANGE:
+            return
+        if start.group:
+            yield from self._tell(start, fetched.offset, view)
+        elif self._refused.get(key) != fetched.offset and _loss(start.partition, fetched.offset, view):
+            self._refused[key] = fetched.offset
+            self.ask_for_group(start, view)
+
+    def identified(self, start: Start, committed: dict[int, int], view: View) -> Said:
+        offset, own = self._refused.get((start.peer, start.partition)), committed.get(start.partition.partition)
+        # With any other commit, the program may have chosen the old offset itself.
+        if offset is not None and (start.reset is not None if own is None else own <= offset):
+            yield from self._tell(start, offset, view)
+
+    def _tell(self, start: Start, offset: int, view: View) -> Said:
+        if loss := _loss(start.partition, offset, view):
+            group, topic = key = start.group, start.partition.topic
+            text = (
+                f"Group {words.name(group)} came too late for {loss}. Raise that setting of the topic, or read sooner."
+            )
+            sentence = Sentence(key, text, group=group, topic=topic, client=start.peer.client)
+            if (ends := view.offsets(start.partition)) and ends[0] == ends[1]:
+                self._starving[key] = _Starving(sentence, start, ends, view.now)
+            yield sentence
+
+    def sweep(self, view: View) -> Said:
+        """The sentence stays for as long as it explains why a consumer gets nothing."""
+        for key, (sentence, start, ends, since) in list(self._starving.items()):
+            has_gone = not self.is_connected(start.peer) and view.now - since > sentence.lasts
+            if has_gone or (view.offsets(start.partition) != ends and view.now - since > _LEAST_SHOWN):
+                del self._starving[key]
+                yield Over(key, is_silent=True)  # the records stay lost
+            else:
+                yield sentence
+
+
+def _loss(partition: TopicPartition, offset: int, view: View) -> str | None:
+    """What retention has removed from the offset on, and by which setting."""
+    replica = view.broker.replicas.find(*partition)
+    removed = None if replica is None else replica.log.removed_by_retention
+    if removed is None or not removed.first <= offset < removed.end:
+        return None
+    if removed.is_by_size:
+        cause = f"the partition keeps only {words.size(removed.limit)} (retention.bytes)"
+    else:
+        cause = f"records are removed after {words.duration(removed.limit / 1000)} (retention.ms)"
+    topic, number = partition
+    return f"{words.count(removed.end - offset, 'record')} of {words.name(topic)}-{number}: {cause}"

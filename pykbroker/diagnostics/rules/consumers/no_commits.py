@@ -1,0 +1,48 @@
+"""A group that never commits comes back and gets the same records again."""
+
+from pykbroker.diagnostics.positions import EARLIEST, Fetched, PositionRule
+from pykbroker.diagnostics.recent import Recent
+from pykbroker.diagnostics.requests import Asked
+from pykbroker.diagnostics.rule import Over, Said, Sentence
+from pykbroker.diagnostics.starts import Start
+from pykbroker.diagnostics.view import View
+from pykbroker.ids import Uuid
+from pykbroker.protocol.apis import ApiKey
+from pykbroker.text import words
+
+_COMMITS = (ApiKey.OFFSET_COMMIT, ApiKey.TXN_OFFSET_COMMIT)
+
+
+class NoCommits(PositionRule):
+    APIS = (*PositionRule.APIS, *_COMMITS)
+    CAUSED_BY = ("expired_offsets", "slow_poll")
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._earlier: Recent[tuple[str, Uuid, int], tuple[Start, float]] = Recent()
+        # Offsets can be deleted and commits refused, so a missing offset does not show that a group never commits.
+        self._committing: Recent[str, None] = Recent(2000)
+
+    def asked(self, asked: Asked, view: View) -> Said:
+        if asked.key in _COMMITS and asked.request is not None:
+            self._committing[asked.request.group_id] = None
+            return [Over(asked.request.group_id)]
+        return super().asked(asked, view)
+
+    def fetched(self, start: Start, fetched: Fetched, view: View) -> Said:
+        if start.reset != EARLIEST or fetched.offset != start.offset or not fetched.has_records:
+            return
+        topic, number = start.partition
+        key = start.group, start.topic_id, number
+        earlier, at = self._earlier.get(key, (start, view.now))
+        self._earlier[key] = start, view.now
+        is_restart = earlier.peer != start.peer and not self.is_connected(earlier.peer)
+        if not is_restart or earlier.offset != start.offset or at <= view.incomplete_at:
+            return
+        if start.group in self._committing or ((group := view.group(start.group)) and group.committed):
+            return
+        text = (
+            f"Group {words.name(start.group)} gets {words.name(topic)} from the start once more, as its last run "
+            "committed no offset. Commit after processing, or set enable.auto.commit=true and close the consumer."
+        )
+        yield Sentence(start.group, text, group=start.group, topic=topic, client=start.peer.client)

@@ -1,0 +1,109 @@
+"""A reader of committed records waits at the first record of a transaction that does not end."""
+
+from dataclasses import dataclass
+from typing import TYPE_CHECKING
+
+from pykbroker.diagnostics.fetch_positions import group_of, positions
+from pykbroker.diagnostics.recent import Recent
+from pykbroker.diagnostics.requests import Asked, Closed, Peer
+from pykbroker.diagnostics.rule import Over, Rule, Said, Sentence
+from pykbroker.diagnostics.view import View
+from pykbroker.ids import TopicPartition
+from pykbroker.protocol.apis import ApiKey
+from pykbroker.replica.fetch_read import READ_COMMITTED
+from pykbroker.text import words
+
+if TYPE_CHECKING:
+    from pykbroker.coordinator.transaction.transaction_metadata import TransactionMetadata
+
+CERTAIN_AFTER = 5.0
+
+
+@dataclass
+class _Wait:
+    peer: Peer
+    partition: TopicPartition
+    offset: int
+    since: float
+    is_certain: bool = False
+    group: str | None = None
+    transaction: "TransactionMetadata | None" = None
+
+
+class OpenTransaction(Rule):
+    APIS = (ApiKey.FETCH,)
+    HAPPENINGS = (Closed,)
+
+    def __init__(self) -> None:
+        self._waits: Recent[tuple[str, str, str], _Wait] = Recent(100)  # by client id, host and topic
+        # By topic, the longest wait that a producer ended itself: some commit once a minute by design.
+        self._usual: Recent[str, float] = Recent()
+
+    def asked(self, asked: Asked, view: View) -> Said:
+        if asked.request is None or asked.request.isolation_level != READ_COMMITTED:
+            return ()
+        peer = asked.peer
+        for partition, offset in (positions(asked, view) or {}).items():
+            first = _first_held(partition, view)
+            if first is None or offset < first:
+                continue
+            key = peer.client, peer.host, partition.topic
+            if (wait := self._waits.get(key)) is None:
+                self._waits[key] = _Wait(peer, partition, first, view.now)
+            elif not wait.is_certain and (wait.partition, wait.offset) == (partition, first):
+                wait.is_certain = view.now - wait.since >= CERTAIN_AFTER + 2 * self._usual.get(partition.topic, 0)
+                if wait.is_certain:
+                    wait.group, wait.transaction = group_of(peer, partition, view), _transaction(wait, view)
+        return ()
+
+    def happened(self, happening: object, view: View) -> Said:
+        assert isinstance(happening, Closed)
+        for key in [key for key, wait in self._waits.items() if wait.peer == happening.peer]:
+            del self._waits[key]
+            yield Over(key, is_silent=True)
+
+    def sweep(self, view: View) -> Said:
+        for key, wait in list(self._waits.items()):
+            topic = wait.partition.topic
+            if _first_held(wait.partition, view) != wait.offset:
+                del self._waits[key]
+                held = wait.transaction
+                if held is None or view.broker.clock.wall_ms() - held.start_timestamp < held.timeout_ms:
+                    self._usual[topic] = max(self._usual.get(topic, 0), view.now - wait.since)
+            elif wait.is_certain:
+                yield Sentence(key, _text(wait, view), group=wait.group, topic=topic, client=wait.peer.client)
+
+
+def _first_held(partition: TopicPartition, view: View) -> int | None:
+    found = view.broker.replicas.find(*partition)
+    if found is None or found.log.last_stable_offset >= found.log.high_watermark:
+        return None
+    return found.log.last_stable_offset
+
+
+def _transaction(wait: _Wait, view: View) -> "TransactionMetadata | None":
+    """None where another broker coordinates the transaction."""
+    runtime, found = view.broker.transactions.runtime, view.broker.replicas.find(*wait.partition)
+    for number in filter(runtime.is_active, runtime.partitions()):
+        for _, one in runtime.shard(number).table.items():
+            if found is not None and wait.partition in one.partitions:
+                entry = found.log.producer_state.producers.get(one.producer_id)
+                if entry is not None and entry.first_offset == wait.offset:
+                    return one
+    return None
+
+
+def _text(wait: _Wait, view: View) -> str:
+    from pykbroker.coordinator.transaction.transaction_metadata import NEVER_MS
+
+    what, limit = "an open transaction", ""
+    if (held := wait.transaction) is not None:
+        what = f"the open transaction of {words.name(held.transactional_id)}"
+        if held.timeout_ms != NEVER_MS:
+            timeout = words.duration(held.timeout_ms / 1000)
+            limit = f"; the broker aborts it at its first check after {timeout} (transaction.timeout.ms)"
+    return (
+        f"{words.client(wait.peer.client, wait.peer.host)} has waited {words.duration(view.now - wait.since)} at "
+        f"{words.name(wait.partition.topic)}-{wait.partition.partition} for {what} (isolation.level=read_committed). "
+        f"Commit or abort the transaction{limit}."
+    )

@@ -1,0 +1,110 @@
+"""A member sends heartbeats and holds a partition with waiting records, but does not move on."""
+
+from math import inf
+
+from pykbroker.config.validate_node import RACK_AWARE
+from pykbroker.diagnostics.fetch_positions import MOST_PARTITIONS, positions
+from pykbroker.diagnostics.recent import Recent
+from pykbroker.diagnostics.requests import Asked
+from pykbroker.diagnostics.rule import Over, Rule, Said, Sentence
+from pykbroker.diagnostics.view import GroupView, Member, View
+from pykbroker.ids import TopicPartition
+from pykbroker.protocol.apis import ApiKey
+from pykbroker.text import words
+
+CERTAIN_AFTER = 30.0
+CHECK_INTERVAL = 5.0
+LONGEST_STEP = 10.0  # that one check counts for, so that a jump of the clock proves nothing
+LEAST_COMMITS = 3  # that show how a member usually commits
+
+
+class _Progress:
+    """Of a member in one partition. `uncommitted`, `unfetched`: seconds for which records have waited so."""
+
+    def __init__(self, committed: int) -> None:
+        self.committed = committed
+        self.uncommitted = self.unfetched = 0.0
+        self.overdue = 0.0  # seconds with far more records waiting than one commit usually covers
+        self.commits = self.largest_commit = 0
+        self.longest_pause = 0.0
+
+    def note_commit(self, offset: int) -> None:
+        if offset != self.committed:
+            if self.committed >= 0:
+                self.largest_commit = max(self.largest_commit, offset - self.committed)
+            self.longest_pause = max(self.longest_pause, self.uncommitted)
+            self.committed = offset
+            self.uncommitted = self.unfetched = self.overdue = 0.0
+            self.commits += 1
+
+    @property
+    def patience(self) -> float:
+        return CERTAIN_AFTER + 3 * self.longest_pause
+
+
+class StalledMember(Rule):
+    APIS = (ApiKey.FETCH, ApiKey.HEARTBEAT, ApiKey.CONSUMER_GROUP_HEARTBEAT)
+    CAUSED_BY = ("dead_member", "stuck_record", "missing_permission")
+
+    def __init__(self) -> None:
+        # By client id: until when its latest fetch may wait, and the offset.
+        self._fetched: Recent[tuple[str, TopicPartition], tuple[float, int]] = Recent(2 * MOST_PARTITIONS)
+        self._unreadable_at: Recent[str, float] = Recent()
+        self._members: Recent[tuple[str, str], tuple[float, dict[TopicPartition, _Progress]]] = Recent()
+
+    def asked(self, asked: Asked, view: View) -> Said:
+        if asked.key == ApiKey.FETCH:
+            self._note_fetch(asked, view)
+        # With a rack-aware selector the member may fetch from a follower, out of this broker's sight.
+        elif asked.request is not None and view.broker.config.replica_selector_class != RACK_AWARE:
+            key = asked.request.group_id, asked.request.member_id
+            is_due = key not in self._members or view.now - self._members[key][0] >= CHECK_INTERVAL
+            if is_due and (group := view.groups.get(key[0])) is not None:
+                return [self._check(group, one, view) for one in group.members if one.member_id == key[1]]
+        return ()
+
+    def _note_fetch(self, asked: Asked, view: View) -> None:
+        client, offsets = asked.peer.client, positions(asked, view)
+        if offsets is None:
+            self._unreadable_at[client] = view.now
+            return
+        until = view.now + max(asked.request.max_wait_ms, 0) / 1000
+        for partition, offset in offsets.items():
+            self._fetched[client, partition] = until, offset
+
+    def _check(self, group: GroupView, member: Member, view: View) -> Sentence | Over:
+        key = group.name, member.member_id
+        checked_at, before = self._members.get(key, (view.now, {}))
+        held: dict[TopicPartition, _Progress] = {}
+        self._members[key] = view.now, held
+        is_blind = max(view.incomplete_at, self._unreadable_at.get(member.client, -inf)) >= checked_at
+        if is_blind or not group.is_stable or len(member.partitions) > MOST_PARTITIONS:
+            return Over(key, is_silent=True)
+        step = min(view.now - checked_at, LONGEST_STEP)
+        stalled = []
+        for partition in member.partitions:
+            found, fetched = view.broker.replicas.find(*partition), self._fetched.get((member.client, partition))
+            if found is None or not found.is_leader or fetched is None:
+                continue
+            committed, end = group.committed.get(partition, -1), found.log.last_stable_offset
+            own = held[partition] = before.get(partition) or _Progress(committed)
+            unread = end - max(committed, fetched[1], found.log.log_start_offset)
+            own.unfetched = own.unfetched + step if unread > 0 and fetched[0] < checked_at else 0.0
+            own.uncommitted = own.uncommitted + step if end > committed + 1 else 0.0  # one may be a marker
+            own.overdue = own.overdue + step if end - committed > 2 * own.largest_commit else 0.0
+            own.note_commit(committed)
+            if own.unfetched >= own.patience:
+                stalled.append((unread, partition, f"fetched nothing from it for {words.duration(own.unfetched)}"))
+            elif own.commits >= LEAST_COMMITS and own.overdue >= own.patience:  # librdkafka goes on reading ahead
+                stalled.append(
+                    (end - committed, partition, f"committed no progress for {words.duration(own.uncommitted)}")
+                )
+        if not stalled:
+            return Over(key)
+        lag, (topic, number), sign = max(stalled)
+        text = (
+            f"{words.client(member.client, member.host)} holds {words.name(topic)}-{number} in group "
+            f"{words.name(group.name)} but has {sign}, with {words.count(lag, 'record')} waiting. "
+            "It is probably paused or its loop hangs: resume or restart it."
+        )
+        return Sentence(key, text, group=group.name, topic=topic, client=member.client, lasts=CERTAIN_AFTER)

@@ -1,0 +1,84 @@
+"""A group without offsets starts behind the records of a topic, and no new record comes."""
+
+from typing import NamedTuple
+
+from pykbroker.diagnostics.positions import LATEST, Fetched, PositionRule
+from pykbroker.diagnostics.recent import Recent
+from pykbroker.diagnostics.requests import Peer
+from pykbroker.diagnostics.rule import Over, Said, Sentence
+from pykbroker.diagnostics.starts import Start
+from pykbroker.diagnostics.view import View
+from pykbroker.ids import TopicPartition, Uuid
+from pykbroker.text import words
+
+_QUIET = 5.0  # seconds
+# A sweep looks at the end of each partition for each waiting group.
+_MOST_WAITING = 20
+_MOST_PARTITIONS = 100
+
+
+class _Waiting(NamedTuple):
+    ends: dict[int, int]  # of all partitions when the group started
+    starts: dict[int, Start]
+
+
+class StartsAtEnd(PositionRule):
+    CAUSED_BY = ("expired_offsets", "earlier_cluster")
+    HEARS_STRANGERS = True
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._waiting: Recent[tuple[str, str], _Waiting] = Recent(_MOST_WAITING)
+        self._served: Recent[tuple[str | Peer, Uuid], None] = Recent()  # by group, or by a stranger's connection
+
+    def started(self, start: Start, view: View) -> None:
+        topic, number = start.partition
+        key = start.group, topic
+        if start.reset != LATEST:
+            self._served[start.group or start.peer, start.topic_id] = None
+            return
+        if not start.group:
+            if (now := view.offsets(start.partition)) and now[0] < start.offset == now[1]:
+                self.ask_for_group(start, view)
+            return
+        if key not in self._waiting:
+            self._waiting[key] = _Waiting(_ends(topic, view), {})
+        self._waiting[key].ends[number] = start.offset
+        self._waiting[key].starts[number] = start
+
+    def identified(self, start: Start, committed: dict[int, int], view: View) -> Said:
+        if not committed:  # a group with offsets may have resumed at the end
+            self.started(start, view)
+        return ()
+
+    def fetched(self, start: Start, fetched: Fetched, view: View) -> Said:
+        if fetched.has_records or fetched.offset != start.offset:
+            self._served[start.group or start.peer, start.topic_id] = None
+        return ()
+
+    def sweep(self, view: View) -> Said:
+        for key, (ends, starts) in list(self._waiting.items()):
+            group, topic = key
+            has_gone = not any(self.is_connected(one.peer) for one in starts.values())
+            is_served = any((who, one.topic_id) in self._served for one in starts.values() for who in (group, one.peer))
+            if has_gone or is_served or _ends(topic, view) != ends:
+                del self._waiting[key]
+                yield Over(key, is_silent=has_gone)
+            elif skipped := sum(one.offset - now[0] for one in starts.values() if (now := view.offsets(one.partition))):
+                text = (
+                    f"Group {words.name(group)} began at the end of {words.name(topic)} and skips "
+                    f"{'at least ' if len(starts) < len(ends) else ''}{words.count(skipped, 'older record')} "
+                    "(auto.offset.reset=latest). To read from the start, stop the group and reset its offsets, "
+                    "or use a new group.id with auto.offset.reset=earliest."
+                )
+                client = next(iter(starts.values())).peer.client
+                yield Sentence(key, text, group=group, topic=topic, client=client, after=_QUIET)
+
+
+def _ends(name: str, view: View) -> dict[int, int]:
+    """Empty unless this broker sees all partitions, since records may arrive in the others."""
+    topic = view.broker.image.topics.get(name)
+    if topic is None or len(topic.partitions) > _MOST_PARTITIONS:
+        return {}
+    ends = {number: now[1] for number in topic.partitions if (now := view.offsets(TopicPartition(name, number)))}
+    return ends if len(ends) == len(topic.partitions) else {}

@@ -1,0 +1,65 @@
+"""A group returns to the same offset again and again, by seeking or by restarting."""
+
+from dataclasses import dataclass
+
+from pykbroker.diagnostics.positions import Fetched, PositionRule, committed_now
+from pykbroker.diagnostics.recent import Recent
+from pykbroker.diagnostics.rule import Over, Said, Sentence
+from pykbroker.diagnostics.starts import Start
+from pykbroker.diagnostics.view import View
+from pykbroker.ids import Uuid
+from pykbroker.text import words
+
+_LEAST_DELIVERIES = 5
+_LONGEST_RETRIES = 5.0  # seconds; error handlers retry in a burst and then set the record aside
+_LONGEST_PAUSE = 600.0
+_Key = tuple[str, Uuid, int]
+
+
+@dataclass(slots=True)
+class _Loop:
+    offset: int  # to which the group last went back
+    latest: int  # of the last Fetch that got records
+    began_at: float
+    returned_at: float
+    deliveries: int = 1
+
+
+class StuckRecord(PositionRule):
+    CAUSED_BY = ("no_commits", "slow_poll")
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._loops: Recent[_Key, _Loop] = Recent()
+        self._told: Recent[_Key, tuple[Start, int]] = Recent(100)
+
+    def fetched(self, start: Start, fetched: Fetched, view: View) -> Said:
+        if not fetched.has_records:
+            return
+        (topic, number), offset = start.partition, fetched.offset
+        key = start.group, start.topic_id, number
+        loop = self._loops.get(key)
+        if loop is not None and offset > loop.latest and offset != start.offset:
+            loop.latest = offset  # clients read ahead, so this is no progress yet
+            return
+        is_again = loop is not None and offset == loop.offset and view.now - loop.returned_at <= _LONGEST_PAUSE
+        if loop is None or not is_again or committed_now(start, view) > offset:
+            self._loops[key] = _Loop(offset, offset, view.now, view.now)
+            return
+        self._loops.move_to_end(key)
+        loop.latest, loop.returned_at = offset, view.now
+        loop.deliveries += 1
+        if loop.deliveries >= _LEAST_DELIVERIES and view.now - loop.began_at >= _LONGEST_RETRIES:
+            self._told[key] = start, offset
+            text = (
+                f"Group {words.name(start.group)} got offset {offset} of {words.name(topic)}-{number} at least "
+                f"{words.count(loop.deliveries, 'time')} and has not committed past it. The program probably fails on "
+                "that record or one soon after: catch the error, and skip the record or move it to another topic."
+            )
+            yield Sentence(key, text, group=start.group, topic=topic, client=start.peer.client)
+
+    def sweep(self, view: View) -> Said:
+        for key, (start, offset) in list(self._told.items()):
+            if committed_now(start, view) > offset:
+                del self._told[key]
+                yield Over(key)

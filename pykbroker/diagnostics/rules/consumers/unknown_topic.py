@@ -1,0 +1,134 @@
+"""A client keeps asking for a topic that does not exist, or reads an empty one that a typo has created."""
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+
+from pykbroker.diagnostics.fetch_positions import MOST_PARTITIONS, group_of
+from pykbroker.diagnostics.recent import Recent
+from pykbroker.diagnostics.requests import Answered, Asked, Closed, Peer
+from pykbroker.diagnostics.rule import Over, Rule, Said, Sentence
+from pykbroker.diagnostics.topic_typos import TopicTypos
+from pykbroker.diagnostics.view import View
+from pykbroker.ids import TopicPartition
+from pykbroker.metadata.topic_names import is_internal
+from pykbroker.protocol.apis import ApiKey
+from pykbroker.protocol.error_codes import ErrorCode
+from pykbroker.text import words
+
+CERTAIN_AFTER = 5.0
+LEAST_REQUESTS = 3
+LONGEST_GAP = 15.0  # rarer requests are routine refreshes, which also name topics that were deleted on purpose
+
+
+@dataclass
+class _Wanted:
+    peer: Peer
+    first: float
+    latest: float
+    requests: int = 0
+    is_created: bool = False
+    is_fetched: bool = False
+
+
+class UnknownTopic(Rule):
+    APIS = (ApiKey.METADATA, ApiKey.FETCH)
+    HAPPENINGS = (Closed, *TopicTypos.HAPPENINGS)
+    CAUSED_BY = ("earlier_cluster", "unreachable_address")
+
+    def __init__(self) -> None:
+        self._wanted: Recent[tuple[str, str, str], _Wanted] = Recent(100)  # by client id, host and topic
+        self._typos = TopicTypos()
+
+    def answered(self, answered: Answered, view: View) -> Said:
+        if answered.key != ApiKey.METADATA:
+            return ()
+        peer, request = answered.asked.peer, answered.asked.request
+        if request is None or not request.topics or answered.response is None:
+            return ()
+        for row in answered.response.topics:
+            if row.error_code == ErrorCode.UNKNOWN_TOPIC_OR_PARTITION and row.name and not is_internal(row.name):
+                key = peer.client, peer.host, row.name
+                wanted = self._wanted.get(key)
+                if wanted is None or view.now - wanted.latest > LONGEST_GAP:
+                    wanted = self._wanted[key] = _Wanted(peer, view.now, view.now)
+                wanted.peer, wanted.latest = peer, view.now
+                wanted.requests += 1
+                wanted.is_created = request.allow_auto_topic_creation and view.broker.config.auto_create_topics_enable
+        return ()
+
+    def asked(self, asked: Asked, view: View) -> Said:
+        if asked.key == ApiKey.FETCH and (self._wanted or self._typos.creators):
+            for topic in self._typos.fetched(asked, view):
+                key = asked.peer.client, asked.peer.host, topic
+                # Another client, or an earlier run of this one, may have created the topic.
+                is_new = key not in self._wanted and topic in self._typos.creators
+                if is_new and _is_empty(topic, view) and self._typos.near(topic, view):
+                    self._wanted[key] = _Wanted(asked.peer, view.now, view.now, is_created=True)
+                if wanted := self._wanted.get(key):
+                    wanted.peer, wanted.latest, wanted.is_fetched = asked.peer, view.now, True
+        return ()
+
+    def happened(self, happening: object, view: View) -> Said:
+        if not isinstance(happening, Closed):
+            self._typos.happened(happening)
+            return
+        for key, wanted in list(self._wanted.items()):
+            # A topic may be created through the bootstrap connection, which the client closes before it fetches.
+            if wanted.peer == happening.peer and (wanted.is_fetched or key[2] not in view.broker.image.topics):
+                del self._wanted[key]
+                yield Over(key, is_silent=True)
+
+    def sweep(self, view: View) -> Said:
+        self._typos.begin_sweep()
+        for key, wanted in list(self._wanted.items()):
+            topic = key[2]
+            exists = topic in view.broker.image.topics
+            if not (wanted.is_created and _is_empty(topic, view)) if exists else wanted.is_fetched:
+                del self._wanted[key]
+            elif view.now - wanted.latest > LONGEST_GAP:
+                del self._wanted[key]
+                yield Over(key, is_silent=True)
+            elif wanted.latest - wanted.first >= CERTAIN_AFTER and (near := self._typos.near(topic, view)) is not None:
+                yield from (self._misspelt if exists else self._missing)(key, wanted, near, view)
+
+    def _missing(self, key: tuple[str, str, str], wanted: _Wanted, near: list[str], view: View) -> Said:
+        client, host, topic = key
+        if wanted.requests >= LEAST_REQUESTS:
+            text = f"{words.client(client, host)} keeps asking for topic {words.name(topic)}, which does not exist."
+            yield Sentence(
+                key, f"{text} {self._remedy(near[0]) if near else 'Create the topic.'}", topic=topic, client=client
+            )
+
+    def _misspelt(self, key: tuple[str, str, str], wanted: _Wanted, near: list[str], view: View) -> Said:
+        client, host, topic = key
+        # A younger topic without a consumer is left to misspelt_topic.
+        likely = (one for one in near if one in self._typos.fetched_at or not self._typos.is_younger(one, topic))
+        meant = next((one for one in likely if any(_ends(one, view))), None)
+        if wanted.is_fetched and meant:
+            creator = self._typos.creators.get(topic)
+            request = "its own request" if creator is None or creator.client == client else "another client's request"
+            text = (
+                f"{words.client(client, host)} reads the empty topic {words.name(topic)}, which {request} created "
+                f"(auto.create.topics.enable=true). {self._remedy(meant)}"
+            )
+            group = group_of(wanted.peer, TopicPartition(topic, 0), view)
+            yield Sentence(key, text, group=group, topic=topic, client=client)
+
+    def _remedy(self, meant: str) -> str:
+        text = f"It probably means {words.name(meant)}: correct the name."
+        if creator := self._typos.creators.get(meant):
+            named = f"client {words.name(creator.client)}" if creator.client else f"the client at {creator.host}"
+            text += f" If {words.name(meant)} is the typo, correct it in {named}, whose request created that topic."
+        return text
+
+
+def _is_empty(name: str, view: View) -> bool:
+    return set(_ends(name, view)) == {0}
+
+
+def _ends(name: str, view: View) -> Iterator[int | None]:
+    """The high watermarks of a topic; None for a partition on other brokers."""
+    topic = view.broker.image.topics.get(name)
+    for number in range(min(len(topic.partitions), MOST_PARTITIONS) if topic else 0):
+        offsets = view.offsets(TopicPartition(name, number))
+        yield offsets[1] if offsets else None

@@ -1,0 +1,85 @@
+"""A classic group has not assigned a new topic or new partitions, because its leader has old metadata.
+
+Classic members keep their patterns to themselves, so only topics that they name are seen. In the other protocols the
+broker assigns, and notices at once.
+"""
+
+from typing import TYPE_CHECKING
+
+from pykbroker.diagnostics.recent import Recent
+from pykbroker.diagnostics.rule import Over, Rule, Said, Sentence
+from pykbroker.diagnostics.view import GroupView, View
+from pykbroker.errors import MalformedFrame
+from pykbroker.ids import TopicPartition
+from pykbroker.text import words
+
+if TYPE_CHECKING:
+    from pykbroker.coordinator.group.classic.group import ClassicGroup
+
+CERTAIN_AFTER = 5.0
+MOST_READ = 10  # groups whose assignments one sweep decodes
+# Other assignors may leave partitions out on purpose.
+ASSIGNING_ALL = frozenset(("range", "roundrobin", "sticky", "cooperative-sticky", "RoundRobinAssigner"))
+
+
+class UnnoticedTopic(Rule):
+    CAUSED_BY = ("dead_member",)
+
+    def __init__(self) -> None:
+        self._known: Recent[tuple[str, int, str], dict[str, int]] = Recent()  # by group, generation and a member
+        self._said: list[tuple[str, str]] = []
+
+    def sweep(self, view: View) -> Said:
+        yield from (Over(subject, is_silent=True) for subject in self._said if subject[0] not in view.groups)
+        self._said = []
+        if not view.groups:
+            return
+        from pykbroker.coordinator.group.classic.group import ClassicGroup
+
+        read = 0
+        for one in view.groups.values():
+            group = one.group
+            if not (isinstance(group, ClassicGroup) and group.state == "Stable" and group.members):
+                continue
+            key = one.name, group.generation_id, next(iter(group.members))
+            if key not in self._known and group.protocol_name in ASSIGNING_ALL and read < MOST_READ:
+                # A fresh view: earlier in this sweep, another rule may have read the members in mid-rebalance.
+                self._known[key] = _known_partitions(view.group(one.name) or one, group)
+                read += 1
+            for topic, known in self._known.get(key, {}).items():
+                yield from self._unnoticed(one.name, topic, known, view)
+
+    def _unnoticed(self, group: str, name: str, known: int, view: View) -> Said:
+        topic = view.broker.image.topics.get(name)
+        if topic is None or len(topic.partitions) <= known:
+            return
+        new = range(known, len(topic.partitions))
+        offsets = filter(None, (view.offsets(TopicPartition(name, number)) for number in new))
+        if any(start < end for start, end in offsets):
+            what = f"{words.count(len(new), 'new partition')} of" if known else "the new topic"
+            text = (
+                f"Group {words.name(group)} has not noticed {what} {words.name(name)}, where records wait. "
+                "Clients look for changes every 5 min by default (metadata.max.age.ms): lower it or restart them."
+            )
+            self._said.append((group, name))
+            yield Sentence((group, name), text, group=group, topic=name, after=CERTAIN_AFTER)
+
+
+def _known_partitions(seen: GroupView, group: "ClassicGroup") -> dict[str, int]:
+    """How many partitions of each subscribed topic the group knows of."""
+    from pykbroker.coordinator.group.classic.subscription import parse_subscription
+
+    known = {topic: 0 for member in seen.members for topic in member.topics}
+    partitions = [partition for member in seen.members for partition in member.partitions]
+    # Between the two rounds of a cooperative rebalance, a moving partition shows only in its last owner's subscription.
+    for member in group.members.values():
+        if subscription := dict(member.protocols).get("cooperative-sticky"):
+            try:
+                owned = parse_subscription(subscription).owned_partitions
+            except MalformedFrame:  # the coordinator accepts any bytes
+                return {}
+            partitions += [TopicPartition(row.topic, number) for row in owned for number in row.partitions]
+    for topic, number in partitions:
+        if topic in known:
+            known[topic] = max(known[topic], number + 1)
+    return known

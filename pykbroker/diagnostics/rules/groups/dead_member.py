@@ -1,0 +1,117 @@
+"""A member has ended or hangs, and keeps its partitions until its session expires."""
+
+from pykbroker.coordinator.group.classic.group import ClassicGroup
+from pykbroker.coordinator.group.consumer.group import ConsumerGroup
+from pykbroker.diagnostics.events.group_members import MemberJoined, MemberLeft, SessionExpired
+from pykbroker.diagnostics.recent import Recent
+from pykbroker.diagnostics.requests import Asked, Closed
+from pykbroker.diagnostics.rule import Rule, Said, Sentence
+from pykbroker.diagnostics.view import GroupView, View
+from pykbroker.protocol.apis import ApiKey
+from pykbroker.text import words
+
+_RECONNECT = 5.0  # seconds within which a living client is back
+_MOST_MEMBERS = 1000
+_CLOSE = "Close consumers when the program ends, so that the others take over at once."
+
+
+class DeadMember(Rule):
+    APIS = (
+        ApiKey.HEARTBEAT,
+        ApiKey.SYNC_GROUP,
+        ApiKey.CONSUMER_GROUP_HEARTBEAT,
+        ApiKey.SHARE_GROUP_HEARTBEAT,
+        ApiKey.STREAMS_GROUP_HEARTBEAT,
+    )
+    HAPPENINGS = (Closed, MemberJoined, MemberLeft, SessionExpired)
+
+    def __init__(self) -> None:
+        # by group and member id: from which address and when
+        self._heard: Recent[tuple[str, str], tuple[tuple[str, int], float]] = Recent(_MOST_MEMBERS)
+        self._connected: Recent[tuple[str, int], tuple[str, str]] = Recent(_MOST_MEMBERS)
+        self._lost_at: Recent[tuple[str, str], float] = Recent(100)
+
+    def asked(self, asked: Asked, view: View) -> Said:
+        if (request := asked.request) is not None:
+            self._hear((request.group_id, request.member_id), (asked.peer.host, asked.peer.port), view.now)
+        return ()
+
+    def happened(self, happening: object, view: View) -> Said:
+        if isinstance(happening, MemberJoined):
+            self._hear((happening.group, happening.member_id), happening.address, view.now)
+        elif isinstance(happening, MemberLeft):
+            self._heard.pop((happening.group, happening.member_id), None)
+        elif isinstance(happening, SessionExpired):
+            yield from self._expired(happening, view)
+        elif isinstance(happening, Closed):
+            address = happening.peer.host, happening.peer.port
+            key = self._connected.pop(address, None)
+            if key is not None and key in self._heard and self._heard[key][0] == address:
+                self._lost_at[key] = view.now
+
+    def sweep(self, view: View) -> Said:
+        is_in_use = {name: self._is_in_use(name, view) for name in {name for name, _ in self._lost_at}}
+        for key, lost_at in list(self._lost_at.items()):
+            name, member_id = key
+            found = view.groups.get(name)
+            member = found.group.members.get(member_id) if found else None
+            if found is None or member is None or view.incomplete_at >= lost_at:
+                del self._lost_at[key]
+            elif is_in_use[name] and (timeout := _timeout_of_absent(found, member_id)):
+                text = (
+                    f"{words.client(member.client_id, member.client_host.lstrip('/'))} has probably ended without "
+                    f"leaving group {words.name(name)}, so its partitions stay unread {timeout}. {_CLOSE}"
+                )
+                yield Sentence(key, text, group=name, client=member.client_id or None, after=_RECONNECT)
+
+    def _hear(self, key: tuple[str, str], address: tuple[str, int], now: float) -> None:
+        self._heard[key] = address, now
+        self._connected[address] = key
+        self._lost_at.pop(key, None)
+
+    def _is_in_use(self, name: str, view: View) -> bool:
+        """A dead member harms nobody in a group whose other members have gone too."""
+        found = view.groups.get(name)
+        heard = (self._heard.get((name, member_id)) for member_id in (found.group.members if found else ()))
+        return any(one is not None and one[0] in self._connected for one in heard)
+
+    def _expired(self, expired: SessionExpired, view: View) -> Said:
+        key = expired.group, expired.member_id
+        address, heard_at = self._heard.pop(key, (None, float("-inf")))
+        is_connected = address in self._connected
+        is_evicted = view.now - heard_at < expired.timeout / 2  # by the test kit
+        if is_evicted or not (is_connected or self._is_in_use(expired.group, view)):
+            return
+        remedy = f"It has ended, or could not reach its coordinator. {_CLOSE}"
+        if is_connected:
+            remedy = (
+                "Its connection is still open, so it was probably paused, cut off, or slower than "
+                "max.poll.interval.ms. Raise these settings if such pauses are normal."
+            )
+        elif expired.is_awaited:
+            remedy = "Raise the timeout if a restart takes longer."
+        text = (
+            f"{words.client(expired.client, expired.host.lstrip('/'))} was removed from group "
+            f"{words.name(expired.group)}: no heartbeat for {words.duration(expired.timeout)} ({expired.setting}). "
+        )
+        is_orderly = expired.is_awaited and not is_connected
+        yield Sentence(
+            key,
+            text + remedy,
+            "info" if is_orderly else "warning",
+            expired.group,
+            client=expired.client or None,
+            lasts=15,
+        )
+
+
+def _timeout_of_absent(found: GroupView, member_id: str) -> str | None:
+    """None for a member that is expected back, or waits for the broker's answer."""
+    group = found.group
+    if isinstance(group, ClassicGroup):
+        member = group.members[member_id]
+        if not group.awaits(member) and member.awaiting_join is None and member.awaiting_sync is None:
+            return f"for {words.duration(member.session_timeout_ms / 1000)} (session.timeout.ms)"
+    elif isinstance(group, ConsumerGroup) and (modern := group.member(member_id)).instance_id is None:
+        return f"until its session expires ({'' if modern.uses_classic else 'group.consumer.'}session.timeout.ms)"
+    return None

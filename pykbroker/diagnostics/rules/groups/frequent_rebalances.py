@@ -1,0 +1,51 @@
+"""Short-lived members keep interrupting a member that stays."""
+
+from typing import NamedTuple
+
+from pykbroker.diagnostics.events.group_members import MemberJoined, MemberLeft
+from pykbroker.diagnostics.recent import Recent
+from pykbroker.diagnostics.rule import Rule, Said, Sentence
+from pykbroker.diagnostics.view import View
+from pykbroker.text import words
+
+_WINDOW = 60.0
+_VISITS = 4
+
+
+class _Visit(NamedTuple):
+    client: str
+    began: float
+    ended: float
+
+
+class FrequentRebalances(Rule):
+    """Counts stays that follow one another. Those of a rolling restart or of scaling overlap, and count as one."""
+
+    HAPPENINGS = (MemberJoined, MemberLeft)
+    CAUSED_BY = ("dead_member", "slow_poll", "stuck_record", "shared_instance_id")
+
+    def __init__(self) -> None:
+        self._joined: Recent[tuple[str, str], tuple[str, float]] = Recent(1000)
+        self._visits: Recent[tuple[str, str], list[_Visit]] = Recent()  # by group and the member that stays
+
+    def happened(self, happening: object, view: View) -> Said:
+        if isinstance(happening, MemberJoined):
+            self._joined[happening.group, happening.member_id] = happening.client or happening.address[0], view.now
+        elif isinstance(happening, MemberLeft):
+            joined = self._joined.pop((happening.group, happening.member_id), None)
+            if joined is not None and happening.senior != happening.member_id:
+                yield from self._visited(happening, _Visit(*joined, view.now))
+
+    def _visited(self, left: MemberLeft, visit: _Visit) -> Said:
+        visits = self._visits.get((left.group, left.senior), [])
+        if visits and visit.began < visits[-1].ended:
+            return
+        visits = self._visits[left.group, left.senior] = [*visits, visit][-_VISITS:]
+        took = visit.ended - visits[0].began
+        if len(visits) == _VISITS and took <= _WINDOW:
+            text = (
+                f"Group {words.name(left.group)} keeps rebalancing: {words.names(one.client for one in visits)} joined "
+                f"and left {_VISITS} times in {words.duration(took)}. Keep one consumer open, or look in the "
+                "program's log for why it ends."
+            )
+            yield Sentence(left.group, text, group=left.group, client=visit.client)

@@ -1,0 +1,111 @@
+"""A client tries to reset or delete the offsets of a group, or to delete the group, while it has members."""
+
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from pykbroker.diagnostics.error_rows import error_rows
+from pykbroker.diagnostics.recent import Recent
+from pykbroker.diagnostics.requests import Answered, Asked, Closed, Peer
+from pykbroker.diagnostics.rule import Over, Rule, Said, Sentence
+from pykbroker.diagnostics.view import Member, View
+from pykbroker.protocol.apis import ApiKey
+from pykbroker.protocol.error_codes import ErrorCode
+from pykbroker.text import words
+
+_LASTS = 120.0  # seconds
+_MAX_GROUPS = 20  # of one DeleteGroups request
+_ACTIONS: dict[int, str] = {
+    ApiKey.OFFSET_COMMIT: "reset the offsets of",
+    ApiKey.ALTER_SHARE_GROUP_OFFSETS: "reset the offsets of",
+    ApiKey.OFFSET_DELETE: "delete offsets of",
+    ApiKey.DELETE_SHARE_GROUP_OFFSETS: "delete offsets of",
+    ApiKey.DELETE_GROUPS: "delete",
+}
+_MEMBER_APIS = (ApiKey.JOIN_GROUP, ApiKey.HEARTBEAT, ApiKey.CONSUMER_GROUP_HEARTBEAT, ApiKey.STREAMS_GROUP_HEARTBEAT)
+
+
+class _Rejection(NamedTuple):
+    """`topic`: set if only the members that subscribe to it are in the way."""
+
+    group: str
+    error: ErrorCode
+    topic: str | None = None
+
+
+class GroupNotEmpty(Rule):
+    APIS = (*_ACTIONS, *_MEMBER_APIS)
+    HAPPENINGS = (Closed,)
+
+    def __init__(self) -> None:
+        self._member_connections: Recent[tuple[str, int, int], None] = Recent(2000)
+        self._open: Recent[tuple[str, str, int, _Rejection], float] = Recent(100)  # with the latest attempt's time
+
+    def asked(self, asked: Asked, view: View) -> Said:
+        if asked.key in _MEMBER_APIS:
+            self._member_connections[asked.peer.connection] = None
+        return ()
+
+    def happened(self, happening: object, view: View) -> Said:
+        assert isinstance(happening, Closed)
+        self._member_connections.pop(happening.peer.connection, None)
+        return ()
+
+    def answered(self, answered: Answered, view: View) -> Said:
+        peer = answered.asked.peer
+        # A member that has dropped out of its group may commit without a member id too.
+        is_member = answered.key == ApiKey.OFFSET_COMMIT and peer.connection in self._member_connections
+        if answered.key in _ACTIONS and not is_member:
+            for rejection in _rejections(answered, view):
+                subject = peer.client, peer.host, answered.key, rejection
+                text = _text(peer, answered.key, rejection, view)
+                self._open[subject] = view.now
+                yield Sentence(subject, text, group=rejection.group, client=peer.client or None, lasts=_LASTS)
+
+    def sweep(self, view: View) -> Said:
+        for subject, attempted_at in list(self._open.items()):
+            if view.now - attempted_at > _LASTS:
+                del self._open[subject]
+            elif not _members(subject[-1], view):
+                del self._open[subject]
+                yield Over(subject)
+
+
+def _rejections(answered: Answered, view: View) -> Iterator[_Rejection]:
+    if not (errors := error_rows(answered)):
+        return
+    if answered.key == ApiKey.DELETE_GROUPS:
+        groups = [row.group_id for row in answered.response.results if row.error_code == ErrorCode.NON_EMPTY_GROUP]
+        yield from (_Rejection(group, ErrorCode.NON_EMPTY_GROUP) for group in groups[:_MAX_GROUPS])
+    elif (request := answered.asked.request) is not None:
+        for row in errors:
+            if row.code == ErrorCode.GROUP_SUBSCRIBED_TO_TOPIC:
+                yield _Rejection(request.group_id, ErrorCode(row.code), row.topic(view))
+            elif row.code == ErrorCode.NON_EMPTY_GROUP or (
+                row.code == ErrorCode.UNKNOWN_MEMBER_ID
+                and answered.key == ApiKey.OFFSET_COMMIT
+                and request.generation_id_or_member_epoch < 0
+                and not request.member_id
+            ):
+                yield _Rejection(request.group_id, ErrorCode(row.code))
+
+
+def _members(rejection: _Rejection, view: View) -> list[Member]:
+    """Returns the members that are in the way. A member without known topics may subscribe by a pattern."""
+    group = view.groups.get(rejection.group)
+    members = [] if group is None else group.members
+    return [one for one in members if rejection.topic is None or not one.topics or rejection.topic in one.topics]
+
+
+def _text(peer: Peer, key: int, rejection: _Rejection, view: View) -> str:
+    members = _members(rejection, view)
+    reading = "" if rejection.topic is None else f" subscribed to {words.name(rejection.topic)}"
+    text = (
+        f"{words.client(peer.client, peer.host)} failed to {_ACTIONS[key]} group {words.name(rejection.group)} "
+        f"({rejection.error.name}), because the group has {words.count(len(members), 'member')}{reading}: "
+        f"{words.names(one.client or one.host for one in members)}. "
+        f"Stop {'that member' if len(members) == 1 else 'those members'}, then try again. "
+        "A member that was killed stays until its session times out."
+    )
+    if key == ApiKey.OFFSET_COMMIT:
+        text += " If the client is a consumer that uses assign(), give it a group.id of its own."
+    return text

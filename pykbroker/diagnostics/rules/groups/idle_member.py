@@ -1,0 +1,62 @@
+"""A group has more members than partitions."""
+
+from collections import Counter
+from typing import NamedTuple
+
+from pykbroker.coordinator.group.classic.group import ClassicGroup
+from pykbroker.diagnostics.rule import Rule, Said, Sentence
+from pykbroker.diagnostics.rules.groups.stable_groups import StableGroups
+from pykbroker.diagnostics.view import GroupView, View
+from pykbroker.ids import TopicPartition
+from pykbroker.text import words
+
+_AFTER = 5.0
+_AFTER_IF_QUIET = 30.0
+_MOST_WATCHED = 16  # partitions of a group
+
+
+class _Idle(NamedTuple):
+    sentence: Sentence
+    partitions: list[TopicPartition]
+    progress: int
+
+
+class IdleMember(Rule):
+    CAUSED_BY = ("dead_member", "unnoticed_topic")
+
+    def __init__(self) -> None:
+        self._groups = StableGroups(_idle)
+
+    def sweep(self, view: View) -> Said:
+        for group, idle in self._groups.findings(view):
+            if progress := _progress(group, idle.partitions, view):
+                yield idle.sentence._replace(after=_AFTER if progress > idle.progress else _AFTER_IF_QUIET)
+
+
+def _idle(group: GroupView, view: View) -> _Idle | None:
+    first = next((one for one in group.members if one.topics and not one.partitions), None)
+    if first is None:
+        return None
+    members = [one for one in group.members if one.topics & first.topics]
+    partitions = sorted(tp for one in members for tp in one.partitions if tp.topic in first.topics)
+    counts = Counter(tp.topic for tp in partitions)
+    if not counts or max(counts.values()) >= len(members):
+        return None
+    remedy = "Add partitions or stop a member."
+    if len(partitions) >= len(members):
+        if not isinstance(group.group, ClassicGroup) or group.group.protocol_name != "range":
+            return None
+        remedy = "The range assignor divides each topic by itself; set partition.assignment.strategy to round robin."
+    idle = [one.client or one.host for one in members if not one.partitions]
+    text = (
+        f"Group {words.name(group.name)} has {len(members)} members for {words.count(len(partitions), 'partition')} "
+        f"of {words.names(counts)}, which leaves {len(idle)} without records: {words.names(idle)}. {remedy}"
+    )
+    sentence = Sentence(group.name, text, group=group.name, topic=min(counts), client=first.client or None)
+    watched = partitions[:_MOST_WATCHED]
+    return _Idle(sentence, watched, _progress(group, watched, view))
+
+
+def _progress(group: GroupView, partitions: list[TopicPartition], view: View) -> int:
+    """Commits stand in for the ends of partitions that lie on other brokers."""
+    return sum(ends[1] if (ends := view.offsets(tp)) else group.committed.get(tp, 0) for tp in partitions)

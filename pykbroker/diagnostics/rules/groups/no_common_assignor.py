@@ -1,0 +1,52 @@
+"""A client cannot join because it shares no assignor, or not even the kind of group, with the members."""
+
+from typing import TYPE_CHECKING
+
+from pykbroker.coordinator.group.classic.group import ClassicGroup
+from pykbroker.coordinator.group.consumer.group import ConsumerGroup
+from pykbroker.diagnostics.requests import Answered
+from pykbroker.diagnostics.rule import Rule, Said, Sentence
+from pykbroker.diagnostics.view import View
+from pykbroker.protocol.apis import ApiKey
+from pykbroker.protocol.error_codes import ErrorCode
+from pykbroker.text import words
+
+if TYPE_CHECKING:
+    from pykbroker.coordinator.group.groups import Group
+    from pykbroker.protocol.messages.join_group import JoinGroupRequest
+
+
+class NoCommonAssignor(Rule):
+    APIS = (ApiKey.JOIN_GROUP,)
+
+    def answered(self, answered: Answered, view: View) -> Said:
+        response, peer = answered.response, answered.asked.peer
+        if response is None or response.error_code != ErrorCode.INCONSISTENT_GROUP_PROTOCOL:
+            return
+        request = answered.asked.request
+        found = None if request is None else view.group(request.group_id)
+        if found is not None and (cause := _cause(request, found.group)):
+            text = f"{words.client(peer.client, peer.host)} cannot join group {words.name(found.name)}: {cause}"
+            yield Sentence((found.name, peer.client), text, "error", found.name, client=peer.client or None, lasts=30)
+
+
+def _cause(request: "JoinGroupRequest", group: "Group") -> str | None:
+    if isinstance(group, ClassicGroup):
+        kind, offers = group.protocol_type or "", [one.protocols for one in group.members.values()]
+    elif isinstance(group, ConsumerGroup):
+        kind, offers = "consumer", [one.classic.protocols for _, one in group.members.items() if one.classic]
+    else:
+        return f"that is a {group.group_type} group. Give the client another group.id."
+    if group.members and kind != request.protocol_type:
+        return (
+            f"its protocol type is {words.name(request.protocol_type)}, that of the members {words.name(kind)}. "
+            "Give each application its own group.id."
+        )
+    own = {row.name for row in request.protocols}
+    common = set.intersection(*(set(dict(offer)) for offer in offers)) if offers else set()
+    if not own or not common or own & common:
+        return None
+    return (
+        f"it offers {words.names(own)}, the members use {words.names(common)}. "
+        "Give all of them the same partition.assignment.strategy."
+    )

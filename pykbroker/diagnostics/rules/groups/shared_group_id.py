@@ -1,0 +1,52 @@
+"""Two applications are in one group and split its records."""
+
+import re
+from itertools import combinations, islice
+
+from pykbroker.diagnostics.rule import Rule, Said, Sentence
+from pykbroker.diagnostics.rules.groups.stable_groups import StableGroups
+from pykbroker.diagnostics.view import GroupView, View
+from pykbroker.text import words
+
+_AFTER = 10.0
+_ROLLING_UPDATE = 60.0  # seconds for which old and new subscriptions may stand side by side
+_MOST_COMPARED = 12
+_LONGEST_ID = 100
+
+
+class SharedGroupId(Rule):
+    CAUSED_BY = ("dead_member", "unnoticed_topic")
+
+    def __init__(self) -> None:
+        self._groups = StableGroups(_strangers)
+
+    def sweep(self, view: View) -> Said:
+        return [sentence for _, sentence in self._groups.findings(view)]
+
+
+def _strangers(group: GroupView, view: View) -> Sentence | None:
+    kinds = {(_words_of(one.client), one.topics): one for one in group.members if one.partitions}
+    rows = [(key[0], one, {tp.topic for tp in one.partitions}) for key, one in islice(kinds.items(), _MOST_COMPARED)]
+    for (own_words, one, own_topics), (other_words, other, other_topics) in combinations(rows, 2):
+        split = own_topics & other_topics
+        if not split:
+            continue
+        if own_words and other_words and own_words.isdisjoint(other_words):
+            sign, after = words.names([one.client, other.client]), _AFTER
+        elif one.topics and other.topics and one.topics != other.topics:
+            sign, after = f"only some members subscribe to {words.names(one.topics ^ other.topics)}", _ROLLING_UPDATE
+        else:
+            continue
+        text = (
+            f"Group {words.name(group.name)} is probably used by two applications ({sign}), so each gets only a part "
+            f"of {words.names(split)}. Give each application its own group.id."
+        )
+        return Sentence(group.name, text, group=group.name, topic=min(split), after=after)
+    return None
+
+
+def _words_of(client_id: str) -> frozenset[str]:
+    """What is left of a client.id without counters, single letters and random hexadecimal parts."""
+    spaced = re.sub(r"(?<=[a-z])(?=[A-Z])", " ", client_id[:_LONGEST_ID]).lower()
+    parts = (part.rstrip("0123456789") for part in re.split(r"[\W_]+", spaced))
+    return frozenset(part for part in parts if len(part) > 2 and part.isalpha() and part.strip("abcdef"))

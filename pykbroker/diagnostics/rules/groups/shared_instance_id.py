@@ -1,0 +1,37 @@
+"""Two clients use one group.instance.id: the classic protocol fences the older, the newer ones refuse the second."""
+
+from pykbroker.diagnostics.events.group_members import InstanceFenced
+from pykbroker.diagnostics.requests import Answered
+from pykbroker.diagnostics.rule import Over, Rule, Said, Sentence
+from pykbroker.diagnostics.view import View
+from pykbroker.protocol.apis import ApiKey
+from pykbroker.protocol.error_codes import ErrorCode
+from pykbroker.text import words
+
+
+class SharedInstanceId(Rule):
+    APIS = (ApiKey.CONSUMER_GROUP_HEARTBEAT, ApiKey.STREAMS_GROUP_HEARTBEAT)
+    HAPPENINGS = (InstanceFenced,)
+
+    def happened(self, happening: object, view: View) -> Said:
+        if isinstance(happening, InstanceFenced):
+            text = (
+                f"Group {words.name(happening.group)} has two clients with group.instance.id="
+                f"{words.name(happening.instance_id)}, and the newer one has fenced the older. Give each its own id."
+            )
+            yield Sentence(happening, text, "error", happening.group)
+
+    def answered(self, answered: Answered, view: View) -> Said:
+        request, peer = answered.asked.request, answered.asked.peer
+        if request is None or request.instance_id is None or request.member_epoch != 0 or answered.response is None:
+            return
+        subject = request.group_id, request.instance_id
+        if answered.response.error_code == ErrorCode.NONE:
+            yield Over(subject)
+        elif answered.response.error_code == ErrorCode.UNRELEASED_INSTANCE_ID:
+            text = (
+                f"{words.client(peer.client, peer.host)} cannot join group {words.name(request.group_id)}: another "
+                f"member holds group.instance.id={words.name(request.instance_id)}. Give each its own id, or after a "
+                "crash wait until the old session has expired."
+            )
+            yield Sentence(subject, text, "error", request.group_id, client=peer.client or None)

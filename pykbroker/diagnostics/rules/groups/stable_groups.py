@@ -1,0 +1,50 @@
+"""For rules that judge assignments: each stable group is read once per generation, and only a few per sweep."""
+
+from collections.abc import Callable, Iterator
+from typing import Generic, TypeVar
+
+from pykbroker.coordinator.group.classic.group import ClassicGroup
+from pykbroker.coordinator.group.consumer.group import ConsumerGroup
+from pykbroker.diagnostics.view import GroupView, View
+
+T = TypeVar("T")
+_MOST_BYTES = 32 * 1024  # of subscriptions and assignments per sweep; a larger group is never judged
+_BYTES_PER_GROUP = 300
+_BYTES_PER_ROW = 16
+
+
+class StableGroups(Generic[T]):
+    def __init__(self, judge: Callable[[GroupView, View], T | None]) -> None:
+        self._judge = judge
+        self._found: dict[tuple[str, int, str], T | None] = {}
+
+    def findings(self, view: View) -> Iterator[tuple[GroupView, T]]:
+        """Nothing in the first sweep of a generation, so that each rebalance restarts the wait of a sentence."""
+        before, self._found, room = self._found, {}, _MOST_BYTES
+        for one in view.groups.values():
+            group = one.group
+            if not one.is_stable or len(group.members) < 2:
+                continue
+            if isinstance(group, ConsumerGroup):
+                generation = group.epochs.group
+            elif isinstance(group, ClassicGroup) and group.protocol_name != "stream":
+                generation = group.generation_id
+            else:
+                continue
+            key = one.name, generation, next(iter(group.members))  # a deleted group counts its generations anew
+            if key in before:
+                found = self._found[key] = before[key]
+                if found is not None:
+                    yield one, found
+            elif room > 0:
+                size = _size(group)
+                room -= size + _BYTES_PER_GROUP
+                self._found[key] = self._judge(one, view) if size <= _MOST_BYTES else None
+
+
+def _size(group: ClassicGroup | ConsumerGroup) -> int:
+    if isinstance(group, ClassicGroup):
+        return sum(
+            len(one.assignment) + len(one.metadata(group.protocol_name) or b"") for one in group.members.values()
+        )
+    return _BYTES_PER_ROW * sum(len(one.topics) + sum(map(len, one.owned.values())) for _, one in group.members.items())

@@ -1,0 +1,52 @@
+"""A partition refuses acks=all because too few of its replicas are in sync."""
+
+from typing import TYPE_CHECKING
+
+from pykbroker.diagnostics.events.produced import BatchRefused
+from pykbroker.diagnostics.recent import Recent
+from pykbroker.diagnostics.rule import Over, Rule, Said, Sentence
+from pykbroker.diagnostics.view import View
+from pykbroker.protocol.error_codes import ErrorCode
+from pykbroker.text import words
+
+if TYPE_CHECKING:
+    from pykbroker.replica.partition import Partition
+
+_TIME_TO_RESTART = 10.0  # seconds
+
+
+class BelowMinIsr(Rule):
+    """One partition stands for its topic."""
+
+    HAPPENINGS = (BatchRefused,)
+
+    def __init__(self) -> None:
+        self._refusing: Recent[str, int] = Recent(100)
+
+    def happened(self, happening: object, view: View) -> Said:
+        assert isinstance(happening, BatchRefused)
+        if happening.code == ErrorCode.NOT_ENOUGH_REPLICAS:
+            self._refusing[happening.partition.topic] = happening.partition.partition
+        return ()
+
+    def sweep(self, view: View) -> Said:
+        for topic, number in list(self._refusing.items()):
+            partition = view.broker.replicas.find(topic, number)
+            if partition is not None and partition.is_under_min_isr:
+                yield Sentence(topic, _text(partition, view), "error", topic=topic, after=_TIME_TO_RESTART)
+            else:
+                del self._refusing[topic]
+                yield Over(topic, is_silent=partition is None or not partition.is_leader)
+
+
+def _text(partition: "Partition", view: View) -> str:
+    replicas, brokers = partition.image.replicas, view.broker.image.brokers
+    missing = [one for one in replicas if one not in partition.isr]
+    down = [one for one in missing if (found := brokers.get(one)) is None or not found.is_active]
+    named = f"broker{'s' if len(down or missing) > 1 else ''} {words.names(map(str, down or missing))}"
+    return (
+        f"Partition {words.name(str(partition.topic_partition))} refuses records with acks=all: it has "
+        f"{len(partition.isr)} of {len(replicas)} replicas in sync "
+        f"(min.insync.replicas={partition.log.config.min_insync_replicas}). "
+        + (f"Start {named}." if down else f"Look in the log of {named} for why replication lags.")
+    )

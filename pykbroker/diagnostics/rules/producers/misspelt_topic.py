@@ -1,0 +1,80 @@
+"""A producer writes to an auto-created topic that has no consumer, while a topic with a near name has one."""
+
+from pykbroker.diagnostics.batches import stored_batches
+from pykbroker.diagnostics.recent import Recent
+from pykbroker.diagnostics.requests import Answered, Asked, Peer
+from pykbroker.diagnostics.rule import Over, Rule, Said, Sentence
+from pykbroker.diagnostics.topic_typos import TopicTypos
+from pykbroker.diagnostics.view import View
+from pykbroker.protocol.apis import ApiKey
+from pykbroker.text import words
+
+_CERTAIN_AFTER = 5.0  # seconds
+_FETCH_TIMEOUT = 15.0  # without a Fetch, after which a consumer counts as gone
+_WRITE_TIMEOUT = 300.0  # without a record, after which the problem counts as over
+
+
+class MisspeltTopic(Rule):
+    """If the consumer's topic is the younger one, unknown_topic reports the pair."""
+
+    APIS = (ApiKey.PRODUCE, ApiKey.FETCH)
+    HAPPENINGS = TopicTypos.HAPPENINGS
+
+    def __init__(self) -> None:
+        self._typos = TopicTypos()
+        self._written: Recent[str, tuple[float, Peer]] = Recent(100)
+
+    def happened(self, happening: object, view: View) -> Said:
+        self._typos.happened(happening)
+        return ()
+
+    def asked(self, asked: Asked, view: View) -> Said:
+        if asked.key == ApiKey.FETCH and self._typos.creators:
+            self._typos.fetched(asked, view)
+        return ()
+
+    def answered(self, answered: Answered, view: View) -> Said:
+        if answered.key == ApiKey.PRODUCE and self._typos.creators:
+            for batch in stored_batches(answered, view):
+                if (topic := batch.partition.topic) in self._typos.creators and topic not in self._typos.fetched_at:
+                    self._written[topic] = view.now, answered.asked.peer
+        return ()
+
+    def sweep(self, view: View) -> Said:
+        self._typos.begin_sweep()
+        subscribers: dict[str, str] | None = None
+        for topic, (written_at, peer) in reversed(list(self._written.items())):
+            if topic in self._typos.fetched_at or topic not in self._typos.creators:
+                del self._written[topic]
+            elif view.now - written_at > _WRITE_TIMEOUT:
+                del self._written[topic]
+                yield Over(topic, is_silent=True)
+            elif near := [one for one in self._typos.near(topic, view) or () if not self._typos.is_younger(one, topic)]:
+                subscribers = _subscribers(view) if subscribers is None else subscribers
+                meant = next((one for one in near if one in subscribers or self._is_fetched(one, view)), None)
+                if meant and topic not in subscribers:
+                    yield self._diagnosis(topic, peer, meant, subscribers.get(meant))
+
+    def _is_fetched(self, topic: str, view: View) -> bool:
+        return view.now - self._typos.fetched_at.get(topic, float("-inf")) <= _FETCH_TIMEOUT
+
+    def _diagnosis(self, topic: str, peer: Peer, meant: str, group: str | None) -> Sentence:
+        reader = "A consumer" if group is None else f"Group {words.name(group)}"
+        remedy = "so the producer probably means that topic: correct the name"
+        if meant in self._typos.creators:
+            remedy = "which was also auto-created, so one name is probably misspelt: use the same name in both clients"
+        text = (
+            f"{words.client(peer.client, peer.host)} writes to the auto-created topic {words.name(topic)} "
+            f"(auto.create.topics.enable=true), which has no consumer. {reader} reads {words.name(meant)}, {remedy}."
+        )
+        return Sentence(topic, text, topic=topic, client=peer.client or None, after=_CERTAIN_AFTER)
+
+
+def _subscribers(view: View) -> dict[str, str]:
+    """Returns a group for each topic that members subscribe to or are assigned."""
+    return {
+        topic: group.name
+        for group in view.groups.values()
+        for member in group.members
+        for topic in (*member.topics, *(partition.topic for partition in member.partitions))
+    }

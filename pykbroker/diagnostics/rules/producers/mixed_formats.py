@@ -1,0 +1,57 @@
+"""A producer writes plain values to a topic whose other values begin with a schema id."""
+
+import re
+
+from pykbroker.diagnostics.batches import Glimpse, stored_batch
+from pykbroker.diagnostics.recent import Recent
+from pykbroker.diagnostics.requests import Answered
+from pykbroker.diagnostics.rule import Rule, Said, Sentence
+from pykbroker.diagnostics.view import View
+from pykbroker.ids import Uuid
+from pykbroker.protocol.apis import ApiKey
+from pykbroker.text import words
+
+_LEAST_WITH_ID = 3
+_REMEMBERED = 3600.0  # seconds
+_TEXT = re.compile(rb"[\t\n\r -~]{4}")
+_JSON = re.compile(rb'\s*(\{\s*["}]|\[\s*[{"\d\]])')
+_DEAD_LETTERS = re.compile(r"dlq|dlt|dead|error|fail|retry", re.IGNORECASE)  # such topics hold any format on purpose
+
+
+class MixedFormats(Rule):
+    APIS = (ApiKey.PRODUCE,)
+
+    def __init__(self) -> None:
+        # When a schema id was last seen, and by how many the sampled values with one outnumber the others.
+        self._topics: Recent[Uuid, tuple[float, int]] = Recent()
+
+    def answered(self, answered: Answered, view: View) -> Said:
+        if (batch := stored_batch(answered, view)) is None:
+            return
+        values = [one for one in batch.glimpses if one.value_start]
+        with_id = sum(_has_schema_id(one.value_start) for one in values)
+        seen_at, lead = self._topics.get(batch.topic_id, (view.now, 0))
+        if view.now - seen_at > _REMEMBERED:
+            lead = 0
+        self._topics[batch.topic_id] = view.now if with_id else seen_at, lead + with_id - (len(values) - with_id)
+        topic, peer = batch.partition.topic, answered.asked.peer
+        if with_id or lead < _LEAST_WITH_ID or _DEAD_LETTERS.search(topic):
+            return
+        if kind := next(filter(None, map(_plain_kind, values)), None):
+            text = (
+                f"{words.client(peer.client, peer.host)} writes plain {kind} to {words.name(topic)}, where other "
+                "values begin with a schema id, so consumers will probably fail with an unknown magic byte. "
+                "Use the schema registry's serializer in this producer too."
+            )
+            yield Sentence((peer.client, topic), text, topic=topic, client=peer.client or None)
+
+
+def _has_schema_id(value: bytes) -> bool:
+    """A zero, an id of four bytes, and more. A value of eight bytes is more likely a number."""
+    return len(value) > 5 and len(value) != 8 and 0 < int.from_bytes(value[:5]) < 1 << 24
+
+
+def _plain_kind(record: Glimpse) -> str | None:
+    if record.has_headers:  # a header can carry the schema id, or name the format
+        return None
+    return "JSON" if _JSON.match(record.value_start) else "text" if _TEXT.match(record.value_start) else None

@@ -1,0 +1,84 @@
+"""Nearly all records of a topic go to one partition because they have the same key."""
+
+from dataclasses import dataclass
+
+from pykbroker.diagnostics.batches import Batch, stored_batch
+from pykbroker.diagnostics.recent import Recent
+from pykbroker.diagnostics.requests import Answered
+from pykbroker.diagnostics.rule import Rule, Said, Sentence
+from pykbroker.diagnostics.view import View
+from pykbroker.ids import Uuid
+from pykbroker.protocol.apis import ApiKey
+from pykbroker.text import words
+
+_LEAST_SECONDS = 60.0
+_LEAST_RECORDS = 1000
+_LEAST_BATCHES = 5
+_SHARE = 0.9
+_MOST_PARTITIONS = 256
+
+
+@dataclass
+class _Period:
+    """`ends`: the partitions' offsets at its start. `alike`: how many of the sampled `batches` had its first key."""
+
+    since: float
+    ends: list[int]
+    key_hash: int
+    batches: int = 0
+    alike: int = 0
+
+
+class OnePartition(Rule):
+    """Samples show the keys, offsets the amounts. A broker that lacks a partition of the topic stays silent."""
+
+    APIS = (ApiKey.PRODUCE,)
+
+    def __init__(self) -> None:
+        self._periods: Recent[Uuid, _Period] = Recent(200)
+
+    def answered(self, answered: Answered, view: View) -> Said:
+        batch = stored_batch(answered, view)
+        if batch is None or not batch.glimpses:
+            return
+        period = self._periods.get(batch.topic_id)
+        if period is None:
+            if (key := batch.glimpses[0].key) is not None and len(ends := _ends(batch, view)) > 1:
+                self._periods[batch.topic_id] = _Period(view.now, ends, hash(key))
+            return
+        is_alike = all(hash(one.key) == period.key_hash for one in batch.glimpses)
+        period.batches += 1
+        period.alike += is_alike
+        seconds = view.now - period.since
+        if seconds < _LEAST_SECONDS or period.batches < _LEAST_BATCHES:
+            return
+        if len(ends := _ends(batch, view)) != len(period.ends) or period.alike <= _SHARE * period.batches:
+            del self._periods[batch.topic_id]
+            return
+        total = sum(ends) - sum(period.ends)
+        if total < _LEAST_RECORDS or not is_alike:
+            return
+        del self._periods[batch.topic_id]
+        (topic, number), peer = batch.partition, answered.asked.peer
+        if 0 <= number < len(ends) and (own := ends[number] - period.ends[number]) > _SHARE * total:
+            text = (
+                f"{words.client(peer.client, peer.host)} probably gives all its records the same key: "
+                f"partition {number} of {words.name(topic)} got {own:,} of {total:,} records in "
+                f"{words.duration(seconds)}, so one member of a group does the work. "
+                f"Use keys that differ, or none, to fill all {len(ends)} partitions."
+            )
+            yield Sentence(topic, text, "info", topic=topic, client=peer.client or None, lasts=3 * seconds)
+
+
+def _ends(batch: Batch, view: View) -> list[int]:
+    """The high watermarks of the batch's topic; empty unless this broker has all its partitions in sync."""
+    topic = view.broker.image.topics.by_id(batch.topic_id)
+    if topic is None or len(topic.partitions) > _MOST_PARTITIONS:
+        return []
+    ends = []
+    for number in range(len(topic.partitions)):
+        partition = view.broker.replicas.find(topic.name, number)
+        if partition is None or partition.node_id not in partition.isr:
+            return []
+        ends.append(partition.log.high_watermark)
+    return ends

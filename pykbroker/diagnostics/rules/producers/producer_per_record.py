@@ -1,0 +1,75 @@
+"""A program creates a producer for each record."""
+
+import re
+from collections import deque
+from typing import NamedTuple
+
+from pykbroker.diagnostics.batches import stored_batch
+from pykbroker.diagnostics.recent import Recent
+from pykbroker.diagnostics.requests import Answered, Closed
+from pykbroker.diagnostics.rule import Rule, Said, Sentence
+from pykbroker.diagnostics.view import View
+from pykbroker.protocol.apis import ApiKey
+from pykbroker.text import words
+
+_CONNECTIONS = 21
+_SECONDS = 10.0
+_COUNTER = re.compile(r"(?<=producer)-\d+$")  # Java and Python clients number their default ids
+
+
+class _Sent(NamedTuple):
+    at: float
+    topic: str
+    producer_id: int
+
+
+class ProducerPerRecord(Rule):
+    """Counts connections that follow one another. Test suites differ: they set up topics and consumers in between."""
+
+    APIS = (ApiKey.PRODUCE, ApiKey.CREATE_TOPICS, ApiKey.LIST_OFFSETS)
+    HAPPENINGS = (Closed,)
+
+    def __init__(self) -> None:
+        self._only_record: Recent[tuple[str, int, int], _Sent | None] = Recent(2000)  # None: more than one
+        self._closed: Recent[tuple[str, str, str], deque[tuple[float, _Sent]]] = Recent(200)
+        self._set_up_at: Recent[str, float] = Recent()
+
+    def answered(self, answered: Answered, view: View) -> Said:
+        peer = answered.asked.peer
+        if answered.key != ApiKey.PRODUCE:
+            self._set_up_at[peer.host] = view.now
+            return ()
+        sent = None
+        if peer.connection not in self._only_record and not answered.asked.is_busy:
+            batch = stored_batch(answered, view)
+            if batch is not None and batch.is_alone and batch.header.record_count == 1:
+                sent = _Sent(view.now, batch.partition.topic, batch.header.producer_id)
+        self._only_record[peer.connection] = sent
+        return ()
+
+    def happened(self, happening: object, view: View) -> Said:
+        assert isinstance(happening, Closed)
+        peer = happening.peer
+        sent = self._only_record.pop(peer.connection, None)
+        if sent is None or sent.at <= view.incomplete_at:
+            return
+        client = _COUNTER.sub("", peer.client)
+        subject = client, peer.host, sent.topic
+        closed = self._closed[subject] = self._closed.get(subject) or deque(maxlen=_CONNECTIONS)
+        if closed:
+            closed_at, previous = closed[-1]
+            if sent.at < closed_at or sent.producer_id == previous.producer_id >= 0:
+                return  # producers side by side, or one that has reconnected
+        closed.append((view.now, sent))
+        since = closed[0][1].at
+        if (
+            len(closed) == _CONNECTIONS
+            and view.now - since <= _SECONDS
+            and self._set_up_at.get(peer.host, since) <= since
+        ):
+            text = (
+                f"{words.client(client, peer.host)} opened {_CONNECTIONS} connections in "
+                f"{words.duration(view.now - since)}, each to send one record to {words.name(sent.topic)}. "
+                "It probably creates a producer for each record, which is slow: create one and reuse it."
+            )
+            yield Sentence(subject, text, topic=sent.topic, client=peer.client or None)

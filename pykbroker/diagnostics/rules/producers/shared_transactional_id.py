@@ -1,0 +1,46 @@
+"""A producer goes on after another has taken over its transactional.id. After a restart the older one is silent."""
+
+from pykbroker.diagnostics.error_rows import error_rows
+from pykbroker.diagnostics.events.transactions import ProducerFenced, ProducerReplaced, TransactionTimedOut
+from pykbroker.diagnostics.recent import Recent
+from pykbroker.diagnostics.requests import Answered
+from pykbroker.diagnostics.rule import Rule, Said, Sentence
+from pykbroker.diagnostics.sender import OF_PRODUCERS, sender_of
+from pykbroker.diagnostics.view import View
+from pykbroker.protocol.error_codes import ErrorCode
+from pykbroker.text import words
+
+_FENCED = ErrorCode.INVALID_PRODUCER_EPOCH, ErrorCode.PRODUCER_FENCED
+
+
+class SharedTransactionalId(Rule):
+    APIS = OF_PRODUCERS
+    # ProducerFenced also comes where another broker answers the producer.
+    HAPPENINGS = ProducerReplaced, ProducerFenced, TransactionTimedOut
+
+    def __init__(self) -> None:
+        # By producer id, the latest epoch that ended this way.
+        self._replaced: Recent[int, int] = Recent()
+        self._timed_out: Recent[int, int] = Recent()
+
+    def happened(self, happening: object, view: View) -> Said:
+        if isinstance(happening, ProducerFenced):
+            yield from self._fenced(happening.transactional_id, *happening.producer, None)
+        elif isinstance(happening, ProducerReplaced):
+            self._replaced.update([happening.producer])
+        elif isinstance(happening, TransactionTimedOut):
+            self._timed_out.update([happening.producer])
+
+    def answered(self, answered: Answered, view: View) -> Said:
+        if self._replaced and any(row.code in _FENCED for row in error_rows(answered)):
+            sender, client = sender_of(answered.asked), answered.asked.peer.client or None
+            if sender is not None and sender.transactional_id:
+                yield from self._fenced(sender.transactional_id, sender.producer_id, sender.epoch, client)
+
+    def _fenced(self, transactional_id: str, producer_id: int, epoch: int, client: str | None) -> Said:
+        if self._timed_out.get(producer_id, -1) < epoch <= self._replaced.get(producer_id, -1):
+            text = (
+                f"Two running producers have transactional.id={words.name(transactional_id)}, so the one that started "
+                "first is fenced and cannot write. Give each producer a transactional.id of its own."
+            )
+            yield Sentence(transactional_id, text, "error", client=client)

@@ -1,0 +1,220 @@
+"""Two producers send one key to different partitions of a topic, because their partitioners differ."""
+
+from dataclasses import dataclass, field
+from itertools import islice
+from typing import NamedTuple
+
+from pykbroker.diagnostics.batches import stored_batches
+from pykbroker.diagnostics.events.topics import PartitionsAdded, TopicsDeleted
+from pykbroker.diagnostics.partitioners import CRC32, PARTITIONERS, Partitioner, default_of
+from pykbroker.diagnostics.recent import Recent
+from pykbroker.diagnostics.requests import Answered, Asked, Closed, Peer
+from pykbroker.diagnostics.rule import Over, Rule, Said, Sentence
+from pykbroker.diagnostics.view import View
+from pykbroker.protocol.apis import ApiKey
+from pykbroker.text import words
+
+_MAX_RECORDS = 64  # that are read of one request
+_MAX_TOPICS = 100
+_MAX_PRODUCERS = 6  # of one topic
+_MAX_KEYS = 64  # of one producer
+_MAX_KEY_BYTES = 1024
+_MAX_BYTES = 8 * 1024  # of the keys of one producer
+_MAX_HASHED_KEYS = 12  # by which a partitioner is recognised
+_MAX_COMPARISONS = 4  # pairs of producers in one sweep
+_MAX_EARLIER_PARTITIONS = 256
+_MIN_ODDS = 25  # against keys fitting a hash by chance
+_MIN_SPLIT_KEYS = 3  # if one of the partitioners is unknown
+_REMEMBERED = 3600.0  # seconds
+_LASTS = 300.0
+
+_Connection = tuple[str, int, int]
+
+
+@dataclass(eq=False)
+class _Producer:
+    """One connection that writes to one topic. `keys`: the partitions of its first keys.
+
+    `default`: the partitioner of its library. `ignores_keys`: it has sent one key to two partitions by itself.
+    """
+
+    peer: Peer
+    default: Partitioner | None
+    seen_at: float
+    keys: dict[bytes, int] = field(default_factory=dict)
+    size: int = 0
+    ignores_keys: bool = False
+
+    def remember(self, key: bytes, partition: int) -> None:
+        if key in self.keys:
+            self.ignores_keys |= self.keys[key] != partition
+        elif len(self.keys) < _MAX_KEYS and self.size + len(key) <= _MAX_BYTES:
+            self.keys[key] = partition
+            self.size += len(key)
+
+
+class _Split(NamedTuple):
+    """`key` is among the keys of `earlier`, and `later` has sent it to another `partition`."""
+
+    key: bytes
+    partition: int
+    earlier: _Producer
+    later: _Producer
+
+
+class _Side(NamedTuple):
+    """One producer of a split, with its partition for the key. `samples`: keys with their partitions."""
+
+    producer: _Producer
+    partition: int
+    samples: dict[bytes, int]
+    partitioner: Partitioner | None
+
+
+class SplitKey(Rule):
+    """Partitions that a program chooses itself look the same, so at least one partitioner must be recognised."""
+
+    APIS = (ApiKey.API_VERSIONS, ApiKey.PRODUCE)
+    HAPPENINGS = (Closed, TopicsDeleted, PartitionsAdded)
+
+    def __init__(self) -> None:
+        self._defaults: Recent[_Connection, Partitioner | None] = Recent(2000)
+        self._topics: Recent[str, Recent[_Connection, _Producer]] = Recent(_MAX_TOPICS)
+        self._splits: Recent[tuple[str, frozenset[_Producer]], _Split] = Recent(50)
+        self._reported_at: Recent[str, float] = Recent(_MAX_TOPICS)
+
+    def asked(self, asked: Asked, view: View) -> Said:
+        if asked.key == ApiKey.API_VERSIONS and asked.request and asked.request.client_software_name:
+            self._defaults[asked.peer.connection] = default_of(asked.request.client_software_name)
+        return ()
+
+    def answered(self, answered: Answered, view: View) -> Said:
+        batches = stored_batches(answered, view) if answered.key == ApiKey.PRODUCE else []
+        for batch in batches:
+            topic, partition = batch.partition
+            if _partition_count(topic, view) > 1:
+                records = batch.first_records(_MAX_RECORDS // len(batches))
+                # librdkafka sends an empty key to a random partition.
+                if keys := [one.key for one in records if one.key and len(one.key) <= _MAX_KEY_BYTES]:
+                    self._compare(topic, partition, keys, answered.asked.peer, view)
+        return ()
+
+    def _compare(self, topic: str, partition: int, keys: list[bytes], peer: Peer, view: View) -> None:
+        producers = self._topics[topic] = self._topics.get(topic) or Recent(_MAX_PRODUCERS)
+        producer = producers.get(peer.connection)
+        if producer is None or producer.peer != peer:
+            producer = _Producer(peer, self._defaults.get(peer.connection, default_of(peer.client)), view.now)
+        producers[peer.connection], producer.seen_at = producer, view.now
+        others = [one for one in producers.values() if one is not producer and view.now - one.seen_at <= _REMEMBERED]
+        for key in keys:
+            producer.remember(key, partition)
+            for other in others:
+                if other.keys.get(key, partition) != partition:
+                    self._splits.setdefault(
+                        (topic, frozenset((other, producer))), _Split(key, partition, other, producer)
+                    )
+
+    def happened(self, happening: object, view: View) -> Said:
+        if isinstance(happening, Closed):
+            self._defaults.pop(happening.peer.connection, None)
+            # A producer that restarts with the advised setting must not be compared with its former self.
+            for topic, reported_at in self._reported_at.items():
+                if view.now - reported_at <= _LASTS and topic in self._topics:
+                    self._topics[topic].pop(happening.peer.connection, None)
+        elif isinstance(happening, (TopicsDeleted, PartitionsAdded)):
+            for topic in happening.names:
+                self._forget(topic)
+                if isinstance(happening, TopicsDeleted):
+                    self._reported_at.pop(topic, None)
+                    yield Over(topic, is_silent=True)
+
+    def sweep(self, view: View) -> Said:
+        for _ in range(_MAX_COMPARISONS):
+            if not self._splits:
+                return
+            (topic, _), split = self._splits.popitem(last=False)
+            if sides := _disagreeing(split, _partition_count(topic, view)):
+                self._forget(topic)
+                self._reported_at[topic] = view.now
+                yield _diagnosis(topic, split.key, *sides)
+
+    def _forget(self, topic: str) -> None:
+        self._topics.pop(topic, None)
+        for subject in [subject for subject in self._splits if subject[0] == topic]:
+            del self._splits[subject]
+
+
+def _partition_count(name: str, view: View) -> int:
+    topic = view.broker.image.topics.get(name)
+    return 0 if topic is None else len(topic.partitions)
+
+
+def _disagreeing(split: _Split, partitions: int) -> tuple[_Side, _Side] | None:
+    """Returns the side that may stay and the side that should change, or None if partitioners are not the cause."""
+    if partitions < 2 or split.earlier.ignores_keys or split.later.ignores_keys:
+        return None
+    sides = (
+        _side(split.earlier, split.key, split.earlier.keys[split.key], partitions),
+        _side(split.later, split.key, split.partition, partitions),
+    )
+    stays, changes = sorted(sides, key=lambda side: (*PARTITIONERS, None).index(side.partitioner))
+    if stays.partitioner is None:
+        return None
+    if all(side.partitioner is side.producer.default is not None for side in sides):
+        return stays, changes
+    if _has_old_metadata(stays, changes, partitions) or _has_old_metadata(changes, stays, partitions):
+        return None
+    if changes.partitioner is None and not _looks_like_partitioner(changes, stays.producer):
+        return None
+    return stays, changes
+
+
+def _side(producer: _Producer, key: bytes, partition: int, partitions: int) -> _Side:
+    samples = dict(islice(producer.keys.items(), _MAX_HASHED_KEYS)) | {key: partition}
+    fitting = [one for one in PARTITIONERS if all(one.hash(key) % partitions == at for key, at in samples.items())]
+    if producer.default in fitting:
+        return _Side(producer, partition, samples, producer.default)
+    is_certain = len(fitting) == 1 and len(samples) > 1 and partitions ** len(samples) >= _MIN_ODDS
+    return _Side(producer, partition, samples, fitting[0] if is_certain else None)
+
+
+def _has_old_metadata(side: _Side, other: _Side, partitions: int) -> bool:
+    """Returns whether `side` uses the partitioner of `other` with a partition count that the topic had before."""
+    if other.partitioner is None or side.partitioner is side.producer.default is not None:
+        return False
+    hashes = [(other.partitioner.hash(key), partition) for key, partition in side.samples.items()]
+    counts = range(max(side.samples.values()) + 1, _MAX_EARLIER_PARTITIONS + 1)
+    return any(all(value % count == at for value, at in hashes) for count in counts if count != partitions)
+
+
+def _looks_like_partitioner(side: _Side, other: _Producer) -> bool:
+    """Returns whether another program than `other` spreads its keys over partitions, and splits several of them."""
+    keys = side.producer.keys
+    split_keys = sum(other.keys.get(key, partition) != partition for key, partition in keys.items())
+    return (
+        side.producer.peer.client != other.peer.client and len(set(keys.values())) > 1 and split_keys >= _MIN_SPLIT_KEYS
+    )
+
+
+def _diagnosis(topic: str, key: bytes, stays: _Side, changes: _Side) -> Sentence:
+    assert stays.partitioner is not None
+    first, second = _label(stays, changes), _label(changes, stays)
+    other = (
+        "another partitioner, or chooses partitions itself" if changes.partitioner is None else changes.partitioner.name
+    )
+    remedy = f"Configure the same partitioner in {second}"
+    if changes.producer.default is CRC32 and changes.partitioner is not None:
+        remedy = f"Set partitioner={stays.partitioner.librdkafka_name} in {second}"
+    text = (
+        f"Key {words.key(key)} of {words.name(topic)} arrives in partition {stays.partition} from {first} and in "
+        f"partition {changes.partition} from {second}, so its records have no common order. "
+        f"Probably the first uses {stays.partitioner.name} and the second {other}. {remedy}."
+    )
+    return Sentence(topic, text, topic=topic, client=changes.producer.peer.client or None, lasts=_LASTS)
+
+
+def _label(side: _Side, other: _Side) -> str:
+    """Names a client, with its address if the client.id does not identify it."""
+    peer = side.producer.peer
+    name = f"client {words.name(peer.client)}" if peer.client else "a client"
+    return name if peer.client and peer.client != other.producer.peer.client else f"{name} at {peer.host}:{peer.port}"

@@ -1,0 +1,62 @@
+"""A producer's timestamps are not in milliseconds."""
+
+from pykbroker.diagnostics.batches import stored_batch
+from pykbroker.diagnostics.events.produced import BatchRefused
+from pykbroker.diagnostics.requests import Answered
+from pykbroker.diagnostics.rule import Rule, Said, Sentence
+from pykbroker.diagnostics.view import View
+from pykbroker.protocol.apis import ApiKey
+from pykbroker.protocol.error_codes import ErrorCode
+from pykbroker.text import words
+
+_MILLISECONDS_IN = {"seconds": 1e3, "microseconds": 1e-3, "nanoseconds": 1e-6}
+_NEAR_MS = 2 * 365 * 86_400_000
+
+
+class TimestampUnit(Rule):
+    APIS = (ApiKey.PRODUCE,)
+    HAPPENINGS = (BatchRefused,)
+
+    def happened(self, happening: object, view: View) -> Said:
+        assert isinstance(happening, BatchRefused)
+        if happening.code == ErrorCode.INVALID_TIMESTAMP and (unit := _wrong_unit(happening.timestamp, view)):
+            effect = f"the topic refuses them (message.timestamp.{'before' if unit == 'seconds' else 'after'}.max.ms)"
+            said = _sentence(happening.client, happening.host, happening.partition.topic, unit, effect)
+            yield said._replace(level="error")
+
+    def answered(self, answered: Answered, view: View) -> Said:
+        if (batch := stored_batch(answered, view)) is None:
+            return
+        timestamp = max(batch.header.base_timestamp, batch.header.max_timestamp)
+        unit, partition = _wrong_unit(timestamp, view), view.broker.replicas.find(*batch.partition)
+        if unit is None or partition is None:
+            return
+        config, peer = partition.log.config, answered.asked.peer
+        if (
+            config.message_timestamp_type != "CreateTime"
+            or "delete" not in config.cleanup_policy
+            or config.retention_ms < 0
+        ):
+            return
+        if unit != "seconds":
+            effect = "they will never expire (retention.ms)"
+        elif view.broker.clock.wall_ms() - timestamp > config.retention_ms:
+            effect = "they have expired already and can be deleted at any moment (retention.ms)"
+        else:
+            return
+        yield _sentence(peer.client, peer.host, batch.partition.topic, unit, effect)
+
+
+def _wrong_unit(timestamp: int, view: View) -> str | None:
+    """The unit in which the timestamp would be near the present."""
+    now = view.broker.clock.wall_ms()
+    return next((unit for unit, factor in _MILLISECONDS_IN.items() if abs(timestamp * factor - now) < _NEAR_MS), None)
+
+
+def _sentence(client: str, host: str, topic: str, unit: str, effect: str) -> Sentence:
+    date = "1970" if unit == "seconds" else "far in the future"
+    text = (
+        f"{words.client(client, host)} sends records dated {date} to {words.name(topic)}, so {effect}. "
+        f"Its timestamps are probably {unit}: send milliseconds."
+    )
+    return Sentence((client, topic), text, topic=topic, client=client or None)

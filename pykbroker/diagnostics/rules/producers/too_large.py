@@ -1,0 +1,64 @@
+"""A batch is larger than its topic allows."""
+
+from pykbroker.diagnostics.events.produced import BatchRefused
+from pykbroker.diagnostics.recent import Recent
+from pykbroker.diagnostics.rule import Over, Rule, Said, Sentence
+from pykbroker.diagnostics.view import View
+from pykbroker.protocol.error_codes import ErrorCode
+from pykbroker.text import words
+
+_TIME_TO_SPLIT = 5.0  # seconds
+_REMEMBERED = 60.0
+
+
+class TooLarge(Rule):
+    """Java splits a refused batch of small records, so such a batch counts only if its records fail to arrive."""
+
+    HAPPENINGS = (BatchRefused,)
+
+    def __init__(self) -> None:
+        self._splittable: Recent[tuple[str, str], tuple[float, BatchRefused, Sentence]] = Recent(100)
+
+    def happened(self, happening: object, view: View) -> Said:
+        assert isinstance(happening, BatchRefused)
+        partition = view.broker.replicas.find(*happening.partition)
+        if partition is None:
+            return
+        if happening.code == ErrorCode.MESSAGE_TOO_LARGE:
+            setting, limit = "max.message.bytes", partition.log.config.max_message_bytes
+        elif happening.code == ErrorCode.RECORD_LIST_TOO_LARGE:
+            setting, limit = "segment.bytes", partition.log.config.segment_bytes
+        else:
+            return
+        if happening.size <= limit:  # the limit has been raised since, or the batch grew in the broker
+            return
+        client, topic = subject = happening.client, happening.partition.topic
+        text = (
+            f"{words.client(client, happening.host)} sent {words.count(happening.records, 'record')} in a batch of "
+            f"{words.count(happening.size, 'byte')} to {words.name(topic)}, "
+            f"which refuses more than {limit:,} ({setting})."
+        )
+        if happening.size > limit * happening.records:
+            if waiting := self._splittable.pop(subject, None):
+                yield Over(waiting[2].subject, is_silent=True)
+            yield Sentence(
+                subject, f"{text} Raise that setting of the topic.", "error", topic=topic, client=client or None
+            )
+        else:
+            text += " Lower the producer's batch.size, or raise the topic's limit."
+            said = Sentence(
+                (*subject, "batch"), text, "error", topic=topic, client=client or None, after=_TIME_TO_SPLIT
+            )
+            self._splittable[subject] = view.now, happening, said
+
+    def sweep(self, view: View) -> Said:
+        for subject, (at, refused, said) in list(self._splittable.items()):
+            partition = view.broker.replicas.find(*refused.partition)
+            is_missing = (
+                partition is not None and partition.log.log_end_offset < refused.log_end_offset + refused.records
+            )
+            if is_missing and view.now - at < _REMEMBERED:
+                yield said
+            else:
+                del self._splittable[subject]
+                yield Over(said.subject, is_silent=True)

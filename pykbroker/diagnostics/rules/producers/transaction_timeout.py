@@ -1,0 +1,20 @@
+"""The coordinator has aborted a transaction, and its producer reads of a newer instance that does not exist."""
+
+from pykbroker.diagnostics.events.transactions import TransactionTimedOut
+from pykbroker.diagnostics.rule import Rule, Said, Sentence
+from pykbroker.diagnostics.view import View
+from pykbroker.text import words
+
+
+class TransactionTimeout(Rule):
+    HAPPENINGS = (TransactionTimedOut,)
+
+    def happened(self, happening: object, view: View) -> Said:
+        assert isinstance(happening, TransactionTimedOut)
+        name, timeout = words.name(happening.transactional_id), happening.timeout_ms / 1000
+        text = (
+            f"The transaction of {name} stayed open for more than {words.duration(timeout)} (transaction.timeout.ms), "
+            "so the broker aborted it and fenced its producer; no second producer caused that. "
+            "Commit sooner, or raise the setting."
+        )
+        yield Sentence(name, text, "error", lasts=timeout + 60)  # the next one that times out belongs to this episode

@@ -1,0 +1,107 @@
+"""An error without a rule of its own, when it repeats or the client closes its connection after it."""
+
+from pykbroker.diagnostics.error_rows import AFTER_LOGIN, error_rows
+from pykbroker.diagnostics.recent import Recent
+from pykbroker.diagnostics.requests import Answered, Asked, Closed
+from pykbroker.diagnostics.rule import Rule, Said, Sentence
+from pykbroker.diagnostics.view import View
+from pykbroker.protocol.error_codes import RETRIABLE, ErrorCode
+from pykbroker.text import words
+
+_TIMES = 3
+_GIVES_UP_WITHIN = 10.0  # seconds
+
+_MENDED_BY_CLIENTS = """
+    BROKER_NOT_AVAILABLE ILLEGAL_GENERATION UNKNOWN_MEMBER_ID REBALANCE_IN_PROGRESS MEMBER_ID_REQUIRED
+    FENCED_MEMBER_EPOCH STALE_MEMBER_EPOCH TRANSACTION_ABORTABLE OPERATION_NOT_ATTEMPTED
+    OUT_OF_ORDER_SEQUENCE_NUMBER DUPLICATE_SEQUENCE_NUMBER UNKNOWN_PRODUCER_ID UNKNOWN_SUBSCRIPTION_ID
+    REBOOTSTRAP_REQUIRED
+"""
+_EXPECTED_BY_TOOLS = """
+    TOPIC_ALREADY_EXISTS GROUP_ID_NOT_FOUND TRANSACTIONAL_ID_NOT_FOUND RESOURCE_NOT_FOUND
+    NO_REASSIGNMENT_IN_PROGRESS SECURITY_DISABLED DELEGATION_TOKEN_AUTH_DISABLED
+"""
+_TOLD_BY_OTHER_RULES = """
+    OFFSET_OUT_OF_RANGE MESSAGE_TOO_LARGE INCONSISTENT_GROUP_PROTOCOL
+    FENCED_INSTANCE_ID UNRELEASED_INSTANCE_ID INVALID_PRODUCER_EPOCH PRODUCER_FENCED TOPIC_AUTHORIZATION_FAILED
+    GROUP_AUTHORIZATION_FAILED CLUSTER_AUTHORIZATION_FAILED TRANSACTIONAL_ID_AUTHORIZATION_FAILED ILLEGAL_SASL_STATE
+    NON_EMPTY_GROUP GROUP_SUBSCRIBED_TO_TOPIC
+"""
+_SILENT = {
+    *RETRIABLE,
+    *(ErrorCode[name] for name in (_MENDED_BY_CLIENTS + _EXPECTED_BY_TOOLS + _TOLD_BY_OTHER_RULES).split()),
+} - {ErrorCode.CORRUPT_MESSAGE}
+
+# By error, or by API and error. `config` is the broker's.
+_REMEDIES = {
+    "INVALID_SESSION_TIMEOUT": "Set its session.timeout.ms between {config.group_min_session_timeout_ms} "
+    "(group.min.session.timeout.ms) and {config.group_max_session_timeout_ms} (group.max.session.timeout.ms).",
+    "INVALID_TRANSACTION_TIMEOUT": "Set its transaction.timeout.ms to at most {config.transaction_max_timeout_ms}, "
+    "or raise the broker's transaction.max.timeout.ms.",
+    "OFFSET_METADATA_TOO_LARGE": "Commit at most {config.offset_metadata_max_bytes} bytes of metadata "
+    "(offset.metadata.max.bytes).",
+    "INVALID_REPLICATION_FACTOR": "Ask for at least one replica, and for no more than there are brokers.",
+    "INVALID_REQUIRED_ACKS": "Set acks to 0, 1 or all.",
+    "INVALID_TOPIC_EXCEPTION": "Choose a name of up to 249 ASCII letters, digits, dots, dashes and underscores "
+    "that is not an internal topic's and differs from others in more than dots and underscores.",
+    "INVALID_TIMESTAMP": "Set its clock, or raise message.timestamp.after.max.ms or message.timestamp.before.max.ms.",
+    "INVALID_GROUP_ID": "Set a group.id.",
+    "RECORD_LIST_TOO_LARGE": "Send smaller batches, or raise the topic's segment.bytes.",
+    "JoinGroup GROUP_MAX_SIZE_REACHED": "Stop a member, or raise group.max.size.",
+    "ConsumerGroupHeartbeat GROUP_MAX_SIZE_REACHED": "Stop a member, or raise group.consumer.max.size.",
+    "ShareGroupHeartbeat GROUP_MAX_SIZE_REACHED": "Stop a member, or raise group.share.max.size.",
+    "UNSUPPORTED_ASSIGNOR": "Set its group.remote.assignor to one of the broker's group.consumer.assignors.",
+    "INVALID_REGULAR_EXPRESSION": "Write the pattern in the syntax of RE2.",
+    "TOPIC_DELETION_DISABLED": "Set delete.topic.enable=true on the broker.",
+    "INVALID_PRODUCER_ID_MAPPING": "Restart the producer: its id has probably expired "
+    "(transactional.id.expiration.ms).",
+    "UNSUPPORTED_COMPRESSION_TYPE": "Update its client library, or choose another compression.type.",
+}
+
+
+class RepeatedError(Rule):
+    APIS = AFTER_LOGIN
+    HAPPENINGS = (Closed,)
+    CAUSED_BY = (
+        "earlier_cluster",
+        "shared_transactional_id",
+        "too_large",
+        "missing_key",
+        "timestamp_unit",
+        "no_common_assignor",
+        "old_client",
+    )
+
+    def __init__(self) -> None:
+        # By connection, the API, time and sentence of its latest error, until that API succeeds.
+        self._latest: Recent[tuple[str, int, int], tuple[int, float, Sentence]] = Recent()
+
+    def answered(self, answered: Answered, view: View) -> Said:
+        asked = answered.asked
+        connection = asked.peer.connection
+        if connection in self._latest and self._latest[connection][0] == asked.key:
+            del self._latest[connection]
+        for row in error_rows(answered):
+            has_them_already = row.code == ErrorCode.INVALID_PARTITIONS and asked.api == "CreatePartitions"
+            if row.code not in _SILENT and not has_them_already:
+                sentence = _sentence(asked, ErrorCode(row.code).name, row.topic(view), view)
+                self._latest[connection] = asked.key, view.now, sentence
+                yield sentence
+
+    def happened(self, happening: object, view: View) -> Said:
+        assert isinstance(happening, Closed)
+        if latest := self._latest.pop(happening.peer.connection, None):
+            _, at, sentence = latest
+            if view.now - at <= _GIVES_UP_WITHIN:
+                yield sentence._replace(times=1)
+
+
+def _sentence(asked: Asked, error: str, topic: str | None, view: View) -> Sentence:
+    """Without the answer's own message, which may quote a secret setting."""
+    peer, group = asked.peer, getattr(asked.request, "group_id", None) or None
+    about = (f" for topic {words.name(topic)}" if topic else "") + (f" in group {words.name(group)}" if group else "")
+    text = f"{words.client(peer.client, peer.host)} sent {asked.api}{about} and was refused with {error}."
+    if remedy := _REMEDIES.get(f"{asked.api} {error}") or _REMEDIES.get(error):
+        text += " " + remedy.format(config=view.broker.config)
+    subject = peer.client, peer.host, asked.key, error, topic, group
+    return Sentence(subject, text, group=group, topic=topic, client=peer.client or None, times=_TIMES)

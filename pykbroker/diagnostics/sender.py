@@ -1,0 +1,40 @@
+"""Which idempotent or transactional producer has sent a request."""
+
+from typing import NamedTuple
+
+from pykbroker.diagnostics.requests import Asked
+from pykbroker.protocol.apis import ApiKey
+from pykbroker.record.batch import HEADER_SIZE, unpack_header
+
+OF_PRODUCERS = (
+    ApiKey.PRODUCE,
+    ApiKey.INIT_PRODUCER_ID,
+    ApiKey.ADD_PARTITIONS_TO_TXN,
+    ApiKey.ADD_OFFSETS_TO_TXN,
+    ApiKey.TXN_OFFSET_COMMIT,
+    ApiKey.END_TXN,
+)
+
+
+class Sender(NamedTuple):
+    transactional_id: str | None
+    producer_id: int
+    epoch: int
+
+
+def sender_of(asked: Asked) -> Sender | None:
+    """For the APIs OF_PRODUCERS. None where the request has no producer id or cannot be read."""
+    if (request := asked.request) is None:
+        return None
+    if asked.key == ApiKey.PRODUCE:
+        records = next((row.records for topic in request.topic_data for row in topic.partition_data), None)
+        if records is None or len(records) < HEADER_SIZE or (batch := unpack_header(records)).magic != 2:
+            return None
+        sender = Sender(request.transactional_id, batch.producer_id, batch.producer_epoch)
+    elif asked.key == ApiKey.ADD_PARTITIONS_TO_TXN:
+        sender = Sender(
+            request.v3_and_below_transactional_id, request.v3_and_below_producer_id, request.v3_and_below_producer_epoch
+        )
+    else:
+        sender = Sender(request.transactional_id, request.producer_id, request.producer_epoch)
+    return sender if sender.producer_id >= 0 else None

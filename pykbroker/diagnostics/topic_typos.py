@@ -1,0 +1,71 @@
+"""What the rules about misspelt topics share: who created and who fetches a topic, and its near names."""
+
+from typing import NamedTuple
+
+from pykbroker.diagnostics.events.topics import TopicsAutoCreated, TopicsDeleted
+from pykbroker.diagnostics.fetch_positions import positions
+from pykbroker.diagnostics.recent import Recent
+from pykbroker.diagnostics.requests import Asked
+from pykbroker.diagnostics.view import View
+from pykbroker.text.near_names import spellings
+
+_MAX_SEARCHES = 3  # in one sweep
+_SEARCH_INTERVAL = 10.0  # seconds, because the near topic may be created later
+
+
+class Creator(NamedTuple):
+    """The client whose Metadata request created a topic. A topic that was created later has a higher `order`."""
+
+    client: str
+    host: str
+    order: int
+
+
+class TopicTypos:
+    """The cost of a search depends on the length of the name, not on the number of topics."""
+
+    HAPPENINGS = (TopicsAutoCreated, TopicsDeleted)
+
+    def __init__(self) -> None:
+        self.creators: Recent[str, Creator] = Recent()
+        self.fetched_at: Recent[str, float] = Recent(2000)
+        self._creations = 0
+        self._found: Recent[str, tuple[float, list[str]]] = Recent()
+        self._searches = 0
+
+    def happened(self, happening: object) -> None:
+        if isinstance(happening, TopicsAutoCreated):
+            self._creations += 1
+            for name in happening.names:
+                self.creators[name] = Creator(happening.client, happening.host, self._creations)
+        elif isinstance(happening, TopicsDeleted):
+            for name in happening.names:
+                self.creators.pop(name, None)
+                self.fetched_at.pop(name, None)
+
+    def fetched(self, asked: Asked, view: View) -> set[str]:
+        """Notes and returns the topics of a Fetch request."""
+        topics = {partition.topic for partition in positions(asked, view) or ()}
+        for topic in topics:
+            self.fetched_at[topic] = view.now
+        return topics
+
+    def begin_sweep(self) -> None:
+        self._searches = 0
+
+    def near(self, name: str, view: View) -> list[str] | None:
+        """Returns the topics that are one typo away from `name`, or None if the search is postponed."""
+        topics = view.broker.image.topics
+        searched_at, found = self._found.get(name, (float("-inf"), None))
+        # Repeated searches leave one turn to a name that has had none.
+        limit = _MAX_SEARCHES if found is None else _MAX_SEARCHES - 1
+        if view.now - searched_at >= _SEARCH_INTERVAL and self._searches < limit:
+            self._searches += 1
+            found = list(dict.fromkeys(one for one in spellings(name) if one in topics and one != name))
+            self._found[name] = view.now, found
+        return None if found is None else [one for one in found if one in topics]
+
+    def is_younger(self, name: str, other: str) -> bool:
+        """Returns whether clients created both topics, and `name` after `other`."""
+        first, second = self.creators.get(other), self.creators.get(name)
+        return first is not None and second is not None and second.order > first.order

@@ -1,0 +1,138 @@
+"""The task that shows a broker's journal to the rules once a second, and tells what they find."""
+
+import logging
+from collections.abc import Awaitable, Callable
+from itertools import islice
+from typing import TYPE_CHECKING
+
+import trio
+
+from pykbroker.diagnostics.event import Event
+from pykbroker.diagnostics.events.journal import Journal
+from pykbroker.diagnostics.events.topics import MAX_TOPICS, PartitionsAdded, TopicsDeleted
+from pykbroker.diagnostics.requests import Answered, Asked, Closed
+from pykbroker.diagnostics.sampling import Sampler
+from pykbroker.pending import Turn, in_thread
+
+if TYPE_CHECKING:
+    from pykbroker.channel import Connect
+    from pykbroker.diagnostics.diagnosis import Diagnosis
+    from pykbroker.diagnostics.episodes import Episode
+    from pykbroker.diagnostics.starts import Start
+    from pykbroker.diagnostics.view import View
+    from pykbroker.ids import Endpoint
+    from pykbroker.metadata.delta import MetadataDelta
+    from pykbroker.metadata.image import MetadataImage
+    from pykbroker.services import Services
+
+LOG = logging.getLogger("pykbroker.why")
+INTERVAL = 1.0  # seconds
+_MOST_SUSPECTS = 64  # in one round of questions
+
+
+class Why:
+    """`listeners` get each event when it is told and when it has ended. `where`: how a live broker is reached."""
+
+    def __init__(self, broker: "Services", where: "Callable[[int], Endpoint | None]", connect: "Connect") -> None:
+        self.journal = Journal(broker.clock)
+        self.sampler = Sampler(self.journal)
+        self.listeners: list[Callable[[Event], None]] = []
+        self._broker = broker
+        self._started_at = broker.clock.monotonic()
+        self._diagnosis: Diagnosis | None = None
+        self._sweeping = trio.Lock()
+        self._where, self._connect = where, connect
+        self._suspects: list[Start] = []
+
+    async def run(self) -> None:
+        async with trio.open_nursery() as asking:
+            while True:
+                await trio.sleep(INTERVAL)
+                await self.sweep()
+                if self._suspects and not asking.child_tasks:
+                    asking.start_soon(self._ask_coordinators, name="why: coordinators")
+
+    def on_metadata_update(self, delta: "MetadataDelta", image: "MetadataImage") -> None:
+        """Notes deleted topics and added partitions, so that rules get them in order with the requests."""
+        if deleted := tuple(topic.name for topic in islice(delta.deleted_topics.values(), MAX_TOPICS)):
+            self.journal.note(TopicsDeleted(deleted))
+        changed = islice(delta.changed_topics, MAX_TOPICS)
+        versions = ((delta.base.topics.by_id(topic_id), image.topics.by_id(topic_id)) for topic_id in changed)
+        if grown := tuple(
+            new.name for old, new in versions if old and new and len(new.partitions) > len(old.partitions)
+        ):
+            self.journal.note(PartitionsAdded(grown))
+
+    async def _ask_coordinators(self) -> None:
+        suspects, self._suspects = self._suspects, []
+        endpoints = filter(None, map(self._where, self._broker.image.brokers))
+        channels = (self._connect(one, f"broker-{self._broker.node_id}-why") for one in endpoints)
+        try:
+            identify = await in_thread(_load_coordinators)
+            await identify(suspects, channels, self.journal.note)
+        except Exception:  # advice must never stop the broker
+            LOG.exception("Asking the coordinators has a bug")
+
+    async def sweep(self) -> None:
+        """Also for callers that want to know now. The rules are loaded when a client has come."""
+        async with self._sweeping:
+            if self._diagnosis is None:
+                if not self.journal.entries:
+                    return
+                self._diagnosis = await in_thread(_load_rules)
+            happenings, view = self.journal.take(), self.view()
+            self.sampler.resume()
+            turn = Turn(self._broker.clock.monotonic)
+            for _ in self._diagnosis.play(happenings, view):
+                if turn.is_over:
+                    await turn.pass_on()
+            self._suspects = [*self._suspects, *view.suspects][-_MOST_SUSPECTS:]
+            for episode in self._diagnosis.episodes.settle(view.now):
+                self._tell(episode)
+
+    async def conclude(self) -> None:
+        """When the broker stops: the refusals and failures of its last second are still told."""
+        if not all(isinstance(one, (Asked, Answered, Closed)) for _, one in self.journal.entries):
+            await self.sweep()
+
+    def view(self) -> "View":
+        from pykbroker.diagnostics.view import View
+
+        return View(self._broker, self._broker.clock.monotonic(), self._started_at, self.journal.incomplete_at)
+
+    def events(self) -> list[Event]:
+        """What was told of late, the newest last."""
+        return [] if self._diagnosis is None else [self._event(one) for one in self._diagnosis.episodes.told]
+
+    def open_events(self) -> list[Event]:
+        """What is wrong now, also what has not lasted long enough to be told."""
+        episodes = [] if self._diagnosis is None else self._diagnosis.episodes.open()
+        return [self._event(one) for one in episodes if one.id or one.count >= one.sentence.times]
+
+    def _event(self, episode: "Episode") -> Event:
+        clock, said = self._broker.clock, episode.sentence
+        began = round(clock.wall_ms() / 1000 - (clock.monotonic() - episode.first), 3)
+        state = began, said.level, episode.count, episode.has_ended
+        return Event(episode.id, episode.rule, said.text, *state, said.group, said.topic, said.client)
+
+    def _tell(self, episode: "Episode") -> None:
+        event = self._event(episode)
+        if not event.ended:
+            # ERROR in the log is kept for the broker's own failures.
+            LOG.log(logging.INFO if event.level == "info" else logging.WARNING, "%s", event.text)
+        elif not episode.ends_silently:
+            LOG.info("Over: %s", event.text.partition(". ")[0])
+        for listener in self.listeners:
+            listener(event)
+
+
+def _load_rules() -> "Diagnosis":
+    from pykbroker.diagnostics.diagnosis import Diagnosis, all_rules
+
+    return Diagnosis(all_rules())
+
+
+def _load_coordinators() -> Callable[..., Awaitable[None]]:
+    from pykbroker.diagnostics.coordinators_loop import identify
+
+    return identify

@@ -1,0 +1,128 @@
+"""Requests where clients have quotas: what each uses is counted, and who uses too much is told, and not read from for a
+time. Kafka: RequestHandlerHelper, ThrottledChannel.
+
+The bytes of Produce and the time of every request are counted here; Fetch counts itself before it answers, and the
+controller what it changes. What nodes ask of each other is exempt.
+
+ShareFetch is answered in full before its client is muted: its records are acquired, and in Kafka's empty answer nobody
+would hear of them until their locks end.
+"""
+
+import struct
+import types
+from collections.abc import Coroutine, Generator
+from functools import partial
+from typing import Any, Final
+
+from pykbroker.dispatch.dispatcher import LARGE_REQUEST, Answer, Later, ServedApi, Session
+from pykbroker.pending import in_thread
+from pykbroker.protocol.apis import ApiKey
+from pykbroker.quota.quota_managers import QuotaManagers, Usage
+
+_START: Final = struct.Struct(">hh")  # API key, version
+_INT32: Final = struct.Struct(">i")
+
+
+def begin_metered(session: Session, quotas: QuotaManagers, frame: memoryview, received_at: float) -> "Answer | Later":
+    """As Session.begin."""
+    usage = Usage(quotas)
+    usage.go_on()
+    answer = Session.begin(session, frame, received_at, usage)
+    usage.pause()
+    key, version = _START.unpack_from(frame)
+    api = session.apis[key]
+    if is_for_nodes(api) or version > api.max_version or not session.may_stay:
+        return answer
+    produced = _INT32.size + len(frame) if key == ApiKey.PRODUCE else 0
+    if answer is None or isinstance(answer, (bytearray, tuple)):
+        usage.settle(session.principal, session.client_id, produced, is_answered=answer is not None)
+        if not usage.throttle_ms:
+            return answer
+    return MeteredRequest(session, api, version, usage, produced, answer)
+
+
+class MeteredRequest:
+    """One that waits for its answer, or whose client is throttled."""
+
+    __slots__ = ("_answer", "_api", "_produced", "_session", "_usage", "_version", "keeps_frame")
+
+    def __init__(
+        self,
+        session: Session,
+        api: ServedApi,
+        version: int,
+        usage: Usage,
+        produced: int,
+        answer: "Answer | Later",
+    ) -> None:
+        self._session = session
+        self._api = api
+        self._version = version
+        self._usage = usage
+        self._produced = produced
+        self._answer = answer
+        self.keeps_frame: bool = not (answer is None or isinstance(answer, (bytearray, tuple))) and answer.keeps_frame
+
+    @property
+    def throttle_time(self) -> float:
+        """Seconds after the answer in which nothing is read from the client."""
+        return self._usage.throttle_ms / 1000
+
+    async def finish(self) -> Answer:
+        """As that of Suspended."""
+        answer, session, usage = self._answer, self._session, self._usage
+        if not (answer is None or isinstance(answer, (bytearray, tuple))):
+            answer = await self._measured(answer.finish())
+            consumed = _size(answer) if self._api.info.key == ApiKey.SHARE_FETCH else 0
+            usage.settle(session.principal, session.client_id, self._produced, consumed, is_answered=answer is not None)
+        milliseconds = usage.throttle_ms
+        if answer is None or not milliseconds:
+            return answer
+        whole = answer if isinstance(answer, bytearray) else bytearray().join(answer[0])
+        tell = partial(_tell, self._api, self._version, whole, milliseconds)
+        return await in_thread(tell) if len(whole) > LARGE_REQUEST else tell()
+
+    @types.coroutine
+    def _measured(self, work: Coroutine[Any, Any, Answer]) -> Generator[Any, Any, Answer]:
+        """Awaits `work`; what it takes while it has its turn counts."""
+        usage = self._usage
+        sent = None
+        while True:
+            usage.go_on()
+            try:
+                trap = work.send(sent)
+            except StopIteration as stop:
+                answer: Answer = stop.value
+                return answer
+            finally:
+                usage.pause()
+            try:
+                sent = yield trap
+            except GeneratorExit:
+                work.close()
+                raise
+
+
+def is_for_nodes(api: ServedApi) -> bool:
+    """Whether it takes CLUSTER_ACTION, which clients don't have."""
+    info = api.info
+    if "broker" not in info.listeners or (info.cluster_action and not info.forwardable):
+        return True
+    return info.key == ApiKey.FETCH and api.package == "controller"  # of the metadata log
+
+
+def _size(answer: Answer) -> int:
+    return answer[1] if isinstance(answer, tuple) else len(answer or b"")
+
+
+def _tell(api: ServedApi, version: int, answer: bytearray, milliseconds: int) -> bytearray:
+    """The answer, with its throttle time where the API has one."""
+    body = 9 if version >= api.response_flexible else 8
+    response: Any = api.response_class.decode(memoryview(answer), version, body)[0]
+    if not hasattr(response, "throttle_time_ms"):
+        return answer
+    response.throttle_time_ms = milliseconds
+    told = answer[:body]
+    response.encode_into(told, version)
+    _INT32.pack_into(told, 0, len(told) - 4)
+    return told

@@ -1,0 +1,157 @@
+"""A connection on a listener with SASL: nothing but a login, until the client is known; then a Session like others."""
+
+import struct
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final, cast
+
+from pykbroker.diagnostics.events.connections import LONGEST_NAME, CredentialsRefused, LoginMismatch
+from pykbroker.diagnostics.events.journal import note
+from pykbroker.dispatch.dispatcher import Answer, Dispatcher, Later, ServedApi, Session, encode_answer
+from pykbroker.errors import AuthenticationFailed, KafkaError, MalformedFrame
+from pykbroker.protocol.apis import API_TABLE, ApiKey
+from pykbroker.protocol.error_codes import ErrorCode
+from pykbroker.request import ANONYMOUS, RequestContext
+from pykbroker.security.sasl.conversation import Refused
+from pykbroker.security.sasl.login import NOT_YET, Login, LoginRefused, SaslListener, Step
+
+if TYPE_CHECKING:
+    from pykbroker.quota.quota_managers import Usage
+
+_HEADER: Final = struct.Struct(">hhih")  # API key, version, correlation id, length of the client id
+_INT32: Final = struct.Struct(">i")
+_LOGIN: Final = frozenset((ApiKey.SASL_HANDSHAKE, ApiKey.SASL_AUTHENTICATE))
+
+
+class SaslSession(Session):
+    """`ends`: until when the client is logged in."""
+
+    __slots__ = ("_ends", "_listener", "_login")
+
+    def __init__(
+        self,
+        dispatcher: Dispatcher,
+        listener: SaslListener,
+        security_protocol: str,
+        client: tuple[str, int],
+        local: tuple[str, int],
+    ) -> None:
+        super().__init__(dispatcher, listener.name, security_protocol, client, local, ANONYMOUS)
+        self._listener = listener
+        self._login = Login(listener, dispatcher.broker.clock)
+        self._ends = self._login.ends
+
+    @property
+    def may_stay(self) -> bool:
+        """Not before the login."""
+        return self._login.identity is not None
+
+    def authenticated(self, principal: str) -> None:
+        """A certificate is no login here."""
+
+    def admit(self, start: memoryview, size: int) -> None:
+        self.check_size(size)
+        super().admit(start, size)
+
+    def check_size(self, size: int) -> None:
+        """Applies sasl.server.max.receive.size until authentication or reauthentication is complete."""
+        limit = self._listener.max_receive_size
+        if self._login.step is not Step.LOGGED_IN and size > limit:
+            raise AuthenticationFailed(f"its login has {size} bytes, more than sasl.server.max.receive.size={limit}")
+
+    def begin(self, frame: memoryview, received_at: float, usage: "Usage | None" = None) -> "Answer | Later":
+        # The keys of a login are below 256, where the first byte is 0.
+        if received_at < self._ends and len(frame) > 1 and (frame[0] or frame[1] not in _LOGIN):
+            return super().begin(frame, received_at, usage)
+        return self._log_in(frame, received_at)
+
+    def _log_in(self, frame: memoryview, now: float) -> "Answer | Later":
+        login = self._login
+        self.check_size(len(frame))
+        if login.step is Step.NAKED_TOKENS:
+            return self._take_token(bytes(frame))
+        try:
+            key, version, correlation_id, _ = _HEADER.unpack_from(frame)
+        except struct.error:
+            raise AuthenticationFailed("it sends something else than a login") from None
+        tap = self._dispatcher._tap
+        if tap is not None and not self.is_past_tap and (key in _LOGIN or key == ApiKey.API_VERSIONS):
+            return tap(self, frame, now)
+        if login.step is Step.LOGGED_IN:
+            if key != ApiKey.SASL_HANDSHAKE and now >= self._ends:
+                raise AuthenticationFailed("its session has ended, and it has not logged in again")
+            if key != ApiKey.SASL_HANDSHAKE or not login.may_renew(now):
+                return super().begin(frame, now)  # which refuses it: not now
+        elif key == ApiKey.API_VERSIONS and login.step is Step.VERSIONS_OR_HANDSHAKE:
+            self.apis[key].load()  # the step hangs on the answer
+            answer = super().begin(frame, now)
+            if isinstance(answer, bytearray) and answer[8:10] == b"\0\0":  # its error code
+                login.step = Step.HANDSHAKE
+            return answer
+        log_in = partial(self._answer_login, key, version, correlation_id, frame, now)
+        sampler = self._dispatcher.sampler
+        return log_in() if sampler is None else sampler.overhear(lambda *_: log_in(), self, frame, now)
+
+    def _answer_login(self, key: int, version: int, correlation_id: int, frame: memoryview, now: float) -> Answer:
+        login = self._login
+        expected = ApiKey.SASL_AUTHENTICATE if login.step in _AUTHENTICATING else ApiKey.SASL_HANDSHAKE
+        api = self.apis.get(key)
+        if api is None or (key != expected and expected == ApiKey.SASL_HANDSHAKE):
+            if api is not None and key not in _LOGIN and key != ApiKey.API_VERSIONS:
+                note(LoginMismatch(self._caller_of(frame), None, tuple(self._listener.mechanisms)))
+            raise AuthenticationFailed(
+                f"it sends {API_TABLE[key].name if key in API_TABLE else f'API {key}'} before it logs in: listener "
+                f"{self.listener_name} takes {', '.join(self._listener.mechanisms)}, so its security.protocol must be "
+                f"{self.security_protocol}"
+            )
+        if not api.min_version <= version <= api.max_version:
+            raise MalformedFrame(f"{api.name} v{version}, supported are {api.min_version} to {api.max_version}")
+        api.load()
+        ctx, request = self._decode(api, version, correlation_id, frame, now)
+        if key != expected:
+            told = f"Unexpected Kafka request of type {ApiKey(key).name} during SASL authentication."
+            answer = self._fail(api, ctx, frame, request, KafkaError(ErrorCode.ILLEGAL_SASL_STATE, told))
+            raise self._refused(f"it sends {api.name} within its login", answer)
+        try:
+            response = (
+                login.authenticate(request) if key == ApiKey.SASL_AUTHENTICATE else login.handshake(request, version)
+            )
+        except LoginRefused as error:
+            if key == ApiKey.SASL_HANDSHAKE:
+                note(LoginMismatch(self.caller, request.mechanism[:LONGEST_NAME], tuple(self._listener.mechanisms)))
+            elif login.step is Step.AUTHENTICATE:
+                note(CredentialsRefused(self.caller, login.mechanism))
+            answer = None if error.response is None else encode_answer(api, ctx, error.response)
+            raise self._refused(str(error), answer) from None
+        self._take_identity()
+        return encode_answer(api, ctx, response)
+
+    def _take_token(self, data: bytes) -> Answer:
+        try:
+            answer = self._login.token(data)
+        except Refused as error:
+            note(CredentialsRefused(self.caller, self._login.mechanism))
+            raise self._refused(str(error), None) from None
+        self._take_identity()
+        return bytearray(_INT32.pack(len(answer)) + answer)
+
+    def _take_identity(self) -> None:
+        """Who logs in again has to finish before it may go on."""
+        login = self._login
+        if login.step is not Step.LOGGED_IN:
+            self._ends = NOT_YET
+        elif login.identity is not None:
+            self._ends = login.ends
+            super().authenticated(login.identity.principal)
+
+    def _decode(
+        self, api: ServedApi, version: int, correlation_id: int, frame: memoryview, now: float
+    ) -> tuple[RequestContext, Any]:
+        position = self._read_header(frame, _HEADER.unpack_from(frame)[3], version >= api.request_flexible)
+        ctx = RequestContext(api.info.key, version, correlation_id, listener_name=self.listener_name, received_at=now)
+        return ctx, api.request_class.decode(frame, version, position)[0]
+
+    def _refused(self, reason: str, answer: Answer) -> AuthenticationFailed:
+        return AuthenticationFailed(reason, cast("bytearray | None", answer), self._listener.failure_delay)
+
+
+_AUTHENTICATING: Final = (Step.AUTHENTICATE, Step.OTHER_MECHANISM)

@@ -1,0 +1,181 @@
+"""What clients of `serve --tls --user` need, as files beside the certificate: a person pastes one line.
+
+The broker writes them anew at each start and removes them at one without these options, as long as they are its own:
+`sha256sum -c client-files.sha256` says the same of them.
+"""
+
+import json
+import os
+import re
+import struct
+from hashlib import sha256
+from typing import TYPE_CHECKING, Final
+
+from pykbroker.cli.directories import shown
+from pykbroker.log.directory.log_dir import CLIENT_FILES
+from pykbroker.security.private_file import write
+from pykbroker.security.sasl.jaas import as_jaas
+
+if TYPE_CHECKING:
+    from pykbroker.node.secured import Secured
+
+JAVA: Final = "client.properties"
+KAFKA_PYTHON: Final = "kafka-python.json"
+CONFLUENT: Final = "confluent-kafka.json"
+LIBRDKAFKA: Final = "librdkafka.conf"
+_MAX_KCAT_LINE_BYTES: Final = 510
+
+
+def write_all(secured: "Secured", addresses: str) -> list[str]:
+    """Of the first user. `addresses`: bootstrap.servers. Names of files that a person has changed, which stay so.
+
+    Raises OSError."""
+    for_librdkafka = librdkafka(secured, addresses)
+    texts = {
+        JAVA: "".join(f"{name}={_property(value)}\n" for name, value in _java(secured, addresses).items()),
+        KAFKA_PYTHON: json.dumps(kafka_python(secured, addresses), indent=2) + "\n",
+        CONFLUENT: json.dumps(for_librdkafka, indent=2) + "\n",
+    }
+    own, sums, changed = _own(secured.directory), "", []
+    if _suits_kcat(secured, addresses):
+        texts[LIBRDKAFKA] = "".join(f"{name}={value}\n" for name, value in for_librdkafka.items())
+    elif LIBRDKAFKA in own:
+        os.unlink(os.path.join(secured.directory, LIBRDKAFKA))
+    for name, text in texts.items():
+        content = text.encode()
+        if name not in own and _content(secured.directory, name) not in (None, content):
+            changed.append(name)
+            continue
+        write(os.path.join(secured.directory, name), content)
+        sums += f"{sha256(content).hexdigest()}  {name}\n"
+    write(os.path.join(secured.directory, CLIENT_FILES), sums.encode())
+    return changed
+
+
+def _suits_kcat(secured: "Secured", addresses: str) -> bool:
+    """Returns whether kcat would read the credentials from a file unchanged. Its format has no way to quote."""
+    return not any(
+        "\\:" in value or "\\=" in value or len(f"{name}={value}".encode()) > _MAX_KCAT_LINE_BYTES
+        for name, value in librdkafka(secured, addresses).items()
+        if name.startswith("sasl.")
+    )
+
+
+def limitations(secured: "Secured", addresses: str) -> list[str]:
+    """Returns a warning for each client that cannot use the first user's name or password in the usual way."""
+    warnings = []
+    if not _suits_kcat(secured, addresses):
+        warnings.append(
+            f"{LIBRDKAFKA} was not written, because kcat misreads a user name or password that contains \\: or \\= "
+            f"or is very long. Choose another, or give kcat the settings of {CONFLUENT} with -X."
+        )
+    if not secured.has_tls and kafka_python(secured, addresses).get("sasl_mechanism") == "PLAIN":
+        warnings.append(
+            f"{KAFKA_PYTHON} uses PLAIN, which sends the password unencrypted, because kafka-python cannot use SCRAM "
+            "with a comma or an equals sign in the user name. Choose another name, or add --tls."
+        )
+    return warnings
+
+
+def remove_own(directory: str) -> list[str]:
+    """Those that are as the broker has written them; their names. Raises OSError."""
+    own = _own(directory)
+    for name in (*own, CLIENT_FILES):
+        os.unlink(os.path.join(directory, name))
+    return own
+
+
+def _own(directory: str) -> list[str]:
+    """Names of the files that nobody has changed since the broker wrote them. Raises OSError."""
+    result = []
+    for line in (_content(directory, CLIENT_FILES) or b"").decode("ascii", "replace").splitlines():
+        written, _, name = line.partition("  ")
+        if name in (JAVA, KAFKA_PYTHON, CONFLUENT, LIBRDKAFKA):
+            content = _content(directory, name)
+            if content is not None and sha256(content).hexdigest() == written:
+                result.append(name)
+    return result
+
+
+def _content(directory: str, name: str) -> bytes | None:
+    """None: there is none. Raises OSError."""
+    try:
+        with open(os.path.join(directory, name), "rb") as file:
+            return file.read()
+    except FileNotFoundError:
+        return None
+
+
+def to_paste(secured: "Secured", addresses: str) -> list[str]:
+    """A line for each client, without a secret."""
+
+    def path(name: str) -> str:
+        return os.path.join(secured.directory, name)
+
+    def python(library: str, producer: str, name: str) -> str:
+        return f"import json, {library}; p = {library}.{producer}json.load(open({json.dumps(path(name))})))"
+
+    first = next(iter(secured.users), None)
+    needs = " and ".join(filter(None, ["TLS" if secured.has_tls else "", first and f"a login, here that of {first}"]))
+    bootstrap = addresses.partition(",")[0]
+    kcat = [f"kcat             kcat -F {shown(path(LIBRDKAFKA))} -L"] if _suits_kcat(secured, addresses) else []
+    return [
+        f"clients need {needs}; to paste:",
+        f"kafka-python     {python('kafka', 'KafkaProducer(**', KAFKA_PYTHON)}",
+        f"confluent-kafka  {python('confluent_kafka', 'Producer(', CONFLUENT)}",
+        *kcat,
+        f"Java             kafka-topics.sh --bootstrap-server {bootstrap} --command-config {shown(path(JAVA))} --list",
+    ]
+
+
+def _login(secured: "Secured", user: str | None = None) -> tuple[str, str, str] | None:
+    """Mechanism, name, password. SCRAM shows nobody the password, but nothing is needed where TLS hides it."""
+    name = next(iter(secured.users), None) if user is None else user
+    return None if name is None else ("PLAIN" if secured.has_tls else "SCRAM-SHA-256", name, secured.users[name])
+
+
+def _authority(secured: "Secured") -> str | None:
+    if not secured.has_tls:
+        return None
+    from pykbroker.security.tls.own_authority import AUTHORITY
+
+    return os.path.join(secured.directory, AUTHORITY)
+
+
+def _java(secured: "Secured", addresses: str) -> dict[str, str]:
+    result = {"bootstrap.servers": addresses, "security.protocol": secured.protocol}
+    if authority := _authority(secured):
+        result |= {"ssl.truststore.type": "PEM", "ssl.truststore.location": authority}
+    if login := _login(secured):
+        mechanism, name, password = login
+        result["sasl.mechanism"] = mechanism
+        result["sasl.jaas.config"] = as_jaas(mechanism, {"username": name, "password": password})
+    return result
+
+
+def kafka_python(secured: "Secured", addresses: str, user: str | None = None) -> dict[str, str]:
+    """`user`: one of those there are; without it the first."""
+    result = {"bootstrap_servers": addresses, "security_protocol": secured.protocol}
+    if authority := _authority(secured):
+        result["ssl_cafile"] = authority
+    if login := _login(secured, user):
+        result |= zip(("sasl_mechanism", "sasl_plain_username", "sasl_plain_password"), login, strict=True)
+        if re.search("[,=]", login[1]):  # kafka-python does not escape them as SCRAM requires
+            result["sasl_mechanism"] = "PLAIN"
+    return result
+
+
+def librdkafka(secured: "Secured", addresses: str, user: str | None = None) -> dict[str, str]:
+    """`user`: one of those there are; without it the first."""
+    result = {"bootstrap.servers": addresses, "security.protocol": secured.protocol}
+    if authority := _authority(secured):
+        result["ssl.ca.location"] = authority
+    if login := _login(secured, user):
+        result |= zip(("sasl.mechanism", "sasl.username", "sasl.password"), login, strict=True)
+    return result
+
+
+def _property(text: str) -> str:
+    """A value of a .properties file, which Java reads as Latin-1."""
+    units = struct.iter_unpack(">H", text.replace("\\", "\\\\").encode("utf-16-be"))
+    return "".join(chr(unit) if unit < 0x7F else f"\\u{unit:04x}" for (unit,) in units)

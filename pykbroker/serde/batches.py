@@ -1,0 +1,39 @@
+"""Encodes new records as batches, for the kit, the page and the commands."""
+
+from collections.abc import Sequence
+
+from pykbroker.record.builder import build_batch, encode_headers
+from pykbroker.record.compression import Codec
+from pykbroker.serde.record import NewRecord, name_bytes
+
+_OVERHEAD = 100  # bytes that a batch, a record or a header takes at most in addition to its data
+# Every client can read gzip. zstd finds repetitions that are too far apart for gzip, as snappy and lz4 do.
+_CODECS = ((Codec.GZIP, 9), (Codec.ZSTD, 19))  # with a level that compresses better than the default, and slowly
+_MAX_GAIN_OF_LEVEL = 2
+
+
+def size_of(record: NewRecord) -> int:
+    """Returns an upper bound for the size of a batch with only this record."""
+    headers = sum(_OVERHEAD + len(name_bytes(name)) + len(value or b"") for name, value in record.headers or ())
+    return _OVERHEAD + len(record.key or b"") + len(record.value or b"") + headers
+
+
+def batch_of(records: Sequence[NewRecord], now: int, codec: int = Codec.NONE, level: int | None = None) -> bytes:
+    """Encodes the records. Those without a timestamp get `now`."""
+    rows = (
+        (key, value, encode_headers(headers or (), name_bytes), now if timestamp is None else timestamp)
+        for value, key, headers, _, timestamp, _ in records
+    )
+    return bytes(build_batch(rows, codec=codec, level=level))
+
+
+def fitting_batch(records: Sequence[NewRecord], now: int, max_bytes: int) -> bytes:
+    """Encodes the records, and compresses them only if they exceed `max_bytes`. The result may still be too large."""
+    batch = batch_of(records, now)
+    for codec, _ in _CODECS:
+        if len(batch) > max_bytes:
+            batch = min(batch, batch_of(records, now, codec), key=len)
+    for codec, level in _CODECS:
+        if max_bytes < len(batch) < max_bytes * _MAX_GAIN_OF_LEVEL:
+            batch = min(batch, batch_of(records, now, codec, level), key=len)
+    return batch

@@ -1,0 +1,193 @@
+"""A topic in a file: one JSON line about the topic, one for each record, and one that marks the end."""
+
+import errno
+import json
+import os
+import shutil
+from base64 import b64decode, b64encode
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Any, NamedTuple, TextIO
+
+from pykbroker.serde.record import NewRecord
+from pykbroker.serde.text import in_memory, text_lines
+
+FORMAT = "pykbroker topic 1"
+_END = {"end": True}
+END_LINE = json.dumps(_END) + "\n"
+_START = f'{{"format": "{FORMAT}"'
+_FIELDS = ("value", "key", "headers", "partition", "timestamp")
+_MAX_STEM = 50  # characters; the name of the temporary file must fit into 255 bytes
+
+
+class SavedTopic(NamedTuple):
+    name: str
+    partitions: int
+    settings: dict[str, str]
+    records: list[NewRecord]
+
+
+class NotSavedTopic(ValueError):
+    """The file has another format."""
+
+
+# Writing
+
+
+@contextmanager
+def replacing(path: str | os.PathLike[str]) -> Iterator[TextIO]:
+    """Opens a temporary file that replaces `path` when the block succeeds, so a failure keeps the former file.
+
+    A device or a pipe is written directly. Raises OSError."""
+    if os.path.exists(path) and not os.path.isfile(path):
+        with open(path, "w", encoding="utf-8", newline="\n") as file:
+            yield file
+        return
+    target = Path(path).resolve()
+    part = target.with_name(f"{target.name[:_MAX_STEM]}.{os.urandom(4).hex()}.part")
+    try:
+        with part.open("x", encoding="utf-8", newline="\n") as file:
+            if target.exists():
+                if not os.access(target, os.W_OK):
+                    raise OSError(errno.EACCES, os.strerror(errno.EACCES))
+                shutil.copymode(target, part)
+            yield file
+            file.flush()
+            os.fsync(file.fileno())  # some file systems report a full disk only now
+        part.replace(target)
+    except OSError as error:
+        raise OSError(error.errno, error.strerror, os.fspath(path)) from None
+    finally:
+        if os.path.exists(part):
+            part.unlink()
+
+
+def head_line(name: str, partitions: int, settings: dict[str, str]) -> str:
+    """Returns the first line. It announces END_LINE, which the files of earlier releases do not have."""
+    return json_line({"format": FORMAT, "topic": name, "partitions": partitions, "settings": settings, "has_end": True})
+
+
+def record_line(record: NewRecord) -> str:
+    return json_line({name: getattr(record, name) for name in _FIELDS})
+
+
+def json_line(fields: dict[str, Any]) -> str:
+    """Returns the fields as a line of JSON. Bytes become text, or {"base64": ...} if they are not UTF-8."""
+    # A raw DEL would make the file look binary.
+    return _encode(fields).replace("\x7f", r"\u007f") + "\n"
+
+
+def _text(data: bytes) -> str | dict[str, str]:
+    try:
+        return data.decode()
+    except UnicodeDecodeError:
+        return {"base64": b64encode(data).decode()}
+
+
+_encode = json.JSONEncoder(ensure_ascii=False, default=_text).encode
+
+
+# Reading
+
+
+def read(path: Path) -> SavedTopic:
+    """Raises OSError, ValueError."""
+    try:
+        topic, records = stream(text_lines(in_memory(path.read_bytes())))
+        return topic._replace(records=list(records))
+    except NotSavedTopic as error:
+        raise ValueError(f"{path} is not as save() writes it: {error}. fill() reads JSON lines and CSV") from None
+    except ValueError as error:
+        raise ValueError(f"{path}: {error}") from None
+
+
+def stream(lines: Iterable[str]) -> tuple[SavedTopic, Iterator[NewRecord]]:
+    """Returns the topic without records, and an iterator that reads the records. Both steps raise ValueError."""
+    numbered = ((number, line) for number, line in enumerate(lines, 1) if not line.isspace())
+    number, line = next(numbered, (0, ""))
+    if not line:
+        raise _incomplete("it is empty")
+    head = _json(line)
+    match head:
+        case {"format": kind, "topic": str(name), "partitions": int(count), "settings": dict(own)} if kind == FORMAT:
+            if not 0 < count < 2**31:
+                raise ValueError(f"a topic cannot have {count} partitions")
+            settings = {key: value if isinstance(value, str) else json.dumps(value) for key, value in own.items()}
+            return SavedTopic(name, count, settings, []), _records(numbered, count, has_end="has_end" in head)
+        case None if not line.endswith("\n") and _START.startswith(line[: len(_START)]):
+            raise _incomplete(f"it ends within line {number}")
+    raise NotSavedTopic(f"its first line does not name the format {FORMAT!r}")
+
+
+def _records(lines: Iterator[tuple[int, str]], partitions: int, *, has_end: bool) -> Iterator[NewRecord]:
+    for number, line in lines:
+        fields = _json(line)
+        if fields == _END:
+            has_end = False  # records may have been appended by hand, so reading continues
+        elif fields is None and not line.endswith("\n"):
+            raise _incomplete(f"it ends within line {number}")
+        else:
+            record = _record(fields, number)
+            if not 0 <= (record.partition or 0) < partitions:
+                last = partitions - 1
+                raise ValueError(f"line {number} has a record in partition {record.partition}, but the last is {last}")
+            yield record
+    if has_end:
+        raise _incomplete(f"its last line, {END_LINE.strip()}, is missing")
+
+
+def _incomplete(sign: str) -> ValueError:
+    return ValueError(f"the file is incomplete: {sign}. Save the topic again")
+
+
+def _json(line: str) -> Any:
+    """Returns None if the line is not JSON."""
+    try:
+        return json.loads(line)
+    except (ValueError, RecursionError):
+        return None
+
+
+def _record(fields: Any, line: int) -> NewRecord:
+    try:
+        value, key, headers, partition, timestamp, _ = NewRecord(**fields, line=line)
+        pairs = [(_name(name), _bytes(text)) for name, text in headers or ()]
+        return NewRecord(_bytes(value), _bytes(key), pairs, _number(partition), _number(timestamp), line)
+    except (TypeError, KeyError, ValueError, AttributeError):
+        raise ValueError(f"line {line} is not a valid record") from None
+
+
+def _number(value: Any) -> int | None:
+    if value is None or (isinstance(value, int) and abs(value) < 2**63):
+        return value
+    raise ValueError(value)
+
+
+def _name(text: Any) -> str | bytes:
+    """Raises UnicodeError for half a surrogate pair."""
+    return text.encode().decode() if isinstance(text, str) else b64decode(text["base64"], validate=True)
+
+
+def _bytes(text: Any) -> bytes | None:
+    if text is None:
+        return None
+    return text.encode() if isinstance(text, str) else b64decode(text["base64"], validate=True)
+
+
+def accepted_settings(
+    settings: dict[str, str], rejection: Callable[[dict[str, str]], str | None], warn: Callable[[str], None]
+) -> dict[str, str]:
+    """Returns the settings that the target broker accepts, and warns of each of the others.
+
+    A topic of another Kafka release or vendor can have settings that the target does not know or allow.
+    `rejection` returns the broker's reason for rejecting a topic with the given settings, or None."""
+    if not settings or rejection(settings) is None:
+        return settings
+    accepted: dict[str, str] = {}
+    for name, value in settings.items():
+        if (reason := rejection(accepted | {name: value})) is None:
+            accepted[name] = value
+        else:
+            warn(f"Left out the config {name}={value}, which the broker rejects: {reason}")
+    return accepted

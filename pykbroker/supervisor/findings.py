@@ -1,0 +1,73 @@
+"""A console's brokers pass their sentences and private ports to it, as lines on their standard output."""
+
+import json
+import logging
+import sys
+from contextlib import nullcontext
+from typing import TYPE_CHECKING
+
+from pykbroker.observability.line_writer import say
+from pykbroker.supervisor.merging import Merger
+
+if TYPE_CHECKING:
+    from pykbroker.diagnostics.event import Event
+    from pykbroker.web.diagnostics.discovery import Card
+
+LOG = logging.getLogger("pykbroker.why")
+_PREFIX = "pykbroker to console: "
+
+
+class ToConsole(logging.Filter):
+    """In a broker: holds back the log line of an event, which comes just before the event, and sends both."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._line: tuple[int, str] | None = None
+        LOG.addFilter(self)
+
+    def filter(self, record: logging.LogRecord) -> bool:
+        if record.levelno not in (logging.INFO, logging.WARNING):
+            return True
+        self._line = record.levelno, record.getMessage()
+        return False
+
+    def tell(self, event: "Event") -> None:
+        line, self._line = self._line, None
+        # A client chooses its names, and the console cuts very long lines in pieces.
+        fields = {key: value[:250] if isinstance(value, str) else value for key, value in event._asdict().items()}
+        say(_PREFIX + json.dumps({"event": fields, "line": line}), sys.stdout)
+
+    def publish(self, card: "Card") -> nullcontext[None]:
+        say(_PREFIX + json.dumps({"url": card.url, "token": card.token}), sys.stdout)
+        return nullcontext()
+
+
+class Findings:
+    """In the console: logs each sentence once. `ports`: URL and token by broker, None after its process has ended."""
+
+    def __init__(self) -> None:
+        self.ports: dict[int, tuple[str, str] | None] = {}
+        self._merger = Merger()
+
+    def take(self, number: int, line: str) -> bool:
+        """False for any other line than those of ToConsole."""
+        if not line.startswith(_PREFIX):
+            return False
+        try:
+            told = json.loads(line.removeprefix(_PREFIX))
+        except ValueError:  # the broker was killed in the middle of the line
+            return False
+        if "url" in told:
+            self.ports[number] = told["url"], told["token"]
+            return True
+        event = told["event"]
+        if self._merger.take(number, event) and told["line"]:
+            level, text = told["line"]
+            LOG.log(level, "%s", text)
+        if event["ended"]:
+            self._merger.forget(number, event["id"])
+        return True
+
+    def exited(self, number: int) -> None:
+        self.ports[number] = None
+        self._merger.forget_teller(number)

@@ -1,0 +1,74 @@
+"""Brokers as freshly started Pythons, commanded through standard input: the Launcher for Windows and macOS."""
+
+import json
+import os
+import sys
+from collections.abc import Callable, Mapping, Sequence
+from subprocess import PIPE
+
+import trio
+
+from pykbroker.supervisor.launcher import Launched
+from pykbroker.supervisor.lines import read_lines
+from pykbroker.system.processes import python_apart
+
+
+class _Spawned:
+    def __init__(self, process: trio.Process) -> None:
+        self.pid = process.pid
+        self.shall_stop = trio.Event()
+        self._process = process
+
+    def stop(self) -> None:
+        self.shall_stop.set()
+
+    def kill(self) -> None:
+        self._process.kill()
+
+
+class SpawnedProcesses:
+    """Each process runs `module`, which reads its arguments as a line of JSON and stops at `stop_line`."""
+
+    def __init__(self, module: str, stop_line: bytes) -> None:
+        self._module = module
+        self._stop_line = stop_line
+
+    async def run(self) -> None:
+        """No task is needed: work() watches its own process."""
+
+    async def work(
+        self,
+        name: str,
+        arguments: Sequence[str],
+        environ: Mapping[str, str],
+        *,
+        on_start: Callable[[Launched], None],
+        on_output: Callable[[str], None],
+        on_errors: Callable[[str], None],
+    ) -> int:
+        # The broker imports from where the console does, and (-P) not from the working directory.
+        for_python = {"PYTHONPATH": os.pathsep.join(sys.path), "PYTHONIOENCODING": "utf-8:backslashreplace"}
+        python, options = python_apart({**os.environ, **environ, **for_python})
+        command = [python, "-P", "-m", self._module, name]  # the name is for lists of processes
+        process = await trio.lowlevel.open_process(command, stdin=PIPE, stdout=PIPE, stderr=PIPE, **options)
+        assert process.stdin is not None
+        assert process.stdout is not None
+        assert process.stderr is not None
+        spawned = _Spawned(process)
+        async with process.stdin, process.stdout, process.stderr, trio.open_nursery() as nursery:
+            on_start(spawned)
+            nursery.start_soon(self._command, process.stdin, arguments, spawned.shall_stop)
+            async with trio.open_nursery() as readers:
+                readers.start_soon(read_lines, process.stdout, on_output)
+                readers.start_soon(read_lines, process.stderr, on_errors)
+            nursery.cancel_scope.cancel()
+        return await process.wait()
+
+    async def _command(self, stdin: trio.abc.SendStream, arguments: Sequence[str], shall_stop: trio.Event) -> None:
+        """Arguments may hold passwords, which a command line would show to every user."""
+        try:
+            await stdin.send_all(json.dumps(list(arguments)).encode() + b"\n")
+            await shall_stop.wait()
+            await stdin.send_all(self._stop_line)
+        except trio.BrokenResourceError:  # the process has ended, and its exit code tells how
+            return

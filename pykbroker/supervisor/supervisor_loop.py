@@ -1,0 +1,356 @@
+"""The console: the embedded controller in this process, a process per broker, signals, and a socket for commands."""
+
+import json
+import logging
+import os
+import sys
+from collections.abc import AsyncIterator, Awaitable, Callable, Container
+from contextlib import contextmanager
+from functools import partial
+from typing import TYPE_CHECKING, Any
+
+import trio
+
+from pykbroker.config.environment import CLUSTER_ID, TOLD
+from pykbroker.log.directory import log_dir
+from pykbroker.log.directory.log_dir import DirectoryLock, LogDirError
+from pykbroker.node.controller_node import ControllerNode
+from pykbroker.node.shared_server import BrokerFailure, StartError
+from pykbroker.node.stop_signals import stop_signals
+from pykbroker.observability.line_writer import say
+from pykbroker.pending import Pending
+from pykbroker.supervisor import socket_path
+from pykbroker.supervisor.findings import Findings
+from pykbroker.supervisor.launcher import Launched, Launcher
+from pykbroker.supervisor.lines import HAS_CONSOLE, marked, ready_address
+from pykbroker.supervisor.port_file import PATIENCE, Handshake
+from pykbroker.supervisor.predecessors_loop import wait_for_end
+from pykbroker.supervisor.status import status
+from pykbroker.supervisor.supervisor import (
+    BROKEN,
+    Announce,
+    Answer,
+    Child,
+    Effect,
+    Finish,
+    Kill,
+    Say,
+    Start,
+    State,
+    Supervisor,
+    Terminate,
+)
+from pykbroker.web.diagnostics.private_port import open_private_port
+from pykbroker.web.diagnostics.sources import ask_cluster
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from pykbroker.config.broker_config import BrokerConfig
+    from pykbroker.supervisor.settings import Plan
+    from pykbroker.web.port import Page
+
+LOG = logging.getLogger("pykbroker.console")
+# A request is one short line.
+_MAX_REQUEST = 4096
+_NOT_THE_OWNER = "only the owner of the data directory may command this console"
+
+
+class Console:
+    """run() once. `chosen`: names of all that the user has set; `on_ready(addresses)`: all
+    brokers serve; `command`: what people type to speak to this console.
+    """
+
+    def __init__(
+        self,
+        plan: "Plan",
+        config: "BrokerConfig",
+        chosen: Container[str],
+        processes: Launcher,
+        on_ready: Callable[[tuple[str, ...]], None],
+        command: str,
+        page: "Page | None" = None,
+    ) -> None:
+        self._page = page
+        self._plan = plan
+        self._chosen = chosen
+        self._on_ready = on_ready
+        self._node = ControllerNode(config)
+        self._controller_port = 0
+        self._command = command
+        self._supervisor = Supervisor(plan.brokers, command)
+        self._processes = processes
+        self._running: dict[int, Launched] = {}
+        self._answers: dict[int, Pending[str]] = {}
+        self._last_request = 0
+        self._changed = trio.Event()
+        self.ready = trio.Event()
+        self.findings = Findings()
+        self.reports = partial(ask_cluster, self.findings)
+        self._may_signal_follow = False
+        self._code = 0
+        self._children: trio.Nursery
+
+    @property
+    def brokers(self) -> dict[int, Child]:
+        return self._supervisor.children
+
+    def stop(self) -> None:
+        """Stops all brokers in order. Unlike a second signal, a second call kills nothing."""
+        if not self._supervisor.is_stopping:
+            self._may_signal_follow = True  # some parents close the pipes and send a signal, and mean one stop
+            self._do(self._supervisor.shut_down(trio.current_time()))
+
+    async def command(self, name: str, number: int) -> str:
+        """Starts, stops or kills a broker. Returns why that was not possible, or an empty text."""
+        return await self._ask(self._commands()[name], number)
+
+    async def run(self, *companions: Callable[["Console"], Awaitable[None]]) -> int:
+        """Until a signal, or until a broker cannot start; the exit code. Raises StartError.
+
+        `companions` run as tasks until the console ends.
+        """
+        refusal: StartError | None = None
+        with _owned(self._plan.directory, self._command) as (listener, handshake), stop_signals() as signals:
+            async with trio.open_nursery() as nursery:
+                self._children = nursery
+                try:
+                    await nursery.start(self._run_controller, name="controller")
+                except StartError as error:
+                    refusal = error
+                    nursery.cancel_scope.cancel()
+                else:
+                    nursery.start_soon(self._processes.run, name="processes")
+                    nursery.start_soon(self._watch_signals, signals, name="signals")
+                    nursery.start_soon(self._serve_commands, listener, handshake, name="commands")
+                    nursery.start_soon(self._watch_deadlines, name="deadlines")
+                    self._do(self._supervisor.start_all())
+                    for companion in companions:
+                        nursery.start_soon(companion, self)
+        if refusal is not None:
+            raise refusal
+        return self._code
+
+    async def _run_controller(self, task_status: trio.TaskStatus[None]) -> None:
+        """The last to go: when it has ended, so has the console. Raises StartError."""
+
+        def ready(_: str, port: int) -> None:
+            self._controller_port = port
+            task_status.started()
+
+        try:
+            await self._node.run(ready)
+        except BrokerFailure as error:
+            LOG.critical("The console stops: %s", error)
+            self._code = BROKEN
+        self._children.cancel_scope.cancel()
+
+    async def _watch_signals(self, signals: AsyncIterator[str]) -> None:
+        async for name in signals:
+            if self._may_signal_follow:
+                self._may_signal_follow = False
+                continue
+            if self._supervisor.is_stopping:
+                LOG.warning("%s: killing what still runs; the next start recovers the logs", name)
+            else:
+                LOG.info("%s: stopping the brokers in order; a second signal kills them", name)
+            self._do(self._supervisor.shut_down(trio.current_time()))
+
+    async def _watch_deadlines(self) -> None:
+        while True:
+            with trio.move_on_at(self._supervisor.next_deadline()):
+                await self._changed.wait()
+            self._do(self._supervisor.on_deadline(trio.current_time()))
+
+    # What the supervisor wants
+
+    def _do(self, effects: list[Effect]) -> None:
+        for effect in effects:
+            self._do_one(effect)
+        self._changed.set()
+        self._changed = trio.Event()
+
+    def _do_one(self, effect: Effect) -> None:
+        if isinstance(effect, Start):
+            self._children.start_soon(self._run_broker, effect.number, name=f"broker {effect.number}")
+        elif isinstance(effect, Terminate | Kill):
+            self._end(effect)
+        elif isinstance(effect, Say):
+            LOG.info("%s", effect.text)
+        elif isinstance(effect, Announce):
+            open_private_port(self._children, self.reports, effect.addresses, page=self._page)
+            self._on_ready(effect.addresses)
+            self.ready.set()
+        elif isinstance(effect, Answer):
+            self._answers.pop(effect.request).complete(effect.error)
+        elif isinstance(effect, Finish):
+            self._code = effect.code
+            self._node.stop()
+
+    def _end(self, effect: Terminate | Kill) -> None:
+        """Nothing to do for one that is gone already, or not made yet: see _started."""
+        process = self._running.get(effect.number)
+        if process is None:
+            return
+        if isinstance(effect, Kill):
+            process.kill()
+        else:
+            process.stop()
+
+    # A broker
+
+    async def _run_broker(self, number: int) -> None:
+        child = self._supervisor.children[number]
+        if not await self._may_start(child):
+            self._do(self._supervisor.exited(number, 0, trio.current_time()))
+            return
+        port = int(child.address.rpartition(":")[2]) if child.address else self._plan.first_port(number)
+        try:
+            code = await self._processes.work(
+                f"broker-{number}",
+                self._plan.broker(number, port, self._controller_port, self._chosen),
+                {CLUSTER_ID: self._node.cluster_id, TOLD: "yes", HAS_CONSOLE: "yes"},
+                on_start=partial(self._started, number),
+                on_output=partial(self._take, number),
+                on_errors=partial(self._show, number),
+            )
+        except OSError as error:
+            LOG.error("broker %d cannot be started: %s", number, error.strerror)
+            code = BROKEN
+        self._running.pop(number, None)
+        self.findings.exited(number)
+        self._do(self._supervisor.exited(number, code, trio.current_time()))
+        if child.state is State.DIED:
+            self._node.server.controller.broker_died(number)
+
+    async def _may_start(self, child: Child) -> bool:
+        """False: its end came before its process.
+
+        A broker that an earlier console has left need not wait for the end of its session: it is known to be gone.
+        """
+
+        def is_wanted() -> bool:
+            return child.state is State.STARTING and not child.is_being_killed
+
+        def say() -> None:
+            LOG.info("Waiting for broker %d of an earlier console, which still stops", child.number)
+
+        if await wait_for_end(self._plan.folder(f"broker-{child.number}"), is_wanted, say):
+            self._node.server.controller.broker_died(child.number)
+        return is_wanted()
+
+    def _started(self, number: int, process: Launched) -> None:
+        self._running[number] = process
+        self._supervisor.started(number, process.pid)
+        child = self._supervisor.children[number]
+        if child.state is not State.STARTING or child.is_being_killed:
+            process.kill()  # the end came before the process
+
+    def _take(self, number: int, line: str) -> None:
+        if self.findings.take(number, line):
+            return
+        address = ready_address(line)
+        if address is None:
+            self._show(number, line)
+        else:
+            self._do(self._supervisor.is_ready(number, address))
+
+    def _show(self, number: int, line: str) -> None:
+        say(marked(line, number, as_json=self._plan.log_format == "json"), sys.stderr)
+
+    # Commands
+
+    async def _serve_commands(self, listener: trio.SocketListener, handshake: Handshake | None) -> None:
+        await trio.serve_listeners(partial(self._serve_one, handshake), [listener])
+
+    async def _serve_one(self, handshake: Handshake | None, stream: trio.SocketStream) -> None:
+        """One line with a JSON object in, one line out; whoever asks may go away at any time."""
+        try:
+            request = await (_receive_line(stream) if handshake is None else _receive_from_owner(stream, handshake))
+            answer = {"error": _NOT_THE_OWNER} if request is None else await self._obey(request)
+            await stream.send_all(json.dumps(answer).encode() + b"\n")
+        except trio.BrokenResourceError:
+            return
+
+    async def _obey(self, text: bytes) -> dict[str, Any]:
+        """{"error": …} when it could not be done."""
+        try:
+            request = json.loads(text)
+            command, number = str(request["command"]), int(request.get("broker", 0))
+        except (ValueError, KeyError, TypeError, AttributeError) as error:
+            return {"error": f"not a command: {error!r}"}
+        if command == "status":
+            image = self._node.server.controller.image
+            return status(self._supervisor.children.values(), image, os.getpid())
+        ask = self._commands().get(command)
+        if ask is None:
+            return {"error": f"unknown command {command}; there are status, start, stop and kill"}
+        return {"error": await self._ask(ask, number)}
+
+    def _commands(self) -> dict[str, Callable[[int, int], list[Effect]]]:
+        supervisor = self._supervisor
+        return {
+            "start": supervisor.start,
+            "stop": lambda number, request: supervisor.stop(number, request, trio.current_time()),
+            "kill": supervisor.kill,
+        }
+
+    def _ask(self, command: Callable[[int, int], list[Effect]], number: int) -> Awaitable[str]:
+        """Waits until it is done; what kept it from being done, else an empty text."""
+        self._last_request += 1
+        pending: Pending[str] = Pending()
+        self._answers[self._last_request] = pending
+        self._do(command(number, self._last_request))
+        return pending.wait()
+
+
+async def _receive_from_owner(stream: trio.SocketStream, handshake: Handshake) -> bytes | None:
+    """The request; None unless the secret comes before it, and soon."""
+    from hmac import compare_digest  # loads OpenSSL, which a console on a unix socket does without
+
+    with trio.move_on_after(PATIENCE):
+        await stream.send_all(handshake.greeting)
+        line, length = await _receive_line(stream), len(handshake.secret)
+        if compare_digest(line[:length], handshake.secret):
+            return line[length:]
+    return None
+
+
+async def _receive_line(stream: trio.SocketStream) -> bytes:
+    data = b""
+    while b"\n" not in data and len(data) < _MAX_REQUEST:
+        more = await stream.receive_some(_MAX_REQUEST)
+        if not more:
+            break
+        data += more
+    return data.partition(b"\n")[0]
+
+
+@contextmanager
+def _owned(directory: str, command: str) -> "Iterator[tuple[trio.SocketListener, Handshake | None]]":
+    """The directory, locked against a second console, and its socket. Raises StartError."""
+    try:
+        log_dir.prepare(directory)
+        lock = DirectoryLock(directory)
+    except (LogDirError, OSError) as error:
+        if socket_path.is_answered(directory):
+            raise StartError(f"{directory} is in use: its brokers run already; `{command} status` shows them") from None
+        raise StartError(str(error)) from error
+    try:
+        _refuse_single_node(directory)
+        listener, handshake = socket_path.offer(directory)
+        try:
+            yield trio.SocketListener(trio.socket.from_stdlib_socket(listener)), handshake
+        finally:
+            listener.close()
+            socket_path.remove(directory)
+    finally:
+        lock.release()
+
+
+def _refuse_single_node(directory: str) -> None:
+    """Raises StartError: folders named broker-1 beside partitions would be taken for one."""
+    if os.path.exists(os.path.join(directory, log_dir.META_PROPERTIES)):
+        raise StartError(
+            f"{directory} is the data directory of a single node: leave --brokers out, or choose another directory"
+        )

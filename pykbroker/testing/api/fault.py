@@ -1,0 +1,70 @@
+"""The handle of a fault."""
+
+from typing import Self
+
+from pykbroker.admin.faults import registry
+from pykbroker.testing.aio import AsyncFace, awaitable
+from pykbroker.testing.link import Face
+
+
+class Fault:
+    """Stands until lift(), the end of its `with` block, or KafkaBroker.clear()."""
+
+    def __init__(self, owner: Face, state: registry.FaultState) -> None:
+        self._owner = owner
+        self._link = owner._link
+        self._state = state
+
+    def __repr__(self) -> str:
+        return f"<Fault {self._state.description}>"
+
+    def _running_owner(self) -> Face:
+        if self._owner._link is not self._link:
+            raise RuntimeError(f"the KafkaBroker of {self._state.description} was closed")
+        return self._owner
+
+    @property
+    def fired(self) -> int:
+        """How often the fault has struck."""
+        if self._state.is_lifted:
+            return self._state.fired
+        return self._running_owner()._call(registry.fault, self._state.id).fired
+
+    def lift(self) -> None:
+        """Ends the fault. Does nothing if it is lifted already, or if the KafkaBroker is closed."""
+        if self._owner._link is self._link:
+            self._state = self._owner._call(registry.lift, self._state.id)
+
+    def wait_until_fired(self, times: int = 1, timeout: float = 10.0) -> None:
+        """Waits until the fault has fired so many times in all. Raises TimeoutError."""
+        __tracebackhide__ = True
+        self._running_owner()._wait(registry.wait_until_fired, self._state.id, times, timeout)
+
+    @property
+    def aio(self) -> "AsyncFault":
+        """The same methods, awaitable on asyncio and Trio."""
+        return AsyncFault(self)
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.lift()
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        self.lift()  # not awaited, so that a cancelled block lifts its fault too
+
+
+class AsyncFault(AsyncFace):
+    """Fault.aio."""
+
+    _waiting: Fault
+    lift = awaitable(Fault.lift)
+    wait_until_fired = awaitable(Fault.wait_until_fired)
+
+    @property
+    def fired(self) -> int:
+        return self._waiting.fired

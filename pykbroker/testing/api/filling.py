@@ -1,0 +1,43 @@
+"""Fills a topic from a file of CSV or JSON."""
+
+import warnings
+from os import PathLike
+from pathlib import Path
+
+from pykbroker.admin import writer
+from pykbroker.serde import saved_topic
+from pykbroker.serde.options import ReadOptions
+from pykbroker.serde.tables import read_table
+from pykbroker.testing.aio import AsyncFace, awaitable
+from pykbroker.testing.link import Face
+
+
+class Filling(Face):
+    def fill(
+        self,
+        topic: str,
+        file: str | PathLike[str],
+        key: str | None = None,
+        *,
+        delimiter: str | None = None,
+        header_row: int | None = None,
+        encoding: str | None = None,
+    ) -> int:
+        """Writes a record for each row of a file of JSON or CSV, and returns their number.
+
+        `key` is the field that holds the key. `delimiter`, `header_row` (a line number from 1) and `encoding` are
+        guessed if they are None, and a guess that may be wrong issues a UserWarning.
+        Raises OSError, KafkaError; ValueError before anything is written."""
+        guesses: list[str] = []
+        try:
+            records = read_table(Path(file), key, ReadOptions(guesses.append, delimiter, header_row, encoding))
+            if records and saved_topic.FORMAT.encode() in (records[0].value or b"")[:40]:
+                guesses.append("it is a saved topic, and each of its lines is written as a value. load() restores it")
+        finally:  # a wrong guess may be the cause of an error
+            for guess in guesses:
+                warnings.warn(f"{file}: {guess}", stacklevel=2)
+        return self._call(writer.fill, topic, records)
+
+
+class AsyncFilling(AsyncFace):
+    fill = awaitable(Filling.fill)

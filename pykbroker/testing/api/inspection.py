@@ -1,0 +1,130 @@
+"""Writing and looking. These calls pass by faults, authorization and the list of requests."""
+
+import warnings
+from collections.abc import Iterable, Mapping
+from functools import partial
+from os import PathLike
+from pathlib import Path
+from typing import Any
+
+from pykbroker.admin import events, groups, reader, report, topics, writer
+from pykbroker.admin.topics import Topic
+from pykbroker.config.broker_config import BrokerConfig
+from pykbroker.config.validate import validate_topic_overrides
+from pykbroker.diagnostics.event import Event
+from pykbroker.errors import KafkaError
+from pykbroker.serde import saved_topic
+from pykbroker.serde.record import Record, as_bytes, exact_headers
+from pykbroker.testing.aio import AsyncFace, awaitable
+from pykbroker.testing.link import Face
+from pykbroker.testing.options import as_texts
+
+
+class Looking(Face):
+    def create_topic(
+        self,
+        name: str | None = None,
+        partitions: int = 1,
+        replicas: int = 1,
+        settings: Mapping[str, object] | None = None,
+    ) -> str:
+        """The topic's name: a fresh one where none is given. One that is there and equal is fine. Raises KafkaError."""
+        return self._call(topics.create_topic, name, partitions, replicas, as_texts(settings))
+
+    def delete_topic(self, topic: str) -> None:
+        """Deletes the topic with its records and the groups' offsets for it. Raises KafkaError."""
+        self._call(topics.delete_topic, topic)
+
+    def topics(self) -> list[str]:
+        """The names of all topics, without Kafka's internal ones."""
+        return self._call(topics.topics)
+
+    def describe_topic(self, topic: str) -> Topic:
+        """Its partitions, replicas, own settings and offsets. Raises KafkaError."""
+        return self._call(topics.describe_topic, topic)
+
+    def produce(
+        self,
+        topic: str,
+        value: Any = None,
+        *,
+        key: Any = None,
+        headers: Iterable[tuple[str, Any]] | Mapping[str, Any] | None = None,
+        partition: int | None = None,
+        timestamp: int | None = None,
+        partitioner: str = "java",
+    ) -> Record:
+        """Writes bytes as they are, text as UTF-8, None as a tombstone, all else as JSON. Raises KafkaError.
+
+        A key chooses the partition as in Java's client, or with `partitioner="librdkafka"` as in confluent-kafka."""
+        pairs = headers.items() if isinstance(headers, Mapping) else headers or ()
+        raw = exact_headers((name, as_bytes(content)) for name, content in pairs)
+        return self._call(writer.produce, topic, as_bytes(value), as_bytes(key), raw, partition, timestamp, partitioner)
+
+    def copy(self, source: str, target: str) -> int:
+        """Fills the topic `target` with the records of `source`, and returns their number. Raises KafkaError."""
+        return self._call(writer.copy, source, target)
+
+    def save(self, topic: str, file: str | PathLike[str]) -> int:
+        """Writes the topic's committed records to a file for load(), and returns their number.
+
+        If writing fails, the former file stays. Raises OSError, KafkaError."""
+        text = self._call(writer.save, topic)
+        with saved_topic.replacing(file) as output:
+            output.write(text)
+        return text.count("\n") - 2  # the first and the last line are not records
+
+    def load(self, file: str | PathLike[str], topic: str | None = None) -> int:
+        """Writes the records of a saved file to its topic or to `topic`, and returns their number.
+
+        A missing topic is created, with a warning for each saved setting that the broker rejects. Raises OSError,
+        KafkaError; ValueError before anything is written."""
+        saved = saved_topic.read(Path(file))
+        name, settings = topic or saved.name, {}
+        if name not in self.topics():
+            settings = saved_topic.accepted_settings(saved.settings, _rejection, partial(warnings.warn, stacklevel=3))
+        return self._call(writer.load, name, saved.records, saved.partitions, settings)
+
+    def records(self, topic: str, partition: int | None = None, committed: bool = True) -> list[Record]:
+        """The topic's records in the order of their arrival. `committed`: without open and aborted transactions."""
+        return self._call(reader.records, topic, partition, committed)
+
+    def committed(self, group: str, topic: str) -> dict[int, int]:
+        """The group's offsets by partition; none where it has committed nothing."""
+        return self._call(groups.committed, group, topic)
+
+    def events(self) -> list[Event]:
+        """The sentences in which the brokers have said what is wrong, the newest last."""
+        return self._call(events.events)
+
+    def report(self) -> str:
+        """What the broker has seen, as pytest shows it for a failed test."""
+        return self._call(report.report)
+
+    def clear(self) -> None:
+        """Removes all records, faults and listed requests. Topics, connections, members and offsets stay."""
+        self._call(writer.clear)
+
+
+def _rejection(settings: dict[str, str]) -> str | None:
+    try:
+        validate_topic_overrides(settings, BrokerConfig())
+    except KafkaError as error:
+        return str(error.message)
+    return None
+
+
+class AsyncLooking(AsyncFace):
+    create_topic = awaitable(Looking.create_topic)
+    delete_topic = awaitable(Looking.delete_topic)
+    topics = awaitable(Looking.topics)
+    describe_topic = awaitable(Looking.describe_topic)
+    produce = awaitable(Looking.produce)
+    copy = awaitable(Looking.copy)
+    save = awaitable(Looking.save)
+    load = awaitable(Looking.load)
+    records = awaitable(Looking.records)
+    committed = awaitable(Looking.committed)
+    events = awaitable(Looking.events)
+    report = awaitable(Looking.report)
+    clear = awaitable(Looking.clear)

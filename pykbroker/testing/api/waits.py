@@ -1,0 +1,61 @@
+"""Waiting. The broker wakes each wait; timeouts are real seconds, and a TimeoutError says what is missing."""
+
+from collections.abc import Callable
+
+from pykbroker.admin import events, waits
+from pykbroker.diagnostics.event import Event
+from pykbroker.serde.record import Record
+from pykbroker.testing.aio import AsyncFace, awaitable
+from pykbroker.testing.link import Face
+from pykbroker.testing.timing.clock import MACHINE
+
+__tracebackhide__ = True
+
+
+class Waiting(Face):
+    def wait_for_records(
+        self, topic: str, count: int = 1, where: Callable[[Record], object] | None = None, *, timeout: float = 10.0
+    ) -> list[Record]:
+        """The topic's records since the start or clear() that fit `where`, as soon as there are at least `count`."""
+        if where is None:
+            return self._wait(waits.wait_for_records, topic, count, timeout)
+        # The test's function runs in the test's thread, where it may take long or ask the kit.
+        ends = MACHINE.monotonic() + timeout
+        found: list[Record] = []
+        offsets: dict[int, int] = {}
+        seen = 0
+        while True:
+            left = max(ends - MACHINE.monotonic(), 0) if count else 0
+            more = self._wait(waits.poll_records, topic, offsets, left)
+            seen += len(more)
+            found += filter(where, more)
+            offsets |= {record.partition: record.offset + 1 for record in more}
+            if len(found) >= count:
+                return found
+            if not left:
+                missing = f"{topic} has {len(found)} of {count} records that fit `where`, among {seen}"
+                raise TimeoutError("\n".join([f"not within {timeout:g} s: {missing}", *self._call(events.reasons)]))
+
+    def wait_until_consumed(self, group: str, topic: str | None = None, *, timeout: float = 10.0) -> None:
+        """Until the group has committed all records that it can read, of `topic` or of all that it reads."""
+        self._wait(waits.wait_until_consumed, group, topic, timeout)
+
+    def wait_until_assigned(self, group: str, members: int = 1, *, timeout: float = 10.0) -> None:
+        """Until the group has at least so many members, which have their partitions and fetch from them."""
+        self._wait(waits.wait_until_assigned, group, members, timeout)
+
+    def wait_for_event(self, rule: str, *, timeout: float = 10.0) -> Event:
+        """The first sentence of this rule, as soon as a broker has told it."""
+        return self._wait(events.wait_for_event, rule, timeout)
+
+    def wait_until_quiet(self, seconds: float = 0.2, *, timeout: float = 10.0) -> None:
+        """Until nothing was written or committed for `seconds`: then assert that something is absent."""
+        self._wait(waits.wait_until_quiet, seconds, timeout)
+
+
+class AsyncWaiting(AsyncFace):
+    wait_for_records = awaitable(Waiting.wait_for_records)
+    wait_until_consumed = awaitable(Waiting.wait_until_consumed)
+    wait_until_assigned = awaitable(Waiting.wait_until_assigned)
+    wait_for_event = awaitable(Waiting.wait_for_event)
+    wait_until_quiet = awaitable(Waiting.wait_until_quiet)

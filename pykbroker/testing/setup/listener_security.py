@@ -1,0 +1,69 @@
+"""Decides what `users=` and `tls=True` of a KafkaBroker mean for each of its listeners."""
+
+from collections.abc import Mapping
+from copy import copy
+
+from pykbroker.config.listeners import SASL_PROTOCOLS, TLS_PROTOCOLS
+from pykbroker.ids import Endpoint
+from pykbroker.node.secured import Secured
+from pykbroker.security.sasl.jaas import CLASSES
+
+_MECHANISMS = "sasl.enabled.mechanisms"
+_KEYS = ("ssl.keystore.location", "ssl.keystore.key")
+_TRUST = ("ssl.truststore.location", "ssl.truststore.certificates")
+_LOGINS = ("sasl.jaas.config", *(f"{mechanism.lower()}.sasl.jaas.config" for mechanism in CLASSES))
+
+
+class ListenerSecurity:
+    """A listener gets the kit's certificate and users if its protocol needs them and the test has given it no others.
+
+    The listener that is named after the kit's protocol always gets them. `secured` has the part that applies.
+    """
+
+    def __init__(self, endpoint: Endpoint, secured: Secured, chosen: Mapping[str, str]) -> None:
+        """`chosen`: the settings that the test has given."""
+        self.name, self.protocol = endpoint.listener, endpoint.security_protocol
+        self._prefix = f"listener.name.{self.name.lower()}."
+        self._chosen = chosen
+        self._is_main = self.name == secured.protocol
+        enabled = chosen.get(self._prefix + _MECHANISMS) if self._is_main else self.text(_MECHANISMS)
+        names = [name.strip().upper() for name in enabled.split(",")] if enabled else CLASSES
+        self.mechanisms = [name for name in names if name in CLASSES]  # those that the kit's users can use
+        self._enabled = enabled
+        needs_users = self.protocol in SASL_PROTOCOLS and self.mechanisms and not self._has_own(_LOGINS)
+        self.secured = copy(secured)
+        self.secured.users = secured.users if needs_users else {}
+        self.secured.has_tls = secured.has_tls and self.protocol in TLS_PROTOCOLS and not self._has_own(_KEYS)
+
+    def text(self, setting: str) -> str | None:
+        """Returns the test's value of a setting for this listener."""
+        return self._chosen.get(self._prefix + setting, self._chosen.get(setting))
+
+    def _has_own(self, settings: tuple[str, ...]) -> bool:
+        return not self._is_main and any(map(self.text, settings))
+
+    @property
+    def takes_kit_certificates(self) -> bool:
+        """Whether ssl.client.auth is on, and the listener trusts the kit's CA."""
+        is_asked = (self.text("ssl.client.auth") or "none").strip().lower() != "none"
+        return is_asked and self.secured.has_tls and not self._has_own(_TRUST)
+
+    @property
+    def identifies_by_certificate(self) -> bool:
+        """Whether a certificate of the kit's CA gives the principal. With SASL, the user name does."""
+        return self.takes_kit_certificates and self.protocol not in SASL_PROTOCOLS
+
+    def settings(self) -> dict[str, str]:
+        """Returns the broker's settings for this listener."""
+        settings = self.secured.settings([self.name], {})
+        if self._has_own(_TRUST):
+            settings = {name: text for name, text in settings.items() if ".ssl.truststore." not in name}
+        if self.secured.users and self._enabled:
+            settings[self._prefix + _MECHANISMS] = self._enabled
+            settings[self._prefix + "sasl.mechanism.inter.broker.protocol"] = self.mechanisms[0]
+        return settings
+
+
+def default_certificate_name(secured: Secured) -> str:
+    """Returns the common name in the certificate of a client that names no user."""
+    return next(iter(secured.users), "client")

@@ -1,0 +1,44 @@
+"""A site on a free loopback port, for callers that know its random token."""
+
+import os
+import socket
+from collections.abc import Callable, Iterable
+from contextlib import AbstractContextManager, ExitStack
+
+import trio
+
+from pykbroker.web.diagnostics.discovery import Card, published
+from pykbroker.web.diagnostics.question import Source
+from pykbroker.web.port import LOG, Owner, Page, serve_site
+
+
+def open_private_port(
+    nursery: trio.Nursery,
+    source: Source,
+    addresses: Iterable[str],
+    publish: Callable[[Card], AbstractContextManager[None]] = published,
+    probed: Owner | None = None,
+    page: Page | None = None,
+) -> None:
+    """The port can be found when this returns, and serves until the nursery is cancelled.
+
+    `probed`: a console's broker, whose token only the console gets.
+    """
+    held, token = ExitStack(), os.urandom(16).hex()
+    try:
+        listener = held.enter_context(socket.create_server(("127.0.0.1", 0)))
+        url = f"http://127.0.0.1:{listener.getsockname()[1]}"
+        held.enter_context(publish(Card(url, token, list(addresses), *(page or (None, None)))))
+    except OSError as error:
+        held.close()
+        LOG.info("`pykbroker why` will not find this broker: %s", error)
+        return
+
+    async def serve() -> None:
+        with held:
+            try:
+                await serve_site([listener], "pykbroker.web.diagnostics.private_site", token, source, probed)
+            except Exception:  # as when the site cannot be imported for lack of descriptors: the broker goes on
+                LOG.exception("The port for `pykbroker why` has failed")
+
+    nursery.start_soon(serve, name="private port")

@@ -1,0 +1,121 @@
+"""What the daily commands decide before they connect."""
+
+import subprocess
+import sys
+from types import SimpleNamespace
+
+import pytest
+
+from pykbroker.cli.client import arguments, client_config, values
+from pykbroker.cli.client.screen import Misuse
+from pykbroker.cli.client.template import Template
+from pykbroker.cli.main import main
+
+
+@pytest.fixture(autouse=True)
+def old_library(monkeypatch):
+    """Also keeps these tests from connecting anywhere."""
+    monkeypatch.setitem(sys.modules, "kafka", SimpleNamespace(__version__="2.2.15"))
+
+
+def test_an_old_kafka_python_is_named(capsys):
+    assert main(["topics"]) == 1
+    assert "needs kafka-python 3.0.12, but 2.2.15 is installed: run `pip install" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(
+    ("line", "told"),
+    [
+        ("topics craete a", "'craete' is not one of list, describe, create"),
+        ("topics create", "create needs the name of a topic"),
+        ("topics a -p 3", "--partitions belongs to `pykbroker topics create`"),
+        ("topics --list", "verbs and names are plain words"),
+        ("topics create a -p 0", "'0' is not a whole number from 1"),
+        ("topics alter a", "alter needs"),
+        ("groups reset a", "reset needs --to"),
+        ("groups delete a --dry-run", "belongs to `pykbroker groups reset`"),
+        ("consume a -o soon", "'soon' is not a position"),
+        ("consume a -f %x", "'%x' stands for nothing"),
+        ("consume a -g g -o 5", "groups reset"),
+        ("produce a -H b", "'b' is not NAME=VALUE"),
+        ("consume -k -- a", "expected one argument"),
+    ],
+)
+def test_a_mistake_is_one_line(line, told, capsys):
+    with pytest.raises(SystemExit, match="2"):
+        main(line.split())
+    [said] = capsys.readouterr().err.splitlines()
+    assert told in said
+
+
+def test_the_parsers_load_no_client():
+    script = "import sys, pykbroker.cli.client.completion; print(*sys.modules)"
+    loaded = subprocess.check_output([sys.executable, "-c", script], text=True).split()
+    assert "pykbroker.cli.client.arguments" in loaded
+    assert not {"kafka", "argcomplete", "ssl"}.intersection(loaded)
+
+
+def test_configs_take_units():
+    given = ["retention.ms=1d", "segment.bytes = 1.5 MiB", "retention.bytes=2GB", "retention.ms=-1", "other=1d"]
+    assert [values.config(text)[1] for text in given] == ["86400000", "1572864", "2000000000", "-1", "1d"]
+
+
+def test_a_format():
+    record = SimpleNamespace(
+        topic="t", key=None, value=b"\xff\x1b", timestamp=2**62, headers=[("a", b"1"), ("b", None)]
+    )
+    template = Template(r"%t\t%K %S %h 5%% %d\x21%s\n")
+    assert template.raw(record) == b"t\t-1 2 a=1,b= 5% 4611686018427387904!\xff\x1b\n"
+    assert template.for_terminal(record).endswith(b"!\\xff\\x1b\n")
+
+
+def test_which_broker(monkeypatch):
+    running = []
+    monkeypatch.setattr(client_config.discovery, "running", lambda: [SimpleNamespace(addresses=[one]) for one in running])
+    assert client_config.addresses(None, {}) == ["localhost:9092"]
+    running.append("localhost:1")
+    assert client_config.addresses(None, {}) == ["localhost:1"]
+    running.append("localhost:2")
+    with pytest.raises(Misuse, match="choose one of localhost:1, localhost:2"):
+        client_config.addresses(None, {})
+    in_file = {"bootstrap.servers": "a"}
+    assert client_config.addresses(None, in_file) == ["a:9092"]
+    assert client_config.addresses("7, SSL://[::1]:8", in_file) == ["localhost:7", "[::1]:8"]
+    for wrong in ("", "a:b", "a:70000"):
+        with pytest.raises(Misuse, match="not a broker's address"):
+            client_config.addresses(wrong, in_file)
+
+
+@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
+def test_a_config_from_windows(encoding, tmp_path):
+    text = "security.protocol = sasl_plaintext \r\nsasl.username=zoë\r\nsasl.password=a\\u\\b\r\n"
+    (tmp_path / "c").write_bytes(text.encode(encoding))
+    found = client_config.security(client_config.read(str(tmp_path / "c")))
+    assert list(found.values()) == ["SASL_PLAINTEXT", "PLAIN", "zoë", "a\\u\\b"]
+
+
+@pytest.mark.parametrize(
+    ("line", "expected"),
+    [
+        ("topics -- -t", {"verb": "describe", "names": ["-t"]}),
+        ("topics create -p 3 -- -t --json --", {"names": ["-t", "--json", "--"], "partitions": 3, "json": False}),
+        ("topics -y -- delete -h", {"verb": "delete", "names": ["-h"]}),
+        ("groups reset --to -5m -- -g -t", {"names": ["-g", "-t"]}),
+        ("produce -- -t -f", {"topic": "-t", "file": "-f"}),
+        ("produce t -k k -- -f", {"topic": "t", "file": "-f"}),
+        ("produce -- -t", {"topic": "-t", "file": "-"}),
+        ("consume a -e b -- -e", {"topic": ["a", "b", "-e"]}),
+        ("consume a -e --", {"topic": ["a"]}),
+        ("save -y -- -t -", {"topic": "-t", "file": "-"}),
+        ("load -- -f -t", {"file": "-f", "topic": "-t"}),
+    ],
+)
+def test_all_after_two_dashes_is_a_name(line, expected, monkeypatch):
+    parsed = {}
+    monkeypatch.setattr(arguments, "_run", lambda _parser, _command, options: parsed.update(vars(options)))
+    main(line.split())
+    assert {name: parsed[name] for name in expected} == expected
+
+
+def test_a_header_keeps_its_spaces():
+    assert values.header(" a = b ") == (" a ", b" b ")

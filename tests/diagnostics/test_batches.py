@@ -1,0 +1,58 @@
+"""The head of a Produce request is read in every version, wherever it ends and whatever it holds."""
+
+import random
+import struct
+from types import SimpleNamespace
+
+import pytest
+
+from pykbroker.diagnostics.batches import stored_batch, stored_batches
+from pykbroker.diagnostics.requests import Answered, Asked
+from pykbroker.ids import Uuid
+from pykbroker.metadata.topics import TopicImage, TopicsImage
+from pykbroker.protocol.messages.produce import PartitionProduceData, ProduceRequest, TopicProduceData
+from pykbroker.record.builder import build_batch
+
+TOPIC = TopicImage("orders", Uuid(b"0123456789abcdef"), {})
+IMAGE = SimpleNamespace(topics=TopicsImage({TOPIC.id: TOPIC}, {TOPIC.name: TOPIC}))
+VIEW = SimpleNamespace(broker=SimpleNamespace(image=IMAGE))
+
+
+def frame(version, codec=0):
+    records = bytes(build_batch([(b"k", b"value", [], 5), (None, None, [("h", b"")], 6)], codec=codec))
+    rows = [PartitionProduceData(index=2, records=records)]
+    request = ProduceRequest(topic_data=[TopicProduceData(name=TOPIC.name, topic_id=TOPIC.id, partition_data=rows)])
+    return struct.pack(">hhih", 0, version, 1, -1) + bytes(version >= 9) + bytes(request.encode(version))
+
+
+def read(head, version):
+    return stored_batch(Answered(Asked(None, 0, version, head, 1 << 20, 0.0, False), [], 0), VIEW)
+
+
+@pytest.mark.parametrize("version", [3, 8, 9, 12, 13])
+def test_a_longer_head_shows_more_records(version):
+    whole = frame(version)
+    found = [batch for end in range(len(whole) + 1) if (batch := read(whole[:end], version))]
+    assert {batch.partition for batch in found} == {("orders", 2)}
+    assert found[0].glimpses == []
+    assert found[-1].glimpses == [(b"k", b"value", False), (None, b"", True)]
+
+
+@pytest.mark.parametrize("version", [3, 9, 13])
+def test_each_batch_of_a_request_is_read(version):
+    rows = [PartitionProduceData(index, bytes(build_batch([(b"%d" % index, b"", [], 5)]))) for index in range(4)]
+    topics = [TopicProduceData(name=TOPIC.name, topic_id=TOPIC.id, partition_data=one) for one in (rows[:3], rows[3:])]
+    body = bytes(ProduceRequest(topic_data=topics).encode(version))
+    head = struct.pack(">hhih", 0, version, 1, -1) + bytes(version >= 9) + body
+    batches = stored_batches(Answered(Asked(None, 0, version, head, len(head), 0.0, False), [], 0), VIEW)
+    assert [(one.partition.partition, one.glimpses[0].key) for one in batches] == [(n, b"%d" % n) for n in range(4)]
+
+
+@pytest.mark.parametrize("codec", range(5))
+@pytest.mark.parametrize("version", [8, 13])
+def test_damage_raises_nothing(version, codec):
+    whole, dice = frame(version, codec), random.Random(1)
+    assert len(read(whole, version).glimpses) == 2
+    for position in range(4, len(whole)):
+        for byte in (0, 1, 255, dice.randrange(256)):
+            read(whole[:position] + bytes([byte]) + whole[position + 1 :], version)

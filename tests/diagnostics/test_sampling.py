@@ -1,0 +1,93 @@
+"""What the rules get to hear of requests, and what that may cost."""
+
+import gc
+import sys
+
+import pytest
+
+from pykbroker.diagnostics import why_loop
+from pykbroker.diagnostics.requests import Asked
+from pykbroker.protocol.apis import ApiKey
+from pykbroker.protocol.messages.list_offsets import ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic
+from pykbroker.protocol.messages.metadata import MetadataRequest, MetadataRequestTopic
+from pykbroker.protocol.messages.offset_fetch import OffsetFetchRequest, OffsetFetchRequestTopic
+from pykbroker.testing import KafkaBroker
+from pykbroker.web.diagnostics.tail import Tail
+from tests.testing.faults.wire import Wire, fetch, produce
+
+
+async def why_of(kit):
+    return kit.nodes.any().broker.why
+
+
+@pytest.fixture
+def kafka(monkeypatch):
+    monkeypatch.setattr(why_loop, "INTERVAL", 3600)  # only the test sweeps
+    with KafkaBroker() as broker:
+        broker.create_topic("orders")
+        yield broker
+
+
+def noted(why):
+    return [one.is_busy for _, one in why.journal.entries if isinstance(one, Asked) and one.key == ApiKey.PRODUCE]
+
+
+@pytest.mark.slow
+def test_a_busy_connection_is_sampled_after_each_sweep(kafka):
+    why = kafka._call(why_of)
+    with Wire(kafka) as wire:
+        for first_requests in (32, 0):
+            for _ in range(50):
+                wire.ask(produce("orders"))
+            assert noted(why) == [False] * first_requests + [False, True]
+            kafka.events()
+
+
+@pytest.mark.slow
+def test_the_first_requests_of_all_connections_share_a_limit(kafka):
+    why = kafka._call(why_of)
+    for _ in range(10):
+        with Wire(kafka) as wire:
+            for _ in range(40):
+                wire.ask(produce("orders"))
+    assert len(noted(why)) == 128 + 10 * 2
+
+
+@pytest.mark.slow
+def test_a_watcher_gets_every_request_and_the_journal_no_more(kafka):
+    async def take(kit):
+        return await Tail.of(kit.nodes.any().broker, "a").take()
+
+    why = kafka._call(why_of)
+    kafka._call(take)
+    with Wire(kafka) as wire:
+        for _ in range(50):
+            wire.ask(produce("orders"))
+        assert (len(kafka._call(take)["requests"]), noted(why)) == (50, [False] * 33 + [True])
+
+
+def test_memory_stays_bounded_while_clients_groups_and_topics_come_and_go(kafka, caplog):
+    caplog.set_level("ERROR")  # pytest would keep each line
+
+    def blocks_after(numbers):
+        for number in numbers:
+            topic = f"topic-{number}"
+            questions = [
+                (MetadataRequest([MetadataRequestTopic(name=topic)], allow_auto_topic_creation=False), 12),
+                (OffsetFetchRequest(f"group-{number}", [OffsetFetchRequestTopic("orders", [0])]), 7),
+                (ListOffsetsRequest(-1, topics=[ListOffsetsTopic("orders", [ListOffsetsPartition(timestamp=-1)])]), 7),
+                (produce(topic, "orders"), 12),
+                (fetch(topic), 12),
+            ]
+            with Wire(kafka, f"client-{number}") as wire:
+                wire.ask(*questions[number % len(questions)])
+            if number % 200 == 199:
+                kafka.events()
+        kafka.clear()
+        gc.collect()
+        return sys.getallocatedblocks()
+
+    kafka.coordinator("any")
+    full = blocks_after(range(6000))
+    assert blocks_after(range(6000, 10_000)) - full < 4000, "a block for each client is a leak"
+    assert not caplog.records

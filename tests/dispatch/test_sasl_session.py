@@ -1,0 +1,270 @@
+"""Requests of a login by their bytes: what a client hears, and when its connection ends."""
+
+from types import SimpleNamespace
+
+import pytest
+
+from pykbroker.config.broker_config import BrokerConfig
+from pykbroker.dispatch.dispatcher import Dispatcher
+from pykbroker.dispatch.sasl_session import SaslSession
+from pykbroker.errors import AuthenticationFailed
+from pykbroker.metadata.image import MetadataImage
+from pykbroker.protocol.apis import ApiKey
+from pykbroker.protocol.error_codes import ErrorCode
+from pykbroker.protocol.headers import decode_response_header, encode_request_header
+from pykbroker.protocol.message_classes import response_class
+from pykbroker.protocol.messages.api_versions import ApiVersionsRequest
+from pykbroker.protocol.messages.heartbeat import HeartbeatRequest
+from pykbroker.protocol.messages.sasl_authenticate import SaslAuthenticateRequest
+from pykbroker.protocol.messages.sasl_handshake import SaslHandshakeRequest
+from pykbroker.request import ANONYMOUS
+from pykbroker.security.sasl.conversation import Identity
+from pykbroker.security.sasl.plain import PlainServer
+
+ALICE, BOB = b"\0alice\0a", b"\0bob\0b"
+
+
+class FakeClock:
+    now = 100.0
+
+    winding = None
+
+    def monotonic(self):
+        return self.now
+
+    def wall_ms(self):
+        return int(self.now * 1000)
+
+
+class Lasting(PlainServer):
+    """Its identity ends."""
+
+    def respond(self, message):
+        answer = super().respond(message)
+        self.identity = Identity(self.identity.principal, expires=105_000)
+        return answer
+
+
+class FakeListener:
+    name = "SECURE"
+    mechanisms = ("PLAIN", "LASTING")
+    failure_delay = 0.1
+    max_receive_size = 1000
+    longest = 0
+
+    def converse(self, mechanism):
+        return (Lasting if mechanism == "LASTING" else PlainServer)({"alice": "a", "bob": "b"})
+
+    def longest_session(self, mechanism):
+        return self.longest
+
+
+class Client:
+    def __init__(self):
+        self.clock = FakeClock()
+        link = SimpleNamespace(kraft_version=0, controller_versions=None)
+        broker = SimpleNamespace(
+            clock=self.clock, config=BrokerConfig({}), image=MetadataImage.empty(), controller=link, cluster_id="c"
+        )
+        self.listener = FakeListener()
+        self.session = SaslSession(
+            Dispatcher(broker), self.listener, "SASL_PLAINTEXT", ("127.0.0.1", 5), ("127.0.0.1", 9092)
+        )
+
+    def send(self, key, request, version):
+        frame = bytearray()
+        encode_request_header(frame, key, version, 7, "test")
+        frame += request.encode(version)
+        return read(key, version, self.session.begin(memoryview(bytes(frame)), self.clock.now))
+
+    def log_in(self, mechanism="PLAIN", who=ALICE):
+        assert self.send(ApiKey.SASL_HANDSHAKE, SaslHandshakeRequest(mechanism), 1).error_code == 0
+        return self.send(ApiKey.SASL_AUTHENTICATE, SaslAuthenticateRequest(who), 2)
+
+    def refused(self, key, request, version):
+        with pytest.raises(AuthenticationFailed) as refused:
+            self.send(key, request, version)
+        answer = refused.value.answer
+        return str(refused.value), None if answer is None else read(key, version, answer)
+
+
+def read(key, version, answer):
+    position = decode_response_header(memoryview(answer)[4:], key, version)[1]
+    return response_class(key).decode(bytes(answer[4:]), version, position)[0]
+
+
+HANDSHAKE = SaslHandshakeRequest("PLAIN")
+
+
+def test_a_login():
+    client = Client()
+    assert client.session.principal == ANONYMOUS
+    response = client.log_in()
+    assert (response.error_code, response.session_lifetime_ms) == (0, 0)
+    assert client.session.principal == "User:alice"
+
+
+def test_a_login_of_an_old_client():
+    client = Client()
+    client.send(ApiKey.SASL_HANDSHAKE, HANDSHAKE, 0)
+    assert client.session.begin(memoryview(ALICE), 0.0) == b"\0\0\0\0"
+    assert client.session.principal == "User:alice"
+
+
+def test_guesses_by_naked_tokens_take_their_time_too():
+    """Old clients hear nothing but the end, which comes as late as an answer would."""
+    client = Client()
+    client.send(ApiKey.SASL_HANDSHAKE, HANDSHAKE, 0)
+    with pytest.raises(AuthenticationFailed) as refused:
+        client.session.begin(memoryview(b"\0alice\0guessed"), 0.0)
+    assert (refused.value.answer, refused.value.delay) == (None, FakeListener.failure_delay)
+    assert not client.session.may_stay
+
+
+def test_who_may_stay():
+    client = Client()
+    assert not client.session.may_stay
+    client.log_in()
+    assert client.session.may_stay
+
+
+def test_who_does_not_log_in():
+    client = Client()
+    reason, answer = client.refused(ApiKey.HEARTBEAT, HeartbeatRequest(), 4)
+    assert answer is None
+    assert reason == (
+        "it sends Heartbeat before it logs in: listener SECURE takes PLAIN, LASTING, so its security.protocol must be "
+        "SASL_PLAINTEXT"
+    )
+
+
+def test_a_mechanism_that_there_is_not():
+    reason, answer = Client().refused(ApiKey.SASL_HANDSHAKE, SaslHandshakeRequest("plain"), 1)
+    assert reason == "it offers plain to listener SECURE, which takes PLAIN, LASTING"
+    assert (answer.error_code, answer.mechanisms) == (ErrorCode.UNSUPPORTED_SASL_MECHANISM, ["PLAIN", "LASTING"])
+
+
+def test_a_wrong_password():
+    client = Client()
+    client.send(ApiKey.SASL_HANDSHAKE, HANDSHAKE, 1)
+    _, answer = client.refused(ApiKey.SASL_AUTHENTICATE, SaslAuthenticateRequest(b"\0alice\0x"), 2)
+    assert answer.error_code == ErrorCode.SASL_AUTHENTICATION_FAILED
+    assert answer.error_message == "Authentication failed: Invalid username or password"
+
+
+def test_another_request_within_a_login():
+    client = Client()
+    client.send(ApiKey.SASL_HANDSHAKE, HANDSHAKE, 1)
+    _, answer = client.refused(ApiKey.HEARTBEAT, HeartbeatRequest(), 4)
+    assert answer.error_code == ErrorCode.ILLEGAL_SASL_STATE
+
+
+def test_versions_are_asked_for_once():
+    client = Client()
+    request = ApiVersionsRequest(client_software_name="bad name!", client_software_version="1")
+    assert client.send(ApiKey.API_VERSIONS, request, 3).error_code == ErrorCode.INVALID_REQUEST
+    request.client_software_name = "test"
+    assert client.send(ApiKey.API_VERSIONS, request, 3).error_code == 0
+    assert client.refused(ApiKey.API_VERSIONS, request, 3)[1] is None
+
+
+def test_a_large_frame_before_the_login():
+    client = Client()
+    with pytest.raises(AuthenticationFailed, match=r"1001 bytes, more than sasl\.server\.max\.receive\.size=1000"):
+        client.session.begin(memoryview(bytes(1001)), 0.0)
+
+
+def test_a_large_frame_is_refused_before_it_has_come():
+    """CVE-2022-34917: who has not logged in may not have memory for what it announces."""
+    client = Client()
+    start = bytearray()
+    encode_request_header(start, ApiKey.SASL_AUTHENTICATE, 2, 7, "test")
+    with pytest.raises(AuthenticationFailed, match="its login has 104857600 bytes"):
+        client.session.admit(memoryview(start), 100 << 20)
+    client.log_in()
+    client.session.admit(memoryview(b"\0\0\0\x0d"), 100 << 20)  # Produce
+
+
+def test_sasl_after_a_login_is_out_of_place():
+    client = Client()
+    client.log_in()
+    response = client.send(ApiKey.SASL_AUTHENTICATE, SaslAuthenticateRequest(ALICE), 2)
+    assert response.error_code == ErrorCode.ILLEGAL_SASL_STATE
+    assert response.error_message == "SaslAuthenticate request received after successful authentication"
+
+
+@pytest.mark.parametrize(("longest", "lifetime"), [(0, 5000), (2000, 2000), (9000, 5000)])
+def test_a_session_ends_with_its_token_or_by_the_setting(longest, lifetime):
+    client = Client()
+    client.listener.longest = longest
+    assert client.log_in("LASTING").session_lifetime_ms == lifetime
+    client.clock.now += lifetime / 1000
+    assert client.refused(ApiKey.HEARTBEAT, HeartbeatRequest(), 4) == (
+        "its session has ended, and it has not logged in again",
+        None,
+    )
+
+
+def test_a_login_renewed_late():
+    client = Client()
+    client.listener.longest = 2000
+    client.log_in()
+    client.clock.now += 60
+    assert client.log_in().session_lifetime_ms == 2000
+
+
+def test_nobody_becomes_somebody_else():
+    client = Client()
+    client.listener.longest = 9000
+    client.log_in()
+    client.clock.now += 5
+    client.send(ApiKey.SASL_HANDSHAKE, HANDSHAKE, 1)
+    _, answer = client.refused(ApiKey.SASL_AUTHENTICATE, SaslAuthenticateRequest(BOB), 2)
+    assert answer.error_message == ("Cannot change principals during re-authentication from User.alice: User.bob")
+
+
+def test_a_large_frame_of_who_logs_in_again():
+    client = Client()
+    client.listener.longest = 9000
+    client.log_in()
+    client.clock.now += 5
+    client.send(ApiKey.SASL_HANDSHAKE, HANDSHAKE, 1)
+    with pytest.raises(AuthenticationFailed, match=r"more than sasl\.server\.max\.receive\.size=1000"):
+        client.session.admit(memoryview(b"\0\x24\0\2"), 1001)
+
+
+def test_another_mechanism_is_refused_late():
+    client = Client()
+    client.listener.longest = 9000
+    client.log_in()
+    client.clock.now += 5
+    assert client.send(ApiKey.SASL_HANDSHAKE, SaslHandshakeRequest("LASTING"), 1).error_code == 0
+    assert client.refused(ApiKey.SASL_AUTHENTICATE, SaslAuthenticateRequest(ALICE), 2) == (
+        "it logs in again by LASTING, before by PLAIN",
+        None,
+    )
+
+
+def test_who_logs_in_again_does_nothing_else_meanwhile():
+    client = Client()
+    client.listener.longest = 9000
+    client.log_in()
+    client.send(ApiKey.SASL_HANDSHAKE, HANDSHAKE, 1)
+    _, answer = client.refused(ApiKey.HEARTBEAT, HeartbeatRequest(), 4)
+    assert answer.error_code == ErrorCode.ILLEGAL_SASL_STATE
+
+
+def test_a_session_without_end_is_not_renewed():
+    client = Client()
+    client.log_in()
+    client.clock.now += 5
+    assert client.send(ApiKey.SASL_HANDSHAKE, HANDSHAKE, 1).error_code == ErrorCode.ILLEGAL_SASL_STATE
+
+
+def test_a_second_renewal_within_a_second_is_out_of_place():
+    client = Client()
+    client.listener.longest = 9000
+    client.log_in()
+    client.clock.now += 5
+    client.log_in()
+    assert client.send(ApiKey.SASL_HANDSHAKE, HANDSHAKE, 1).error_code == ErrorCode.ILLEGAL_SASL_STATE

@@ -1,0 +1,28 @@
+from pykbroker.supervisor.merging import Merger
+
+
+def event(number=1, **changes):
+    names = {"rule": "r", "group": None, "topic": "t", "client": "c"}
+    return {"id": number, "text": "x", "time": 0, "count": 1, "ended": False, **names, **changes}
+
+
+def test_told_with_the_first_broker_and_over_with_the_last():
+    merger = Merger()
+    assert merger.take(1, event(text="3 times"))["text"] == "3 times"
+    assert merger.take(2, event(7, text="5 times", time=500)) is None
+    assert merger.take(1, event(ended=True)) is None
+    assert merger.events() == [event(text="5 times", count=2)]
+    assert merger.take(2, event(7, ended=True))["ended"]
+    assert merger.take(3, event()) == event()
+
+
+def test_other_names_and_two_events_of_one_broker_stay_apart():
+    assert len(Merger().take_all([(1, event()), (1, event(2)), (2, event(topic="u"))])) == 3
+
+
+def test_the_events_of_a_broker_that_has_gone_end_and_are_forgotten():
+    merger = Merger()
+    merger.take_all([(1, event()), (2, event())])
+    assert merger.take_all([(2, event())]) == []
+    assert merger.take_all([]) == [event(ended=True)]
+    assert merger.events() == []

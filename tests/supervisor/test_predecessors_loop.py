@@ -1,0 +1,75 @@
+"""Whether a broker of an earlier console still lives, and how long its successor waits."""
+
+import subprocess
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+import trio
+import trio.testing
+
+from pykbroker.supervisor.predecessors_loop import PATIENCE, is_served, wait_for_end
+
+HOLD = """
+import sys
+from pykbroker.log.directory.log_dir import DirectoryLock
+
+lock = DirectoryLock(sys.argv[1])
+print()
+input()
+"""
+
+
+@pytest.fixture
+def holder(tmp_path: Path) -> Iterator[subprocess.Popen[str]]:
+    """Another process that has the lock of tmp_path."""
+    command = [sys.executable, "-c", HOLD, str(tmp_path)]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as process:
+        assert process.stdout is not None
+        process.stdout.readline()
+        yield process
+        process.kill()
+
+
+async def test_nobody_waits_for_a_broker_that_is_gone(
+    tmp_path: Path, holder: subprocess.Popen[str], autojump_clock: trio.testing.MockClock
+) -> None:
+    assert is_served(str(tmp_path))
+    holder.kill()
+    holder.wait()
+    assert not is_served(str(tmp_path))
+    assert await wait_for_end(str(tmp_path), lambda: True, pytest.fail)
+    assert await wait_for_end(str(tmp_path / "never made"), lambda: True, pytest.fail)
+    assert trio.current_time() == 0
+
+
+async def test_one_that_still_stops_is_awaited(
+    tmp_path: Path, holder: subprocess.Popen[str], autojump_clock: trio.testing.MockClock
+) -> None:
+    said = []
+
+    def is_needed() -> bool:
+        if trio.current_time() > 2:
+            holder.kill()
+            holder.wait()
+        return True
+
+    assert await wait_for_end(str(tmp_path), is_needed, lambda: said.append("waiting"))
+    assert said == ["waiting"]
+    assert 2 < trio.current_time() < 3
+
+
+@pytest.mark.slow
+async def test_a_stranger_is_not_awaited_for_ever(
+    tmp_path: Path, holder: subprocess.Popen[str], autojump_clock: trio.testing.MockClock
+) -> None:
+    assert not await wait_for_end(str(tmp_path), lambda: True, lambda: None)
+    assert trio.current_time() == pytest.approx(PATIENCE, abs=0.2)
+
+
+async def test_who_is_not_needed_any_more_does_not_wait(
+    tmp_path: Path, holder: subprocess.Popen[str], autojump_clock: trio.testing.MockClock
+) -> None:
+    assert not await wait_for_end(str(tmp_path), lambda: trio.current_time() < 1, lambda: None)
+    assert trio.current_time() < 2

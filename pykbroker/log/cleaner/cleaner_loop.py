@@ -1,6 +1,6 @@
-"""Cleans compacted logs, the dirtiest one first. (LogCleaner, CleanerThread)
+"""Cleans compacted logs, dirtiest first. (LogCleaner, CleanerThread)
 
-The jobs of a cleaning run in a thread, its steps between them on the loop.
+The slow jobs of a cleaning run in a thread. The steps between them run on the event loop.
 """
 
 from collections.abc import Callable
@@ -28,12 +28,12 @@ if TYPE_CHECKING:
     from pykbroker.log.cleaner.cleaning import CleanerConfig, Steps
 
 logger = getLogger(__name__)
-# Seconds after which a resting thread looks whether it still has to: the rate may have changed, or the log be gone.
+# A throttled thread sleeps in slices of this length, so that it notices a changed rate.
 MAX_PAUSE_SECONDS = 0.5
 
 
 class CleanerLoop:
-    """As many cleanings at once as log.cleaner.threads says."""
+    """Runs up to log.cleaner.threads cleanings concurrently."""
 
     def __init__(self, logs: LogManager, config: "Callable[[], CleanerConfig]") -> None:
         self.logs = logs
@@ -45,12 +45,12 @@ class CleanerLoop:
         self._written: dict[TopicPartition, int] = {}
 
     async def run(self) -> None:
-        """Until cancelled."""
+        """Cleans logs until cancelled."""
         async with trio.open_nursery() as nursery:
             while True:
                 config = self._config()
                 self._changed = trio.Event()
-                if self._has_news():  # a log has gone or was cut, which is rare
+                if self._has_news():  # rare: a log was deleted or truncated
                     await write_checkpoint(self.logs, checkpoints.CLEANER_OFFSET)
                 while self._running < config.log_cleaner_threads and (found := self.next_log()) is not None:
                     nursery.start_soon(self.clean, found)
@@ -59,7 +59,7 @@ class CleanerLoop:
                 self._apply_retention()
 
     def _apply_retention(self) -> None:
-        """Of compacted logs, as often as they are looked at: in `compact,delete` old records go soon after a start."""
+        """Applies retention to compacted logs on each pass, so `compact,delete` takes effect soon after startup."""
         now_ms = self.logs.clock.wall_ms()
         for log in self.logs.all():
             policy = log.config.cleanup_policy
@@ -71,12 +71,12 @@ class CleanerLoop:
                     log.on_io_error(error)
 
     def reconfigure(self) -> None:
-        """The configs have changed: the rate counts at once, also for who rests; for the others it looks again now."""
+        """Applies changed cleaner configs immediately. A new rate also applies to threads that are being throttled."""
         self._throttler.rate = self._config().log_cleaner_io_max_bytes_per_second
         self._changed.set()
 
     def next_log(self) -> LogToClean | None:
-        """The dirtiest one that is due, marked as being cleaned."""
+        """Returns the dirtiest log that is due for cleaning, if any, and marks it as in progress."""
         self.metrics.looked_at = self.logs.clock.monotonic()
         found = filthiest(self.logs.all(), self.logs.clock.wall_ms())
         if found is not None:
@@ -85,7 +85,7 @@ class CleanerLoop:
         return found
 
     async def clean(self, found: LogToClean) -> None:
-        """One cleaning, whatever comes of it: a log that cannot be cleaned is left alone from then on."""
+        """Cleans one log. If the cleaning fails, marks the log as uncleanable instead of raising."""
         stop = Event()
         try:
             async with trio.open_nursery() as nursery:
@@ -99,7 +99,7 @@ class CleanerLoop:
             self._changed.set()
 
     async def _try_to_clean(self, found: LogToClean, stop: Event) -> None:
-        # Most brokers have nothing to clean, and start sooner without.
+        # Imported lazily for faster startup: most brokers have nothing to clean.
         from pykbroker.log.cleaner.cleaning import Cleaning
 
         log = found.log
@@ -128,8 +128,10 @@ class CleanerLoop:
             logger.exception("Cleaning of %s failed, marking it as uncleanable", log.topic_partition)
 
     def _has_news(self) -> bool:
-        """Whether the checkpoint must say something else of how far each log is clean, or that one has gone or was
-        truncated: what takes its name is all dirty."""
+        """Returns whether any log's first dirty offset changed since the last call, so the checkpoint is stale.
+
+        A deleted or truncated log counts, because new data under its name must be treated as dirty.
+        """
         offsets = {log: log.cleaning.first_dirty_offset for log in self.logs.all()}
         known = {log.topic_partition: offset for log, offset in offsets.items() if offset is not None}
         before, self._written = self._written, known
@@ -160,7 +162,7 @@ async def _run(steps: "Steps") -> None:
 
 
 async def _set_when_cancelled(stop: Event) -> None:
-    """A thread cannot be cancelled, but asked."""
+    """Sets `stop` when this task is cancelled, because the cleaner's thread cannot be cancelled directly."""
     try:
         await trio.sleep_forever()
     finally:

@@ -1,4 +1,4 @@
-"""Notes when the disk of a data directory is full, or will be soon."""
+"""Records a diagnostic event when the disk of a data directory is full, or soon will be."""
 
 import errno
 from collections import deque
@@ -12,11 +12,11 @@ if TYPE_CHECKING:
     from pykbroker.log.unified_log import UnifiedLog
 
 _HOUR = 3600.0
-_SCARCE = 0.2  # of a disk; while more is free, the logs are not measured
+_SCARCE = 0.2  # log sizes are measured only when less than this fraction of the disk is free
 
 
 class Growth:
-    """Of the logs in one directory. A disk that is almost full and stays so is no news."""
+    """Tracks the growth of one directory's logs, to warn if the disk would fill up within an hour."""
 
     def __init__(self, directory: str) -> None:
         self._directory = directory
@@ -43,7 +43,7 @@ def note_if_full(directory: str, error: Exception, logs: Iterable["UnifiedLog"])
 
 
 def _measure(logs: Iterable["UnifiedLog"]) -> "tuple[int, StoredTopic | None]":
-    """The size of all logs, and the largest topic."""
+    """Returns the total size of the logs, and the largest topic."""
     from pykbroker.diagnostics.events.disks import StoredTopic
 
     sizes: dict[str, int] = {}

@@ -1,4 +1,4 @@
-"""A classic group: its states as one table, its members, its votes. No replies, no clock, no records (ClassicGroup)."""
+"""The in-memory state of a classic group: state machine, members and protocol selection (ClassicGroup)."""
 
 from collections.abc import Collection, Mapping
 from typing import Final, Literal
@@ -17,7 +17,7 @@ COMPLETING_REBALANCE: Final = "CompletingRebalance"
 STABLE: Final = "Stable"
 DEAD: Final = "Dead"
 
-# state: states it may go to; anything else is our bug
+# state → allowed next states
 TRANSITIONS: Final[dict[str, frozenset[str]]] = {
     EMPTY: frozenset({PREPARING_REBALANCE, DEAD}),
     PREPARING_REBALANCE: frozenset({COMPLETING_REBALANCE, EMPTY, DEAD}),
@@ -29,7 +29,7 @@ NO_TIMESTAMP: Final = -1
 
 
 class ClassicGroup:
-    """`protocol_type` and `protocol_name` are None where Kafka has no value; `state_timestamp` is wall milliseconds."""
+    """A classic group. `protocol_type` and `protocol_name` are None if unset. `state_timestamp` is wall-clock ms."""
 
     __slots__ = (
         "generation_id",
@@ -64,16 +64,16 @@ class ClassicGroup:
         self.leader_id: str | None = None
         self.members: dict[str, ClassicMember] = {}
         self.static_members: dict[str, str] = {}  # instance id → member id
-        self.pending_join: dict[str, None] = {}  # told their member id, not joined with it yet (KIP-394)
+        self.pending_join: dict[str, None] = {}  # ids given to members that have not rejoined yet (KIP-394)
         self.pending_sync: dict[str, None] = {}
         self.supported: dict[str, int] = {}  # protocol → how many members support it
-        self.waiting = 0  # members whose JoinGroup waits
+        self.waiting = 0  # number of members waiting for a JoinGroup response
         self.subscribed_topics: frozenset[str] | None = None  # None: unknown
         self.new_member_added = False
         self.initial_delay_ms = 0
         self.initial_remaining_ms = 0
 
-    # -- what it is
+    # -- queries
 
     @property
     def is_empty(self) -> bool:
@@ -89,7 +89,7 @@ class ClassicGroup:
 
     @property
     def rebalance_timeout_ms(self) -> int:
-        """The longest of all members, never negative."""
+        """Returns the longest rebalance timeout of any member, at least 0."""
         return max((0, *(member.rebalance_timeout_ms for member in self.members.values())))
 
     @property
@@ -102,7 +102,7 @@ class ClassicGroup:
         return topic in self.subscribed_topics
 
     def supports(self, protocol_type: str, names: Collection[str]) -> bool:
-        """Whether a member with these protocols may join."""
+        """Returns whether a member with these protocols may join."""
         if self.state == EMPTY:
             return bool(protocol_type and names)
         return self.protocol_type == protocol_type and any(
@@ -110,14 +110,14 @@ class ClassicGroup:
         )
 
     def awaits(self, member: ClassicMember) -> bool:
-        """Static members and those of Kafka Streams end without LeaveGroup, to get their partitions back."""
+        """Returns whether the member is expected to return: static and Streams members stop without LeaveGroup."""
         return member.is_static or self.protocol_name == "stream"
 
     def static_member_id(self, instance_id: str | None) -> str | None:
         return self.static_members.get(instance_id) if instance_id is not None else None
 
     def validate_member(self, member_id: str, instance_id: str | None) -> ClassicMember:
-        """The member, if it is one. Raises KafkaError UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID."""
+        """Returns the member. Raises KafkaError UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID."""
         if instance_id is not None:
             existing = self.static_members.get(instance_id)
             if existing is None:
@@ -148,7 +148,7 @@ class ClassicGroup:
         self.pending_join.pop(member.member_id, None)
 
     def remove(self, member_id: str) -> None:
-        """Forgets a member or a pending member; the next one becomes leader."""
+        """Removes a member or pending member. If it was the leader, the first remaining member takes over."""
         member = self.members.pop(member_id, None)
         if member is not None:
             self._count(member.protocols, -1)
@@ -167,7 +167,7 @@ class ClassicGroup:
         self._count(protocols, 1)
 
     def replace_static(self, instance_id: str, old: ClassicMember, new_id: str) -> ClassicMember:
-        """The same static member under a new id, leader if it was. The old one must wait for nothing any more."""
+        """Gives a static member a new id, keeping its leadership. `old` must have no waiting requests."""
         check(old.awaiting_join is None and old.awaiting_sync is None, "a replaced member waits for nothing")
         del self.members[old.member_id]
         self.pending_sync.pop(old.member_id, None)
@@ -189,7 +189,7 @@ class ClassicGroup:
         return new
 
     def elect_joined_leader(self) -> bool:
-        """Whether the leader has rejoined, or another member that has could take over."""
+        """Ensures that the leader has rejoined, electing another member if needed. Returns False if none has."""
         if self.leader_id is None:
             return False
         if self.members[self.leader_id].awaiting_join is not None:
@@ -218,9 +218,9 @@ class ClassicGroup:
         self.state_timestamp = now_ms
 
     def select_protocol(self) -> str:
-        """What most members prefer among the protocols that all of them support.
+        """Returns the protocol with the most votes among those that all members support.
 
-        Kafka counts a name as often as a member repeats it, and so passes over it, if there is another one.
+        As in Kafka, a protocol that a member lists twice is miscounted, and so is skipped if there is an alternative.
         """
         common = set.intersection(*({name for name, _ in member.protocols} for member in self.members.values()))
         candidates = {name for name in common if self.supported[name] == len(self.members)} or common
@@ -233,7 +233,7 @@ class ClassicGroup:
         return leading[0] if len(leading) == 1 else _first_in_java(choices, leading)
 
     def next_generation(self, now_ms: int) -> None:
-        """All members have joined: to CompletingRebalance, or Empty when there is none."""
+        """Starts the next generation: moves to CompletingRebalance, or to Empty if there are no members."""
         self.generation_id += 1
         self.protocol_name = self.select_protocol() if self.members else None
         self.subscribed_topics = self.compute_subscribed_topics()
@@ -241,7 +241,7 @@ class ClassicGroup:
         self.pending_sync.clear()
 
     def compute_subscribed_topics(self) -> frozenset[str] | None:
-        """What the members consume, None when that can't be known."""
+        """Returns the topics that the members subscribe to, or None if they cannot be determined."""
         if self.protocol_type != CONSUMER:
             return None
         if not self.members:
@@ -256,7 +256,7 @@ class ClassicGroup:
 
 
 def _first_in_java(choices: Mapping[str, str], leading: Collection[str]) -> str:
-    """Of protocols that got as many votes, the one that Kafka's maps hand out first. `choices` by member id."""
+    """Breaks a tie between protocols by Java's HashMap order, as Kafka does. `choices` maps member ids to votes."""
     from pykbroker.coordinator.group.assignor.java_order import grown_table, java_order, string_hash
 
     voters = java_order(choices, string_hash, grown_table(len(choices)))

@@ -43,7 +43,7 @@ _MAX_STRING: Final = 32767
 
 
 class Join:
-    """One JoinGroup request, on its way to one group. `protocols`: where they were made before, being very many."""
+    """One JoinGroup request and its reply. `protocols` can be passed in if a thread has already converted them."""
 
     __slots__ = (
         "address",
@@ -83,7 +83,7 @@ def protocols_of(request: "JoinGroupRequest") -> Protocols:
 
 
 class Joiner:
-    """Decides JoinGroup requests. Stateless."""
+    """Handles JoinGroup requests. Stateless."""
 
     __slots__ = ("_clock", "_max_size", "_new_id", "_rebalancer", "_timers")
 
@@ -101,7 +101,7 @@ class Joiner:
         if not self._has_room(group, member_id):
             group.remove(member_id)
             out.reply(join.reply, join_error("", ErrorCode.GROUP_MAX_SIZE_REACHED))
-            # It may have been the last one that the others waited for; in Kafka they wait for their timeout then.
+            # The others may have been waiting only for this member. (Kafka lets them wait for the timeout.)
             self._rebalancer.maybe_complete(group, out)
         elif not group.supports(join.request.protocol_type, [name for name, _ in join.protocols]):
             out.reply(join.reply, join_error(member_id, ErrorCode.INCONSISTENT_GROUP_PROTOCOL))
@@ -117,7 +117,7 @@ class Joiner:
         if group.state == EMPTY:
             return True
         if group.state == PREPARING_REBALANCE:
-            # Who waits is counted, not who is a member: should the limit have shrunk, the last to rejoin are refused.
+            # Count only members that have rejoined, so that a lowered size limit rejects the last to rejoin.
             return (member is not None and member.awaiting_join is not None) or group.waiting < self._max_size
         return member is not None or len(group.members) < self._max_size
 
@@ -128,7 +128,7 @@ class Joiner:
         member_id = f"{join.client_id if instance_id is None else instance_id}-{self._new_id()}"
         existing = group.static_member_id(instance_id)
         if len(member_id.encode()) > _MAX_STRING:
-            # No answer and no record has room for it.
+            # The member id is too long for a response or a record.
             out.reply(join.reply, join_error("", ErrorCode.UNKNOWN_SERVER_ERROR))
         elif existing is not None:
             self._replace_static(group, group.members[existing], member_id, join, out)
@@ -139,7 +139,7 @@ class Joiner:
             self._add(group, member_id, join, out)
 
     def _expect(self, group: ClassicGroup, member_id: str, session_timeout_ms: int) -> None:
-        """It shall come back with its member id. Of those that never do, only so many are remembered."""
+        """Registers a pending member, which must rejoin with `member_id`. Evicts the oldest at MAX_PENDING_JOIN."""
         if len(group.pending_join) >= MAX_PENDING_JOIN:
             oldest = next(iter(group.pending_join))
             group.remove(oldest)
@@ -190,18 +190,18 @@ class Joiner:
                 group, f"member {member_id} joins in state {group.state}; client reason: {join.reason}", out
             )
             return
-        # Nothing new: it may have missed the answer, so it is told the current generation again.
+        # Nothing changed. The member may have missed the response, so return the current generation again.
         leads = member_id == group.leader_id and group.state == COMPLETING_REBALANCE
         out.reply(join.reply, joined(group, member_id, with_members=leads))
 
     def _needs_rebalance(self, group: ClassicGroup, member: ClassicMember, join: Join) -> bool:
         if group.state == PREPARING_REBALANCE or member.protocols != join.protocols:
             return True
-        # The leader rejoins to have partitions assigned anew, e.g. when topics changed.
+        # The leader rejoins to trigger a new assignment, e.g. after topics have changed.
         return group.state == STABLE and member.member_id == group.leader_id
 
     def _update(self, group: ClassicGroup, member: ClassicMember, join: Join, out: Outcome[Any]) -> None:
-        # An earlier JoinGroup of the same member, from a connection that it gave up, must not wait for ever.
+        # Fail any earlier JoinGroup of this member, from an abandoned connection, so it does not wait forever.
         self._rebalancer.reply_join(group, member, join_error(member.member_id, ErrorCode.REBALANCE_IN_PROGRESS), out)
         group.set_protocols(member, join.protocols)
         member.rebalance_timeout_ms = join.rebalance_timeout_ms
@@ -209,7 +209,7 @@ class Joiner:
         member.awaiting_join = join.reply
         group.waiting += 1
 
-    # -- a static member that comes back without its member id
+    # -- a static member that rejoins without a member id
 
     def _replace_static(
         self, group: ClassicGroup, old: ClassicMember, member_id: str, join: Join, out: Outcome[Any]
@@ -224,7 +224,7 @@ class Joiner:
         self._rebalancer.restart_session(member)
         self._update(group, member, join, out)
         if group.state == COMPLETING_REBALANCE:
-            # The leader may assign to the old id already, so everyone must join again.
+            # The leader may already be assigning to the old member id, so all members must rejoin.
             self._rebalancer.prepare(group, f"static member {member_id} replaces {old.member_id}", out)
         elif group.state == STABLE and group.select_protocol() == group.protocol_name:
             self._persist_replacement(group, old, member, leader_id, join, out)
@@ -242,7 +242,7 @@ class Joiner:
         join: Join,
         out: Outcome[Any],
     ) -> None:
-        """No rebalance is needed: the new id is stored, and answered once it is."""
+        """Stores a static member's new id without a rebalance, and responds once the record is committed."""
         out.records.append(classic_group_record(group, {m.member_id: m.assignment for m in group.members.values()}))
         out.replay = False
 
@@ -253,7 +253,7 @@ class Joiner:
                 answer = joined(group, member.member_id, with_members=leads)
                 answer.skip_assignment = leads
             else:
-                # Older clients would compute an assignment if they heard that they lead.
+                # Report the old leader id, because an older client would compute an assignment if it were leader.
                 answer = joined(group, member.member_id, with_members=False)
                 answer.leader = leader_id or ""
             self._rebalancer.reply_join(group, member, answer, done)
@@ -264,7 +264,7 @@ class Joiner:
             answer = joined(group, "", with_members=False)
             answer.leader, answer.error_code = leader_id or "", client_error(code)
             self._rebalancer.reply_join(group, member, answer, done)
-            # After a timeout the record may be committed yet, so the new id stays.
+            # After a timeout the record may still be committed, so keep the new id in that case.
             if code != ErrorCode.REQUEST_TIMED_OUT and group.members.get(member.member_id) is member:
                 group.set_protocols(member, old.protocols)
                 self._rebalancer.end_session(group, member.member_id)

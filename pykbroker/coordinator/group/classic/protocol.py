@@ -1,7 +1,6 @@
-"""Classic groups: join, sync, heartbeat, leave, describe (GroupMetadataManager, classic part). KIP-62, 345, 394, 814.
+"""Handles the requests of classic groups (GroupMetadataManager, classic part). KIP-62, 345, 394, 814.
 
-The states and their table are in `group.py`, what moves a group through them in `rebalance.py`,
-JoinGroup in `join.py`.
+The states are in `group.py`, the transitions in `rebalance.py`, and JoinGroup in `join.py`.
 """
 
 from collections.abc import Callable
@@ -48,7 +47,7 @@ if TYPE_CHECKING:
 
 
 class ClassicGroups:
-    """The classic groups of one shard. `consumer_side` comes with the first consumer group."""
+    """The classic groups of one shard. `consumer_side` is set when the first consumer group appears."""
 
     __slots__ = ("_clock", "_groups", "_joiner", "_max_size", "_tombstones", "consumer_side", "rebalancer")
 
@@ -63,7 +62,7 @@ class ClassicGroups:
         new_id: Callable[[], str],
         tombstones: "Callable[[Group], list[CoordinatorRecord]]",
     ) -> None:
-        """`new_id` makes the random part of member ids; `tombstones` ends a group of another kind."""
+        """`new_id` generates the random part of member ids. `tombstones` returns the records that delete a group."""
         self._clock = clock
         self._groups = groups
         self._max_size = max_size
@@ -81,7 +80,7 @@ class ClassicGroups:
         reply: "Reply[JoinGroupResponse]",
         protocols: Protocols | None = None,
     ) -> Outcome[None]:
-        """Raises KafkaError for a consumer group."""
+        """Handles JoinGroup. Errors go to `reply`, except that a consumer group raises KafkaError."""
         out: Outcome[None] = Outcome()
         group_id = request.group_id
         existing = self._groups.get(group_id)
@@ -101,7 +100,7 @@ class ClassicGroups:
         return out
 
     def _join_new_group(self, replaced: "Group | None", group_id: str, join: Join, out: Outcome[None]) -> None:
-        """The group is stored at once, without members, so that it is there when its offsets are."""
+        """Creates a group and stores it without members, so that its record precedes its offsets."""
         group = ClassicGroup(group_id, self._clock.wall_ms())
         self._groups.put(group)
         if replaced is not None:
@@ -120,7 +119,7 @@ class ClassicGroups:
     # -- SyncGroup
 
     def sync(self, request: SyncGroupRequest, reply: Reply[SyncGroupResponse]) -> Outcome[None]:
-        """Raises KafkaError for a consumer group."""
+        """Handles SyncGroup. Errors go to `reply`, except that a consumer group raises KafkaError."""
         existing = self._groups.get(request.group_id)
         if isinstance(existing, ConsumerGroup) and not existing.is_empty:
             return self.consumer_side.sync(existing, request, reply)
@@ -157,7 +156,7 @@ class ClassicGroups:
         if group.state == PREPARING_REBALANCE:
             raise KafkaError(ErrorCode.REBALANCE_IN_PROGRESS)
         self.rebalancer.synced(group, member.member_id)
-        # An earlier SyncGroup of the same member, from a connection that it gave up, must not wait for ever.
+        # Fail any earlier SyncGroup of this member, from an abandoned connection, so it does not wait forever.
         self.rebalancer.reply_sync(member, SyncGroupResponse(error_code=ErrorCode.REBALANCE_IN_PROGRESS), out)
         if group.state == STABLE:
             answer = SyncGroupResponse(
@@ -199,7 +198,7 @@ class ClassicGroups:
     # -- Heartbeat
 
     def heartbeat(self, request: HeartbeatRequest) -> Outcome[HeartbeatResponse]:
-        """Raises KafkaError UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID, ILLEGAL_GENERATION."""
+        """Handles Heartbeat. Raises KafkaError UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID, ILLEGAL_GENERATION."""
         existing = self._groups.get(request.group_id)
         if isinstance(existing, ConsumerGroup):
             return self.consumer_side.heartbeat(existing, request)
@@ -216,7 +215,7 @@ class ClassicGroups:
     # -- LeaveGroup
 
     def leave(self, request: LeaveGroupRequest) -> Outcome[LeaveGroupResponse]:
-        """Raises KafkaError UNKNOWN_MEMBER_ID when there is no such group."""
+        """Handles LeaveGroup. Raises KafkaError UNKNOWN_MEMBER_ID if the group does not exist."""
         existing = self._groups.get(request.group_id)
         if isinstance(existing, ConsumerGroup):
             return self.consumer_side.leave(existing, request)
@@ -250,7 +249,7 @@ class ClassicGroups:
     def _leaving_member(self, group: ClassicGroup, identity: MemberIdentity) -> ClassicMember:
         if identity.member_id:
             return group.validate_member(identity.member_id, identity.group_instance_id)
-        # An administrator removes a static member, whose member id he need not know.
+        # An admin client can remove a static member by its instance id alone.
         member_id = group.static_member_id(identity.group_instance_id)
         if member_id is None:
             raise KafkaError(ErrorCode.UNKNOWN_MEMBER_ID)
@@ -274,7 +273,7 @@ class ClassicGroups:
         self._groups.put(loaded_group(group_id, value))
 
     def on_loaded(self) -> list[Outcome[None]]:
-        """Sessions begin when the group is loaded. A group beyond the limit must rebalance."""
+        """Starts the session timers of loaded members, and rebalances groups above group.max.size."""
         outcomes = []
         for group in self._groups:
             if not isinstance(group, ClassicGroup):
@@ -288,7 +287,7 @@ class ClassicGroups:
         return outcomes
 
     def on_unloaded(self) -> Replies:
-        """Everyone who waits must ask another coordinator."""
+        """Fails all waiting JoinGroup and SyncGroup requests with NOT_COORDINATOR."""
         out: Outcome[None] = Outcome()
         for group in self._groups:
             if not isinstance(group, ClassicGroup):

@@ -1,6 +1,6 @@
-"""The life of a classic group between two generations: prepare, wait, complete (GroupMetadataManager, classic part).
+"""The rebalance of a classic group: prepare, wait for members, complete (GroupMetadataManager, classic part).
 
-Nothing here knows requests. Deadlines are kept in `timers` by the keys below; `out` collects records and replies.
+Deadlines are stored in `timers` under the keys below. `out` collects records and replies.
 """
 
 import logging
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 
 logger = logging.getLogger(__name__)
 
-# A member that joins for the first time has no session yet; it may wait this long for the others.
+# How long a new member, which has no session yet, may wait for the join phase to complete.
 NEW_MEMBER_JOIN_TIMEOUT_MS: Final = 5 * 60 * 1000
 
 
@@ -49,7 +49,7 @@ def join_error(member_id: str, code: int) -> JoinGroupResponse:
 
 
 def joined(group: ClassicGroup, member_id: str, *, with_members: bool) -> JoinGroupResponse:
-    """What a member of the current generation hears; the leader hears of all members."""
+    """Builds the JoinGroup response for the current generation. `with_members` adds the member list for the leader."""
     return JoinGroupResponse(
         member_id=member_id,
         generation_id=group.generation_id,
@@ -72,7 +72,7 @@ def _member_list(group: ClassicGroup) -> list[JoinGroupResponseMember]:
 
 
 class Rebalancer:
-    """Moves groups through their states. One per shard, without state of its own but the timers."""
+    """Moves classic groups through their states. There is one per shard, and its only state is the timers."""
 
     __slots__ = ("_clock", "_initial_delay_ms", "_timers")
 
@@ -86,7 +86,7 @@ class Rebalancer:
     def reply_join(
         self, group: ClassicGroup, member: ClassicMember, answer: JoinGroupResponse, out: Outcome[Any]
     ) -> bool:
-        """Answers a waiting JoinGroup. False: none waits."""
+        """Responds to the member's waiting JoinGroup. Returns False if there is none."""
         if member.awaiting_join is None:
             return False
         out.reply(member.awaiting_join, answer)
@@ -95,7 +95,7 @@ class Rebalancer:
         return True
 
     def reply_sync(self, member: ClassicMember, answer: SyncGroupResponse, out: Outcome[Any]) -> bool:
-        """Answers a waiting SyncGroup. False: none waits."""
+        """Responds to the member's waiting SyncGroup. Returns False if there is none."""
         if member.awaiting_sync is None:
             return False
         out.reply(member.awaiting_sync, answer)
@@ -103,17 +103,17 @@ class Rebalancer:
         return True
 
     def propagate_assignment(self, group: ClassicGroup, out: Outcome[Any]) -> None:
-        """Everyone who waits gets the assignment that the members hold now."""
+        """Responds to every waiting SyncGroup with that member's assignment."""
         for member in group.members.values():
             answer = SyncGroupResponse(
                 protocol_type=group.protocol_type, protocol_name=group.protocol_name, assignment=member.assignment
             )
-            # A session that ended while the member waited was ignored, so it begins again here.
+            # Restart the session, because its expiry was ignored while the member was waiting.
             if self.reply_sync(member, answer, out):
                 self.restart_session(member)
 
     def reset_assignment(self, group: ClassicGroup, code: int, out: Outcome[Any]) -> None:
-        """The generation fails: everyone who waits for an assignment gets the error."""
+        """Clears all assignments and fails every waiting SyncGroup with `code`."""
         for member in group.members.values():
             member.assignment = b""
             if self.reply_sync(member, SyncGroupResponse(error_code=code), out):
@@ -129,7 +129,7 @@ class Rebalancer:
         self._timers.cancel(heartbeat_timer(group.group_id, member_id))
 
     def forget(self, group: ClassicGroup) -> None:
-        """The group is gone, and its timers with it."""
+        """Cancels all timers of a deleted group."""
         for member_id in (*group.members, *group.pending_join):
             self.end_session(group, member_id)
         for key in (join_timer, initial_join_timer, sync_timer):
@@ -144,7 +144,7 @@ class Rebalancer:
             self.maybe_complete(group, out)
 
     def prepare(self, group: ClassicGroup, reason: str, out: Outcome[Any]) -> None:
-        """Asks everyone to rejoin. The first rebalance of an empty group waits for more members to come."""
+        """Starts a rebalance. The first rebalance of an empty group is delayed, to wait for more members."""
         if group.state == COMPLETING_REBALANCE:
             self.reset_assignment(group, ErrorCode.REBALANCE_IN_PROGRESS, out)
         group.pending_sync.clear()
@@ -161,7 +161,7 @@ class Rebalancer:
             self._schedule(join_timer(group.group_id), group.rebalance_timeout_ms)
 
     def on_initial_delay(self, group: ClassicGroup, out: Outcome[Any]) -> None:
-        """Members that came meanwhile are reason to wait for more, as long as the rebalance timeout allows."""
+        """Extends the initial delay if new members joined, up to the rebalance timeout. Otherwise ends the join."""
         if not group.new_member_added or not group.initial_remaining_ms:
             self.complete(group, out)
             return
@@ -180,12 +180,12 @@ class Rebalancer:
     # -- completing
 
     def maybe_complete(self, group: ClassicGroup, out: Outcome[Any]) -> None:
-        """Completes the join phase if nobody is missing; the initial rebalance ends by its timer only."""
+        """Completes the join phase if all members have joined. The initial rebalance ends only by its timer."""
         if group.state == PREPARING_REBALANCE and group.previous_state != EMPTY and group.all_joined:
             self.complete(group, out)
 
     def complete(self, group: ClassicGroup, out: Outcome[Any]) -> None:
-        """The join phase ends, whoever is missing: dynamic members that did not rejoin are removed."""
+        """Ends the join phase, and removes dynamic members that did not rejoin."""
         self._timers.cancel(join_timer(group.group_id))
         self._timers.cancel(initial_join_timer(group.group_id))
         for member in [m for m in group.members.values() if m.awaiting_join is None and not m.is_static]:
@@ -193,7 +193,7 @@ class Rebalancer:
             group.remove(member.member_id)
             self.end_session(group, member.member_id)
         if group.members and not group.elect_joined_leader():
-            # Only static members are left, and none came: their sessions decide.
+            # Only static members remain and none has rejoined. Wait until they rejoin or their sessions expire.
             self._schedule(join_timer(group.group_id), group.rebalance_timeout_ms)
             return
         group.next_generation(self._clock.wall_ms())
@@ -227,7 +227,7 @@ class Rebalancer:
         if member is None or member.has_satisfied_heartbeat:
             return
         logger.debug("Member %s of group %s has failed", member_id, group.group_id)
-        if not member.is_new:  # a new member has no session yet: it waited too long for the others
+        if not member.is_new:  # for a new member this is the join timeout, not a session timeout
             who = group.group_id, member_id, member.client_id, member.client_host
             note(SessionExpired(*who, member.session_timeout_ms / 1000, "session.timeout.ms", group.awaits(member)))
         self.reply_join(group, member, join_error("", ErrorCode.UNKNOWN_MEMBER_ID), out)
@@ -242,7 +242,7 @@ class Rebalancer:
             self.complete(group, out)
 
     def on_sync_expired(self, group: ClassicGroup, out: Outcome[Any]) -> None:
-        """Members that got the generation but never asked for their assignment are removed."""
+        """Removes members that did not send SyncGroup in time, and starts a rebalance."""
         if group.state not in (COMPLETING_REBALANCE, STABLE) or not group.pending_sync:
             return
         missing = list(group.pending_sync)
@@ -252,7 +252,7 @@ class Rebalancer:
         self.prepare(group, f"removing {missing} on pending sync request expiration", out)
 
     def synced(self, group: ClassicGroup, member_id: str) -> None:
-        """A member has asked for its assignment."""
+        """Records that the member has sent SyncGroup."""
         group.pending_sync.pop(member_id, None)
         if not group.pending_sync:
             self._timers.cancel(sync_timer(group.group_id))

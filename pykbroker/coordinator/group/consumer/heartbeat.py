@@ -1,7 +1,9 @@
-"""ConsumerGroupHeartbeat: members join, say what they own, are told what to consume, and leave (KIP-848).
+"""Handles ConsumerGroupHeartbeat: members join, report owned partitions, receive assignments and leave (KIP-848).
 
-Three steps per heartbeat: the member changes, and the group's epoch with its subscription; the target assignment
-follows the epoch, not more often than the assignment interval allows; the member moves towards its own part of it.
+Each heartbeat has three steps:
+1. Update the member, and bump the group epoch if the subscription changed.
+2. Compute a target assignment for a new epoch, at most once per assignment interval.
+3. Reconcile the member towards its target assignment.
 Kafka: GroupMetadataManager.consumerGroupHeartbeat.
 """
 
@@ -57,7 +59,7 @@ logger = logging.getLogger(__name__)
 
 
 class ConsumerGroups:
-    """The consumer groups of one shard. `migration` is set right after. TIMERS: the first parts of its timers' keys."""
+    """The consumer groups of one shard. The creator must set `migration`. TIMERS holds the timer key prefixes."""
 
     TIMERS = frozenset((*MEMBER_TIMERS, PATTERNS, ASSIGNMENT))
 
@@ -86,7 +88,7 @@ class ConsumerGroups:
     def heartbeat(
         self, ctx: "RequestContext", request: "ConsumerGroupHeartbeatRequest", topics: frozenset[str] | None = None
     ) -> "Outcome[ConsumerGroupHeartbeatResponse]":
-        """`topics`: those that the request names, if they are known as a set already. Raises KafkaError."""
+        """Handles a heartbeat. `topics` is the subscription, if already converted to a set. Raises KafkaError."""
         if request.member_epoch in (LEAVE, LEAVE_STATIC):
             return self._leave(request)
         out: Outcome[ConsumerGroupHeartbeatResponse] = Outcome()
@@ -107,7 +109,7 @@ class ConsumerGroups:
     def _response(
         self, group_id: str, request: "ConsumerGroupHeartbeatRequest", old: ConsumerMember, new: ConsumerMember
     ) -> "ConsumerGroupHeartbeatResponse":
-        """The assignment is told when it changed, or when the member tells everything about itself."""
+        """Builds the response. Includes the assignment if it changed, or if the request is a join or a full one."""
         from pykbroker.protocol.messages.consumer_group_heartbeat import (
             Assignment,
             ConsumerGroupHeartbeatResponse,
@@ -125,7 +127,10 @@ class ConsumerGroups:
         return response
 
     def _group(self, group_id: str, create: bool, out: Outcome[Any]) -> ConsumerGroup:
-        """Raises KafkaError GROUP_ID_NOT_FOUND. A new group comes into being by replaying its records."""
+        """Returns the group. A new one is stored only when its records are replayed.
+
+        Raises KafkaError GROUP_ID_NOT_FOUND.
+        """
         existing = self.groups.get(group_id)
         if isinstance(existing, ConsumerGroup):
             return existing
@@ -162,7 +167,7 @@ class ConsumerGroups:
     def join_static(
         self, group: ConsumerGroup, member_id: str, instance_id: str, out: Outcome[Any], *, classic: bool
     ) -> ConsumerMember:
-        """A new static member, or one under a new id in the place of the old one, with what that had."""
+        """Returns a joining static member. It inherits the assignment of a previous member with its instance id."""
         existing = group.static_member(instance_id)
         if existing is None:
             return group.members.get(member_id) or ConsumerMember(member_id)
@@ -170,7 +175,7 @@ class ConsumerGroups:
             check_released(existing, member_id, instance_id)
         member = existing._replace(member_id=member_id, epoch=0, previous_epoch=0)
         group_id = group.group_id
-        # The old one's timers stay in case this can't be written; they find nobody when they come.
+        # Keep the old member's timers in case this write fails. Otherwise they fire without effect.
         out.records.extend(member_tombstones(group_id, existing.member_id))
         out.records.append(member_metadata_record(group_id, member))
         out.records.append(target_assignment_record(group_id, member_id, group.target(existing)))
@@ -185,7 +190,7 @@ class ConsumerGroups:
         new: ConsumerMember,
         out: Outcome[Any],
     ) -> tuple[ConsumerMember, bool, int, Partitions]:
-        """The member, whether its subscription changed, and the target assignment that it should move to now."""
+        """Updates the member and the target assignment. Returns (member, changed, target epoch, target)."""
         changed, epoch = self.change(ctx, group, old, new, out)
         target_epoch, target = self.targets.update(group, new, epoch, out)
         return new, changed, target_epoch, target
@@ -198,21 +203,21 @@ class ConsumerGroups:
         new: ConsumerMember,
         out: Outcome[Any],
     ) -> tuple[bool, int]:
-        """Stores what is new about a member: whether that is its subscription, and the epoch of the group then."""
+        """Writes the member's changes. Returns (whether its subscription changed, the resulting group epoch)."""
         if new != old:
             out.records.append(member_metadata_record(group.group_id, new))
         names_changed = new.topics != old.topics
         pattern = self.patterns.update(ctx, group, old, new, out)
         changed = names_changed or pattern is not Change.NONE
-        # A pattern that must be resolved first changes the epoch when it is.
+        # An unresolved regex bumps the epoch later, once it is resolved.
         bump = (changed and new.uses_classic) or names_changed or pattern is Change.RESOLVED
         bump = bump or self._prefers_another_assignor(group, old, new)
         return changed, self._refresh(group, new, bump, out)
 
     def _prefers_another_assignor(self, group: ConsumerGroup, old: ConsumerMember, new: ConsumerMember) -> bool:
-        """Whether the group does, now that one of its members does.
+        """Returns whether the member's change of assignor changes the group's preferred assignor.
 
-        Where as many prefer one as another, Kafka 4.4.0 says so at every heartbeat of some, and begins a new epoch.
+        On a tie, Kafka 4.4.0 instead bumps the epoch at every heartbeat of some members.
         """
         if old.assignor == new.assignor:
             return False
@@ -221,7 +226,7 @@ class ConsumerGroups:
         return (group.preferred_assignor(group.with_member(new)) or default) != before
 
     def _refresh(self, group: ConsumerGroup, updated: ConsumerMember, bump: bool, out: Outcome[Any]) -> int:
-        """The epoch of the group, a new one if its subscription or one of its topics has changed."""
+        """Returns the group epoch, bumped if `bump` is true or the subscribed topics' metadata has changed."""
         epochs = group.epochs
         topics = self.image().topics
         seen = group.refreshed_for
@@ -242,7 +247,7 @@ class ConsumerGroups:
         subscriptions = {group.topics_of(member) for member in members}
         return self.hasher.group_hash(frozenset().union(*subscriptions))
 
-    # -- the member's part of it
+    # -- reconciliation
 
     def step(
         self,
@@ -255,7 +260,7 @@ class ConsumerGroups:
         changed: bool,
         out: Outcome[Any],
     ) -> ConsumerMember:
-        """The member after one step towards its target. Raises KafkaError FENCED_MEMBER_EPOCH."""
+        """Returns the member after one reconciliation step. Raises KafkaError FENCED_MEMBER_EPOCH."""
         if not changed and member.is_reconciled_to(target_epoch):
             return member
         subscribed = topic_ids(group.topics_of(member), self.image().topics)
@@ -285,7 +290,7 @@ class ConsumerGroups:
         if request.member_epoch == LEAVE:
             self.fence(group, [member], out)
             return out
-        # A static member will be back, or its session ends; until then it keeps what it has.
+        # A static member that leaves temporarily keeps its partitions until it returns or its session expires.
         away = member._replace(epoch=LEAVE_STATIC, owned=with_epoch(without_epochs(member.owned), 0), revoking={})
         out.records.append(current_assignment_record(group.group_id, away))
         return out
@@ -293,8 +298,10 @@ class ConsumerGroups:
     def fence(
         self, group: ConsumerGroup, members: list[ConsumerMember], out: Outcome[Any], *, is_timed_out: bool = False
     ) -> None:
-        """Members go; the group may become a classic one if only classic members are left. Who stays because that
-        cannot be written has a session again: nobody stays who is not there."""
+        """Removes `members`, and may downgrade the group if only classic members remain.
+
+        If the write fails, restarts their session timers so that they are removed later.
+        """
         if not members:
             return
         if not self.migration.downgrade_without(group, members, out):
@@ -317,7 +324,8 @@ class ConsumerGroups:
         out.records.extend(pattern_tombstone(group.group_id, regex) for regex in sorted(unused))
         epoch = group.epochs.group + 1
         out.records.append(group_epoch_record(group.group_id, epoch, self._hash(group, left)))
-        if not left:  # nobody's heartbeat would bring the assignment up to it; the next member's comes at once
+        # no heartbeat will advance the assignment epoch; timestamp 0 lets the next member skip the interval
+        if not left:
             out.records.append(target_epoch_record(group.group_id, epoch, 0))
         logger.info("Bumped epoch of group %s to %d after removing members %s", group.group_id, epoch, sorted(gone))
 
@@ -351,7 +359,7 @@ class ConsumerGroups:
         note(SessionExpired(*who, timeout_ms / 1000, setting, member.instance_id is not None))
 
     def on_loaded(self) -> None:
-        """Sessions begin when the group is loaded."""
+        """Starts the session and rebalance timers of loaded members."""
         for group in self.groups:
             if not isinstance(group, ConsumerGroup):
                 continue
@@ -362,7 +370,7 @@ class ConsumerGroups:
                     self.timers.after_step(group.group_id, member)
 
     def check(self, request: "ConsumerGroupHeartbeatRequest", version: int) -> None:
-        """Raises KafkaError INVALID_REQUEST, UNSUPPORTED_ASSIGNOR."""
+        """Validates the request. Raises KafkaError INVALID_REQUEST, UNSUPPORTED_ASSIGNOR."""
         check_heartbeat(request, version, self.settings.assignors)
 
 
@@ -386,7 +394,7 @@ def _updated(
     request: "ConsumerGroupHeartbeatRequest",
     topics: frozenset[str] | None,
 ) -> ConsumerMember:
-    """What the request does not mention stays."""
+    """Returns the member updated from the request. Fields that the request omits keep their values."""
     names, regex = request.subscribed_topic_names, request.subscribed_topic_regex
     if topics is None:
         topics = member.topics if names is None else frozenset(names)

@@ -26,7 +26,7 @@ class HasStaticMembers(Protocol[M_co]):
 
 
 def known_static_member(group: HasStaticMembers[M_co], instance_id: str, member_id: str) -> M_co:
-    """Raises KafkaError UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID."""
+    """Returns the static member with these ids. Raises KafkaError UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID."""
     member = group.static_member(instance_id)
     if member is None:
         raise KafkaError(ErrorCode.UNKNOWN_MEMBER_ID, f"Instance id {instance_id} is unknown.")
@@ -40,7 +40,7 @@ def known_static_member(group: HasStaticMembers[M_co], instance_id: str, member_
 
 
 def check_released(member: StaticMember, member_id: str, instance_id: str) -> None:
-    """Raises KafkaError UNRELEASED_INSTANCE_ID while the member before has not left."""
+    """Raises KafkaError UNRELEASED_INSTANCE_ID if the instance id's previous `member` has not left."""
     if member.epoch != LEAVE_STATIC:
         raise KafkaError(
             ErrorCode.UNRELEASED_INSTANCE_ID,

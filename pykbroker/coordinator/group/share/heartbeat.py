@@ -1,8 +1,10 @@
-"""ShareGroupHeartbeat: members join, say what they subscribe to, are told what to fetch, and leave (KIP-932).
+"""Handles ShareGroupHeartbeat: members join, subscribe, receive assignments and leave (KIP-932).
 
-Steps per heartbeat: the member changes, and the group's epoch with its subscription or when partitions wait to be
-assigned; the target assignment follows the epoch; the member takes its part of it at once, since partitions are shared;
-partitions that the share coordinator does not know yet are to be initialized there, before anyone gets them.
+Each heartbeat has four steps:
+1. Update the member, and bump the group epoch if the subscription changed or partitions are unassigned.
+2. Compute a target assignment for a new epoch.
+3. Give the member its target immediately, because shared partitions need no revocation.
+4. Request the initialization of new partitions in the share coordinator, which must precede their assignment.
 Kafka: GroupMetadataManager.shareGroupHeartbeat.
 """
 
@@ -50,18 +52,18 @@ if TYPE_CHECKING:
 logger = logging.getLogger(__name__)
 
 SHARE_SESSION: Final = "share session"
-NEVER_ASSIGNED: Final = 0  # as a time: the next member gets its assignment at once
+NEVER_ASSIGNED: Final = 0  # assignment timestamp that lets the next member skip the assignment interval
 
 
 class ShareHeartbeat(NamedTuple):
-    """`initialize`: what the persister should be told once the records are committed."""
+    """A heartbeat's result. `initialize` is sent to the persister once the records are committed."""
 
     response: "ShareGroupHeartbeatResponse"
     initialize: "InitializeShareGroupStateRequest | None" = None
 
 
 class ShareGroups:
-    """The share groups of one shard. TIMERS: the first parts of its timers' keys."""
+    """The share groups of one shard. TIMERS holds the timer key prefixes."""
 
     TIMERS = frozenset((SHARE_SESSION, SHARE_ASSIGNMENT))
 
@@ -89,8 +91,10 @@ class ShareGroups:
     def heartbeat(
         self, ctx: "RequestContext", request: "ShareGroupHeartbeatRequest", topics: frozenset[str] | None = None
     ) -> Outcome[ShareHeartbeat]:
-        """`topics`: those that the request names, if they are known as a set already. Raises KafkaError
-        GROUP_ID_NOT_FOUND, UNKNOWN_MEMBER_ID, FENCED_MEMBER_EPOCH, GROUP_MAX_SIZE_REACHED."""
+        """Handles a heartbeat. `topics` is the subscription, if already converted to a set.
+
+        Raises KafkaError GROUP_ID_NOT_FOUND, UNKNOWN_MEMBER_ID, FENCED_MEMBER_EPOCH, GROUP_MAX_SIZE_REACHED.
+        """
         if request.member_epoch == LEAVE:
             return self._leave(request)
         out: Outcome[ShareHeartbeat] = Outcome()
@@ -111,7 +115,7 @@ class ShareGroups:
     def _response(
         self, group_id: str, request: "ShareGroupHeartbeatRequest", old: ShareMember, new: ShareMember
     ) -> "ShareGroupHeartbeatResponse":
-        """The assignment is told when it changed, or when the member tells everything about itself."""
+        """Builds the response. Includes the assignment if it changed, or if the request has a subscription."""
         from pykbroker.protocol.messages.share_group_heartbeat import (
             Assignment,
             ShareGroupHeartbeatResponse,
@@ -129,7 +133,7 @@ class ShareGroups:
         return response
 
     def _group(self, group_id: str, *, create: bool) -> ShareGroup:
-        """A new group comes into being by replaying its records."""
+        """Returns the share group. A new one is stored only when its records are replayed."""
         existing = self._groups.get(group_id)
         if isinstance(existing, ShareGroup):
             return existing
@@ -146,7 +150,7 @@ class ShareGroups:
         return group.members.get(member_id) or ShareMember(member_id)
 
     def _change(self, group: ShareGroup, old: ShareMember, new: ShareMember, out: Outcome[Any]) -> tuple[bool, int]:
-        """Whether the assignment must follow the subscription now, and the epoch of the group then."""
+        """Writes the member's changes. Returns (whether the group epoch was bumped, the resulting group epoch)."""
         if new != old:
             out.records.append(member_metadata_record(group.group_id, new))
         epochs = group.epochs
@@ -176,7 +180,7 @@ class ShareGroups:
         changed: bool,
         out: Outcome[Any],
     ) -> ShareMember:
-        """The member with its target, as far as it is subscribed to it (ShareGroupAssignmentBuilder)."""
+        """Returns the member with its target assigned, limited to subscribed topics (ShareGroupAssignmentBuilder)."""
         if not changed and member.is_reconciled_to(target_epoch):
             return member
         subscribed = topic_ids(member.topics, self._image().topics)
@@ -203,13 +207,13 @@ class ShareGroups:
         return out
 
     def _fence(self, group: ShareGroup, member: ShareMember, out: Outcome[Any], *, is_timed_out: bool = False) -> None:
-        """The member goes. Who stays because this cannot be written has a session again."""
+        """Removes the member. If the write fails, restarts its session timer so that it is removed later."""
         group_id = group.group_id
         out.records.extend(member_tombstones(group_id, member.member_id))
         metadata_hash = self.hasher.group_hash(group.topics_without(member.member_id))
         epoch = group.epochs.group + 1
         out.records.append(group_epoch_record(group_id, epoch, metadata_hash))
-        if len(group.members) == 1:  # nobody is left whose heartbeat would bring a new assignment
+        if len(group.members) == 1:  # last member: no heartbeat will advance the assignment epoch
             out.records.append(target_epoch_record(group_id, epoch, NEVER_ASSIGNED))
         self._timers.cancel((SHARE_SESSION, group_id, member.member_id))
         timeout = TIMER_RETRY_MS if is_timed_out else self.settings.session_timeout_ms(group_id)
@@ -219,7 +223,7 @@ class ShareGroups:
     # -- deadlines and loading
 
     def on_deadline(self, key: tuple[str, ...], out: Outcome[Any]) -> None:
-        """A session has ended, or a large group is to be assigned."""
+        """Removes a member whose session expired, or starts a background assignment."""
         if key[0] == SHARE_ASSIGNMENT:
             self.targets.on_deadline(key[1], out)
             return
@@ -233,14 +237,14 @@ class ShareGroups:
             self._fence(group, member, out, is_timed_out=True)
 
     def on_loaded(self) -> None:
-        """Sessions begin when the group is loaded."""
+        """Starts the session timers of loaded members."""
         for group in self._groups:
             if isinstance(group, ShareGroup):
                 for member_id in group.members:
                     self._restart_session(group.group_id, member_id)
 
     def _restart_session(self, group_id: str, member_id: str, timeout_ms: int | None = None) -> None:
-        """By default it is as long as configured."""
+        """Restarts the member's session timer. `timeout_ms` defaults to the group's session timeout."""
         timeout = self.settings.session_timeout_ms(group_id) if timeout_ms is None else timeout_ms
         self._timers.schedule((SHARE_SESSION, group_id, member_id), self._clock.monotonic() + timeout / 1000)
 
@@ -248,7 +252,7 @@ class ShareGroups:
 def _updated(
     member: ShareMember, ctx: "RequestContext", request: "ShareGroupHeartbeatRequest", topics: frozenset[str] | None
 ) -> ShareMember:
-    """What the request does not mention stays."""
+    """Returns the member updated from the request. Fields that the request omits keep their values."""
     names = request.subscribed_topic_names
     if topics is None:
         topics = member.topics if names is None else frozenset(names)

@@ -1,10 +1,13 @@
-"""StreamsGroupHeartbeat: members tell their topology, say which tasks they have, are told theirs, and leave (KIP-1071).
+"""Handles StreamsGroupHeartbeat: members send their topology, report and receive tasks, and leave (KIP-1071).
 
-Four steps per heartbeat: the member changes; the topics of the topology are looked at, and the group's epoch with
-them; the target assignment follows the epoch, not before the initial delay and not more often than the assignment
-interval allows; the member moves towards its own part of it. Kafka: GroupMetadataManager.streamsGroupHeartbeat.
+Each heartbeat has four steps:
+1. Update the member.
+2. Check the topology's topics, and bump the group epoch if anything changed.
+3. Compute a target assignment for a new epoch, subject to the initial delay and the assignment interval.
+4. Reconcile the member towards its target assignment.
 
-An active task moves at once: Kafka 4.4 lets nobody warm up for it, though members can hold warm-up tasks.
+As in Kafka 4.4, active tasks move without a warm-up, although members can hold warm-up tasks.
+Kafka: GroupMetadataManager.streamsGroupHeartbeat.
 """
 
 import logging
@@ -65,14 +68,14 @@ logger = logging.getLogger(__name__)
 
 
 class HeartbeatResult(NamedTuple):
-    """The answer, and the internal topics that the broker should create (StreamsGroupHeartbeatResult)."""
+    """The response, and the internal topics that the broker should create (StreamsGroupHeartbeatResult)."""
 
     response: "StreamsGroupHeartbeatResponse"
     to_create: Mapping[str, ConfiguredInternalTopic]
 
 
 class StreamsGroups:
-    """The streams groups of one shard. TIMERS: the first parts of its timers' keys."""
+    """The streams groups of one shard. TIMERS holds the timer key prefixes."""
 
     TIMERS = frozenset((*STREAMS_TIMERS, STREAMS_ASSIGNMENT))
 
@@ -96,7 +99,7 @@ class StreamsGroups:
     # -- StreamsGroupHeartbeat
 
     def configured(self, group_id: str, told: "HeartbeatTopology") -> Configured:
-        """What a member tells, with the topics of now: for a thread, where it is large. Raises KafkaError."""
+        """Resolves a request's topology against the current topics. May run in a thread. Raises KafkaError."""
         topology = topology_from(told)
         group = self._groups.get(group_id)
         known = group.configured if isinstance(group, StreamsGroup) else None
@@ -107,7 +110,7 @@ class StreamsGroups:
     def heartbeat(
         self, ctx: "RequestContext", request: "StreamsGroupHeartbeatRequest", told: Configured | None = None
     ) -> Outcome[HeartbeatResult]:
-        """The request has been checked. `told`: what `configured` has made of its topology. Raises KafkaError."""
+        """Handles a validated heartbeat. `told` is the precomputed result of `configured`. Raises KafkaError."""
         from pykbroker.coordinator.group.streams.response import heartbeat_answer, status_rows
 
         if request.member_epoch in (LEAVE, LEAVE_STATIC):
@@ -143,12 +146,15 @@ class StreamsGroups:
         return out
 
     def _group(self, request: "StreamsGroupHeartbeatRequest", out: Outcome[Any]) -> StreamsGroup:
-        """Raises KafkaError GROUP_ID_NOT_FOUND, GROUP_MAX_SIZE_REACHED. A new group comes of replaying its records."""
+        """Returns the group. A new one is stored only when its records are replayed.
+
+        Raises KafkaError GROUP_ID_NOT_FOUND, GROUP_MAX_SIZE_REACHED.
+        """
         group_id, joins = request.group_id, request.member_epoch == 0
         existing = self._groups.get(group_id)
         if joins and (existing is None or (isinstance(existing, ClassicGroup) and existing.is_empty)):
             if existing is not None:
-                # Replaying the tombstone removes it; its offsets stay.
+                # Replaying the tombstone removes the classic group but keeps its offsets.
                 out.records.append(classic_group_tombstone(group_id))
             existing = StreamsGroup(group_id, Timeline())
         if existing is None:
@@ -162,7 +168,7 @@ class StreamsGroups:
     # -- the member
 
     def _member(self, group: StreamsGroup, request: "StreamsGroupHeartbeatRequest", out: Outcome[Any]) -> StreamsMember:
-        """As it was until now. Raises KafkaError."""
+        """Returns the member as it was before this heartbeat, or a new one if it is joining. Raises KafkaError."""
         member_id, instance_id = request.member_id, request.instance_id
         if request.member_epoch == 0:
             existing = group.static_member(instance_id)
@@ -177,8 +183,10 @@ class StreamsGroups:
     def _take_place(
         self, group: StreamsGroup, existing: StreamsMember, member_id: str, out: Outcome[Any]
     ) -> StreamsMember:
-        """A static member is back, and has what it had. The old one's timers stay in case this can't be written; they
-        find nobody when they come."""
+        """Replaces a returning static member, which keeps its tasks under the new member id.
+
+        The old member's timers are kept in case this write fails. Otherwise they fire without effect.
+        """
         member = existing._replace(member_id=member_id, epoch=0, previous_epoch=0)
         out.records.extend(member_tombstones(group.group_id, existing.member_id))
         out.records.append(member_metadata_record(group.group_id, member))
@@ -195,7 +203,7 @@ class StreamsGroups:
         configured: Configured | None,
         out: Outcome[Any],
     ) -> Topology:
-        """The group's, which its first member tells. Raises KafkaError INVALID_REQUEST for another one."""
+        """Returns the group's topology, set by its first member. Raises KafkaError INVALID_REQUEST on an update."""
         known = group.topology
         if request.topology is None:
             if known is None:
@@ -210,7 +218,7 @@ class StreamsGroups:
         return known
 
     def _configure(self, group: StreamsGroup, topology: Topology, told: Configured | None) -> Configured:
-        """What the topics that there are make of it; looked at again only when they are others."""
+        """Returns the topology resolved against the current topics. The result is cached until either changes."""
         topics = self._image().topics
         for known in (group.configured, told):
             if known is not None and known.topics is topics and known.topology == topology:
@@ -234,8 +242,7 @@ class StreamsGroups:
         changed: bool,
         out: Outcome[Any],
     ) -> tuple[int, int]:
-        """The epochs of the group and of its target assignment. There is a new one when a member, a topic, the state of
-        the topology or a config has changed."""
+        """Returns (group epoch, assignment epoch), after a bump if a member, topic, topology or config changed."""
         old = group.epochs
         new = old._replace(
             metadata_hash=configured.metadata_hash,
@@ -256,10 +263,10 @@ class StreamsGroups:
         out.records.append(target_epoch_record(group.group_id, epoch, old.assigned_at))
         return epoch, epoch
 
-    # -- the member's part of it
+    # -- reconciliation
 
     def _step(self, group: StreamsGroup, member: StreamsMember, step: Step, out: Outcome[Any]) -> StreamsMember:
-        """Raises KafkaError FENCED_MEMBER_EPOCH."""
+        """Returns the member after one reconciliation step. Raises KafkaError FENCED_MEMBER_EPOCH."""
         if member.is_reconciled_to(step.target_epoch):
             return member
         moved = reconcile(member, step, group)
@@ -295,12 +302,12 @@ class StreamsGroups:
     def _fence(
         self, group: StreamsGroup, member: StreamsMember, out: Outcome[Any], *, is_timed_out: bool = False
     ) -> None:
-        """Who stays because this cannot be written has a session again."""
+        """Removes the member. If the write fails, restarts its session timer so that it is removed later."""
         epochs = group.epochs
         out.records.extend(member_tombstones(group.group_id, member.member_id))
         out.records.append(group_epoch_record(group.group_id, epochs._replace(group=epochs.group + 1)))
         if len(group.members) == 1:
-            # Nobody is left to assign anything to.
+            # The last member is leaving, so no heartbeat will advance the assignment epoch.
             out.records.append(target_epoch_record(group.group_id, epochs.group + 1, 0))
         self.timers.forget(group.group_id, member.member_id)
         timeout = TIMER_RETRY_MS if is_timed_out else self.settings.session_timeout_ms(group.group_id)
@@ -337,7 +344,7 @@ class StreamsGroups:
             self._fence(group, member, out, is_timed_out=True)
 
     def on_loaded(self) -> None:
-        """Sessions begin when the group is loaded."""
+        """Starts the session and rebalance timers of loaded members."""
         for group in self._groups:
             if not isinstance(group, StreamsGroup):
                 continue
@@ -349,10 +356,10 @@ class StreamsGroups:
 
 
 def _updated(member: StreamsMember, ctx: "RequestContext", request: "StreamsGroupHeartbeatRequest") -> StreamsMember:
-    """What the request does not mention stays, but for the endpoint of who joins."""
+    """Returns the member updated from the request. Omitted fields are kept, except the endpoint on a join."""
     topology, endpoint, tags = request.topology, request.user_endpoint, request.client_tags
     if tags is not None and len({row.key for row in tags}) < len(tags):
-        raise KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR)  # as two of a key become
+        raise KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR)  # Kafka's error for duplicate tag keys
     if request.member_epoch != 0 and endpoint is None:
         user_endpoint = member.user_endpoint
     else:
@@ -373,7 +380,7 @@ def _updated(member: StreamsMember, ctx: "RequestContext", request: "StreamsGrou
 
 
 def _reported(request: "StreamsGroupHeartbeatRequest") -> Tasks | None:
-    """Raises KafkaError for a subtopology that is named twice, as Kafka."""
+    """Returns the tasks that the member reports, or None. Raises KafkaError for a duplicate subtopology."""
     kinds = (request.active_tasks, request.standby_tasks, request.warmup_tasks)
     if request.active_tasks is None or request.standby_tasks is None or request.warmup_tasks is None:
         return None
@@ -383,7 +390,7 @@ def _reported(request: "StreamsGroupHeartbeatRequest") -> Tasks | None:
 
 
 def _is_news(old: StreamsMember, new: StreamsMember, request: "StreamsGroupHeartbeatRequest") -> bool:
-    """Whether the assignment must be made anew for it. A static member may be back at another address."""
+    """Returns whether the member's change requires a new assignment. A static member's new address does not."""
     if request.instance_id is None:
         return new != old
     fields = ("topology_epoch", "rack_id", "client_tags", "process_id")
@@ -391,13 +398,13 @@ def _is_news(old: StreamsMember, new: StreamsMember, request: "StreamsGroupHeart
 
 
 def _has_other_tasks(group: StreamsGroup, member: StreamsMember) -> bool:
-    """Than it should have, and nothing is about to change that: a newer Kafka has given it warm-up tasks."""
+    """Returns whether a member of a stable group differs from its target, e.g. by a newer Kafka's warm-up tasks."""
     target = group.target(member) or Tasks()
     return member.held.without_epochs() != target and group.state == STABLE
 
 
 def _take_offsets(group: StreamsGroup, request: "StreamsGroupHeartbeatRequest") -> None:
-    """Raises KafkaError INVALID_REQUEST."""
+    """Stores the task offsets that the member reports. Raises KafkaError INVALID_REQUEST."""
     if request.task_offsets is not None or request.task_end_offsets is not None:
         known = group.task_offsets.get(request.member_id) or TaskOffsets()
         group.task_offsets[request.member_id] = known.updated(request)

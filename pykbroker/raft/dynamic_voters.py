@@ -35,7 +35,7 @@ def parse(text: str) -> list[DynamicVoter]:
             raise InvalidVoters(f"{text}: node {voter.id} is named twice; each voter has its own id")
         voters[voter.id] = voter
     if not voters:
-        raise InvalidVoters("no voter is named: write ID@HOST:PORT:DIRECTORY_ID, several with commas between them")
+        raise InvalidVoters("no voter is named: expected ID@HOST:PORT:DIRECTORY_ID, separated by commas")
     return [voters[number] for number in sorted(voters)]
 
 
@@ -43,12 +43,15 @@ def _parse(text: str) -> DynamicVoter:
     match = _VOTER.fullmatch(text)
     if match is None or int(match["id"]) > 0x7FFFFFFF or int(match["port"]) > 65535:
         raise InvalidVoters(
-            f"{text} is no voter: write ID@HOST:PORT:DIRECTORY_ID, e.g. 1@localhost:9093:JEXY6aqzQY-32P5TStzaFg"
+            f"{text} is not a valid voter: expected ID@HOST:PORT:DIRECTORY_ID, "
+            "e.g. 1@localhost:9093:JEXY6aqzQY-32P5TStzaFg"
         )
     try:
         directory_id = Uuid.parse(match["dir"])
     except ValueError as error:
-        raise InvalidVoters(f"{text} is no voter: {error}; pykbroker random-uuid makes a directory id") from None
+        raise InvalidVoters(
+            f"{text} is not a valid voter: {error}; generate a directory id with pykbroker random-uuid"
+        ) from None
     host = match["host"] if match["ipv6"] is None else _java_address(match["ipv6"])
     return DynamicVoter(int(match["id"]), host, int(match["port"]), directory_id)
 

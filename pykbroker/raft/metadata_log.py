@@ -91,7 +91,9 @@ class MetadataLog:
             position = newest.end_offset
             yield self._load_snapshot(newest)
             if newest.end_offset < self.start_offset:
-                raise MalformedFrame(f"{self.directory} starts at {self.start_offset}, behind {newest.file_name}")
+                raise MalformedFrame(
+                    f"{self.directory} starts at {self.start_offset}, after the end of {newest.file_name}"
+                )
             if newest.end_offset > self.end_offset:
                 # The log ends before the snapshot, which holds committed records only: it is right.
                 self._log.truncate_fully_and_start_at(newest.end_offset)
@@ -133,7 +135,7 @@ class MetadataLog:
     def _cut_behind(self, position: int) -> None:
         """Offsets are missing there: a power cut took the end of a segment and left the next one. All that was
         committed was synced in order, so that nothing behind the gap was; and metadata must have none."""
-        logger.warning("%s has a gap at offset %d: cutting what is behind it", self.directory, position)
+        logger.warning("%s has a gap at offset %d: truncating the log there", self.directory, position)
         self._log.truncate_to(position)
         self.high_watermark = min(self.high_watermark, self.end_offset)
 
@@ -208,7 +210,7 @@ class MetadataLog:
         if len(batch) > MAX_BATCH_BYTES:
             raise KafkaError(
                 ErrorCode.UNKNOWN_SERVER_ERROR,
-                f"a batch of {len(batch)} bytes is too large for the metadata log, which takes {MAX_BATCH_BYTES}",
+                f"a batch of {len(batch)} bytes is too large for the metadata log, whose limit is {MAX_BATCH_BYTES}",
             )
         return batch
 

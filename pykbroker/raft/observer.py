@@ -83,7 +83,7 @@ class Observer:
         self.leader: Address | None = None
         self.on_leader: Callable[[], None] = _nothing
         self.is_accepted = False
-        self.last_failure = "no controller was asked yet"
+        self.last_failure = "no request was sent yet"
         self._node_id = node_id
         self._cluster_id = cluster_id
         self._directory_id = directory_id
@@ -189,7 +189,7 @@ class Observer:
             return self._refused(response.error_code, where, now)
         rows = [row for topic in response.responses for row in topic.partitions]
         if not rows:
-            return self._failed(f"{_text(where)}: an answer without the metadata partition", now)
+            return self._failed(f"{_text(where)}: the response lacks the metadata partition", now)
         row = rows[0]
         nodes = {node.node_id: (node.host, node.port) for node in response.node_endpoints}
         has_news = self._learn(row.current_leader.leader_id, row.current_leader.leader_epoch, nodes)
@@ -197,9 +197,9 @@ class Observer:
             self._failures, self._retry_at = 0, now
             return None
         if row.error_code:
-            return self._failed(f"{_text(where)}: Fetch is answered {error_of(row.error_code).name}", now)
+            return self._failed(f"{_text(where)}: Fetch returned {error_of(row.error_code).name}", now)
         if row.current_leader.leader_epoch < self.epoch:
-            return self._failed(f"{_text(where)}: an answer of the past epoch {row.current_leader.leader_epoch}", now)
+            return self._failed(f"{_text(where)}: response from stale epoch {row.current_leader.leader_epoch}", now)
         self._follow(row, now)
         return None
 
@@ -207,7 +207,7 @@ class Observer:
         """An answer of the leader."""
         if row.diverging_epoch.epoch >= 0 and row.diverging_epoch.end_offset >= 0:
             offset = self._log.truncate(row.diverging_epoch.epoch, row.diverging_epoch.end_offset)
-            LOG.info("Metadata from offset %d on is not what the controllers agreed on: cut off", offset)
+            LOG.info("Truncated the metadata log to offset %d, where it diverged from the leader's", offset)
         elif row.snapshot_id.epoch >= 0 or row.snapshot_id.end_offset >= 0:
             self._start_download(SnapshotId(row.snapshot_id.end_offset, row.snapshot_id.epoch))
         else:
@@ -228,13 +228,13 @@ class Observer:
         left = row.size - download.position
         if row.error_code or row.position != download.position or not 0 < len(row.unaligned_records) <= left:
             self._give_up_download()
-            return self._failed(f"{_text(where)}: FetchSnapshot is answered {error_of(row.error_code).name}", now)
+            return self._failed(f"{_text(where)}: FetchSnapshot returned {error_of(row.error_code).name}", now)
         download.add(row.unaligned_records)
         if download.position == row.size:
             self._download = None
             download.finish()
             LOG.info(
-                "Metadata up to offset %d came as a snapshot of %d bytes", download.snapshot_id.end_offset, row.size
+                "Downloaded a metadata snapshot up to offset %d (%d bytes)", download.snapshot_id.end_offset, row.size
             )
         self._answered(now)
         return None
@@ -246,7 +246,7 @@ class Observer:
                 f"is {self._cluster_id}. Point controller.quorum.bootstrap.servers (or .voters) to the right "
                 "controllers, or give this node an empty directory."
             )
-        self._failed(f"{_text(where)}: the answer is {error_of(code).name}", now)
+        self._failed(f"{_text(where)}: the controller returned {error_of(code).name}", now)
 
     def _learn(self, leader_id: int, epoch: int, nodes: Mapping[int, Address]) -> bool:
         """Who leads, if that is newer than what we know; whether it is."""
@@ -277,7 +277,7 @@ class Observer:
 
     def _answered(self, now: float) -> None:
         if self._has_warned:
-            LOG.info("The controllers answer again")
+            LOG.info("The controllers are responding again")
         self._failures, self._silent_since, self._has_warned = 0, None, False
         self.is_accepted, self._retry_at = True, now
 
@@ -291,7 +291,7 @@ class Observer:
         silence = now - self._silent_since
         if silence > self._config.controller_quorum_fetch_timeout_ms / 1000 and not self._has_warned:
             self._has_warned = True
-            LOG.warning("No controller has answered for %.1f s; the last attempt: %s", silence, reason)
+            LOG.warning("No controller has responded for %.1f s; the last attempt: %s", silence, reason)
 
     def _start_download(self, snapshot_id: SnapshotId) -> None:
         """Or goes on with the one under way."""

@@ -55,7 +55,7 @@ class ObserverLog(MetadataLog):
         if self.start_offset > self.high_watermark:
             raise MetadataLost(
                 f"{self.directory} starts at offset {self.start_offset}, but no snapshot in it reaches there. Delete "
-                "it: it is but a copy of what the controllers have."
+                "it: it is only a copy of the controllers' log."
             )
 
     @property
@@ -102,7 +102,7 @@ class ObserverLog(MetadataLog):
     def start_download(self, snapshot_id: SnapshotId) -> "SnapshotDownload":
         """Raises MalformedFrame when it is none, MetadataLost when it ends before what was committed, OSError."""
         if min(snapshot_id) < 0:
-            raise MalformedFrame(f"the leader names a snapshot {tuple(snapshot_id)}")
+            raise MalformedFrame(f"the leader sent the invalid snapshot id {tuple(snapshot_id)}")
         committed = max(self.high_watermark, self.applied)
         if snapshot_id.end_offset < committed:
             raise MetadataLost(
@@ -113,8 +113,8 @@ class ObserverLog(MetadataLog):
 
     def _how_to_follow(self) -> str:
         return (
-            "the controllers have lost some, or belong to another cluster. To follow them nevertheless, stop this "
-            f"node and delete {self.directory}, which is but a copy."
+            "the controllers have lost metadata, or belong to another cluster. To follow them anyway, stop this "
+            f"node and delete {self.directory}, which is only a copy."
         )
 
     def install(self, snapshot_id: SnapshotId) -> None:

@@ -85,7 +85,7 @@ class AlterPartitionManager:
 
     def on_failure(self, reason: object, now: float) -> None:
         """There was no answer: the same is asked again, as long as the partitions want it."""
-        logger.info("AlterPartition failed and is tried again: %s", reason)
+        logger.info("AlterPartition failed, retrying: %s", reason)
         self._in_flight = None
         self._not_before = now + RETRY_PAUSE
 
@@ -98,7 +98,9 @@ class AlterPartitionManager:
         for key, item in sent.items():
             answer = answers.get(key)
             if answer is None:
-                logger.warning("AlterPartition of %s was not answered", item.partition.topic_partition)
+                logger.warning(
+                    "The AlterPartition response has no entry for %s, retrying", item.partition.topic_partition
+                )
                 self._not_before = now + RETRY_PAUSE
                 continue
             del self._unsent[key]  # first: the partition may want another change at once

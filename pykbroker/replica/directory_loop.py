@@ -101,13 +101,13 @@ class DirectoryLoop:
         try:
             response = await self._link.call(ApiKey.ASSIGN_REPLICAS_TO_DIRS, request)
         except KafkaError as error:
-            logger.warning(
-                "The controller does not take the log directories of %d replicas: %s", len(partitions), error
-            )
+            logger.warning("Cannot send AssignReplicasToDirs for %d replicas, retrying: %s", len(partitions), error)
             return False
         refused = codes(cast("AssignReplicasToDirsResponse", response)) - {0}
         if refused:
-            logger.warning("The controller refused log directories with error codes %s", sorted(refused))
+            logger.warning(
+                "The controller rejected AssignReplicasToDirs with error codes %s, retrying", sorted(refused)
+            )
         return not refused
 
     # Moves

@@ -162,7 +162,7 @@ class ReplicaDirectories:
             self.cancel(move)  # its files went while they were copied
             return
         if isinstance(error.error, HeldForNow):
-            logger.warning("Moving %s begins anew: %s", move.partition.topic_partition, error)
+            logger.warning("Restarting the log directory move of %s: %s", move.partition.topic_partition, error)
             self.cancel(move)
             self.begin(move.partition, move.target)
             return

@@ -321,7 +321,7 @@ class Partition:
         leaving = self.in_sync.shrink(log.log_end_offset)
         if leaving:
             logger.info(
-                "Shrinking the ISR of %s from %s without %s: the log ends at %d, the high watermark is %d, they had %s",
+                "Shrinking the ISR of %s from %s, removing %s: log end offset %d, high watermark %d, their offsets %s",
                 self.topic_partition,
                 isr,
                 sorted(leaving),
@@ -355,12 +355,12 @@ class Partition:
         will_retry = error_code not in NOT_APPLIED and error_code not in AWAIT_METADATA
         logger.log(
             WARNING if will_retry else INFO,
-            "The controller refuses an ISR of %s with partition epoch %d for %s with error code %d%s",
+            "The controller rejected ISR %s with partition epoch %d for %s with error code %d%s",
             [broker_id for broker_id, _ in change.sent.isr],
             change.sent.partition_epoch,
             self.topic_partition,
             error_code,
-            ", it is asked again" if will_retry else "",
+            ", retrying" if will_retry else "",
         )
         return will_retry
 

@@ -52,7 +52,7 @@ class ProducerIdManager:
             first, count = await self._source.allocate_producer_ids()
             self._next, self._end = first, first + count
         except KafkaError as error:
-            logger.info("No producer ids from the controller: %s", error)
+            logger.info("Cannot allocate producer ids from the controller: %s", error)
             raise KafkaError(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, str(error)) from error
         finally:
             request, self._request = self._request, None

@@ -141,7 +141,7 @@ class ReplicaManager:
                 logger.error("%s", self._partitions[tp].log.storage_error(error))
         except Exception:  # our bug: it is not served until the controller decides something new of it
             self._set_offline(tp)
-            verify.report_unforeseen(logger, "%s cannot become what the metadata say, %r", tp, image)
+            verify.report_unforeseen(logger, "Cannot apply the metadata of %s: %r", tp, image)
 
     def _retry_blocked(self, cluster: "MetadataImage") -> None:
         for key, image in list(self._blocked.values()):

@@ -91,7 +91,7 @@ def check_written(key: SharePartitionKey, response: WriteShareGroupStateResponse
 
 def _require_success(key: SharePartitionKey, rows: Sequence[_Result]) -> None:
     if len(rows) != 1 or rows[0].partition != key.partition.partition:
-        raise KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, f"The persister did not answer for share partition {key}")
+        raise KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, f"The persister returned no result for share partition {key}")
     code = rows[0].error_code
     if code:
         raise KafkaError(_MEANING.get(ErrorCode(code), ErrorCode.UNKNOWN_SERVER_ERROR), rows[0].error_message)

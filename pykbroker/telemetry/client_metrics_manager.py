@@ -156,7 +156,7 @@ class ClientMetricsManager:
     def _check(self, instance: _Instance, request: "PushTelemetryRequest", now_ms: float) -> None:
         who = request.client_instance_id
         if instance.is_terminating:
-            raise KafkaError(ErrorCode.INVALID_REQUEST, f"Client [{who}] has said before that it terminates")
+            raise KafkaError(ErrorCode.INVALID_REQUEST, f"Client [{who}] has already sent a terminating push")
         if not instance.may_push(now_ms) and not request.terminating:
             raise _too_early(who)
         if request.subscription_id != instance.subscription.id:
@@ -257,7 +257,7 @@ def _read_all(configs: Configs) -> Iterable[_Wanted]:
         try:
             yield _read(overrides)
         except (InvalidValue, re.error) as error:
-            LOG.warning("The client metrics subscription %s counts for nobody: %s", name, error)
+            LOG.warning("The client metrics subscription %s is invalid and is ignored: %s", name, error)
 
 
 def _read(overrides: Mapping[str, str]) -> _Wanted:

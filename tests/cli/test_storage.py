@@ -133,7 +133,7 @@ def test_a_controller_that_joins_later(tmp_path: Path) -> None:
         ([COMBINED, STATIC], ["-I", "x"], "--initial-controllers is for a dynamic quorum"),
         ([COMBINED, STATIC], ["-f", "kraft.version=1"], "kraft.version=1 is for dynamic quorums"),
         ([COMBINED, DYNAMIC], [], "this controller's quorum is dynamic: choose one of --standalone"),
-        ([COMBINED, DYNAMIC], ["-I", "3@h:1"], "3@h:1 is no voter: write ID@HOST:PORT:DIRECTORY_ID"),
+        ([COMBINED, DYNAMIC], ["-I", "3@h:1"], "3@h:1 is not a valid voter: expected ID@HOST:PORT:DIRECTORY_ID"),
         ([COMBINED, DYNAMIC], ["-N", "-f", "kraft.version=0"], "kraft.version=0 needs voters"),
         (["listeners=PLAINTEXT://:19092", DYNAMIC], ["-s"], "none of listeners=PLAINTEXT://:19092 is named"),
         (["log.segment.bytes=x"], [], "server.properties:4: log.segment.bytes=x: "),

@@ -25,7 +25,7 @@ def test_voters_come_by_id() -> None:
     ],
 )  # fmt: skip
 def test_what_is_no_voter_is_told_how_one_is_written(text: str) -> None:
-    with pytest.raises(InvalidVoters, match="is no voter: write ID@HOST:PORT:DIRECTORY_ID"):
+    with pytest.raises(InvalidVoters, match="is not a valid voter: expected ID@HOST:PORT:DIRECTORY_ID"):
         parse(text)
 
 

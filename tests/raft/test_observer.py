@@ -291,9 +291,9 @@ def test_a_long_silence_is_told_once_and_so_is_its_end(tmp_path: Path, caplog: p
     stand = Stand(tmp_path)
     for _ in range(12):
         stand.fail()
-    assert caplog.text.count("No controller has answered for") == 1
+    assert caplog.text.count("No controller has responded for") == 1
     stand.answer(fetched())
-    assert caplog.text.count("The controllers answer again") == 1
+    assert caplog.text.count("The controllers are responding again") == 1
 
 
 @pytest.mark.parametrize("error", [ErrorCode.INVALID_REQUEST, ErrorCode.UNKNOWN_SERVER_ERROR])
@@ -301,13 +301,13 @@ def test_an_error_is_not_the_end(tmp_path: Path, error: ErrorCode) -> None:
     stand = Stand(tmp_path)
     stand.answer(FetchResponse(error_code=error))
     assert (stand.observer.last_failure, stand.observer.next_deadline() > stand.now) == (
-        f"a:1: the answer is {error.name}",
+        f"a:1: the controller returned {error.name}",
         True,
     )
     stand.answer(fetched(error=error))
-    assert stand.observer.last_failure == f"a:1: Fetch is answered {error.name}"
+    assert stand.observer.last_failure == f"a:1: Fetch returned {error.name}"
     stand.answer(FetchResponse())
-    assert stand.observer.last_failure == "a:1: an answer without the metadata partition"
+    assert stand.observer.last_failure == "a:1: the response lacks the metadata partition"
 
 
 def test_another_cluster_is_no_place_to_join(tmp_path: Path) -> None:

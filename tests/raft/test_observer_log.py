@@ -101,7 +101,7 @@ def test_nothing_committed_is_cut(tmp_path: Path) -> None:
     log = open_log(tmp_path)
     log.append_as_follower(bytearray(batch(0, "a") + batch(1, "b")), 1)
     log.commit(2)
-    with pytest.raises(MetadataLost, match=r"stop this node and delete .*__cluster_metadata-0, which is but a copy"):
+    with pytest.raises(MetadataLost, match=r"stop this node and delete .*__cluster_metadata-0, which is only a copy"):
         log.truncate(1, 1)
 
 

@@ -104,7 +104,7 @@ def test_a_client_without_client_id_matches_none() -> None:
 def test_what_a_controller_lets_pass_and_we_cannot_read(caplog: pytest.LogCaptureFixture) -> None:
     with caplog.at_level(logging.WARNING):
         assert metrics_of(odd={"metrics": "a", "match": "client_id=(?z"}, good={"metrics": "b"})[0] == ["b"]
-    assert "subscription odd counts for nobody" in caplog.text
+    assert "subscription odd is invalid and is ignored" in caplog.text
 
 
 def test_the_subscription_id_tells_a_change_and_is_the_same_on_every_broker() -> None:

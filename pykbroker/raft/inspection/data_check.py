@@ -107,7 +107,7 @@ class DataCheck:
         self._check_quorum_state(directory, folder, result)
         image = replay.finish(result.end_offset)
         if image is None:
-            self._report.defect("metadata log", folder, "it cannot be replayed: topics are not held against it")
+            self._report.defect("metadata log", folder, "it cannot be replayed: topics are not checked against it")
             return
         self.facts = facts_of(image, self._node_id())
         self._compare_registration()
@@ -176,7 +176,7 @@ class DataCheck:
                 tp = TopicPartition(name, partition)
                 if node_id in replicas and tp not in here:
                     path = f"{self.directories[0].path}/{tp}"
-                    message = "the metadata log knows this partition here, but there is no directory of it"
+                    message = "the metadata log assigns this partition to this broker, but its directory is missing"
                     self._report.add(severity, "missing", path, message)
 
 

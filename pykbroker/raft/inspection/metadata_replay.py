@@ -75,7 +75,7 @@ class MetadataReplay:
         different = [name for name in names if getattr(replayed, name) != getattr(image, name)]
         path = f"{self._directory}/{snapshot_id.file_name}"
         if different:
-            message = f"not what the log says up to there: {', '.join(different)}"
+            message = f"differs from the replayed log in: {', '.join(different)}"
             self._report.defect(KIND, path, message, offset=snapshot_id.end_offset)
         if self._epoch != snapshot_id.epoch:
             message = f"its name says epoch {snapshot_id.epoch}, the log has {self._epoch} there"

@@ -34,11 +34,11 @@ def find_problem(fields: dict[str, Any], *, log_epoch: int, node_id: int, is_cle
         return f"leader epoch {epoch}, but the log has a batch of epoch {log_epoch}"
     voters = [voter["voterId"] for voter in fields.get("currentVoters") or ()]
     if fields["leaderId"] >= 0 and voters and fields["leaderId"] not in voters:
-        return f"leader {fields['leaderId']} is none of the voters {voters}"
+        return f"leader {fields['leaderId']} is not one of the voters {voters}"
     # A leader begins its epoch with a record in the log.
     is_alone = voters == [node_id] and fields["leaderId"] == node_id
     if is_alone and is_clean and epoch != log_epoch:
-        return f"leader epoch {epoch}, but the last batch of this only voter bears epoch {log_epoch}"
+        return f"leader epoch {epoch}, but the last batch of this sole voter has epoch {log_epoch}"
     return None
 
 

@@ -77,13 +77,13 @@ class FetchSessionHandler:
     def took(self, keys: set[Key], session_id: int, error_code: int) -> bool:
         """Whether the partitions in an answer may be used; says what the next request is."""
         if error_code:
-            logger.info("A fetch in session %d was refused with error code %d", self.session_id, error_code)
+            logger.info("A fetch in session %d was rejected with error code %d", self.session_id, error_code)
             self.start_over(is_known=error_code != ErrorCode.FETCH_SESSION_ID_NOT_FOUND)
             return False
         known = self.partitions.keys()
         extra, missing = keys - known, known - keys if self.is_full else set()
         if extra or missing:
-            logger.info("A fetch was answered with %d partitions too many, %d too few", len(extra), len(missing))
+            logger.info("A fetch response has %d unexpected and %d missing partitions", len(extra), len(missing))
             self.start_over(is_known=not self.is_full)
             return False
         if session_id == NO_SESSION:

@@ -253,7 +253,7 @@ class Fetcher:
         """No answer came: all partitions wait a while, and the session may be lost (handleError)."""
         self._is_busy = False
         if not self._is_cut_off and not self.is_closed:
-            logger.info("%r: no answer to a fetch, it is asked until there is one: %s", self, reason)
+            logger.info("%r: no response from the leader, retrying: %s", self, reason)
         self._is_cut_off = True
         self.session.start_over(is_known=True)
         for key in self.followers:
@@ -321,10 +321,10 @@ class Fetcher:
         """In one line: when a broker stops, all that it led has another leader epoch."""
         given_up, self._given_up = self._given_up, {}
         for outcome, names in given_up.items():
-            level, why = (WARNING, "") if outcome is Outcome.FAILED else (INFO, ", of which the metadata will tell")
+            level, why = (WARNING, "") if outcome is Outcome.FAILED else (INFO, " (fenced, waiting for new metadata)")
             rest = f" and {len(names) - NAMED} more" if len(names) > NAMED else ""
             listed = ", ".join(names[:NAMED]) + rest
-            logger.log(level, "%r: %s: not followed until there is another leader epoch%s", self, listed, why)
+            logger.log(level, "%r: %s: stopped fetching until the leader epoch changes%s", self, listed, why)
 
     def _delay(self, key: Key, now: float) -> None:
         self.followers[key].delayed_until = now + self._environment.settings.backoff

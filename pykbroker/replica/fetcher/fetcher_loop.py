@@ -87,7 +87,7 @@ class FetcherLoop:
         """To where the leader is now: it may have come back elsewhere. Raises NodeUnreachable."""
         endpoint = self._where(self._fetcher.leader_id)
         if endpoint is None:
-            raise NodeUnreachable(f"broker {self._fetcher.leader_id} is not registered with the listener of brokers")
+            raise NodeUnreachable(f"broker {self._fetcher.leader_id} has no registered inter-broker listener")
         if self._channel is None or endpoint != self._endpoint:
             self._close()
             logger.info("%s fetches from broker %d at %s:%d", self._client_id, self._fetcher.leader_id, *endpoint[-2:])

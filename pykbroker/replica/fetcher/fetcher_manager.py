@@ -81,7 +81,7 @@ class ReplicaFetcherManager:
         """num.replica.fetchers changed: partitions go where their hash says now, each at the end of its log."""
         if num_fetchers == self._num_fetchers:
             return
-        logger.info("Following each leader with %d fetchers, %d before", num_fetchers, self._num_fetchers)
+        logger.info("Changing the number of fetchers per leader to %d (was %d)", num_fetchers, self._num_fetchers)
         self._num_fetchers = num_fetchers
         partitions = [one.partition for fetcher in self.fetchers.values() for one in fetcher.followers.values()]
         for partition in partitions:

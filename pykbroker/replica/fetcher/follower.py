@@ -149,7 +149,7 @@ class Follower:
             return Outcome.FENCED
         # Usual while leaders change: it knows less or more than this broker.
         level = DEBUG if code in (ErrorCode.UNKNOWN_LEADER_EPOCH, ErrorCode.NOT_LEADER_OR_FOLLOWER) else WARNING
-        logger.log(level, "The leader of %s answers error code %d, it is asked again", self.name, code)
+        logger.log(level, "The leader of %s returned error code %d, retrying", self.name, code)
         return Outcome.RETRIED
 
     def _store(self, row: "PartitionData", now_ms: int) -> None:
@@ -246,7 +246,7 @@ class Follower:
         if code == ErrorCode.FENCED_LEADER_EPOCH:
             return Outcome.FENCED
         self.lookup = LATEST
-        logger.info("The leader of %s answers error code %d when asked for its offsets", self.name, code)
+        logger.info("The leader of %s returned error code %d for ListOffsets, retrying", self.name, code)
         return Outcome.RETRIED
 
     def _reset(self, offset: int) -> Outcome:

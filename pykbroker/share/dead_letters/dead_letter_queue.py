@@ -170,7 +170,13 @@ class DeadLetterQueue:
 
     def _give_up(self, errand: _Errand, error: KafkaError) -> None:
         last = errand.row.last_offset
-        LOG.error("Offsets %d to %d of %s get no dead letters: %s", errand.next_offset, last, errand.key, error)
+        LOG.error(
+            "Cannot write offsets %d to %d of %s to the dead letter queue: %s",
+            errand.next_offset,
+            last,
+            errand.key,
+            error,
+        )
         errand.on_done()
 
     # -- letters

@@ -1,12 +1,12 @@
-"""How much clients may use (QuotaFactory).
+"""Client quotas (QuotaFactory).
 
-quota_managers        all quotas of a node, and what one request uses of them      (QuotaManagers, RequestHandlerHelper)
-client_quota_manager  bytes produced and fetched, the time that requests take      (ClientQuotaManager, ClientRequest…)
-controller_mutation_quota_manager   partitions created and deleted                 (ControllerMutationQuotaManager)
-connection_rates      connections of one address                                   (ConnectionQuotas)
-sensors               whose a quota is, and who shares it                          (DefaultQuotaCallback)
-rate                  use over the last windows of time; a bucket                  (SampledStat, Rate, TokenBucket)
+quota_managers        all quotas of a node, and the usage of one request           (QuotaManagers, RequestHandlerHelper)
+client_quota_manager  produce, fetch and request time quotas                       (ClientQuotaManager, ClientRequest…)
+controller_mutation_quota_manager   rate of partition creations and deletions      (ControllerMutationQuotaManager)
+connection_rates      connection rate per IP address                               (ConnectionQuotas)
+sensors               which quota applies to a client, and which clients share it  (DefaultQuotaCallback)
+rate                  windowed rate and token bucket                               (SampledStat, Rate, TokenBucket)
 
-Sans-I/O. Nothing here is loaded before somebody has a quota. metered_request.py charges the requests,
-network/connection.py mutes who has used too much.
+Sans-I/O. Imported only once a quota is configured. metered_request.py records the usage of requests, and
+network/connection.py mutes throttled connections.
 """

@@ -11,7 +11,7 @@ from pykbroker.quota.sensors import Sensors
 
 
 class ClientQuotaManager:
-    """`name` is the quota's, for instance producer_byte_rate. Throttle times are milliseconds."""
+    """Tracks one rate quota, such as producer_byte_rate, for all clients. Throttle times are in milliseconds."""
 
     def __init__(self, name: str, windows: Windows) -> None:
         self._windows = windows
@@ -19,14 +19,14 @@ class ClientQuotaManager:
 
     @property
     def is_enabled(self) -> bool:
-        """Whether anybody has this quota."""
+        """Returns whether this quota is configured for any client."""
         return self._sensors.are_limited
 
     def update(self, quotas: Mapping[QuotaEntity, Mapping[str, float]]) -> None:
         self._sensors.update(quotas)
 
     def record(self, principal: str, client_id: str | None, value: float, now: float) -> int:
-        """So much was used; how long the client has to be silent for it."""
+        """Records the client's usage and returns its throttle time."""
         sensor = self._sensors.find(principal, client_id, now)
         if sensor is None:
             return 0
@@ -34,13 +34,13 @@ class ClientQuotaManager:
         return milliseconds(self._bounded(sensor.meter.throttle_time(sensor.limit, now)))
 
     def take_back(self, principal: str, client_id: str | None, value: float, now: float) -> None:
-        """What record() was told did not happen."""
+        """Undoes an earlier record() of `value`."""
         sensor = self._sensors.find(principal, client_id, now)
         if sensor is not None:
             sensor.meter.record(-value, now)
 
     def most_at_once(self, principal: str, client_id: str | None, now: float) -> float | None:
-        """More than this is throttled even after a long silence; None: there is no limit."""
+        """Returns the largest amount that an idle client can use without being throttled, or None if unlimited."""
         sensor = self._sensors.find(principal, client_id, now)
         return None if sensor is None else sensor.limit * (self._windows.number - 1) * self._windows.seconds
 
@@ -49,13 +49,13 @@ class ClientQuotaManager:
 
 
 class ClientRequestQuotaManager(ClientQuotaManager):
-    """request_percentage: 100 is all the time there is. Nobody is silent for more than one window at a time."""
+    """The request_percentage quota, where 100 means all elapsed time. Throttle times are capped at one window."""
 
     def __init__(self, windows: Windows) -> None:
         super().__init__("request_percentage", windows)
 
     def record_time(self, principal: str, client_id: str | None, seconds: float, now: float) -> int:
-        """Requests of this client have taken so long."""
+        """Records the time spent on the client's requests and returns its throttle time."""
         return self.record(principal, client_id, 100 * seconds, now)
 
     def _bounded(self, seconds: float) -> float:

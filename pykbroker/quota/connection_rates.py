@@ -5,11 +5,11 @@ from typing import Final
 
 from pykbroker.quota.rate import Rate, Windows
 
-_FIRST_SWEEP: Final = 1000  # addresses
+_FIRST_SWEEP: Final = 1000  # number of tracked addresses at which idle ones are first removed
 
 
 class ConnectionRates:
-    """`limits`: by address; None: of each that is not named."""
+    """Tracks the connection rate of each IP address. In `limits`, the key None holds the default limit."""
 
     def __init__(self, windows: Windows) -> None:
         self.limits: Mapping[str | None, float] = {}
@@ -18,7 +18,10 @@ class ConnectionRates:
         self._sweep_at = _FIRST_SWEEP
 
     def throttle_time(self, address: str, now: float) -> float:
-        """Counts a connection, unless there are too many: then the seconds after which it is to be closed, unserved."""
+        """Counts a new connection and returns 0.
+
+        If it exceeds the limit, returns the seconds to wait before closing it instead.
+        """
         limit = self.limits.get(address, self.limits.get(None))
         if limit is None:
             return 0.0

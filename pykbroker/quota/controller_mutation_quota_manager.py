@@ -22,19 +22,21 @@ class ControllerMutationQuotaManager:
     def quota_for(
         self, principal: str, client_id: str | None, now: float, *, is_strict: bool
     ) -> "ControllerMutationQuota | None":
-        """For one request; None: there is no limit."""
+        """Returns the quota for one request, or None if the client has no limit."""
         sensor = self._sensors.find(principal, client_id, now)
         return None if sensor is None else ControllerMutationQuota(sensor, now, is_strict)
 
 
 class ControllerMutationQuota:
-    """What one request may change. It is decided anew when the cluster has changed meanwhile, so nothing is taken out
-    of the bucket before settle()."""
+    """Counts the partition mutations of one request.
+
+    Tokens are only taken in settle(), because the request is re-evaluated if the metadata changes meanwhile.
+    """
 
     __slots__ = ("_before", "_is_exceeded", "_is_strict", "_sensor", "_taken")
 
     def __init__(self, sensor: Sensor[TokenBucket], now: float, is_strict: bool) -> None:
-        """A strict one refuses what comes when the bucket is overdrawn; others are served, and throttled."""
+        """If `is_strict`, mutations are rejected once the bucket is overdrawn. Otherwise they are only throttled."""
         self._sensor = sensor
         self._before = sensor.meter.tokens(sensor.limit, now)
         self._is_strict = is_strict
@@ -42,12 +44,12 @@ class ControllerMutationQuota:
         self._taken = 0
 
     def restart(self) -> None:
-        """Nothing is decided yet."""
+        """Resets the count before the request is re-evaluated."""
         self._taken = 0
         self._is_exceeded = False
 
     def record(self, partitions: int) -> None:
-        """Raises KafkaError(THROTTLING_QUOTA_EXCEEDED)."""
+        """Counts mutated partitions. Raises KafkaError(THROTTLING_QUOTA_EXCEEDED)."""
         if self._is_strict and self._before < self._taken:
             self._is_exceeded = True
             raise KafkaError(ErrorCode.THROTTLING_QUOTA_EXCEEDED)
@@ -56,7 +58,7 @@ class ControllerMutationQuota:
             self._is_exceeded = True
 
     def settle(self, now: float) -> int:
-        """Milliseconds for which the client has to be silent."""
+        """Takes the counted tokens from the bucket and returns the throttle time in milliseconds."""
         sensor = self._sensor
         left = sensor.meter.take(self._taken, sensor.limit, now)
         return milliseconds(-left / sensor.limit) if self._is_exceeded and left < 0 else 0

@@ -1,4 +1,4 @@
-"""All quotas of a node, and what one request uses of them. Kafka: QuotaFactory.QuotaManagers, RequestHandlerHelper."""
+"""All quotas of a node, and the usage of one request. Kafka: QuotaFactory.QuotaManagers, RequestHandlerHelper."""
 
 from collections.abc import Mapping
 from typing import TYPE_CHECKING
@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 
 class QuotaManagers:
-    """Of users and client ids. There are none as long as nobody in the cluster has such a quota."""
+    """The user and client id quotas of a node. Created only once such a quota is configured."""
 
     def __init__(self, config: "BrokerConfig", clock: Clock) -> None:
         windows = Windows(config.quota_window_num, config.quota_window_size_seconds)
@@ -26,13 +26,13 @@ class QuotaManagers:
         self.controller_mutation = ControllerMutationQuotaManager(of_controller)
 
     def update(self, quotas: Mapping[QuotaEntity, Mapping[str, float]]) -> None:
-        """Other quotas; what was used is not forgotten."""
+        """Applies new quota limits and keeps the recorded usage."""
         for manager in (self.produce, self.fetch, self.request, self.controller_mutation):
             manager.update(quotas)
 
 
 class Usage:
-    """What one request uses. throttle_ms: for how long its client has to be silent after the answer."""
+    """The quota usage of one request. `throttle_ms` is how long the client is throttled after the response."""
 
     __slots__ = ("_is_settled", "_is_timed", "_quotas", "_since", "_spent", "throttle_ms")
 
@@ -45,20 +45,22 @@ class Usage:
         self.throttle_ms = 0
 
     def go_on(self) -> None:
-        """The request has its turn."""
+        """Starts or resumes timing the request."""
         if self._is_timed:
             self._since = self._quotas.clock.monotonic()
 
     def pause(self) -> None:
-        """Others have."""
+        """Stops timing the request while other tasks run."""
         if self._is_timed:
             self._spent += self._quotas.clock.monotonic() - self._since
 
     def settle(
         self, principal: str, client_id: str | None, produced: int = 0, consumed: int = 0, *, is_answered: bool = True
     ) -> None:
-        """When the request is done, once: bytes `produced` and `consumed`, and its time, which does not count where
-        nobody waits for an answer."""
+        """Records the bytes and the time of a finished request, only once.
+
+        The time is not counted if the request gets no response.
+        """
         if self._is_settled or not (produced or consumed or self._is_timed):
             return
         self._is_settled = True
@@ -71,7 +73,10 @@ class Usage:
             self.throttle(quotas.request.record_time(principal, client_id, self._spent, now))
 
     def settle_fetch(self, principal: str, client_id: str | None, size: int) -> bool:
-        """Before a fetch is answered, with `size` bytes. True: it gets an empty answer, which costs nothing."""
+        """Records a fetch response of `size` bytes before it is sent.
+
+        Returns True if the client is throttled. It then gets an empty response, and the bytes are not counted.
+        """
         quotas, now = self._quotas, self._quotas.clock.monotonic()
         self.pause()
         self.settle(principal, client_id)
@@ -81,13 +86,13 @@ class Usage:
         return self.throttle_ms > 0
 
     def exempt(self) -> None:
-        """The request of another node counts for nobody."""
+        """Exempts the request from quotas. Used for requests from other nodes."""
         self._is_settled = True
 
     def most_fetched(self, principal: str, client_id: str | None) -> float | None:
-        """Bytes of an answer that is not sure to be throttled; None: as many as are asked for."""
+        """Returns the largest fetch response, in bytes, that can avoid throttling, or None if unlimited."""
         return self._quotas.fetch.most_at_once(principal, client_id, self._quotas.clock.monotonic())
 
     def throttle(self, milliseconds: int) -> None:
-        """Of several throttle times the longest counts."""
+        """Raises the throttle time to at least `milliseconds`."""
         self.throttle_ms = max(self.throttle_ms, milliseconds)

@@ -1,12 +1,12 @@
-"""Whose a quota is, and who shares it. Kafka: ClientQuotaManager.DefaultQuotaCallback, SensorAccess."""
+"""Finds the quota that applies to a client. Kafka: ClientQuotaManager.DefaultQuotaCallback, SensorAccess."""
 
 from collections.abc import Callable, Mapping
 from typing import Final, Generic, Protocol, TypeVar
 
 from pykbroker.metadata.image import QuotaEntity
 
-_MAX_CACHED_CLIENTS: Final = 10_000  # clients whose quota is looked up once
-_FIRST_SWEEP: Final = 1000  # sensors
+_MAX_CACHED_CLIENTS: Final = 10_000  # size of the cache of quota lookups
+_FIRST_SWEEP: Final = 1000  # number of sensors at which idle ones are first removed
 _NOTHING: Final[Mapping[str, float]] = {}
 
 
@@ -20,7 +20,7 @@ M = TypeVar("M", bound=Meter)
 
 
 class Sensor(Generic[M]):
-    """What those have used who share one quota."""
+    """The limit and the combined usage of the clients that share one quota."""
 
     __slots__ = ("limit", "meter")
 
@@ -30,7 +30,7 @@ class Sensor(Generic[M]):
 
 
 class Sensors(Generic[M]):
-    """`name` is the quota's; `make_meter` makes what measures its use."""
+    """All sensors of the quota called `name`. `make_meter` creates the meter of a new sensor."""
 
     def __init__(self, name: str, make_meter: Callable[[], M]) -> None:
         self._name = name
@@ -43,22 +43,21 @@ class Sensors(Generic[M]):
 
     @property
     def are_limited(self) -> bool:
-        """Whether anybody has this quota."""
+        """Returns whether this quota is configured for any client."""
         return self._are_limited
 
     @property
     def size(self) -> int:
-        """How many are remembered."""
         return len(self._sensors)
 
     def update(self, quotas: Mapping[QuotaEntity, Mapping[str, float]]) -> None:
-        """Other quotas; what was used is not forgotten. There may be very many."""
+        """Applies new quota limits, of which there may be very many. Keeps the recorded usage."""
         self._quotas = quotas
         self._are_limited = any(self._name in values and entity[0][0] != "ip" for entity, values in quotas.items())
         self._found.clear()
 
     def find(self, principal: str, client_id: str | None, now: float) -> Sensor[M] | None:
-        """None: this client may use as much as it likes. `principal` is type:name."""
+        """Returns the client's sensor, or None if it has no limit. `principal` has the form type:name."""
         who = principal, client_id
         if who in self._found:
             return self._found[who]
@@ -74,11 +73,11 @@ class Sensors(Generic[M]):
         return sensor
 
     def _resolve(self, user: str, client_id: str) -> tuple[tuple[str, str], float] | None:
-        """Who shares the quota with this client, and the limit: that of the most special entity."""
+        """Returns the sensor key and the limit of the most specific quota entity that matches the client."""
         both, by_user, by_client = (user, client_id), (user, ""), ("", client_id)
         if not self._are_limited:
             return None
-        # "": whoever it is, None: those without a quota of their own.
+        # "" means that the entity lacks this part. None means the default user or default client id.
         for entity, sharers in (
             ((user, client_id), both),
             ((user, None), both),
@@ -89,7 +88,7 @@ class Sensors(Generic[M]):
             (("", client_id), by_client),
             (("", None), by_client),
         ):
-            # As in Kafka the default of clients is not for those that give no id.
+            # As in Kafka, the default client id quota does not apply to clients without a client id.
             if client_id or entity[1] is not None:
                 limit = self._quotas.get(_entity(*entity), _NOTHING).get(self._name)
                 if limit is not None:
@@ -108,5 +107,5 @@ class Sensors(Generic[M]):
 
 
 def _entity(user: str | None, client_id: str | None) -> QuotaEntity:
-    """As in the metadata; "" is no part of it."""
+    """Returns the entity's key in the metadata image. Parts that are "" are left out."""
     return tuple(part for part in (("client-id", client_id), ("user", user)) if part[1] != "")

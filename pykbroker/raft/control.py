@@ -22,7 +22,7 @@ _KEY = struct.Struct(">hh")
 
 
 class Quorum(NamedTuple):
-    """What the log says about its own quorum. `voters` None: a static quorum (kraft.version 0)."""
+    """The quorum as recorded in the log. `voters` is None for a static quorum (kraft.version 0)."""
 
     kraft_version: int = 0
     voters: "VotersRecord | None" = None
@@ -31,7 +31,10 @@ class Quorum(NamedTuple):
 def control_batch(
     records: "Sequence[tuple[int, Message]]", *, base_offset: int, epoch: int, timestamp: int
 ) -> bytearray:
-    """One control batch of (ControlRecordType, message); messages in version 0 or as their `version` says."""
+    """Builds a control batch from (ControlRecordType, message) pairs.
+
+    Each message is encoded in its `version`, or 0.
+    """
     entries = [
         SimpleRecord(_KEY.pack(0, kind), bytes(message.encode(_version(message))), (), timestamp)
         for kind, message in records
@@ -40,8 +43,10 @@ def control_batch(
 
 
 def leader_change(leader: int, voters: Sequence[int]) -> "Message":
-    """The first record of each epoch; all voters granted it, for the quorum has but one. Kafka reads version 0 only,
-    which knows no directories, in dynamic quorums too (LEADER_CHANGE_CURRENT_VERSION)."""
+    """Builds the LeaderChange record that starts an epoch, with all voters as granting voters.
+
+    It is version 0, without directory ids, because Kafka reads only that version (LEADER_CHANGE_CURRENT_VERSION).
+    """
     from pykbroker.protocol.embedded.leader_change import LeaderChangeMessage, Voter
 
     def members() -> list[Voter]:
@@ -51,14 +56,14 @@ def leader_change(leader: int, voters: Sequence[int]) -> "Message":
 
 
 def voters_change(kraft_version: int, voters: "VotersRecord") -> "list[tuple[int, Message]]":
-    """What the leader of a dynamic quorum writes about its voters."""
+    """Returns the control records that set the kraft.version and the voters of a dynamic quorum."""
     from pykbroker.protocol.embedded.kraft_version import KRaftVersionRecord
 
     return [(KRAFT_VERSION, KRaftVersionRecord(kraft_version=kraft_version)), (KRAFT_VOTERS, voters)]
 
 
 def control_type(key: bytes | None) -> int:
-    """The ControlRecordType of a control record. Raises MalformedFrame."""
+    """Returns the ControlRecordType in a control record's key. Raises MalformedFrame."""
     if key is None or len(key) < _KEY.size:
         raise MalformedFrame("control record without a type")
     kind: int = _KEY.unpack_from(key)[1]
@@ -66,7 +71,7 @@ def control_type(key: bytes | None) -> int:
 
 
 def quorum_after(quorum: Quorum, kind: int, value: bytes) -> Quorum:
-    """What a control record changes about the quorum."""
+    """Returns `quorum` with one control record applied."""
     if kind == KRAFT_VERSION:
         from pykbroker.protocol.embedded.kraft_version import KRaftVersionRecord
 

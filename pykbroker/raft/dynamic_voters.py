@@ -1,4 +1,4 @@
-"""The first voters of a dynamic quorum, as text and as record (DynamicVoters, VoterSet, KIP-853)."""
+"""The initial voters of a dynamic quorum, as text and as a record (DynamicVoters, VoterSet, KIP-853)."""
 
 import re
 import socket
@@ -16,7 +16,7 @@ _VOTER = re.compile(r"(?P<id>[0-9]{1,10})@(\[(?P<ipv6>[^\]]+)\]|(?P<host>[^:\[\]
 
 
 class InvalidVoters(ValueError):
-    """str() tells which voter is wrong, and how one is written."""
+    """The list of voters cannot be parsed. The message is meant for the user."""
 
 
 class DynamicVoter(NamedTuple):
@@ -27,7 +27,7 @@ class DynamicVoter(NamedTuple):
 
 
 def parse(text: str) -> list[DynamicVoter]:
-    """Of ID@HOST:PORT:DIRECTORY_ID,…: by id. Raises InvalidVoters."""
+    """Parses ID@HOST:PORT:DIRECTORY_ID,… into voters sorted by id. Raises InvalidVoters."""
     voters: dict[int, DynamicVoter] = {}
     for part in filter(None, text.strip().split(",")):
         voter = _parse(part.strip())
@@ -57,7 +57,7 @@ def _parse(text: str) -> DynamicVoter:
 
 
 def _java_address(host: str) -> str:
-    """An IPv6 address without its shortening: what Java tells of it, and so what Kafka writes."""
+    """Returns an IPv6 address without "::" compression, as Java and therefore Kafka format it."""
     try:
         groups = struct.unpack(">8H", socket.inet_pton(socket.AF_INET6, host))
     except OSError:
@@ -66,7 +66,7 @@ def _java_address(host: str) -> str:
 
 
 def voters_record(voters: Iterable[DynamicVoter], listener: str) -> "VotersRecord":
-    """`listener`: the name of the controllers' listener, which all of them have at the endpoint given."""
+    """Builds the VotersRecord. `listener` is the controller listener name, used for every voter's endpoint."""
     from pykbroker.protocol.embedded.voters import Endpoint, KRaftVersionFeature, Voter, VotersRecord
 
     lowest, highest = supported_features(unstable=False)[KRAFT_VERSION]

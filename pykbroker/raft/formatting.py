@@ -1,4 +1,4 @@
-"""What kafka-storage format leaves in a directory: the metadata log's first snapshot, meta.properties.
+"""Formats directories like kafka-storage format: writes the bootstrap snapshot and meta.properties.
 
 (Formatter, BootstrapMetadata)
 """
@@ -39,9 +39,9 @@ def write_bootstrap(
     others: "Iterable[Message]" = (),
     voters: "VotersRecord | None" = None,
 ) -> None:
-    """Writes what the first leader of a fresh cluster begins with: the metadata log's snapshot at offset 0 (KIP-1170),
-    with the feature levels in the given order, then `others`. `voters`: the first ones of a dynamic quorum.
+    """Writes the bootstrap snapshot of a new cluster at offset 0 (KIP-1170).
 
+    It holds the feature levels in the given order, then `others`. `voters` are the initial voters of a dynamic quorum.
     Raises OSError.
     """
     from pykbroker.protocol.persisted.metadata.feature_level_record import FeatureLevelRecord
@@ -64,10 +64,9 @@ def write_bootstrap(
 
 
 def read_bootstrap(directory: str) -> "list[Message] | None":
-    """The records for a controller with an empty log; None when nobody has written any.
+    """Returns the bootstrap records for a controller with an empty log, or None if there are none.
 
-    Kafka before 4.4 has them in bootstrap.checkpoint, and only voters in the snapshot. Raises MalformedFrame,
-    KafkaError, OSError.
+    Kafka before 4.4 stores them in bootstrap.checkpoint. Raises MalformedFrame, KafkaError, OSError.
     """
     for name in (os.path.join(METADATA_DIRECTORY, snapshot.BOOTSTRAP_ID.file_name), snapshot.BOOTSTRAP_FILE):
         path = os.path.join(directory, name)
@@ -78,10 +77,11 @@ def read_bootstrap(directory: str) -> "list[Message] | None":
 
 
 class Formatter(NamedTuple):
-    """A node that gets its directories. `voters` None: a static quorum, or one that this node joins later.
+    """Formats the directories of one node.
 
-    `levels` by feature, metadata.version first; `credentials` are UserScramCredentialRecords; `listener` is the name
-    of the controllers' listener. A node that is no controller learns all this from those that are.
+    `voters` is None for a static quorum, or one that the node joins later. `levels` are the feature levels,
+    metadata.version first. `credentials` are UserScramCredentialRecords. `listener` is the controller listener name.
+    Only controllers store these.
     """
 
     node_id: int
@@ -95,10 +95,10 @@ class Formatter(NamedTuple):
     listener: str = "CONTROLLER"
 
     def run(self, files: Files, now_ms: int, *, ignore_formatted: bool = False) -> Iterator[tuple[str, str]]:
-        """(kind, directory) of each that is about to be formatted, the metadata log's first.
+        """Yields (kind, directory) just before formatting each directory, the metadata directory first.
 
-        meta.properties comes last, so that a directory with it is complete. Raises LogDirError: before anything is
-        written, or when it cannot be.
+        meta.properties is written last, so it marks a complete directory. Raises LogDirError if a check or a write
+        fails. All checks run before the first write.
         """
         fresh = self._fresh(files, ignore_formatted=ignore_formatted)
         for directory in sorted(fresh, key=lambda path: (path != self.metadata_directory, path)):
@@ -153,6 +153,6 @@ class Formatter(NamedTuple):
         return next((voter for voter in self.voters or () if voter.id == self.node_id), None)
 
     def _directory_id(self, directory: str) -> Uuid:
-        """A voter is known by the id of its metadata log's directory."""
+        """Returns the voter's configured directory id for its metadata directory, otherwise a random id."""
         voter = self._own_voter()
         return voter.directory_id if voter and directory == self.metadata_directory else Uuid.random()

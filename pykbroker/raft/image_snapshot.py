@@ -1,4 +1,4 @@
-"""A metadata image as a snapshot of the metadata log, by leader and observer alike (SnapshotGenerator, KIP-630)."""
+"""Writes a metadata image as a snapshot, for both leader and observer (SnapshotGenerator, KIP-630)."""
 
 from collections.abc import Callable
 from typing import TYPE_CHECKING
@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 
 def snapshot_job(image: "MetadataImage", log: "MetadataLog", now_ms: int) -> Callable[[], SnapshotId]:
-    """A function for a thread: writes the snapshot. Raises OSError then."""
+    """Returns a function that writes the snapshot, to be run in a thread. That function raises OSError."""
     snapshot_id = SnapshotId(image.offset + 1, image.epoch)
     timestamp, quorum = log.last_timestamp, log.quorum
 

@@ -1,4 +1,4 @@
-"""The leader of a quorum of one, as other nodes see it: who follows it, how far, and who waits (LeaderState)."""
+"""State of a single-voter quorum's leader: the progress of observers, and their waiting fetches (LeaderState)."""
 
 from collections.abc import Iterable, Mapping
 from typing import NamedTuple
@@ -8,15 +8,15 @@ from pykbroker.pending import Pending
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.raft.metadata_log import MetadataLog
 
-# An observer that was not heard for so long is forgotten (LeaderState.OBSERVER_SESSION_TIMEOUT_MS).
+# An observer that has not fetched for this long is removed (LeaderState.OBSERVER_SESSION_TIMEOUT_MS).
 OBSERVER_SESSION_MS = 300_000
 MAX_OBSERVERS = 1000
-# Of the log or of a snapshot in one answer, whatever is asked for: it lies in memory until it is sent.
+# Cap on the log or snapshot bytes in one response, because they are held in memory until sent.
 MAX_FETCH_BYTES = 8 * 1024 * 1024
 
 
 class Observer:
-    """A broker that follows. Times are wall milliseconds, -1: never."""
+    """A broker that replicates the metadata log. Times are wall-clock milliseconds, or -1 for never."""
 
     __slots__ = ("directory_id", "end_offset", "id", "last_caught_up_ms", "last_fetch_ms", "leader_end_at_fetch")
 
@@ -29,7 +29,7 @@ class Observer:
         self.leader_end_at_fetch = -1
 
     def fetched(self, offset: int, leader_end: int, now_ms: int) -> None:
-        """It asks for `offset`. It has caught up now, or, when it has all that there was then, at its last fetch."""
+        """Records a fetch from `offset` and updates the time at which the observer was last caught up."""
         if offset >= leader_end:
             self.last_caught_up_ms = max(self.last_caught_up_ms, now_ms)
         elif 0 < self.leader_end_at_fetch <= offset:
@@ -40,7 +40,7 @@ class Observer:
 
 
 class Leader(NamedTuple):
-    """What every answer tells of the leader; `address`: host and port on the listener of the request."""
+    """The leader as reported in responses. `address` is its host and port on the request's listener."""
 
     id: int
     epoch: int
@@ -48,7 +48,7 @@ class Leader(NamedTuple):
 
 
 class LeaderState:
-    """`advertised`: host and port by listener of the controller, where they are configured."""
+    """Tracks observers and waiting fetches. `advertised` maps controller listeners to their advertised addresses."""
 
     def __init__(
         self, log: MetadataLog, node_id: int, cluster_id: str, advertised: Mapping[str, tuple[str, int]]
@@ -63,15 +63,15 @@ class LeaderState:
         self._is_closed = False
 
     def leader(self, listener: str, reached_at: tuple[str, int]) -> Leader:
-        """`reached_at`: where this request came in, for a listener that is not advertised."""
+        """Returns the leader to report. If `listener` is not advertised, uses the local address `reached_at`."""
         return Leader(self.node_id, self.log.epoch, self._advertised.get(listener, reached_at))
 
     def is_this_cluster(self, cluster_id: str | None) -> bool:
-        """Who names none is not checked."""
+        """Returns whether a request's cluster id is ours or absent."""
         return cluster_id is None or cluster_id == self.cluster_id
 
     def error_of_epoch(self, epoch: int) -> int:
-        """Why a request for the leader of `epoch` is not ours to answer, 0: it is (validateLeaderOnlyRequest)."""
+        """Returns the error code for a request to the leader of `epoch`, or 0 (validateLeaderOnlyRequest)."""
         if epoch < self.log.epoch:
             return ErrorCode.FENCED_LEADER_EPOCH
         if epoch > self.log.epoch:
@@ -81,7 +81,7 @@ class LeaderState:
     # Observers
 
     def fetched(self, replica_id: int, directory_id: Uuid, offset: int, now_ms: int) -> None:
-        """A replica asks for `offset`: it has all before. Who has no id is a tool that only looks."""
+        """Records an observer's fetch from `offset`. Ignores fetches without a replica id, which come from tools."""
         if replica_id < 0 or replica_id == self.node_id:
             return
         key = (replica_id, directory_id)
@@ -94,31 +94,34 @@ class LeaderState:
         fetch.complete(None)
 
     def _make_room(self, now_ms: int) -> None:
-        """A broker with a new directory id at each start leaves ghosts behind; of too many the oldest goes."""
+        """Evicts the least recently seen observer at the limit. Each new directory id leaves a stale entry."""
         if len(self._observers) >= MAX_OBSERVERS and len(self.observers(now_ms)) >= MAX_OBSERVERS:
             del self._observers[min(self._observers, key=lambda key: self._observers[key].last_fetch_ms)]
 
     def observers(self, now_ms: int) -> list[Observer]:
-        """Those heard lately."""
+        """Removes expired observers and returns the rest."""
         for key, observer in list(self._observers.items()):
             if now_ms - observer.last_fetch_ms >= OBSERVER_SESSION_MS:
                 del self._observers[key]
         return list(self._observers.values())
 
     def have_all(self, brokers: Iterable[int]) -> bool:
-        """Whether each of them has the whole log."""
+        """Returns whether all `brokers` have replicated the whole log."""
         up_to_date = {each.id for each in self._observers.values() if each.end_offset >= self.log.end_offset}
         return up_to_date.issuperset(brokers)
 
     @property
     def next_fetch(self) -> Pending[None]:
-        """Completed when an observer tells again how far it is."""
+        """Completes with the next Fetch from an observer."""
         return self._next_fetch
 
-    # Who waits for more
+    # Waiting fetches
 
     def wait(self) -> Pending[None]:
-        """Completed once the high watermark moves, or the leader resigns. Give it back by forget()."""
+        """Returns a Pending that completes when the high watermark moves or the leader resigns.
+
+        Release it with forget().
+        """
         pending: Pending[None] = Pending()
         self._waiting.add(pending)
         return pending
@@ -127,12 +130,12 @@ class LeaderState:
         self._waiting.discard(pending)
 
     def committed(self) -> None:
-        """The high watermark moved."""
+        """Wakes the waiting fetches after the high watermark has moved."""
         waiting, self._waiting = self._waiting, set()
         for pending in waiting:
             pending.complete(None)
 
     def close(self) -> None:
-        """Nobody waits for a node that stops."""
+        """Resigns and wakes the waiting fetches, because the node is stopping."""
         self._is_closed = True
         self.committed()

@@ -1,6 +1,6 @@
-"""Fetch of __cluster_metadata by the brokers that follow it (KafkaRaftClient.handleFetchRequest, KIP-595, KIP-630).
+"""Serves Fetch of __cluster_metadata to observers (KafkaRaftClient.handleFetchRequest, KIP-595, KIP-630).
 
-Only what is committed is given out: what a crash may take back is never seen by anybody.
+Only committed records are returned, so observers never see records that a crash could lose.
 """
 
 from typing import TYPE_CHECKING, NamedTuple
@@ -25,19 +25,19 @@ from pykbroker.raft.snapshot import SnapshotId as SnapshotName
 if TYPE_CHECKING:
     from pykbroker.protocol.messages.fetch import FetchPartition
 
-# From here on answers say where the leader is (RaftUtil.singletonFetchResponse).
+# First Fetch version whose response carries the leader's endpoint (RaftUtil.singletonFetchResponse).
 TELLS_ENDPOINTS = 17
 
 
 class Answer(NamedTuple):
-    """`may_wait`: there is nothing new in it, so that who has time may ask again after the next commit."""
+    """A fetch response. If `may_wait`, it has nothing new, and the caller may wait for a commit and fetch again."""
 
     response: FetchResponse
     may_wait: bool
 
 
 def fetch(state: LeaderState, leader: Leader, request: FetchRequest, version: int, now_ms: int) -> Answer:
-    """What there is now."""
+    """Builds the response from the current log, without waiting."""
     if not state.is_this_cluster(request.cluster_id):
         return Answer(FetchResponse(error_code=ErrorCode.INCONSISTENT_CLUSTER_ID), False)
     asked = _partition(request)
@@ -55,7 +55,7 @@ def fetch(state: LeaderState, leader: Leader, request: FetchRequest, version: in
 
 
 def _partition(request: FetchRequest) -> "FetchPartition | None":
-    """The only one that may be asked for, and it alone. Before v13 topics had no ids."""
+    """Returns the requested partition if it is the metadata partition alone, else None. Needs topic ids (v13+)."""
     if len(request.topics) != 1 or request.topics[0].topic_id != METADATA_TOPIC_ID:
         return None
     partitions = request.topics[0].partitions
@@ -89,8 +89,10 @@ def _read(
 
 
 def snapshot_needed(log: MetadataLog, offset: int, epoch: int) -> SnapshotName | None:
-    """Which one a replica must load first: it is empty, or what it lacks is no longer in the log
-    (RaftLog.validateOffsetAndEpoch)."""
+    """Returns the snapshot that a replica must load first, or None.
+
+    A replica needs one if its log is empty or the records it lacks were deleted (RaftLog.validateOffsetAndEpoch).
+    """
     found = [each for each in log.snapshots() if each != BOOTSTRAP_ID]
     if not found:
         return None

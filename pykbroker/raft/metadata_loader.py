@@ -1,4 +1,4 @@
-"""From committed batches of an observer's log to published images (MetadataLoader, MetadataBatchLoader; KIP-868)."""
+"""Publishes an observer's committed batches as metadata images (MetadataLoader, MetadataBatchLoader; KIP-868)."""
 
 from typing import TYPE_CHECKING
 
@@ -12,7 +12,7 @@ if TYPE_CHECKING:
 
 
 class MetadataLoader:
-    """Records between Begin and EndTransaction are published together, and what came before them in one message too."""
+    """Publishes each metadata transaction atomically, together with the unpublished records before it."""
 
     def __init__(self, log: ObserverLog, publisher: MetadataPublisher) -> None:
         self._log = log
@@ -21,12 +21,14 @@ class MetadataLoader:
 
     @property
     def is_current(self) -> bool:
-        """Whether an image has been published that holds all that is committed, as far as the leader has said."""
+        """Returns whether the published image has reached the leader's last reported high watermark."""
         return self._publisher.newest.offset >= 0 and self._publisher.newest.offset + 1 >= self._log.committed_end
 
     def catch_up(self) -> bool:
-        """Publishes what has become committed; whether there was something. Raises ReplayError, MalformedFrame,
-        KafkaError, OSError: the node cannot go on."""
+        """Publishes newly committed records and returns whether there were any.
+
+        Raises ReplayError, MalformedFrame, KafkaError or OSError, all of them fatal.
+        """
         last: LoadedBatch | None = None
         before = self._publisher.newest.offset
         for batch in self._log.committed():

@@ -25,12 +25,12 @@ if TYPE_CHECKING:
 
 logger = getLogger(__name__)
 READ_BYTES = 1024 * 1024
-# A batch may not be larger (KafkaRaftClient.MAX_BATCH_SIZE_BYTES).
+# KafkaRaftClient.MAX_BATCH_SIZE_BYTES
 MAX_BATCH_BYTES = 8 * 1024 * 1024
 
 
 class LoadedBatch(NamedTuple):
-    """Records that were written together, or a whole snapshot. `last_offset` and `epoch` are the image's after them."""
+    """The records of one batch or of a whole snapshot. `last_offset` and `epoch` are those of the last record."""
 
     last_offset: int
     epoch: int
@@ -40,20 +40,20 @@ class LoadedBatch(NamedTuple):
 
 
 class MetadataLog:
-    """__cluster_metadata-0, as the leader of a quorum of one sees it.
+    """__cluster_metadata-0 on the leader of a single-voter quorum.
 
     Offsets below `high_watermark` are durable. `epoch` is -1 until lead().
     """
 
     def __init__(self, log: "UnifiedLog", clock: "Clock") -> None:
-        """Of an open log: see opening.open_metadata_log."""
+        """Wraps an open log. See opening.open_metadata_log."""
         self.directory = log.directory
         self.files = log.files
         self.epoch = -1
         self.high_watermark = log.log_end_offset
         self.bytes_since_snapshot = 0
         self.quorum = control.Quorum()
-        # Not where they stand in the bootstrap snapshot alone, which nobody else is given.
+        # False if the voters are only in the bootstrap snapshot, which is not replicated.
         self.voters_are_in_log = False
         self._log = log
         self._clock = clock
@@ -74,18 +74,18 @@ class MetadataLog:
 
     @property
     def last_timestamp(self) -> int:
-        """When the last batch was written, ms; what a snapshot of the whole log says in its header."""
+        """Returns the timestamp of the last batch in ms, for use in a snapshot header."""
         return self._last_timestamp
 
     # Load
 
     def load(self) -> Iterator[LoadedBatch]:
-        """The newest snapshot, then the batches behind it. Raises MalformedFrame, KafkaError, OSError."""
+        """Yields the newest snapshot, then the batches after it. Raises MalformedFrame, KafkaError, OSError."""
         snapshot.remove_leftovers(self.directory, self.files)
         position = self.start_offset
         newest = self.latest_snapshot()
         if newest == snapshot.BOOTSTRAP_ID:
-            self._load_snapshot(newest)  # for the voters: its records are yet to be written into the log
+            self._load_snapshot(newest)  # only loads the voters; its records are appended to the log later
             newest = None
         if newest is not None:
             position = newest.end_offset
@@ -95,7 +95,7 @@ class MetadataLog:
                     f"{self.directory} starts at {self.start_offset}, after the end of {newest.file_name}"
                 )
             if newest.end_offset > self.end_offset:
-                # The log ends before the snapshot, which holds committed records only: it is right.
+                # The log ends before the snapshot. Trust the snapshot, because it holds only committed records.
                 self._log.truncate_fully_and_start_at(newest.end_offset)
                 self.high_watermark = self.end_offset
         elif position > 0:
@@ -133,8 +133,10 @@ class MetadataLog:
                 position = header.next_offset
 
     def _cut_behind(self, position: int) -> None:
-        """Offsets are missing there: a power cut took the end of a segment and left the next one. All that was
-        committed was synced in order, so that nothing behind the gap was; and metadata must have none."""
+        """Truncates the log at a gap, which a power failure can leave at the end of a segment.
+
+        Nothing after the gap was committed, because commits are synced in order.
+        """
         logger.warning("%s has a gap at offset %d: truncating the log there", self.directory, position)
         self._log.truncate_to(position)
         self.high_watermark = min(self.high_watermark, self.end_offset)
@@ -154,27 +156,29 @@ class MetadataLog:
             system.read_at(region.file.fileno(), region.length, region.position) for region in read.segments
         )
 
-    # What followers ask
+    # Reads for observers
 
     def read_committed(self, position: int, max_bytes: int) -> bytes:
-        """Whole batches below the high watermark, beginning with the one that holds `position`; at least one."""
+        """Returns whole batches below the high watermark, at least one, starting with the one that holds `position`."""
         return self._bytes(position, max_bytes, self.high_watermark) if position < self.high_watermark else b""
 
     def end_offset_for_epoch(self, epoch: int) -> tuple[int, int]:
-        """(largest epoch not above the asked one, its end offset); of a later epoch than any: those of the log's end
-        (KafkaRaftLog.endOffsetForEpoch)."""
+        """Returns the largest epoch not above `epoch`, and its end offset.
+
+        Falls back to the current epoch and the log end (KafkaRaftLog.endOffsetForEpoch).
+        """
         found, end = self._log.end_offset_for_epoch(epoch)
         if found < 0:
             return self.epoch, self.end_offset
         oldest = next(iter(self.snapshots()), None)
         if oldest is not None and found == epoch and end == oldest.end_offset:
-            return oldest.epoch, oldest.end_offset  # the log begins with this epoch: what was before is the snapshot's
+            return oldest.epoch, oldest.end_offset  # the records before this offset are only in the snapshot
         return found, end
 
     # Append
 
     def lead(self, epoch: int, leader_change: "Message", voters: "VotersRecord | None" = None) -> None:
-        """Begins `epoch` with its LeaderChange control batch; with `voters` also when they are to be told anew."""
+        """Starts `epoch` by appending its LeaderChange control batch, which includes `voters` if given."""
         self.epoch = epoch
         records: list[tuple[int, Message]] = [(control.LEADER_CHANGE, leader_change)]
         if voters is not None:
@@ -182,7 +186,7 @@ class MetadataLog:
         self._append_control(records)
 
     def upgrade_quorum(self, kraft_version: int, voters: "VotersRecord") -> None:
-        """As append(): it counts once it is durable (LeaderState.maybeAppendUpgradedKRaftVersion)."""
+        """Appends a kraft.version upgrade, committed once synced (LeaderState.maybeAppendUpgradedKRaftVersion)."""
         self._append_control(self._change_quorum(control.Quorum(kraft_version, voters)))
 
     def _change_quorum(self, quorum: control.Quorum) -> "list[tuple[int, Message]]":
@@ -196,14 +200,14 @@ class MetadataLog:
         self._append(control.control_batch(records, base_offset=self.end_offset, epoch=self.epoch, timestamp=now))
 
     def append(self, records: "Sequence[Message]", version_of: "Callable[[Message], int]") -> int:
-        """Appends one atomic batch; returns the offset of its last record. It counts once it is durable: see sync().
+        """Appends one atomic batch and returns its last offset. It is committed by sync().
 
         Raises KafkaError: KAFKA_STORAGE_ERROR, UNKNOWN_SERVER_ERROR for more than MAX_BATCH_BYTES.
         """
         return self.append_batch(self.batch_of(records, version_of))
 
     def batch_of(self, records: "Sequence[Message]", version_of: "Callable[[Message], int]") -> bytearray:
-        """What append() would append now. Safe in a thread. Raises KafkaError for more than MAX_BATCH_BYTES."""
+        """Builds the batch that append() would append now. Thread-safe. Raises KafkaError above MAX_BATCH_BYTES."""
         now = self._clock.wall_ms()
         entries = [SimpleRecord(None, frame_record(record, version_of(record)), (), now) for record in records]
         batch = build_batch(entries, base_offset=self.end_offset, leader_epoch=self.epoch)
@@ -215,7 +219,7 @@ class MetadataLog:
         return batch
 
     def append_batch(self, batch: bytearray) -> int:
-        """A batch_of() records, if nothing was appended since. Raises KafkaError KAFKA_STORAGE_ERROR."""
+        """Appends a batch from batch_of(), with no other append in between. Raises KafkaError KAFKA_STORAGE_ERROR."""
         self._append(batch)
         return self.end_offset - 1
 
@@ -232,9 +236,9 @@ class MetadataLog:
         return end
 
     def sync_job(self) -> "Callable[[], int]":
-        """sync() in two halves: the returned function is for a thread, its result for advance_high_watermark().
+        """Returns the fsync part of sync(), to run in a thread. Pass its result to advance_high_watermark().
 
-        Only the segments are synced: as Kafka's, our indexes of this log are rebuilt whenever it is opened.
+        Indexes are not synced because, as in Kafka, they are rebuilt whenever this log is opened.
         """
         log, end = self._log, self.end_offset
         open_files = [segment.file for segment in log.segments_to_flush(end)]
@@ -251,7 +255,7 @@ class MetadataLog:
         return job
 
     def advance_high_watermark(self, offset: int) -> None:
-        """Everything below `offset` is durable."""
+        """Marks everything below `offset` as durable and committed."""
         self._log.flushed(offset)
         if offset > self.high_watermark:
             self.high_watermark = offset
@@ -260,12 +264,12 @@ class MetadataLog:
     # Snapshots
 
     def latest_snapshot(self) -> SnapshotId | None:
-        """The newest snapshot. The one that kafka-storage format wrote for offset 0 counts: it names the voters."""
+        """Returns the newest snapshot, which may be the bootstrap snapshot at offset 0."""
         found = self.snapshots()
         return found[-1] if found else None
 
     def snapshots(self) -> list[SnapshotId]:
-        """All of them, oldest first."""
+        """Returns all snapshots, oldest first."""
         if self._snapshots is None:
             self._snapshots = snapshot.find_snapshots(self.directory)
         return self._snapshots
@@ -274,14 +278,14 @@ class MetadataLog:
         return os.path.join(self.directory, snapshot_id.file_name)
 
     def snapshot_written(self, snapshot_id: SnapshotId) -> None:
-        """A snapshot is complete on disk: the count of bytes for the next one starts again."""
+        """Notes that a new snapshot is on disk, and resets the byte count for the next one."""
         self.bytes_since_snapshot = 0
         self._snapshots = None
 
     def trim(self, *, max_bytes: int, max_ms: int, now_ms: int) -> int:
-        """Drops old snapshots and the segments below them, as metadata.max.retention.bytes and .ms say; -1: no limit.
+        """Deletes old snapshots and the segments below them, and returns the number of snapshots deleted.
 
-        The newest snapshot stays. Returns the number of snapshots dropped.
+        The limits are metadata.max.retention.bytes and .ms, with -1 for unlimited. The newest snapshot is kept.
         """
         found = snapshot.find_snapshots(self.directory)
         dropped = 0
@@ -294,7 +298,7 @@ class MetadataLog:
                 break
             dropped += 1
         self._snapshots = None
-        # Nobody else reads this log: its files need not linger for file.delete.delay.ms.
+        # This log has no concurrent readers, so there is no need to wait for file.delete.delay.ms.
         self._log.unlink_doomed()
         return dropped
 
@@ -307,11 +311,11 @@ class MetadataLog:
         return now_ms - snapshot.read_timestamp(self.snapshot_path(old)) > max_ms
 
     def close_files(self) -> None:
-        """Gives the descriptors back and writes nothing, as a crash would."""
+        """Closes the file descriptors without writing anything, as a crash would."""
         self._log.close_files()
 
     def close(self) -> None:
-        """Once; closing again does nothing. Raises OSError."""
+        """Closes the log. Idempotent. Raises OSError."""
         if self._is_closed:
             return
         self._is_closed = True

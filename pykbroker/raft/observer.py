@@ -1,7 +1,7 @@
-"""A follower of a real quorum that never votes: finds the leader, fetches, is cut where it differs, loads snapshots.
+"""Follows a remote quorum without voting: finds the leader, fetches, truncates on divergence, loads snapshots.
 
-Sans-I/O but for its own log: `next_request(now)`, then `on_response` or `on_error`; one request at a time. What is
-committed is the log's to tell (observer_log). Kafka: KafkaRaftClient as an observer; KIP-595, KIP-630, KIP-853.
+Does no I/O except on its own log. Call `next_request(now)`, then `on_response` or `on_error`, one request at a time.
+observer_log tracks what is committed. Kafka: KafkaRaftClient as an observer; KIP-595, KIP-630, KIP-853.
 """
 
 import random
@@ -36,17 +36,17 @@ LOG = getLogger("pykbroker.observer")
 Address = tuple[str, int]
 
 NOBODY: Final = -1
-# How long a leader may hold a fetch back when it has nothing (KafkaRaftClient.MAX_FETCH_WAIT_MS).
+# How long the leader may delay a fetch that has no new data (KafkaRaftClient.MAX_FETCH_WAIT_MS).
 FETCH_WAIT_MS: Final = 500
 # The pause between failed attempts grows to this many seconds.
 MAX_BACKOFF: Final = 1.0
 _UNKNOWN_VALUE: Final = -1
-# What a controller answers that knows better who leads, or does not know yet.
+# Errors which mean that our view of the leader or its epoch differs from the controller's.
 _ABOUT_LEADERS = (ErrorCode.FENCED_LEADER_EPOCH, ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.UNKNOWN_LEADER_EPOCH)
 
 
 class RaftRequest(NamedTuple):
-    """`timeout` in seconds."""
+    """A request to the controller at `where`. `timeout` is in seconds."""
 
     where: Address
     api_key: int
@@ -55,13 +55,15 @@ class RaftRequest(NamedTuple):
 
 
 class WrongCluster(Exception):
-    """The controllers belong to another cluster than our directories. The text says what to do."""
+    """The controllers' cluster id differs from that of our directories. The message is meant for the user."""
 
 
 class Observer:
-    """`leader`: where the active controller is, as far as known; `on_leader` is called when that changes.
+    """The observer's state machine.
 
-    `is_accepted`: some leader has answered."""
+    `leader` is the active controller's address, if known, and `on_leader` is called when it changes. `is_accepted` is
+    true once a leader has served a fetch.
+    """
 
     def __init__(
         self,
@@ -99,14 +101,14 @@ class Observer:
         self._has_warned = False
         self._download: SnapshotDownload | None = None
 
-    # What the loop calls
+    # Called by observer_loop
 
     def next_deadline(self) -> float:
-        """When next_request() has one, in clock.monotonic seconds; while one is under way there is no other."""
+        """Returns when the next request is due, in clock.monotonic seconds."""
         return self._retry_at
 
     def next_request(self, now: float) -> RaftRequest | None:
-        """None before next_deadline()."""
+        """Returns the next Fetch or FetchSnapshot request, or None before next_deadline()."""
         if now < self._retry_at:
             return None
         timeout = self._config.controller_quorum_request_timeout_ms / 1000
@@ -115,12 +117,15 @@ class Observer:
         return RaftRequest(self._whom(), ApiKey.FETCH, self._fetch(), timeout)
 
     def on_error(self, reason: str, now: float) -> None:
-        """The request could not be sent or was not answered."""
+        """Backs off after a request that could not be sent or got no response."""
         self._failed(reason, now)
 
     def on_response(self, request: RaftRequest, response: "Message", now: float) -> None:
-        """What was sent and is damaged is asked for again. Raises WrongCluster, MetadataLost, KafkaError
-        (KAFKA_STORAGE_ERROR), OSError: the node cannot go on."""
+        """Handles a response.
+
+        Corrupt data is fetched again. Raises WrongCluster, MetadataLost, KafkaError (KAFKA_STORAGE_ERROR) or OSError,
+        all of them fatal.
+        """
         try:
             if request.api_key == ApiKey.FETCH_SNAPSHOT:
                 self._on_snapshot(cast("FetchSnapshotResponse", response), request.where, now)
@@ -135,7 +140,7 @@ class Observer:
     # Requests
 
     def _whom(self) -> Address:
-        """The leader; after a failure in turns with the others, one of whom may have become leader."""
+        """Returns the controller to fetch from. After a failure, alternates between the leader and the others."""
         if self.leader is not None and self._failures % 2 == 0:
             return self.leader
         others = [each for each in self._asked if each != self.leader] or self._asked
@@ -182,7 +187,7 @@ class Observer:
             topics=[messages.TopicSnapshot(name="__cluster_metadata", partitions=[partition])],
         )
 
-    # Answers
+    # Responses
 
     def _on_fetch(self, response: FetchResponse, where: Address, now: float) -> None:
         if response.error_code:
@@ -204,7 +209,7 @@ class Observer:
         return None
 
     def _follow(self, row: PartitionData, now: float) -> None:
-        """An answer of the leader."""
+        """Applies the leader's Fetch response: truncates, starts a snapshot download, or appends."""
         if row.diverging_epoch.epoch >= 0 and row.diverging_epoch.end_offset >= 0:
             offset = self._log.truncate(row.diverging_epoch.epoch, row.diverging_epoch.end_offset)
             LOG.info("Truncated the metadata log to offset %d, where it diverged from the leader's", offset)
@@ -220,7 +225,7 @@ class Observer:
         download = self._download
         rows = [row for topic in response.topics for row in topic.partitions]
         if response.error_code or not rows or download is None:
-            # 4.3.1 answers -1 for all that is wrong with the partition: begin anew with a Fetch.
+            # Kafka 4.3.1 returns -1 for any partition error, so start again with a Fetch.
             self._give_up_download()
             return self._refused(response.error_code, where, now)
         row = rows[0]
@@ -249,7 +254,7 @@ class Observer:
         self._failed(f"{_text(where)}: the controller returned {error_of(code).name}", now)
 
     def _learn(self, leader_id: int, epoch: int, nodes: Mapping[int, Address]) -> bool:
-        """Who leads, if that is newer than what we know; whether it is."""
+        """Stores the reported leader and epoch if they are newer than ours, and returns whether they were."""
         address = self._address_of(leader_id, nodes)
         if epoch < self.epoch or (epoch == self.epoch and leader_id in (NOBODY, self.leader_id)):
             if epoch == self.epoch and leader_id >= 0 and address is not None:
@@ -294,7 +299,7 @@ class Observer:
             LOG.warning("No controller has responded for %.1f s; the last attempt: %s", silence, reason)
 
     def _start_download(self, snapshot_id: SnapshotId) -> None:
-        """Or goes on with the one under way."""
+        """Starts downloading the snapshot, unless that download is already in progress."""
         if self._download is None or self._download.snapshot_id != snapshot_id:
             self._give_up_download()
             self._download = self._log.start_download(snapshot_id)

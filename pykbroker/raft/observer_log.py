@@ -1,6 +1,6 @@
-"""The metadata log as an observer keeps it: the leader's batches as they came, of which those below the high watermark
-are committed. Nothing here waits for the disk, as nobody waits for an observer: what a crash takes is fetched again.
+"""An observer's copy of the metadata log. Batches below the high watermark are committed.
 
+Appends are not synced, because no commit depends on an observer. Records lost in a crash are fetched again.
 Kafka: KafkaMetadataLog, RecordsSnapshotWriter.
 """
 
@@ -25,19 +25,20 @@ if TYPE_CHECKING:
     from pykbroker.record.batch import WritableBuffer
 
 
-# As long as no leader has said how far is committed: nobody has it all.
+# Stands for the leader's high watermark until one is reported, so that the observer does not count as caught up.
 UNKNOWN_END = 2**63 - 1
 
 
 class MetadataLost(Exception):
-    """The leader does not have what was committed before. The text says what to do."""
+    """Metadata that was committed earlier is missing. The message is meant for the user."""
 
 
 class ObserverLog(MetadataLog):
-    """`high_watermark` rises with what the leader says, as far as the log has it; `committed_end` is what it said last,
-    UNKNOWN_END before.
+    """The log of an observer.
 
-    `applied`: the offset behind what committed() gave out."""
+    `committed_end` is the leader's last reported high watermark, and `high_watermark` is that offset capped at the log
+    end. `applied` is the offset after the last record that committed() has yielded.
+    """
 
     def __init__(self, log: "UnifiedLog", clock: "Clock") -> None:
         """Raises MalformedFrame, MetadataLost, OSError."""
@@ -60,18 +61,18 @@ class ObserverLog(MetadataLog):
 
     @property
     def last_epoch(self) -> int:
-        """Of the last batch, or of the snapshot that stands before the log; 0 when there is nothing."""
+        """Returns the epoch of the last batch, else that of the newest snapshot, else 0."""
         latest = self._log.leader_epochs.latest_epoch()
         return self._snapshot_epoch if latest is None else latest
 
-    # What the leader sends
+    # Data from the leader
 
     def append_as_follower(self, records: "WritableBuffer", epoch: int) -> None:
-        """Whole batches, up to those of `epoch`. Raises CorruptBatch, KafkaError."""
+        """Appends whole batches whose epoch is at most `epoch`. Raises CorruptBatch, KafkaError."""
         append_as_follower(self._log, records, self._clock.wall_ms(), epoch)
 
     def commit(self, offset: int) -> None:
-        """The leader's high watermark; negative: one that was elected just now does not know it yet."""
+        """Applies the leader's high watermark. A newly elected leader may send a negative one, which is ignored."""
         if offset >= 0:
             self.committed_end = offset
             self._raise_high_watermark(offset)
@@ -81,9 +82,10 @@ class ObserverLog(MetadataLog):
         self._log.update_high_watermark(self.high_watermark)
 
     def truncate(self, epoch: int, end_offset: int) -> int:
-        """The leader's `epoch` ends at `end_offset`, ours differs: cuts to where both agree, which is returned.
+        """Truncates to where the log diverges from the leader's, whose `epoch` ends at `end_offset`.
 
-        Raises MetadataLost when that is committed already, OSError (ReplicatedLog.truncateToEndOffset).
+        Returns that offset. Raises MetadataLost if committed records would be lost, and OSError
+        (ReplicatedLog.truncateToEndOffset).
         """
         own_epoch, own_end = self._log.end_offset_for_epoch(epoch)
         if own_epoch < 0:
@@ -100,7 +102,11 @@ class ObserverLog(MetadataLog):
         return offset
 
     def start_download(self, snapshot_id: SnapshotId) -> "SnapshotDownload":
-        """Raises MalformedFrame when it is none, MetadataLost when it ends before what was committed, OSError."""
+        """Starts a snapshot download.
+
+        Raises MalformedFrame for an invalid id, MetadataLost if the snapshot ends below our committed offset, and
+        OSError.
+        """
         if min(snapshot_id) < 0:
             raise MalformedFrame(f"the leader sent the invalid snapshot id {tuple(snapshot_id)}")
         committed = max(self.high_watermark, self.applied)
@@ -118,17 +124,16 @@ class ObserverLog(MetadataLog):
         )
 
     def install(self, snapshot_id: SnapshotId) -> None:
-        """The log begins anew behind a snapshot that is on disk. How much more is committed, the leader has yet to
-        say. Raises OSError."""
+        """Empties the log and restarts it at the end offset of a downloaded snapshot. Raises OSError."""
         self._snapshot_epoch = snapshot_id.epoch
         self.snapshot_written(snapshot_id)
         self._log.truncate_fully_and_start_at(snapshot_id.end_offset)
         self._raise_high_watermark(snapshot_id.end_offset)
 
-    # What counts
+    # Committed records
 
     def committed(self) -> Iterator[LoadedBatch]:
-        """What became committed since the last call; a snapshot where the log begins behind what was given out.
+        """Yields the batches committed since the last call, after a snapshot if the log no longer reaches back.
 
         Raises MalformedFrame, KafkaError, OSError.
         """
@@ -142,7 +147,7 @@ class ObserverLog(MetadataLog):
             yield batch
 
     def durable_snapshot_job(self, write: "Callable[[], SnapshotId]") -> "Callable[[], SnapshotId]":
-        """`write` for a thread, with the log made durable before: a restart does not look below a snapshot."""
+        """Wraps `write` so that the log is synced first, because recovery skips the log below a snapshot."""
         sync = self.sync_job()
 
         def job() -> SnapshotId:
@@ -153,7 +158,7 @@ class ObserverLog(MetadataLog):
 
 
 class SnapshotDownload:
-    """A snapshot on its way from the leader, in pieces that may cut batches."""
+    """A snapshot being downloaded from the leader. Chunks need not end at batch boundaries."""
 
     def __init__(self, log: ObserverLog, snapshot_id: SnapshotId) -> None:
         self.snapshot_id = snapshot_id
@@ -169,7 +174,7 @@ class SnapshotDownload:
         self.position += len(data)
 
     def finish(self) -> None:
-        """Checks it and lets the log begin behind it. Raises MalformedFrame, KafkaError, OSError."""
+        """Validates the downloaded snapshot and installs it. Raises MalformedFrame, KafkaError, OSError."""
         files = self._log.files
         try:
             snapshot.read(self._partial)

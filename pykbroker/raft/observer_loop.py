@@ -1,4 +1,4 @@
-"""The sockets of an observer: asks one controller after the other, publishes what came, snapshots in a thread."""
+"""An observer's I/O: sends its requests to the controllers, publishes new metadata, writes snapshots in a thread."""
 
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING
@@ -19,12 +19,12 @@ if TYPE_CHECKING:
     from pykbroker.clock import Clock
     from pykbroker.protocol.message import Message
 
-# What an observer cannot go on with: the errors of its own log among them.
+# Errors that stop the observer, including those of its own log.
 FATAL = (WrongCluster, MetadataLost, ReplayError, MalformedFrame, KafkaError, OSError)
 
 
 class ObserverLoop:
-    """`versions`: which APIs the controller asked last has in which versions; None before the first."""
+    """Drives an Observer. `versions` holds the API version ranges of the controller contacted last, if any."""
 
     def __init__(
         self,
@@ -48,7 +48,7 @@ class ObserverLoop:
         self._failure: Exception | None = None
 
     async def run(self, task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED) -> None:
-        """Started once all that the quorum has committed is published. Raises one of FATAL."""
+        """Follows the quorum. Reports started once all committed metadata is published. Raises one of FATAL."""
         self._failure = None
         try:
             async with trio.open_nursery() as nursery:
@@ -59,7 +59,7 @@ class ObserverLoop:
         finally:
             if self._channel is not None:
                 self._channel.close()
-        if self._failure is not None:  # as it is, not in a group of one
+        if self._failure is not None:  # raised outside the nursery to avoid an ExceptionGroup
             raise self._failure
 
     def _fail(self, error: Exception, nursery: trio.Nursery) -> None:

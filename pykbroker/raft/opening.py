@@ -25,7 +25,7 @@ METADATA_PARTITION = TopicPartition("__cluster_metadata", 0)
 
 
 def is_fresh(folder: str) -> bool:
-    """Whether nobody has begun a metadata log in `folder`, nor said with what it is to begin."""
+    """Returns whether `folder` has neither a metadata log nor bootstrap records."""
     if os.path.exists(native(os.path.join(folder, snapshot.BOOTSTRAP_FILE))):
         return False
     try:
@@ -38,10 +38,11 @@ def is_fresh(folder: str) -> bool:
 def open_metadata_log(
     folder: str, *, files: "Files", clock: "Clock", config: "BrokerConfig", voters: "VotersRecord | None" = None
 ) -> MetadataLog:
-    """__cluster_metadata-0 in `folder`: metadata.log.dir, else the first of log.dirs; locked and with meta.properties.
+    """Opens __cluster_metadata-0 in `folder`, which must be locked and have a meta.properties.
 
-    `voters`: the first ones of a fresh log whose quorum is to be a dynamic one. A torn tail is cut off: it was never
-    acknowledged. Raises OSError, CorruptCheckpoint, CorruptPartitionMetadata.
+    `folder` is metadata.log.dir, else the first of log.dirs. `voters` are the initial voters if a new log is to have a
+    dynamic quorum. A partly written tail is truncated, as it was never acknowledged. Raises OSError, CorruptCheckpoint,
+    CorruptPartitionMetadata.
     """
     os.makedirs(native(folder), exist_ok=True)
     if is_fresh(folder):
@@ -52,7 +53,7 @@ def open_metadata_log(
 
 
 def open_observer_log(folder: str, *, files: "Files", clock: "Clock", config: "BrokerConfig") -> "ObserverLog":
-    """As open_metadata_log, for a node without a controller: its log is a copy and begins empty.
+    """Like open_metadata_log, but for a broker-only node, whose log is a copy and starts empty.
 
     Raises MetadataLost, OSError, CorruptCheckpoint, CorruptPartitionMetadata.
     """
@@ -62,7 +63,7 @@ def open_observer_log(folder: str, *, files: "Files", clock: "Clock", config: "B
 
 
 def _made(folder: str, files: "Files") -> str:
-    """The log's own directory in `folder`."""
+    """Returns the log's directory in `folder`, creating it if needed."""
     directory = os.path.join(folder, str(METADATA_PARTITION))
     if files.make_directory(directory):
         files.fsync_directory(folder)
@@ -77,7 +78,7 @@ def _load(directory: str, files: "Files", clock: "Clock", config: "BrokerConfig"
         config=metadata_log_config(config),
         files=files,
         clock=clock,
-        # As in Kafka the last stop never counts as clean; but what a snapshot holds was synced before.
+        # As in Kafka, always recover. The log was synced up to the newest snapshot, so start there.
         was_clean=False,
         recovery_point=found[-1].end_offset if found else 0,
         log_start_offset=0,
@@ -90,9 +91,9 @@ def _load(directory: str, files: "Files", clock: "Clock", config: "BrokerConfig"
 
 
 def metadata_log_config(config: "BrokerConfig") -> TopicConfig:
-    """Segments roll as metadata.log.segment.* say; what is old goes by snapshots, see MetadataLog.trim."""
+    """Returns the log's config from metadata.log.segment.*. Retention is off, because MetadataLog.trim deletes."""
     topic = TopicConfig({"retention.ms": "-1", "retention.bytes": "-1"})
-    # Set, not parsed: the internal override may be smaller than what segment.bytes allows.
+    # Assigned directly to bypass validation: the internal override may be below the minimum of segment.bytes.
     topic.segment_bytes = config.internal_metadata_log_segment_bytes or config.metadata_log_segment_bytes
     topic.segment_ms = config.metadata_log_segment_ms
     topic.max_message_bytes = config.internal_metadata_max_batch_size_in_bytes

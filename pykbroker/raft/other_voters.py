@@ -1,7 +1,7 @@
-"""What the only voter answers to those who take it for one of several (KafkaRaftClient, KIP-595, KIP-853).
+"""Validates requests that a single voter gets from nodes that assume more voters (KafkaRaftClient, KIP-595, KIP-853).
 
-It has nobody to vote for, follow or wait for: a request of a former epoch is told the present one, all others are
-refused. That its own epoch does not rise with a stranger's is right, as nobody else has a vote.
+A request with an older epoch gets the current epoch back, and all others are rejected. A higher epoch in a request does
+not raise ours, because no other node has a vote.
 """
 
 from collections.abc import Iterable, Sequence
@@ -25,7 +25,7 @@ class Topic(Protocol):
 
 
 def error_of_request(state: LeaderState, cluster_id: str | None, topics: Sequence[Topic]) -> int:
-    """At the top of the answer; 0: the only partition of the metadata log is asked for, in this cluster."""
+    """Returns the top-level error code, which is 0 if the request names this cluster and the metadata partition."""
     if not state.is_this_cluster(cluster_id):
         return ErrorCode.INCONSISTENT_CLUSTER_ID
     asked = [(topic.topic_name, each.partition_index) for topic in topics for each in topic.partitions]
@@ -33,20 +33,20 @@ def error_of_request(state: LeaderState, cluster_id: str | None, topics: Sequenc
 
 
 def error_of_voter(state: LeaderState, voter_id: int, epoch: int) -> int:
-    """Of a request that only voters send (validateVoterOnlyRequest)."""
+    """Returns the error code for a request that only voters send (validateVoterOnlyRequest)."""
     if epoch < state.log.epoch:
         return ErrorCode.FENCED_LEADER_EPOCH
     return ErrorCode.INVALID_REQUEST if voter_id < 0 else ErrorCode.NONE
 
 
 def voters(state: LeaderState) -> list[tuple[int, Uuid]]:
-    """(id, directory id) of the voters in the log; none where the quorum is static."""
+    """Returns (id, directory id) of each voter in the log. The list is empty for a static quorum."""
     found = state.log.quorum.voters
     return [] if found is None else [(voter.voter_id, voter.voter_directory_id) for voter in found.voters]
 
 
 def replica_key(voter_id: int, directory_id: Uuid) -> str:
-    """As Kafka's messages show it (ReplicaKey)."""
+    """Formats a voter as Kafka's error messages do (ReplicaKey)."""
     return f"ReplicaKey(id={voter_id}, directoryId={directory_id})"
 
 

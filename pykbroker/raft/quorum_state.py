@@ -1,4 +1,4 @@
-"""The quorum-state file: what a voter must not forget about the election (FileQuorumStateStore, KIP-595, KIP-853)."""
+"""The quorum-state file, which persists the election state (FileQuorumStateStore, KIP-595, KIP-853)."""
 
 import json
 import os
@@ -12,7 +12,7 @@ FILE_NAME = "quorum-state"
 
 
 class QuorumState(NamedTuple):
-    """`leader_id` and `voted_id` are -1 for nobody; `voters` are in version 0 only (static quorum, kraft.version 0)."""
+    """The election state. `leader_id` and `voted_id` are -1 if unset. Only version 0 (static quorum) has `voters`."""
 
     leader_id: int
     leader_epoch: int
@@ -23,11 +23,11 @@ class QuorumState(NamedTuple):
 
 
 class QuorumStateError(Exception):
-    """The file is there but not Kafka's."""
+    """The quorum-state file exists but is not in Kafka's format."""
 
 
 def read(directory: str) -> QuorumState | None:
-    """The state in `directory`, None when there is no file yet. Raises QuorumStateError, OSError."""
+    """Returns the state in `directory`, or None if there is no file yet. Raises QuorumStateError, OSError."""
     path = newest(os.path.join(directory, FILE_NAME))
     try:
         with open(native(path), "rb") as file:
@@ -41,12 +41,12 @@ def read(directory: str) -> QuorumState | None:
 
 
 def write(directory: str, state: QuorumState, files: Files | None = None) -> None:
-    """Atomically and durably, in Kafka's very bytes. Raises OSError."""
+    """Writes the file atomically and durably, byte for byte as Kafka does. Raises OSError."""
     (files or Files()).write_atomically(os.path.join(directory, FILE_NAME), render(state).encode())
 
 
 def render(state: QuorumState) -> str:
-    """The file's text."""
+    """Returns the file's JSON text."""
     fields: dict[str, Any]
     if state.version == 0:
         fields = {

@@ -1,4 +1,4 @@
-"""Becoming leader of a quorum of one: at each start a new epoch, begun with a LeaderChange record (KafkaRaftClient)."""
+"""Becomes the leader of a single-voter quorum. Each start begins a new epoch (KafkaRaftClient)."""
 
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 
 class NotTheOnlyVoter(Exception):
-    """The log belongs to a quorum that this node alone is not: leading it would split the cluster."""
+    """The log belongs to a quorum with other voters. Leading it alone would split the cluster."""
 
 
 def become_leader(
@@ -25,16 +25,16 @@ def become_leader(
     endpoints: Sequence[Endpoint] = (),
     directory_id: Uuid = ZERO_UUID,
 ) -> int:
-    """Leads the loaded `log` in a new epoch, which is returned; `last_epoch` is its last batch's, -1 when it is empty.
+    """Starts a new epoch in the loaded `log` and returns it.
 
-    `endpoints`: where this voter is reached now; `directory_id`: of the log's directory.
-    Raises NotTheOnlyVoter, QuorumStateError, OSError.
+    `last_epoch` is that of the last batch, or -1. `endpoints` and `directory_id` describe this voter. Raises
+    NotTheOnlyVoter, QuorumStateError, OSError.
     """
     state = quorum_state.read(log.directory)
     check_voters(log, node_id, state)
     epoch = next_epoch(state, last_epoch)
     kraft_version = log.quorum.kraft_version
-    # On disk before the first batch of the epoch: no epoch is ever led twice.
+    # Persist the epoch before its first batch, so that no epoch is ever used twice.
     quorum_state.write(log.directory, leader_state(node_id, epoch, kraft_version), log.files)
     change = control.leader_change(node_id, [node_id])
     log.lead(epoch, change, _new_voters(log, node_id, directory_id, endpoints))
@@ -44,9 +44,9 @@ def become_leader(
 def _new_voters(
     log: MetadataLog, node_id: int, directory_id: Uuid, endpoints: Sequence[Endpoint]
 ) -> "VotersRecord | None":
-    """Of a dynamic quorum: its only voter, unless the log tells of it already (appendStartOfEpochControlRecords)."""
+    """Returns the VotersRecord to append, or None if the log needs none (appendStartOfEpochControlRecords)."""
     known = log.quorum.voters
-    if known is None:  # formatted to join a quorum later, it becomes the first of its own
+    if known is None:  # a node that was formatted to join a dynamic quorum starts its own instead
         return first_voters(node_id, directory_id, endpoints) if log.quorum.kraft_version else None
     (voter,) = known.voters
     told = _told(endpoints) or voter.endpoints
@@ -56,7 +56,7 @@ def _new_voters(
 
 
 def first_voters(node_id: int, directory_id: Uuid, endpoints: Sequence[Endpoint]) -> "VotersRecord":
-    """Of a static quorum that becomes a dynamic one."""
+    """Returns the initial VotersRecord, with this node alone, for a quorum that becomes dynamic."""
     from pykbroker.protocol.embedded.voters import KRaftVersionFeature
 
     lowest, highest = supported_features(unstable=False)[KRAFT_VERSION]
@@ -94,7 +94,7 @@ def check_voters(log: MetadataLog, node_id: int, state: QuorumState | None) -> N
 
 
 def next_epoch(state: QuorumState | None, last_epoch: int) -> int:
-    """Higher than any epoch this node has seen."""
+    """Returns an epoch higher than any that this node has seen."""
     seen = max(last_epoch, state.leader_epoch if state is not None else 0, 0)
     return seen + 1
 

@@ -23,12 +23,12 @@ DELETED_SUFFIX = ".checkpoint.deleted"
 BOOTSTRAP_FILE = "bootstrap.checkpoint"
 # Records per batch (RaftSnapshotWriter).
 BATCH_RECORDS = 1024
-# The first batch is no larger, unless there are hundreds of voters.
+# Enough to read the header batch, unless there are hundreds of voters.
 HEADER_BYTES = 16 * 1024
 
 
 class SnapshotId(NamedTuple):
-    """`end_offset`: the first offset that is not in the snapshot; `epoch`: of the last that is."""
+    """`end_offset` is the first offset not in the snapshot. `epoch` is that of the last record in it."""
 
     end_offset: int
     epoch: int
@@ -39,20 +39,20 @@ class SnapshotId(NamedTuple):
 
     @classmethod
     def parse(cls, file_name: str) -> Self | None:
-        """None for other files."""
+        """Returns the id in a snapshot's file name, or None for other files."""
         stem, dash, epoch = file_name.removesuffix(SUFFIX).partition("-")
         if not file_name.endswith(SUFFIX) or len(stem) != 20 or dash != "-" or len(epoch) != 10:
             return None
         return cls(int(stem), int(epoch)) if stem.isdigit() and epoch.isdigit() else None
 
 
-# What kafka-storage format writes for offset 0: no state of the log, but the records and voters with which it begins.
+# The snapshot that kafka-storage format writes. It holds the bootstrap records and voters, not the state of a log.
 BOOTSTRAP_ID = SnapshotId(0, 0)
 STATIC = control.Quorum()
 
 
 class Snapshot(NamedTuple):
-    """`values`: the data records' values, framed; `timestamp`: of the last record contained, ms."""
+    """A loaded snapshot. `values` are the framed metadata records. `timestamp` is that of the last record, in ms."""
 
     timestamp: int
     quorum: control.Quorum
@@ -60,12 +60,12 @@ class Snapshot(NamedTuple):
 
 
 def find_snapshots(directory: str) -> list[SnapshotId]:
-    """All complete snapshots, oldest first."""
+    """Returns all complete snapshots, oldest first."""
     return sorted(found for name in os.listdir(native(directory)) if (found := SnapshotId.parse(name)) is not None)
 
 
 def remove_leftovers(directory: str, files: Files) -> None:
-    """Partly written and half deleted snapshots of an earlier run."""
+    """Deletes snapshots that an earlier run left partly written or marked as deleted."""
     for name in os.listdir(native(directory)):
         if name.endswith((PARTIAL_SUFFIX, DELETED_SUFFIX)):
             files.discard(os.path.join(directory, name))
@@ -104,7 +104,7 @@ def write(
 def render(
     values: Iterable[bytes], *, epoch: int, timestamp: int, now_ms: int, quorum: control.Quorum = STATIC
 ) -> Iterator[bytearray]:
-    """The snapshot's batches: header, data, footer; offsets count from 0."""
+    """Yields the snapshot's header, data and footer batches, with offsets from 0."""
     from pykbroker.protocol.embedded.kraft_version import KRaftVersionRecord
     from pykbroker.protocol.embedded.snapshot_footer import SnapshotFooterRecord
     from pykbroker.protocol.embedded.snapshot_header import SnapshotHeaderRecord
@@ -151,7 +151,7 @@ def read(path: str) -> Snapshot:
 
 
 def read_timestamp(path: str) -> int:
-    """Snapshot.timestamp, without reading the rest. Raises MalformedFrame, KafkaError, OSError."""
+    """Returns Snapshot.timestamp by reading only the header. Raises MalformedFrame, KafkaError, OSError."""
     with open(native(path), "rb") as file:
         data = file.read(HEADER_BYTES)
     for header, position in iterate_batches(data):

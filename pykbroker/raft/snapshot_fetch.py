@@ -1,4 +1,4 @@
-"""FetchSnapshot: a follower copies a snapshot piece by piece (KafkaRaftClient.handleFetchSnapshotRequest, KIP-630)."""
+"""Serves FetchSnapshot: a snapshot in chunks (KafkaRaftClient.handleFetchSnapshotRequest, KIP-630)."""
 
 import os
 from typing import TYPE_CHECKING
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 def fetch_snapshot(
     state: LeaderState, leader: Leader, request: FetchSnapshotRequest, version: int
 ) -> FetchSnapshotResponse:
-    """The piece at the position that is asked for. Raises OSError."""
+    """Returns the snapshot chunk at the requested position. Raises OSError."""
     if not state.is_this_cluster(request.cluster_id):
         return FetchSnapshotResponse(error_code=ErrorCode.INCONSISTENT_CLUSTER_ID)
     if [len(topic.partitions) for topic in request.topics] != [1]:

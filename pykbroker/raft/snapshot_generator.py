@@ -1,4 +1,4 @@
-"""When an observer snapshots its image, and the work of it for a thread (SnapshotGenerator, KIP-630)."""
+"""Decides when an observer writes a snapshot of its image (SnapshotGenerator, KIP-630)."""
 
 from collections.abc import Callable
 from typing import TYPE_CHECKING
@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 
 class SnapshotGenerator:
-    """After so many bytes of log, or so long after the first change that no snapshot holds."""
+    """A snapshot is due after a configured number of log bytes, or a configured time after the first new change."""
 
     def __init__(
         self, log: ObserverLog, image: Callable[[], MetadataImage], config: "BrokerConfig", clock: "Clock"
@@ -28,7 +28,7 @@ class SnapshotGenerator:
         self._changed_at: float | None = None
 
     def published(self) -> None:
-        """There is a new image."""
+        """Notes that a new image was published, and starts the snapshot interval if it is not running."""
         if self._changed_at is None:
             self._changed_at = self._clock.monotonic()
 
@@ -42,12 +42,12 @@ class SnapshotGenerator:
         return bool(interval) and self._clock.monotonic() - self._changed_at >= interval / 1000
 
     def job(self) -> Callable[[], SnapshotId]:
-        """A function for a thread: snapshots the image of now. Then call done()."""
+        """Returns a function that snapshots the current image. Run it in a thread, then call done()."""
         self._changed_at = None
         return self._log.durable_snapshot_job(snapshot_job(self._image(), self._log, self._clock.wall_ms()))
 
     def done(self, snapshot_id: SnapshotId) -> None:
-        """Drops what the retention settings no longer keep. Raises OSError, KafkaError."""
+        """Registers the new snapshot and applies the retention limits. Raises OSError, KafkaError."""
         self._end_offset = snapshot_id.end_offset
         self._log.snapshot_written(snapshot_id)
         self._log.trim(

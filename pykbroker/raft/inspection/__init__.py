@@ -1,7 +1,8 @@
-"""The metadata log's part of an inspection: what only those know who can replay it. Reads, never writes.
+"""Read-only checks of data directories that need to replay the metadata log.
 
-data_check      whole data directories, the metadata log first: it tells what the others should be
-metadata_replay batches of the metadata log into an image, compared with the snapshots on the way
-snapshot_check  *.checkpoint files
-quorum_file     quorum-state
+data_check      checks whole data directories against the metadata log
+metadata_replay replays the log into an image and compares it with the snapshots
+snapshot_check  checks *.checkpoint files
+quorum_file     checks the quorum-state file
+dump            dumps any file of a data directory
 """

@@ -1,4 +1,4 @@
-"""Checks whole data directories. The metadata log comes first: it tells which topics there are, and how kept."""
+"""Checks whole data directories. Reads the metadata log first, to learn the topics and their cleanup policies."""
 
 import os
 from collections.abc import Sequence
@@ -23,7 +23,7 @@ _COMPACT = "compact"
 
 
 class DataCheck:
-    """All log directories of one node, or some of them. `is_deep`: every record of every topic is read too."""
+    """Checks some or all log directories of one node. If `is_deep`, also reads every record of every topic."""
 
     def __init__(
         self, paths: Sequence[str], report: Report, *, is_deep: bool = False, readers: Sequence[BatchReader] = ()
@@ -36,13 +36,13 @@ class DataCheck:
 
     @property
     def is_clean(self) -> bool:
-        """A directory of its own for the metadata log never tells."""
+        """Returns whether the shutdown was clean. A metadata-only directory does not record that, so it is skipped."""
         others = [each for each in self.directories if set(each.contents.partitions) != {METADATA_DIRECTORY}]
         return all(directory.is_clean for directory in others or self.directories)
 
     @property
     def logs(self) -> int:
-        """How many were read."""
+        """Returns the number of partition logs that were read."""
         return sum(len(directory.contents.partitions) for directory in self.directories)
 
     def run(self) -> None:
@@ -99,7 +99,7 @@ class DataCheck:
             if image is not None and snapshot_id != snapshot.BOOTSTRAP_ID:
                 images[snapshot_id] = image
         replay = MetadataReplay(folder, images, self._report)
-        # What a snapshot holds was flushed before.
+        # The log was flushed up to the newest snapshot.
         recovery_point = found[-1].end_offset if found else 0
         result = directory.check_metadata_partition(replay, recovery_point)
         self.metadata_result = result
@@ -152,7 +152,7 @@ class DataCheck:
                 message = f"directory.id {own.value} is not among those that the broker registered"
                 self._tell_property(directory, "directory.id", message)
 
-    # All directories together
+    # Checks across directories
 
     def _find_doubles(self) -> None:
         places: dict[TopicPartition, str] = {}
@@ -165,7 +165,7 @@ class DataCheck:
                 places.setdefault(tp, directory.path)
 
     def _find_missing(self) -> None:
-        """Only when all of the node's directories are here."""
+        """Reports assigned partitions that have no directory, if all of the node's log directories are checked."""
         facts, node_id = self.facts, self._node_id()
         if facts is None or len(facts.directory_ids) != len(self.directories):
             return

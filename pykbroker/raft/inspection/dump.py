@@ -1,4 +1,4 @@
-"""The rows of any file of a data directory. (DumpLogSegments, and what kafka-dump-log does not know)"""
+"""Dumps any file of a data directory as rows. (DumpLogSegments, plus files that kafka-dump-log cannot read)"""
 
 from collections.abc import Iterator
 
@@ -15,7 +15,7 @@ def dump(path: str, recognised: Recognised, options: DumpOptions) -> Iterator[Ro
     """Raises OSError."""
     kind, base_offset, records = recognised
     if kind in (Kind.SEGMENT, Kind.METADATA_SNAPSHOT):
-        is_snapshot = kind is Kind.METADATA_SNAPSHOT  # whose records count from 0, whatever its name says
+        is_snapshot = kind is Kind.METADATA_SNAPSHOT  # a snapshot's offsets start at 0, regardless of its name
         yield from dump_batches(path, 0 if is_snapshot else base_offset, records, options)
     elif kind is Kind.QUORUM_STATE:
         yield from _quorum_state(Files().read_bytes(path))

@@ -16,13 +16,13 @@ from pykbroker.record.reader import iterate_records
 
 
 class MetadataReplay:
-    """`snapshots`: the good ones, by what their names say."""
+    """Replays the batches of the metadata log. `snapshots` holds the images of the valid snapshots, by id."""
 
     def __init__(self, directory: str, snapshots: Mapping[SnapshotId, MetadataImage], report: Report) -> None:
         self._directory = directory
         self._snapshots = dict(sorted(snapshots.items()))
         self._report = report
-        # None: nothing to go on from, until a snapshot comes.
+        # None while there is no base image to replay onto. The next snapshot provides one.
         self._image: MetadataImage | None = None
         self._delta: MetadataDelta | None = None
         self._next_offset = -1
@@ -33,7 +33,7 @@ class MetadataReplay:
         if self._next_offset == -1 and batch.base_offset == 0:
             self._start(MetadataImage.empty(), 0)
         elif self._delta is not None and batch.base_offset != self._next_offset:
-            self._delta = None  # records are missing, which is told elsewhere
+            self._delta = None  # records are missing, which another check reports
         self._pass_snapshots(batch.base_offset)
         self._next_offset = batch.last_offset + 1
         self._epoch = batch.header.partition_leader_epoch if batch.header is not None else -1
@@ -58,7 +58,7 @@ class MetadataReplay:
             self._delta.replay(record)
 
     def _pass_snapshots(self, offset: int) -> None:
-        """Of those that end at or before `offset`, the next record's."""
+        """Compares with, or restarts from, each snapshot that ends at or before `offset`."""
         while self._to_pass and self._to_pass[0].end_offset <= offset:
             snapshot_id = self._to_pass.pop(0)
             image = self._snapshots[snapshot_id]
@@ -83,7 +83,7 @@ class MetadataReplay:
         self._image, self._delta = replayed, MetadataDelta(replayed)
 
     def _apply(self) -> MetadataImage | None:
-        """What a transaction that never ended changed does not count."""
+        """Returns the replayed image, or None if the replay failed or a metadata transaction is still open."""
         if self._delta is None:
             return None
         if self._delta.in_transaction:
@@ -91,7 +91,7 @@ class MetadataReplay:
         return self._delta.apply(self._next_offset - 1, self._epoch)
 
     def finish(self, end_offset: int) -> MetadataImage | None:
-        """The image at the log's end, None when the log could not be replayed."""
+        """Returns the image at the log end, or None if the log could not be replayed."""
         self._pass_snapshots(end_offset)
         if self._delta is None and self._snapshots and max(self._snapshots).end_offset >= end_offset:
             return self._snapshots[max(self._snapshots)]

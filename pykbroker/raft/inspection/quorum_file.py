@@ -1,4 +1,4 @@
-"""quorum-state, read strictly. (FileQuorumStateStore)"""
+"""Parses and checks the quorum-state file strictly. (FileQuorumStateStore)"""
 
 from typing import Any
 
@@ -11,7 +11,7 @@ VERSIONS = (0, 1)
 
 
 def read_quorum_state(data: bytes) -> dict[str, Any]:
-    """The fields of the file. Raises FlawedFile for anything that Kafka does not write."""
+    """Returns the fields of the file. Raises FlawedFile for anything that Kafka would not write."""
     fields = read_json(data)
     version = fields.get("data_version")
     if version not in VERSIONS or isinstance(version, bool):
@@ -25,7 +25,7 @@ def read_quorum_state(data: bytes) -> dict[str, Any]:
 
 
 def find_problem(fields: dict[str, Any], *, log_epoch: int, node_id: int, is_clean: bool) -> str | None:
-    """What contradicts the log, whose last batch bears `log_epoch`."""
+    """Describes an invalid field or a conflict with the log, if any. `log_epoch` is the epoch of the last batch."""
     for name in ("leaderId", "leaderEpoch", "votedId"):
         if fields[name] < -1:
             return f"{name} {fields[name]}"
@@ -35,7 +35,7 @@ def find_problem(fields: dict[str, Any], *, log_epoch: int, node_id: int, is_cle
     voters = [voter["voterId"] for voter in fields.get("currentVoters") or ()]
     if fields["leaderId"] >= 0 and voters and fields["leaderId"] not in voters:
         return f"leader {fields['leaderId']} is not one of the voters {voters}"
-    # A leader begins its epoch with a record in the log.
+    # A leader writes a record at the start of its epoch, so a sole voter's log must end in that epoch.
     is_alone = voters == [node_id] and fields["leaderId"] == node_id
     if is_alone and is_clean and epoch != log_epoch:
         return f"leader epoch {epoch}, but the last batch of this sole voter has epoch {log_epoch}"

@@ -1,4 +1,4 @@
-"""A snapshot of the metadata log (or bootstrap.checkpoint): whole, readable, and an image of its own."""
+"""Checks that a metadata snapshot (or bootstrap.checkpoint) is complete, readable and can be replayed."""
 
 from pykbroker.errors import KafkaError, MalformedFrame
 from pykbroker.log.inspection.batches import BadBytes, ByteFile, FoundBatch, scan
@@ -14,8 +14,10 @@ KIND = "metadata snapshot"
 
 
 def check_snapshot(path: str, snapshot_id: SnapshotId | None, report: Report) -> MetadataImage | None:
-    """The image that the snapshot holds, None when something is wrong with it. `snapshot_id`: what the file's name
-    says, None of bootstrap.checkpoint. Raises OSError."""
+    """Returns the snapshot's image, or None if it has a defect.
+
+    `snapshot_id` comes from the file name, and is None for bootstrap.checkpoint. Raises OSError.
+    """
     reader = _Reader(path, snapshot_id, report)
     with ByteFile(path) as file:
         for found in scan(file, 0):

@@ -1,8 +1,8 @@
 """Metrics that clients push to the broker (KIP-714).
 
-client_metrics_manager  who pushes which metrics, how often, and what is refused   (ClientMetricsManager)
-otlp                    what a client pushes, read into rows                       (MetricsData of OpenTelemetry)
-client_metrics          the latest values of each client instance, and the log lines that tell of them
+client_metrics_manager  subscriptions, and validation of pushes                    (ClientMetricsManager)
+otlp                    decodes the pushed payload                                 (MetricsData of OpenTelemetry)
+client_metrics          stores and logs the latest values of each client instance
 
-Sans-I/O. Nothing here is loaded before a client asks what to send.
+Sans-I/O. Imported only when a client first requests its subscription.
 """

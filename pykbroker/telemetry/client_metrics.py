@@ -1,4 +1,4 @@
-"""ClientMetrics: the latest values that each client has pushed, and the log lines that tell of them."""
+"""Stores and logs the latest metric values that each client has pushed."""
 
 import logging
 from collections.abc import Iterator
@@ -9,9 +9,9 @@ from pykbroker.ids import Uuid
 from pykbroker.telemetry.otlp import Attributes, Metric
 
 MAX_CLIENTS: Final = 16_384
-MAX_ROWS: Final = 20_000  # of all clients together
-MAX_SHOWN: Final = 500  # in one line of the log
-_AT_ONCE: Final = 1000  # rows that are made in a few milliseconds
+MAX_ROWS: Final = 20_000  # metric values stored across all clients
+MAX_SHOWN: Final = 500  # metrics in one log line
+_AT_ONCE: Final = 1000  # metrics stored per step, which takes a few milliseconds
 
 LOG = logging.getLogger(__name__)
 
@@ -19,7 +19,7 @@ _Rows = dict[tuple[str, Attributes], Metric]
 
 
 class ClientMetrics:
-    """By client instance id. Where there are too many, those go first that were pushed longest ago."""
+    """Metric values by client instance id. At the limits, the least recently pushed are evicted first."""
 
     def __init__(self, max_clients: int = MAX_CLIENTS, max_rows: int = MAX_ROWS) -> None:
         self._max_clients = max_clients
@@ -29,13 +29,13 @@ class ClientMetrics:
         self._size = 0
 
     def take(self, client: str, instance_id: Uuid, metrics: list[Metric], now_ms: int) -> None:
-        """What a client has pushed. `client` says who it is, for people; sums sent as deltas are added up."""
+        """Stores a client's push, adding delta sums to their totals. `client` describes the client in log lines."""
         for _ in self.take_in_steps(client, instance_id, metrics, now_ms):
             pass
 
     def take_in_steps(self, client: str, instance_id: Uuid, metrics: list[Metric], now_ms: int) -> Iterator[None]:
-        """As take; between the steps, of which few metrics need none, others may go on. All counts with the last."""
-        # A gauge that is not pushed again is no more, for instance the lag of a partition that another consumer has.
+        """Like take(), but yields between slices of a large push. The values become visible in the last step."""
+        # Keep only the sums. A gauge that is not pushed again is gone, such as the lag of a revoked partition.
         rows = {series: row for series, row in self._clients.get(instance_id, {}).items() if row.is_sum}
         latest: list[Metric] = []
         for start in range(0, len(metrics), _AT_ONCE):
@@ -55,14 +55,14 @@ class ClientMetrics:
             LOG.debug("Client %s (%s) has pushed %s", client, instance_id, _shown(latest))
 
     def of(self, instance_id: Uuid) -> list[Metric]:
-        """Sums are totals, as far as they have been kept."""
+        """Returns the stored metrics of a client instance, with sums as running totals."""
         return list(self._clients.get(instance_id, {}).values())
 
     def forget(self, instance_id: Uuid) -> None:
         self._size -= len(self._clients.pop(instance_id, {}))
 
     def _make_room(self) -> None:
-        """A client that loses its values is still known: its next push is not told as its first."""
+        """Evicts the oldest values over the limit. Keeps their clients, so that no push is logged as first twice."""
         surplus = self._size - self._max_rows
         if surplus <= 0:
             return

@@ -1,6 +1,6 @@
-"""ClientMetricsManager: which client pushes which metrics how often, and which pushes are refused (KIP-714).
+"""Assigns metrics subscriptions to clients and validates their pushes (KIP-714).
 
-Kafka: ClientMetricsManager, ClientMetricsInstance. Time comes in as milliseconds that never go back.
+Kafka: ClientMetricsManager, ClientMetricsInstance. Times are monotonic milliseconds.
 """
 
 import logging
@@ -27,21 +27,21 @@ if TYPE_CHECKING:
 
 LOG = logging.getLogger(__name__)
 
-ACCEPTED_CODECS: Final = (Codec.ZSTD, Codec.LZ4, Codec.GZIP, Codec.SNAPPY)  # the best first
+ACCEPTED_CODECS: Final = (Codec.ZSTD, Codec.LZ4, Codec.GZIP, Codec.SNAPPY)  # in order of preference
 ALL_METRICS: Final = "*"
-MAX_INTERVAL_MS: Final = 300_000  # of a client that no subscription wants more often
+MAX_INTERVAL_MS: Final = 300_000  # push interval unless a subscription sets a shorter one
 MAX_INSTANCES: Final = 16_384
 EXPIRY_MS: Final = 60_000
 _SWEEP_MS: Final = 10_000
 _NO_INSTANCES: Final = (ZERO_UUID, METADATA_TOPIC_ID)
-# After these a client has to ask for its subscription at once.
+# After these errors, a client may request its subscription again without waiting for the push interval.
 _ASK_AGAIN: Final = (ErrorCode.UNKNOWN_SUBSCRIPTION_ID, ErrorCode.UNSUPPORTED_COMPRESSION_TYPE)
 
 Configs = Mapping[str, Mapping[str, str]]
 
 
 class ClientInformation(NamedTuple):
-    """Who asks, by which connection."""
+    """Identifies the client that sent a request, and its connection."""
 
     connection: object
     client_id: str | None
@@ -57,7 +57,7 @@ class ClientInformation(NamedTuple):
 
 
 class Subscription(NamedTuple):
-    """What one client instance pushes: metrics whose names begin so; `id` is another one after each change."""
+    """The metric name prefixes and push interval of one client instance. `id` changes whenever they do."""
 
     instance_id: Uuid
     id: int
@@ -66,7 +66,7 @@ class Subscription(NamedTuple):
 
 
 class _Wanted(NamedTuple):
-    """A subscription as its configs have it. `match`: by attribute of clients, all of which must agree."""
+    """A configured subscription. `match` holds a matcher per client attribute, and all of them must match."""
 
     metrics: list[str]
     interval_ms: int
@@ -74,7 +74,7 @@ class _Wanted(NamedTuple):
 
 
 class _Instance:
-    """A client instance, since the subscriptions have changed last; `version`: how often they have."""
+    """The state of a client instance. It is recreated when the subscription configs change, which `version` counts."""
 
     __slots__ = (
         "asked_at",
@@ -104,7 +104,7 @@ class _Instance:
         return True
 
     def may_push(self, now_ms: float) -> bool:
-        """The first push comes after any part of the interval: clients spread them."""
+        """Returns whether a push is allowed now, and records it. The first may come early, as clients add jitter."""
         if self.asked_at <= self.pushed_at and now_ms - self.pushed_at < self.subscription.push_interval_ms:
             return False
         self.pushed_at = now_ms
@@ -115,7 +115,7 @@ class _Instance:
 
 
 class ClientMetricsManager:
-    """`configs`: of all subscriptions, as the metadata have them. `values`: what the clients have pushed."""
+    """Tracks client instances. `configs` returns all subscription configs. `values` holds the pushed metrics."""
 
     def __init__(self, configs: Callable[[], Configs], max_bytes: int, max_instances: int = MAX_INSTANCES) -> None:
         self.max_bytes = max_bytes
@@ -125,12 +125,12 @@ class ClientMetricsManager:
         self._known: Configs = {}
         self._wanted: list[_Wanted] = []
         self._version = 0
-        self._instances: dict[Uuid, _Instance] = {}  # who was heard last is last
+        self._instances: dict[Uuid, _Instance] = {}  # least recently seen first
         self._by_connection: dict[object, set[Uuid]] = {}
         self._next_sweep = -inf
 
     def subscribe(self, client: ClientInformation, instance_id: Uuid, now_ms: float) -> Subscription:
-        """What a client is to push; one without an instance id is given one. Raises KafkaError."""
+        """Returns the client's subscription, assigning an instance id if it has none. Raises KafkaError."""
         instance = self._instance(client, Uuid.random() if instance_id == ZERO_UUID else instance_id, now_ms)
         if not instance.may_ask(now_ms):
             raise _too_early(instance_id)
@@ -138,7 +138,7 @@ class ClientMetricsManager:
         return instance.subscription
 
     def push(self, client: ClientInformation, request: "PushTelemetryRequest", now_ms: float) -> None:
-        """Whether a client may push this now; its metrics are for unpack() and take(). Raises KafkaError."""
+        """Validates a push, or raises KafkaError. The caller then passes its metrics to unpack() and take()."""
         instance_id = request.client_instance_id
         if instance_id in _NO_INSTANCES:
             told = f"Invalid request from the client [{instance_id}], invalid client instance id"
@@ -173,7 +173,7 @@ class ClientMetricsManager:
             raise KafkaError(ErrorCode.TELEMETRY_TOO_LARGE, told)
 
     def take(self, instance_id: Uuid, metrics: "list[Metric]", wall_ms: int) -> Iterator[None]:
-        """What came out of an accepted push, unless its client goes meanwhile: others may go on between the steps."""
+        """Stores the metrics of an accepted push, yielding between steps. Stops if the client instance is removed."""
         instance = self._instances.get(instance_id)
         if instance is None:
             return
@@ -183,7 +183,7 @@ class ClientMetricsManager:
                 return
 
     def disconnected(self, connection: object) -> None:
-        """Its client instances are forgotten."""
+        """Removes the client instances of a closed connection."""
         for instance_id in self._by_connection.pop(connection, ()):
             del self._instances[instance_id]
             self.values.forget(instance_id)
@@ -199,7 +199,7 @@ class ClientMetricsManager:
                 self._forget(next(iter(self._instances)))
             instance = _Instance(client, self._subscription(client, instance_id), self._version)
             self._by_connection.setdefault(client.connection, set()).add(instance_id)
-        elif instance.version != self._version:  # it may ask at once, whatever it has done before
+        elif instance.version != self._version:  # the configs changed, so reset the client's rate limit too
             instance = _Instance(instance.client, self._subscription(instance.client, instance_id), self._version)
         self._instances[instance_id] = instance
         instance.used_at = now_ms
@@ -230,7 +230,7 @@ class ClientMetricsManager:
         self._known = configs
 
     def _subscription(self, client: ClientInformation, instance_id: Uuid) -> Subscription:
-        """The union of all that want this client."""
+        """Returns the union of all subscriptions that match this client."""
         attributes = {
             "client_instance_id": str(instance_id),
             "client_software_name": client.software_name,
@@ -247,7 +247,7 @@ class ClientMetricsManager:
                 metrics.update(wanted.metrics)
                 interval_ms = min(interval_ms, wanted.interval_ms)
         names = [ALL_METRICS] if ALL_METRICS in metrics else sorted(metrics)
-        # The same on every broker: a client goes on with another one as it began.
+        # The id is a checksum, so it stays valid when the client switches to another broker.
         checksum = crc32c(instance_id + f"{interval_ms} {names}".encode())
         return Subscription(instance_id, checksum - (1 << 31), names, interval_ms)
 
@@ -272,7 +272,10 @@ def _read(overrides: Mapping[str, str]) -> _Wanted:
 
 
 def _matcher(expression: str) -> Callable[[str], object]:
-    """Of the whole text, in time linear to it unless the expression looks around or back. Raises re.error."""
+    """Returns a full-match function.
+
+    It runs in linear time, except with lookaround or backreferences. Raises re.error.
+    """
     try:
         return compile_pattern(expression)
     except ValueError:
@@ -285,7 +288,7 @@ def _too_early(instance_id: Uuid) -> KafkaError:
 
 
 def unpack(codec: int, payload: bytes, max_bytes: int) -> "list[Metric]":
-    """The metrics of a push, for a thread. Raises KafkaError(INVALID_RECORD) when they are damaged, or larger."""
+    """Decodes a push, in a thread. Raises KafkaError(INVALID_RECORD) if it is corrupt or exceeds `max_bytes`."""
     try:
         return read_metrics(bytes(decompress(codec, payload, max_bytes)))
     except TooLargeDecompressed:

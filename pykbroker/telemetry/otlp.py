@@ -1,7 +1,7 @@
-"""Reads the metrics that clients push: MetricsData of OpenTelemetry, in the wire format of protobuf.
+"""Decodes the metrics that clients push: OpenTelemetry's MetricsData, in the protobuf wire format.
 
-A protobuf library would come into everybody's environment, in a version that may clash with the user's own. What the
-broker has no use for is skipped: units, descriptions, exemplars, buckets, summaries.
+Uses no protobuf library, because its version could clash with the user's own. Skips what the broker does not need:
+units, descriptions, exemplars, buckets and summaries.
 """
 
 from collections.abc import Iterator, Mapping
@@ -13,7 +13,7 @@ from pykbroker.errors import MalformedFrame
 from pykbroker.protocol.primitives import read_uvarint, read_uvarlong
 
 MAX_ROWS: Final = 16_384
-# Many rows share the attributes of one client, so without these a small payload could become gigabytes.
+# Attributes are repeated for each metric, so without these limits a small payload could expand to gigabytes.
 MAX_ATTRIBUTES: Final = 16
 MAX_TEXT: Final = 256
 
@@ -21,7 +21,7 @@ Attributes = tuple[tuple[str, str], ...]
 
 
 class Metric(NamedTuple):
-    """One value. `is_delta`: a sum that the client began again at its last push."""
+    """One data point. If `is_delta`, the value is the increase of a sum since the client's last push."""
 
     name: str
     attributes: Attributes
@@ -32,9 +32,9 @@ class Metric(NamedTuple):
 
 
 def read_metrics(payload: bytes) -> list[Metric]:
-    """The values of a payload, at most the first MAX_ROWS. Raises ValueError when it is damaged.
+    """Returns the first MAX_ROWS data points of a payload. Raises ValueError if it is corrupt.
 
-    A histogram becomes two: its count and its sum. Long payloads take a while: read them in a thread.
+    A histogram yields two: its count and its sum. Call this in a thread for large payloads.
     """
     try:
         return list(islice(_resources(payload), MAX_ROWS))
@@ -47,7 +47,7 @@ _DOUBLE, _SIGNED, _UNSIGNED = Struct("<d"), Struct("<q"), Struct("<Q")
 
 
 def _tag(number: int, kind: int) -> int:
-    """A field as it stands on the wire; one of another type than expected is an unknown one."""
+    """Returns a field's protobuf tag. It includes the wire type, so a field of the wrong type is skipped as unknown."""
     return number << 3 | kind
 
 
@@ -64,7 +64,7 @@ _TEXT, _BOOL, _INT, _FLOAT = _tag(1, _BYTES), _tag(2, _VARINT), _tag(3, _VARINT)
 
 
 class _Point(NamedTuple):
-    """How the data points of one kind are laid out: `values` by field, with what each adds to the metric's name."""
+    """The field tags of one kind of data point. `values` maps a tag to a metric name suffix and a number format."""
 
     attributes: int
     values: Mapping[int, tuple[str, Struct]]
@@ -78,7 +78,7 @@ _KINDS = {_GAUGE: _NUMBER, _SUM: _NUMBER, _HISTOGRAM: _DISTRIBUTION}
 
 
 def _fields(data: bytes, at: int, end: int) -> Iterator[tuple[int, int, int]]:
-    """Tag, start and end of each field's value."""
+    """Yields (tag, start of value, end of value) for each protobuf field."""
     while at < end:
         tag, start = read_uvarint(data, at)
         kind = tag & 7
@@ -103,7 +103,7 @@ def _each(data: bytes, at: int, end: int, wanted: int) -> Iterator[tuple[int, in
 
 
 def _resources(data: bytes) -> Iterator[Metric]:
-    """Fields come in any order, so a message is gone through once for what its rows share, and again for the rows."""
+    """Yields all metrics. Fields come in any order, so the resource attributes are read in a first pass."""
     for resource_metrics in _each(data, 0, len(data), _RESOURCE_METRICS):
         shared: dict[str, str] = {}
         for resource in _each(data, *resource_metrics, _RESOURCE):
@@ -161,7 +161,7 @@ def _read_attribute(data: bytes, at: int, end: int, into: dict[str, str]) -> Non
 
 
 def _any_value(data: bytes, at: int, end: int) -> str:
-    """As text. Of bytes and lists it is the hex of their encoding: enough to tell two series apart."""
+    """Returns an AnyValue as text. Bytes and lists become hex, which is enough to distinguish series."""
     value = ""
     for tag, start, past in _fields(data, at, end):
         if tag == _TEXT:

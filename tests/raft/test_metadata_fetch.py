@@ -90,7 +90,7 @@ def test_as_much_as_fits_and_one_batch_at_least(tmp_path: Path) -> None:
 
 def test_an_answer_has_its_limit_whatever_is_asked_for(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     state = leading(tmp_path)
-    monkeypatch.setattr(metadata_fetch, "MOST_BYTES", 1)
+    monkeypatch.setattr(metadata_fetch, "MAX_FETCH_BYTES", 1)
     assert offsets(row(ask(state, request(1, 2, max_bytes=2**31 - 1)))) == [1]
 
 

@@ -68,7 +68,7 @@ def test_a_piece_has_its_limit_whatever_is_asked_for(state: LeaderState, monkeyp
     reads = []
     monkeypatch.setattr(system, "read_at", lambda _, length, position: reads.append((length, position)) or b"x")
     whole = row(ask(state, max_bytes=2**31 - 1)).size
-    monkeypatch.setattr(snapshot_fetch, "MOST_BYTES", 10)
+    monkeypatch.setattr(snapshot_fetch, "MAX_FETCH_BYTES", 10)
     row(ask(state, position=5, max_bytes=2**31 - 1))
     assert reads == [(whole, 0), (10, 5)]
 

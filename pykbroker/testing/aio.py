@@ -1,6 +1,5 @@
 """Methods that wait, made awaitable on asyncio and Trio: each has one implementation, which then waits in a thread."""
 
-import threading
 from collections.abc import Callable, Coroutine
 from concurrent.futures import Future
 from contextvars import ContextVar
@@ -11,7 +10,7 @@ import outcome
 import trio
 
 from pykbroker.testing.loop_thread import running_loop
-from pykbroker.testing.monkey_patching import patching_library
+from pykbroker.testing.monkey_patching import patching_library, start_beside_asyncio
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -59,7 +58,7 @@ async def _in_thread(work: Callable[[], T]) -> T:
 
     # Not asyncio's own threads, which are few: those who wait here would keep them from the program under test.
     if patching_library():  # Trio's thread cache may mix patched threads with original locks
-        threading.Thread(target=in_greenlet, daemon=True).start()
+        start_beside_asyncio(in_greenlet)
     else:
         trio.lowlevel.start_thread_soon(work, deliver)
     return await asyncio.wrap_future(done)

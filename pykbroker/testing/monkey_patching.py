@@ -6,11 +6,15 @@ Trio cannot run in a patched process, so the brokers then get a process of their
 import _thread
 import math
 import select
+import subprocess
 import sys
+import threading
 from collections.abc import Callable
 from contextlib import suppress
 from importlib import import_module
 from typing import Any
+
+import outcome
 
 _FIRST_POLL_SECONDS, _MAX_POLL_SECONDS = 0.0002, 0.005
 
@@ -56,6 +60,35 @@ def import_trio() -> None:
 def start_native_thread(work: Callable[[], None]) -> None:
     """Starts a daemon thread of the operating system, never a greenlet."""
     _original("_thread", "start_new_thread")(work, ())
+
+
+def start_beside_asyncio(work: Callable[[], None]) -> None:
+    """Starts `work` in a patched process, so that it runs while the caller's asyncio loop waits."""
+    if _is_patched_by_gevent("select"):  # also where threads are native, because gevent's Popen fails in those
+        sys.modules["gevent"].spawn(work)
+    else:
+        threading.Thread(target=work, daemon=True).start()
+
+
+def _is_patched_by_gevent(module: str) -> bool:
+    return patching_library() == "gevent" and sys.modules["gevent.monkey"].is_module_patched(module)
+
+
+def start_process(command: list[str], **options: Any) -> "subprocess.Popen[bytes]":
+    """Like subprocess.Popen, also in a greenlet."""
+    if patching_library() != "gevent" or _is_patched_by_gevent("subprocess"):
+        return subprocess.Popen(command, **options)
+    # The original Popen hangs in a thread where gevent's hub runs, because gevent defers os.close() there.
+    done = Signal()
+    results: list[outcome.Outcome[subprocess.Popen[bytes]]] = []
+
+    def start() -> None:
+        results.append(outcome.capture(lambda: subprocess.Popen(command, **options)))
+        done.set()
+
+    start_native_thread(start)
+    done.wait()
+    return results[0].unwrap()
 
 
 def native_lock() -> _thread.LockType:

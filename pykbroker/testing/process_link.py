@@ -5,21 +5,20 @@ import inspect
 import itertools
 import json
 import os
-import subprocess
 import sys
 from contextlib import ExitStack, suppress
 from typing import IO, Any, cast
 
+from pykbroker.admin import client_settings, lifecycle
+from pykbroker.admin.catalog import entry_of
+from pykbroker.admin.failures import revive
+from pykbroker.admin.json_values import to_json
 from pykbroker.node.shared_server import BrokerFailure
 from pykbroker.system.processes import python_apart
 from pykbroker.testing import forks
-from pykbroker.testing.inside import client_settings, lives
 from pykbroker.testing.link import Operation, P, T
-from pykbroker.testing.monkey_patching import Signal, native_lock, start_native_thread
+from pykbroker.testing.monkey_patching import Signal, native_lock, start_native_thread, start_process
 from pykbroker.testing.options import Options
-from pykbroker.testing.remote.catalog import entry_of
-from pykbroker.testing.remote.failures import revive
-from pykbroker.testing.remote.values import to_json
 
 _EXIT_TIMEOUT = 30.0  # seconds for the process to end by itself
 
@@ -41,7 +40,7 @@ class ProcessLink:
         command = [python, "-P", "-m", "pykbroker.testing.remote.child"]
         with ExitStack() as of_child, ExitStack() as own:
             (stdin, self._pipe), (self._lines, stdout) = _open_pipe(of_child, own), _open_pipe(own, of_child)
-            self.process = subprocess.Popen(command, stdin=stdin.fileno(), stdout=stdout.fileno(), **apart)
+            self.process = start_process(command, stdin=stdin.fileno(), stdout=stdout.fileno(), **apart)
             own.pop_all()
         forks.PIPES.update((self._pipe.fileno(), self._lines.fileno()))
         self._parent = os.getpid()
@@ -62,7 +61,7 @@ class ProcessLink:
             raise forks.in_forked_child()
         _, *given = inspect.signature(operation).bind(None, *arguments, **named).arguments.items()
         result = self._ask(operation=operation.__name__, arguments=to_json(dict(given)))
-        if operation.__name__ == lives.add_broker.__name__:
+        if operation.__name__ == lifecycle.add_broker.__name__:
             self._listeners = self.call(client_settings.listeners)
         return cast("T", entry_of(operation).result.read(result, "result"))
 
@@ -71,7 +70,7 @@ class ProcessLink:
 
     def check_brokers(self) -> None:
         if os.getpid() == self._parent:
-            self.call(lives.check_brokers)
+            self.call(lifecycle.check_brokers)
 
     def close(self) -> None:
         atexit.unregister(self.close)

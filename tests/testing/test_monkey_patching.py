@@ -93,13 +93,16 @@ with KafkaBroker() as in_thread, KafkaBroker(process=True) as in_process:
 
 
 @pytest.mark.linux
-@both_libraries
-def test_trio_is_imported_on_a_system_where_it_looks_for_epoll_or_kqueue(patch):
+@pytest.mark.parametrize("patch", ["gevent"], indirect=True)  # eventlet imports Trio itself, before it patches
+def test_what_the_patch_removes_from_select_is_back_only_while_trio_is_imported(patch):
+    """On macOS, Trio cannot be imported without select.kqueue. Here epoll takes its place."""
     program = f"""{patch}
 import select, sys
-from pykbroker.testing.monkey_patching import import_trio
-sys.platform = "freebsd14"
-import_trio()
-print("trio" in sys.modules, hasattr(select, "epoll"))
+def watch(event, about):
+    if event == "import" and about[0] == "trio._core":
+        print(hasattr(select, "epoll"))
+sys.addaudithook(watch)
+{IMPORT}
+print(hasattr(select, "epoll"))
 """
     assert python("-c", program).split() == ["True", "False"]

@@ -81,6 +81,24 @@ def test_fixtures_and_markers(run) -> None:
     result.assert_outcomes(passed=3)
 
 
+def test_the_topics_of_markers_and_fixtures_add_up(run) -> None:
+    result = run(
+        """
+        import pytest
+        from pykbroker.testing import kafka_fixture
+
+        pytestmark = pytest.mark.kafka(topics=["orders", "bills"])
+        other = kafka_fixture(topics=["own"])
+
+        @pytest.mark.kafka(topics={"orders": 3})
+        def test_topics(kafka, other):
+            assert {name: kafka.describe_topic(name).partitions for name in kafka.topics()} == {"bills": 1, "orders": 3}
+            assert other.topics() == ["bills", "orders", "own"]
+        """
+    )
+    result.assert_outcomes(passed=1)
+
+
 def test_the_application_finds_each_tests_broker_where_it_looked_when_imported(run, pytester) -> None:
     pytester.makeini("[pytest]\npykbroker_env = KAFKA_SERVERS ALSO")
     pytester.makeconftest("import os\nfound = os.environ['KAFKA_SERVERS'], os.environ['ALSO']")

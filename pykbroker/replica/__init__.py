@@ -1,29 +1,30 @@
-"""Partitions as leader or follower: append, read, offsets, and who waits for them.
+"""Partition replicas as leader or follower: appends, reads, offsets and delayed operations.
 
 partition        leader state, high watermark, epoch checks of one partition            (kafka.cluster.Partition)
 replica_manager  all partitions of this broker; follows the metadata image              (ReplicaManager)
-produce_checks   what a Produce request must be before a log sees it                    (ProduceRequest.validateRecords)
-transaction/     batches of transactions, whose coordinator is asked before the first; markers     (KIP-98, KIP-890)
-slow_disk_loop   large batches where the disk lets writers wait
-delayed_produce  acks=all: who waits for which high watermark                           (DelayedProduce)
+produce_checks   validates a Produce request before the append                          (ProduceRequest.validateRecords)
+transaction/     verifies transactional batches with the coordinator; markers           (KIP-98, KIP-890)
+slow_disk_loop   writes large batches in a thread if the disk is slow
+delayed_produce  acks=all: waits for the high watermark                                 (DelayedProduce)
 fetch_session    incremental fetch sessions                                             (FetchSessionCache, KIP-227)
-fetched_partition  a partition of a fetch: what is asked and what is answered            (CachedPartition)
-fetch_read       one fetch: what to read of which partition within the limits           (ReplicaManager.readFromLog)
-delayed_fetch    who waits for min.bytes of which partitions                            (DelayedFetch)
-delayed_delete_records  who waits for which low watermark                               (DelayedDeleteRecords)
+fetched_partition  request and result for one partition of a fetch                      (CachedPartition)
+fetch_read       reads the partitions of a fetch within its byte limits                 (ReplicaManager.readFromLog)
+delayed_fetch    waits for min.bytes                                                    (DelayedFetch)
+delayed_delete_records  waits for the low watermark                                     (DelayedDeleteRecords)
 list_offsets     offsets by timestamp and by Kafka's special timestamps
-With the first partition that has other replicas comes
-replication      what all of them share: peers, throttles, fetchers, changes of ISRs
-isr, follower_progress   who is in sync as the leader sees it, how far is committed      (PartitionState, Replica)
-alter_partition_manager  ISR changes on their way to the controller, isr_loop carries them
-fetcher/         what is followed: one partition, one session, one leader               (ReplicaFetcherThread)
-replica_selector  reading from a near replica                                            (KIP-392)
-replica_throttle, replication_quota   copying no faster than                              (KIP-73)
-
-directory_move   which replicas move to which log directory, and what the controller does not know yet (KIP-113)
-directory_loop   carries that out: copies in threads, assignments to the controller
+directory_move   decides on moves between log directories                               (KIP-113)
+directory_loop   copies the logs, and reports directory assignments to the controller
 producer_ids     producer ids from the controller's blocks                              (RPCProducerIdManager)
+topic_stats      traffic counters by topic                                              (BrokerTopicStats)
 
-May import layers 0–2, Pending, and coordinator's PartitionWriter protocol, which ReplicaManager implements; of the
-transaction coordinator its identities.
+Loaded with the first partition that has more than one replica:
+replication      shared state: peers, throttles, fetchers, ISR changes; replication_loop runs their tasks
+isr, follower_progress   the leader's view of the ISR and of each follower              (PartitionState, Replica)
+alter_partition_manager  queues ISR changes for the controller; isr_loop sends them
+fetcher/         replicates partitions from their leaders                               (ReplicaFetcherThread)
+replica_selector  picks a replica in the consumer's rack                                (KIP-392)
+replica_throttle, replication_quota   replication throttling                            (KIP-73)
+
+May import layers 0–2, Pending, the transaction coordinator's identities, and coordinator's PartitionWriter protocol,
+which ReplicaManager implements.
 """

@@ -1,6 +1,6 @@
-"""Changes of ISRs on their way to the controller: one request at a time, with all that has come up. Sans-I/O.
+"""Batches ISR changes into AlterPartition requests, with one request in flight at a time. Sans-I/O.
 
-Kafka: AlterPartitionManager; KIP-497. isr_loop carries the requests.
+Kafka: AlterPartitionManager; KIP-497. isr_loop sends the requests.
 """
 
 from collections.abc import Callable
@@ -25,9 +25,9 @@ if TYPE_CHECKING:
     from pykbroker.replica.partition import Partition
 
 logger = getLogger(__name__)
-# Seconds until the controller is asked again.
+# Seconds before a retry.
 RETRY_PAUSE = 0.05
-# A leader says so whatever the partition was before: it has truncated nothing it could have kept (KIP-704).
+# The LeaderRecoveryState that a leader always reports, because it has no recovery step to perform (KIP-704).
 RECOVERED = 0
 
 Key = tuple[Uuid, int]
@@ -39,7 +39,7 @@ class AlterPartitionItem(NamedTuple):
 
 
 class AlterPartitionManager:
-    """`on_work` is called when there may be something to send. Answers go to the partitions."""
+    """Queues ISR changes and passes the results to their partitions. Calls `on_work` when a request may be due."""
 
     def __init__(self, peers: Peers) -> None:
         self._peers = peers
@@ -49,7 +49,7 @@ class AlterPartitionManager:
         self._not_before = -inf
 
     def submit(self, partition: "Partition", change: PendingPartitionChange) -> None:
-        """The partition hears how it ended, at once when another change of it is on its way."""
+        """Queues an ISR change. Rejects it immediately if the partition already has one pending."""
         key = (partition.topic_id, partition.topic_partition.partition)
         if key in self._unsent:
             partition.isr_refused(change, ErrorCode.OPERATION_NOT_ATTEMPTED)
@@ -58,11 +58,11 @@ class AlterPartitionManager:
         self.on_work()
 
     def next_time(self) -> float:
-        """When next_request() has one, monotonic seconds; inf as long as nothing changes."""
+        """Returns when the next request is due, in monotonic seconds, or inf if there is nothing to send."""
         return self._not_before if self._unsent and self._in_flight is None else inf
 
     def next_request(self, now: float) -> AlterPartitionRequest | None:
-        """To be answered by on_response() or on_failure() before there is another."""
+        """Returns a request if one is due. The caller must then call on_response() or on_failure()."""
         if self.next_time() > now:
             return None
         self._in_flight = dict(self._unsent)
@@ -84,7 +84,7 @@ class AlterPartitionManager:
         )
 
     def on_failure(self, reason: object, now: float) -> None:
-        """There was no answer: the same is asked again, as long as the partitions want it."""
+        """Schedules a retry after a request has failed as a whole."""
         logger.info("AlterPartition failed, retrying: %s", reason)
         self._in_flight = None
         self._not_before = now + RETRY_PAUSE
@@ -103,7 +103,7 @@ class AlterPartitionManager:
                 )
                 self._not_before = now + RETRY_PAUSE
                 continue
-            del self._unsent[key]  # first: the partition may want another change at once
+            del self._unsent[key]  # removed first, because the partition may submit another change immediately
             if self._deliver(item, answer):
                 self._not_before = now + RETRY_PAUSE
                 self.submit(item.partition, item.change)
@@ -111,7 +111,7 @@ class AlterPartitionManager:
             self.on_work()
 
     def _deliver(self, item: AlterPartitionItem, answer: AlterPartitionResponsePartitionData) -> bool:
-        """True: the same is to be asked again."""
+        """Passes the result to the partition, and returns whether the change should be retried."""
         if not answer.error_code:
             item.partition.isr_agreed(item.change, answer.leader_epoch, answer.partition_epoch, tuple(answer.isr))
             return False

@@ -1,4 +1,4 @@
-"""DeleteRecords that waits until all replicas that are alive have dropped them. (DelayedDeleteRecords, KIP-107)"""
+"""Delays a DeleteRecords response until all live replicas have deleted the records. (DelayedDeleteRecords, KIP-107)"""
 
 from collections.abc import Callable, Mapping
 
@@ -9,8 +9,10 @@ UNKNOWN = -1
 
 
 class DelayedDeleteRecords:
-    """Armed on partitions whose low watermark has not come to the offset asked for; calls `wake` once.
-    `results`: (error code, low watermark) of each."""
+    """Calls `wake` once, when every partition has reached its required low watermark or lost leadership.
+
+    `results` holds each partition's (error code, low watermark).
+    """
 
     __slots__ = ("_required", "_wake", "results")
 
@@ -30,10 +32,10 @@ class DelayedDeleteRecords:
             partition.low_watermark_waiters.discard(self)
 
     def on_append(self, partition: Partition, size: int) -> None:
-        """Nothing is dropped by that."""
+        """Does nothing, because an append does not move the low watermark."""
 
     def on_high_watermark(self, partition: Partition) -> None:
-        """Neither by that."""
+        """Does nothing, because the high watermark does not move the low watermark."""
 
     def on_change(self) -> None:
         for partition, offset in list(self._required.items()):

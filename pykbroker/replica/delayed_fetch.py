@@ -1,7 +1,7 @@
-"""A fetch that waits until enough bytes are there, or something changed. (DelayedFetch)
+"""Delays a fetch until enough bytes are available or a partition changes. (DelayedFetch)
 
-It counts what is appended instead of reading again: one addition per append and waiter. Where other replicas decide
-what is committed, consumers read again when the high watermark moves; followers count the appends.
+It counts appended bytes instead of reading the log again. On replicated partitions only followers count bytes, and
+consumers read again whenever the high watermark moves.
 """
 
 from collections.abc import Callable, Iterable
@@ -10,7 +10,7 @@ from pykbroker.replica.partition import Partition
 
 
 class Awaited:
-    """A partition that a fetch waits for, from `offset` on; `room`: how many bytes more it may give."""
+    """A partition that a fetch waits for, from `offset` on. `room` is how many more bytes it may contribute."""
 
     __slots__ = ("has_hidden", "last_stable_offset", "offset", "partition", "room")
 
@@ -25,9 +25,9 @@ class Awaited:
 
 
 class DelayedFetch:
-    """Armed on all partitions of a fetch; calls `wake` once. disarm() when the fetch goes on for any reason.
+    """Watches all partitions of a fetch and calls `wake` once. Call disarm() when the fetch stops waiting.
 
-    Whoever is woken reads again: the count may err towards waking, never towards sleeping on.
+    It may wake too early but never too late, so the caller must read again.
     """
 
     __slots__ = ("_awaited", "_is_read_committed", "_missing", "_reads_to_end", "_wake")
@@ -41,7 +41,7 @@ class DelayedFetch:
         *,
         reads_to_end: bool = False,
     ) -> None:
-        """`missing`: how many bytes more than now are wanted. `reads_to_end`: beyond the high watermark, too."""
+        """`missing` is the number of bytes still needed. `reads_to_end` includes those above the high watermark."""
         self._awaited = {one.partition: one for one in awaited}
         self._missing = missing
         self._is_read_committed = is_read_committed
@@ -69,8 +69,8 @@ class DelayedFetch:
                 return
             one.last_stable_offset = log.last_stable_offset
         if (self._is_read_committed and one.has_hidden) or one.offset < log.active.base_offset:
-            # A transaction ended: what that shows is more than what was appended. Or the log rolled: a fetch never
-            # reads over the end of a segment, so there will be no more than now.
+            # Either a transaction ended, which reveals more bytes than were appended, or the log rolled. A fetch never
+            # reads across segments, so after a roll there is no point in waiting.
             self.on_change()
             return
         counted = min(size, one.room)

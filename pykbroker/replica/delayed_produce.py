@@ -1,6 +1,6 @@
-"""acks=all: who waits for which high watermark. (DelayedProduce)
+"""Delays an acks=all response until the high watermark has passed the batch. (DelayedProduce)
 
-With one replica nobody waits: the high watermark has passed the batch when the append returns.
+Not needed with a single replica, where the append itself advances the high watermark.
 """
 
 from collections.abc import Callable, Mapping
@@ -10,12 +10,12 @@ from pykbroker.replica.partition import Partition
 
 
 class DelayedProduce:
-    """Armed on the partitions whose high watermark has not reached the end of what was appended; calls `wake` once."""
+    """Calls `wake` once, when every partition has reached its required high watermark or lost leadership."""
 
     __slots__ = ("_required", "_wake", "errors")
 
     def __init__(self, required: Mapping[Partition, int], wake: Callable[[], object]) -> None:
-        """`required`: the offset behind the appended batch. `errors`: how it ended."""
+        """`required` maps each partition to the offset after its batch. `errors` receives the outcomes."""
         self._required = dict(required)
         self._wake = wake
         self.errors: dict[Partition, int] = dict.fromkeys(required, ErrorCode.REQUEST_TIMED_OUT)

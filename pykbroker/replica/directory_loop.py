@@ -1,4 +1,4 @@
-"""Carries out what replica directories need: copies in threads, and tells the controller where replicas lie.
+"""Copies replicas between log directories in threads, and reports directory assignments to the controller.
 
 Kafka: ReplicaAlterLogDirsManager, AssignmentsManager.
 """
@@ -28,21 +28,21 @@ if TYPE_CHECKING:
     )
 
 logger = getLogger(__name__)
-# Seconds until the controller is asked again after it refused.
+# Seconds before a failed assignment or move is retried.
 RETRY_PAUSE = 1.0
-# In one request (AssignReplicasToDirsRequest.MAX_ASSIGNMENTS_PER_REQUEST).
+# AssignReplicasToDirsRequest.MAX_ASSIGNMENTS_PER_REQUEST
 MAX_ASSIGNMENTS = 2000
 
 
 class Link(Protocol):
-    """What this loop needs of a ControllerLink."""
+    """The part of ControllerLink that this loop uses."""
 
     async def call(self, api_key: int, request: "Message") -> "Message":
         """Raises KafkaError."""
 
 
 class DirectoryLoop:
-    """One task: assignments first, then one move at a time."""
+    """A single task that first reports directory assignments, then moves one replica at a time."""
 
     def __init__(
         self,
@@ -62,7 +62,7 @@ class DirectoryLoop:
         self._wake = trio.Event()
 
     async def run(self) -> None:
-        """Until cancelled."""
+        """Runs until cancelled."""
         self._directories.on_change = self._on_change
         self._directories.resume()
         while True:
@@ -81,7 +81,7 @@ class DirectoryLoop:
     # Assignments
 
     async def _assign_misplaced(self) -> bool:
-        """Whether the controller knows of all replicas now."""
+        """Reports replicas that the metadata places in the wrong directory. Returns whether that succeeded."""
         misplaced: dict[Uuid, list[TopicIdPartition]] = {}
         unsure = list(self._directories.unsure)
         for start in range(0, len(unsure), MANY):
@@ -125,12 +125,12 @@ class DirectoryLoop:
             directories.cancel(move)
 
     async def _carry_out(self, move: DirectoryMove) -> bool:
-        """False: it is not wanted any more. Raises CopyError."""
+        """Copies the log and swaps the copy in. Returns False if the move was cancelled. Raises CopyError."""
         directories = self._directories
         directories.start(move)
         if not await self._copy(move):
             return False
-        # Before the swap: after a crash the assignment decides which of two logs is right.
+        # Report the assignment before the swap, because after a crash it decides which of the two logs is kept.
         while allows_directories(self._image().features.metadata_version):
             partition = move.partition
             replica = TopicIdPartition(partition.topic_id, *partition.topic_partition)
@@ -147,7 +147,7 @@ class DirectoryLoop:
         return True
 
     async def _copy(self, move: DirectoryMove) -> bool:
-        """Round by round until next to nothing is missing. Raises CopyError."""
+        """Copies in rounds until the copy has almost caught up. Returns False if cancelled. Raises CopyError."""
         while await self._rest(move):
             assert move.copy is not None
             copying = move.copy.next_round()
@@ -158,9 +158,9 @@ class DirectoryLoop:
         return False
 
     async def _copy_round(self, move: DirectoryMove, copying: Round) -> bool:
-        """Piece by piece. False: it is not wanted any more. Raises CopyError."""
+        """Copies one round in throttled steps. Returns False if the move was cancelled. Raises CopyError."""
         while True:
-            # A stop need not wait: what is incomplete then begins anew.
+            # Shutdown need not wait for the thread, because an incomplete copy is restarted on the next start.
             count = await trio.to_thread.run_sync(next, copying.steps, None, abandon_on_cancel=True)
             if count is None:
                 return True
@@ -169,7 +169,7 @@ class DirectoryLoop:
                 return False
 
     async def _rest(self, move: DirectoryMove) -> bool:
-        """As long as the quota says. False: it is not wanted any more."""
+        """Sleeps while the quota is exceeded. Returns False if the move was cancelled."""
         while self._directories.is_wanted(move):
             seconds = self._quota.rest(trio.current_time())
             if not seconds:
@@ -198,6 +198,6 @@ def assignment_request(
 
 
 def codes(response: "AssignReplicasToDirsResponse") -> set[int]:
-    """All error codes in it."""
+    """Returns all error codes in the response."""
     rows = [row for directory in response.directories for topic in directory.topics for row in topic.partitions]
     return {response.error_code, *(row.error_code for row in rows)}

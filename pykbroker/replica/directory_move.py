@@ -1,6 +1,6 @@
-"""Replicas and their log directories: which to move where, and what the controller does not know (KIP-113, KIP-858).
+"""Tracks moves between log directories, and assignments to report to the controller (KIP-113, KIP-858).
 
-Decisions only; directory_loop carries them out. Kafka: ReplicaManager.alterReplicaLogDirs, AssignmentsManager.
+directory_loop does the copying and sending. Kafka: ReplicaManager.alterReplicaLogDirs, AssignmentsManager.
 """
 
 from collections.abc import Callable, Collection
@@ -24,12 +24,12 @@ if TYPE_CHECKING:
     from pykbroker.replica.partition import Partition
 
 logger = getLogger(__name__)
-# So many wishes for partitions that do not exist yet are remembered; Kafka remembers all that anybody ever asks.
+# Limit on preferred log directories kept for partitions that do not exist yet. Kafka has no limit.
 MAX_PREFERRED = 10_000
 
 
 class DirectoryMove:
-    """One replica on its way into another directory; `copy` once it has begun."""
+    """The move of one replica to another log directory. `copy` is set once copying has started."""
 
     __slots__ = ("copy", "partition", "target")
 
@@ -40,7 +40,7 @@ class DirectoryMove:
 
 
 class Replicas(Protocol):
-    """What there is to move: replica_manager.py."""
+    """The part of ReplicaManager that directory moves use."""
 
     logs: "LogManager"
 
@@ -50,20 +50,20 @@ class Replicas(Protocol):
 
 
 class ReplicaDirectories:
-    """A subscriber of the metadata. `on_change` is called when there is something to carry out."""
+    """Tracks the log directory of each replica. Calls `on_change` when DirectoryLoop has work."""
 
     def __init__(self, replicas: "Replicas") -> None:
         self.on_change: Callable[[], None] = _nobody
         self.moves: dict[TopicPartition, DirectoryMove] = {}
-        # Where the cluster may think otherwise: replicas of which it has decided something, or that were to move.
+        # Replicas whose directory in the metadata may be wrong, because their metadata changed or a move ended.
         self.unsure: set[TopicPartition] = set()
         self._replicas = replicas
         self._logs = replicas.logs
 
-    # What clients ask
+    # AlterReplicaLogDirs
 
     def alter(self, tp: TopicPartition, path: str) -> None:
-        """The replica shall lie in `path`: it moves there, or is made there once it is this broker's.
+        """Moves the replica to `path`, or prefers `path` for it if this broker does not host it yet.
 
         Raises KafkaError: INVALID_TOPIC_EXCEPTION, LOG_DIR_NOT_FOUND, KAFKA_STORAGE_ERROR, INVALID_REPLICA_ASSIGNMENT,
         REPLICA_NOT_AVAILABLE, UNKNOWN_TOPIC_OR_PARTITION.
@@ -107,7 +107,7 @@ class ReplicaDirectories:
         return error
 
     def _check_all_online(self) -> None:
-        """An offline directory may hold a copy of the partition already."""
+        """Raises KafkaError if a directory is offline, because it may already hold a copy of the partition."""
         offline = [directory.path for directory in self._logs.directories if not directory.is_online]
         if offline:
             raise KafkaError(
@@ -123,7 +123,7 @@ class ReplicaDirectories:
         self.on_change()
 
     def resume(self) -> None:
-        """Begins what the last run of the broker left unfinished anew."""
+        """Restarts the moves that the broker's previous run left unfinished."""
         for tp, target in self._logs.interrupted_copies.items():
             partition = self._replicas.find(*tp)
             if partition is not None and target.is_online:
@@ -141,14 +141,14 @@ class ReplicaDirectories:
         return next(iter(self.moves.values()), None)
 
     def is_wanted(self, move: DirectoryMove) -> bool:
-        """Not cancelled, and the partition, its log and the directory are still there."""
+        """Returns whether the move is not cancelled, and its partition, log and target directory still exist."""
         tp = move.partition.topic_partition
         if self.moves.get(tp) is not move or self._replicas.find(*tp) is not move.partition:
             return False
         return (move.copy is None or move.copy.log is move.partition.log) and move.target.is_online
 
     def cancel(self, move: DirectoryMove) -> None:
-        """What was copied goes."""
+        """Cancels the move and deletes the partial copy."""
         tp = move.partition.topic_partition
         if self.moves.get(tp) is move:
             self._end(tp)
@@ -157,9 +157,9 @@ class ReplicaDirectories:
             move.copy = None
 
     def fail(self, move: DirectoryMove, error: CopyError) -> None:
-        """A directory whose disk fails goes offline, on whichever side it is."""
+        """Restarts or cancels a failed move. A disk error takes the affected source or target directory offline."""
         if not self.is_wanted(move):
-            self.cancel(move)  # its files went while they were copied
+            self.cancel(move)  # the files were deleted during the copy
             return
         if isinstance(error.error, HeldForNow):
             logger.warning("Restarting the log directory move of %s: %s", move.partition.topic_partition, error)
@@ -174,7 +174,7 @@ class ReplicaDirectories:
         self.cancel(move)
 
     def finish(self, move: DirectoryMove) -> None:
-        """The copy takes the log's place, right after its next_round() was None. Raises CopyError."""
+        """Replaces the log with its copy. Call it right after next_round() has returned None. Raises CopyError."""
         assert move.copy is not None
         partition = move.partition
         partition.log = self._logs.replace(move.copy, move.target)
@@ -187,10 +187,10 @@ class ReplicaDirectories:
         self.unsure.add(tp)
         self.on_change()
 
-    # What the controller does not know
+    # Assignments to report to the controller
 
     def on_metadata_update(self, delta: "MetadataDelta", image: "MetadataImage") -> None:
-        """After the replicas, which say of what they are unsure."""
+        """Triggers a check of directory assignments. Must run after ReplicaManager, which fills `unsure`."""
         before, now = delta.base.features.metadata_version, image.features.metadata_version
         if allows_directories(now) and not allows_directories(before):
             self.unsure.update(partition.topic_partition for partition in self._replicas)
@@ -200,9 +200,11 @@ class ReplicaDirectories:
     def misplaced(
         self, image: "MetadataImage", among: Collection[TopicPartition] | None = None
     ) -> dict[Uuid, list[TopicIdPartition]]:
-        """Replicas by the directory they lie in, where the cluster thinks otherwise and none is moving. Those of which
-        it knows are looked at no more. A directory that this broker has not registered yet would be taken for lost.
-        `among`: of very many unsure ones those that are looked at."""
+        """Returns the replicas that the metadata places in the wrong directory, grouped by their actual directory.
+
+        Checks `unsure`, or only its part in `among`, and removes correct and moving replicas from it. Omits directories
+        that this broker has not registered yet, because the controller would treat them as lost.
+        """
         found: dict[Uuid, list[TopicIdPartition]] = {}
         unsure = self.unsure.copy() if among is None else self.unsure.intersection(among)
         self.unsure -= unsure

@@ -1,4 +1,4 @@
-"""One pass over the partitions of a fetch: what to send of each within the byte limits. (ReplicaManager.readFromLog)"""
+"""Reads the partitions of a fetch within its byte limits. (ReplicaManager.readFromLog)"""
 
 from bisect import bisect_left
 from collections.abc import Iterable
@@ -18,7 +18,7 @@ from pykbroker.replica.replica_manager import ReplicaManager
 
 READ_COMMITTED = 1
 FUTURE_REPLICA = -3
-# In an entry of the offset index, behind the offset.
+# Index of the file position in an offset index entry, which is (offset, position).
 POSITION = 1
 # The first version whose consumers may be served by a follower (KIP-392).
 FOLLOWER_FETCH_FROM = 11
@@ -27,8 +27,11 @@ _UNEXPECTED = (ErrorCode.UNKNOWN_SERVER_ERROR, ErrorCode.CORRUPT_MESSAGE)
 
 
 class FetchParams(NamedTuple):
-    """What counts for all partitions of a fetch. Limits in bytes. `rack_id`: of a consumer that may be sent to a
-    replica near to it; `is_hurried`: reading raises NeedsDisk rather than wait for the disk."""
+    """Parameters for all partitions of a fetch, with limits in bytes.
+
+    `rack_id` is set if the consumer may be sent to a nearer replica. If `is_hurried`, a read raises NeedsDisk instead
+    of blocking on the disk.
+    """
 
     replica_id: int
     isolation_level: int
@@ -45,7 +48,7 @@ class FetchParams(NamedTuple):
 
 
 class FetchResult:
-    """All partitions: `count` that were read, in order, then the unknown ones. `size`: bytes of records."""
+    """The results of a fetch. The first `count` partitions were read, and the rest are unknown. `size` is in bytes."""
 
     __slots__ = ("count", "must_answer", "partitions", "size")
 
@@ -56,7 +59,7 @@ class FetchResult:
         self.must_answer = False
 
     def awaited(self) -> list[Awaited]:
-        """What to wait for when this is too little."""
+        """Returns the partitions to wait for if the result has too few bytes."""
         return [
             Awaited(fetched.partition, fetched.row.fetch_offset, max(0, fetched.row.max_bytes - fetched.size))
             for fetched in self.partitions
@@ -67,7 +70,7 @@ class FetchResult:
 async def read_in_turns(
     replicas: ReplicaManager, rows: Iterable[FetchRow], params: FetchParams, *, is_first: bool = True
 ) -> FetchResult:
-    """As read_partitions, of thousands: others have their turn meanwhile, and may append."""
+    """Like read_partitions, but for thousands of partitions. Lets other tasks run, and append, between slices."""
     result = FetchResult()
     unknown: list[FetchedPartition] = []
     present = list(rows)
@@ -97,10 +100,10 @@ def read_partitions(
     is_first: bool = True,
     min_one: bool = True,
 ) -> FetchResult:
-    """In order until max.bytes are there; the first partition with data gives at least one batch (KIP-74), unless
-    `min_one` says that another has.
+    """Reads the partitions in order, up to max.bytes.
 
-    `is_first`: not one after waiting, which says nothing new of the follower that asked.
+    If `min_one`, the first partition with data returns at least one batch (KIP-74). `is_first` is false for a re-read
+    after waiting, which does not update the follower's progress.
     """
     result = FetchResult()
     unknown: list[FetchedPartition] = []
@@ -134,7 +137,8 @@ def read_row(
 ) -> FetchedPartition:
     name = row.name
     if name is None:
-        name = row.name = replicas.name_of(row.topic)  # type: ignore[arg-type]  # a row without a name has an id
+        # an entry without a name has a topic id
+        name = row.name = replicas.name_of(row.topic)  # type: ignore[arg-type]
         if name is None:
             return FetchedPartition(row, row.partition, ErrorCode.UNKNOWN_TOPIC_ID, aborted=[])
     partition = replicas.find(name, row.partition)
@@ -159,8 +163,10 @@ def read_row(
 def read_partition(
     partition: Partition, row: FetchRow, params: FetchParams, max_bytes: int, min_one: bool
 ) -> FetchedPartition:
-    """Up to the high watermark, the last stable offset for read_committed, the log end for followers.
-    Raises KafkaError."""
+    """Reads up to the high watermark, the last stable offset (read_committed) or the log end (followers).
+
+    Raises KafkaError.
+    """
     partition.check_leader(row.current_leader_epoch, only_leader=params.only_leader)
     if params.replica_id >= 0:
         partition.check_follower(params.replica_id, row.current_leader_epoch)
@@ -185,9 +191,9 @@ def read_partition(
     except KafkaError as error:
         if min_one or not isinstance(error.__cause__, OutOfDescriptors):
             raise
-        read = LogRead(offset, [], 0)  # those before it in the answer have taken the last descriptors: next time
+        read = LogRead(offset, [], 0)  # earlier partitions took the last file descriptors; the next fetch retries
     aborted = aborted_transactions(log, read, upper_bound) if is_committed else None
-    # Waiting brings nothing to a reader of an older segment, nor to one behind the end.
+    # Respond immediately if the offset is past the readable end or in an older segment, as waiting would not help.
     must_answer = offset > upper_bound or (offset < upper_bound and offset < log.active.base_offset)
     return FetchedPartition(
         row,
@@ -210,7 +216,7 @@ def read_partition(
 def _as_leader(
     replicas: ReplicaManager, fetched: FetchedPartition, params: FetchParams, is_first: bool
 ) -> FetchedPartition:
-    """What a leader makes of a follower's fetch: it notes its progress, and may hold the records back."""
+    """Records the follower's progress, and withholds the records if replication is throttled."""
     partition, row = fetched.partition, fetched.row
     if partition is None:
         return fetched
@@ -235,8 +241,10 @@ def _as_leader(
 
 
 def _is_idle_still(row: FetchRow, idle: FetchedPartition, params: FetchParams, is_first: bool) -> bool:
-    """Whether a follower that had everything gets the same answer again: of the many partitions that it names in a
-    session a few have something new."""
+    """Returns whether a caught-up follower's cached result is still valid.
+
+    This is the fast path for the many idle partitions of a fetch session.
+    """
     partition = idle.partition
     assert partition is not None
     log, in_sync = partition.log, partition.in_sync
@@ -257,7 +265,7 @@ def _is_idle_still(row: FetchRow, idle: FetchedPartition, params: FetchParams, i
 def _nearer_replica(
     replicas: ReplicaManager, partition: Partition, row: FetchRow, rack_id: str
 ) -> FetchedPartition | None:
-    """Which replica a consumer should rather read from. Raises KafkaError."""
+    """Returns a redirect to the preferred read replica, or None to read here. Raises KafkaError."""
     if partition.in_sync is None or replicas.replication is None:
         return None
     preferred = replicas.replication.preferred_read_replica(partition, rack_id, row.fetch_offset)
@@ -278,7 +286,10 @@ def _nearer_replica(
 
 
 def aborted_transactions(log: UnifiedLog, read: LogRead, upper_bound: int) -> list[AbortedTransaction]:
-    """Those that touch what was read (UnifiedLog.addAbortedTransactions). Raises KafkaError KAFKA_STORAGE_ERROR."""
+    """Returns the aborted transactions that overlap `read` (UnifiedLog.addAbortedTransactions).
+
+    Raises KafkaError KAFKA_STORAGE_ERROR.
+    """
     if not read.segments:
         return []
     try:
@@ -288,7 +299,7 @@ def aborted_transactions(log: UnifiedLog, read: LogRead, upper_bound: int) -> li
 
 
 def offset_behind(log: UnifiedLog, read: LogRead) -> int:
-    """An offset behind everything read, as near as the index tells (LogSegment.fetchUpperBoundOffset)."""
+    """Returns an upper bound for the offsets in `read`, from the offset index (LogSegment.fetchUpperBoundOffset)."""
     region = read.segments[-1]
     end = region.position + region.length
     for segment in log.segments[log.segment_for(read.offset) :]:
@@ -303,7 +314,10 @@ def offset_behind(log: UnifiedLog, read: LogRead) -> int:
 
 
 def find_divergence(partition: Partition, row: FetchRow) -> tuple[int, int] | None:
-    """Where the fetcher's log leaves ours, None when it does not (KIP-595). Raises KafkaError OFFSET_OUT_OF_RANGE."""
+    """Returns (epoch, end offset) if the fetcher's log diverges from ours, else None (KIP-595).
+
+    Raises KafkaError OFFSET_OUT_OF_RANGE.
+    """
     log = partition.log
     epoch, end_offset = log.end_offset_for_epoch(row.last_fetched_epoch)
     if epoch < 0 or end_offset < 0 or row.fetch_offset < log.log_start_offset:

@@ -1,4 +1,5 @@
-"""Incremental fetch sessions: the client names only what changed, the broker answers only what changed.
+"""Incremental fetch sessions, in which requests and responses list only the partitions that changed.
+
 (FetchSession.scala, KIP-227)
 """
 
@@ -19,15 +20,15 @@ NO_SESSION = 0
 INITIAL_EPOCH = 0
 FINAL_EPOCH = -1
 _INT32_MAX = 0x7FFFFFFF
-# A session younger than this is not evicted for a larger one; one unused for longer goes first.
+# A younger session is not evicted for a larger one. A session unused for this long is evicted first.
 MIN_EVICTION_SECONDS = 120.0
-# Over all sessions, some 250 bytes each: Kafka has no such bound, a client could fill its memory. Who finds no room is
-# answered in full each time.
+# Limit across all sessions, at about 250 bytes each, so that a client cannot exhaust memory. Kafka has no such limit.
+# Clients that do not fit use full fetches.
 MAX_PARTITIONS = 200_000
 
 
 class FetchSession:
-    """`epoch` is what the next request must carry. Partitions are fetched in order; those with data go to the end."""
+    """One fetch session. `epoch` is the epoch that the next request must carry. `rows` is in fetch order."""
 
     __slots__ = ("created", "epoch", "eviction_key", "id", "is_privileged", "last_used", "rows", "uses_topic_ids")
 
@@ -41,7 +42,7 @@ class FetchSession:
         self.is_privileged = is_privileged
         self.created = now
         self.last_used = now
-        # Whether a follower's, partitions when it was last used, id; the cache orders by it.
+        # Eviction order: (is a follower, partition count at last use, session id).
         self.eviction_key = (is_privileged, 0, session_id)
 
     def update(self, asked: Mapping[RowKey, FetchRow], forgotten: Iterable[RowKey]) -> None:
@@ -55,19 +56,19 @@ class FetchSession:
             self.rows.pop(key, None)
 
     def advance(self) -> None:
-        """After 2³¹-1 comes 1: 0 and -1 mean something else."""
+        """Increments the epoch. It wraps to 1, because 0 and -1 are reserved."""
         self.epoch = 1 if self.epoch == _INT32_MAX else self.epoch + 1
 
     def move_to_end(self, row: FetchRow) -> None:
-        """A partition that gave data comes last the next time, so that none starves behind max.bytes."""
+        """Moves a partition that returned data to the end of the fetch order, so that max.bytes starves no other."""
         key = (row.topic, row.partition)
         self.rows[key] = self.rows.pop(key)
 
 
 class FetchSessionCache:
-    """At most `max_sessions`; a client that gets none is answered in full each time. Followers are privileged.
+    """Holds up to `max_sessions` sessions, with priority for followers. Other clients use full fetches.
 
-    Kafka splits its cache in eight by random; the rules within are these (FetchSessionCacheShard).
+    Kafka splits its cache into eight shards. This class follows the rules of one (FetchSessionCacheShard).
     """
 
     def __init__(self, max_sessions: int, clock: Clock, seed: int | None = None) -> None:
@@ -78,7 +79,7 @@ class FetchSessionCache:
         self.partitions = 0
         # In the order of last use.
         self._sessions: dict[int, FetchSession] = {}
-        # Eviction keys, ascending: what anybody may evict, what only followers may.
+        # Sorted eviction keys of the sessions that any new session may evict, and of those that a follower's may.
         self._evictable_by_all: list[tuple[bool, int, int]] = []
         self._evictable_by_privileged: list[tuple[bool, int, int]] = []
 
@@ -89,7 +90,7 @@ class FetchSessionCache:
         return self._sessions.get(session_id)
 
     def create(self, rows: dict[RowKey, FetchRow], uses_topic_ids: bool, is_follower: bool) -> int:
-        """The id of a new session over `rows`, 0 when there is no room."""
+        """Creates a session and returns its id, or 0 if the cache is full."""
         now = self._clock.monotonic()
         if not self._make_room(len(rows), is_follower, now):
             return NO_SESSION
@@ -101,7 +102,7 @@ class FetchSessionCache:
         return session_id
 
     def _make_room(self, size: int, is_privileged: bool, now: float) -> bool:
-        """A stale session goes first; else the least worth one, if it is worth less than the new one (tryEvict)."""
+        """Returns whether a new session fits, evicting a stale or lower-priority session if needed (tryEvict)."""
         if self.partitions + size > MAX_PARTITIONS:
             return False
         if len(self._sessions) < self.max_sessions:
@@ -119,7 +120,7 @@ class FetchSessionCache:
         return True
 
     def _touch(self, session: FetchSession, now: float) -> None:
-        """Used just now: last in line, and evictable as its size and age say from now on."""
+        """Marks the session as most recently used, and updates its eviction key."""
         session.last_used = now
         self._sessions[session.id] = self._sessions.pop(session.id)
         self._drop_keys(session)
@@ -151,7 +152,7 @@ class FetchSessionCache:
         asked: Mapping[RowKey, FetchRow],
         forgotten: Iterable[RowKey],
     ) -> FetchSession | None:
-        """The session that a request continues, with its changes made; None when nothing is left and it was closed.
+        """Applies an incremental request and returns its session, or None if that became empty and was closed.
 
         Raises KafkaError FETCH_SESSION_ID_NOT_FOUND, INVALID_FETCH_SESSION_EPOCH, FETCH_SESSION_TOPIC_ID_ERROR.
         """

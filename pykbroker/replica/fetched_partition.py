@@ -1,4 +1,4 @@
-"""One partition of a fetch: what the client wants of it, and what it is answered. (CachedPartition, KIP-227)"""
+"""The request and the result for one partition of a fetch. (CachedPartition, KIP-227)"""
 
 from typing import NamedTuple
 
@@ -15,7 +15,7 @@ RowKey = tuple[TopicKey, int]
 
 
 class FetchRow:
-    """What a client wants of one partition, and what it was told last. `name`: of the topic, None while unknown."""
+    """One requested partition, with the offsets last sent to the client. `name` is the topic's, or None if unknown."""
 
     __slots__ = (
         "current_leader_epoch",
@@ -41,7 +41,7 @@ class FetchRow:
         max_bytes: int,
         follower_log_start: int = -1,
     ) -> None:
-        """-1: no epoch, as any negative one. `follower_log_start`: where the log of a follower that asks begins."""
+        """Any negative epoch means none. `follower_log_start` is the log start offset of a fetching follower."""
         self.topic = topic
         self.name = topic if isinstance(topic, str) else None
         self.partition = partition
@@ -52,7 +52,7 @@ class FetchRow:
         self.follower_log_start = follower_log_start
         self.high_watermark = -1
         self.log_start_offset = -1
-        # What a follower was answered when it had everything, to be said again as long as that is so.
+        # The cached empty result for a caught-up follower, reused until the partition changes.
         self.idle: FetchedPartition | None = None
 
     def ask_again(self, asked: "FetchRow") -> None:
@@ -64,7 +64,10 @@ class FetchRow:
         self.idle = None
 
     def tell(self, high_watermark: int, log_start_offset: int, *, is_error: bool) -> bool:
-        """Notes what the client is told now; True when that is news (CachedPartition.maybeUpdateResponseData)."""
+        """Stores the offsets being sent.
+
+        Returns True on a change or error (CachedPartition.maybeUpdateResponseData).
+        """
         is_news = is_error or high_watermark != self.high_watermark or log_start_offset != self.log_start_offset
         self.high_watermark = -1 if is_error else high_watermark
         self.log_start_offset = log_start_offset
@@ -72,9 +75,10 @@ class FetchRow:
 
 
 class FetchedPartition(NamedTuple):
-    """The answer for one partition. `aborted` None: not a read_committed fetch. `diverging`: (epoch, end offset).
+    """The fetch result for one partition.
 
-    `must_answer`: the fetch waits no longer because of it; `partition` None: there is nothing here to wait for.
+    `aborted` is None unless read_committed. `diverging` is (epoch, end offset). `must_answer` ends the fetch's wait.
+    `partition` is None if there is nothing to wait for.
     """
 
     row: FetchRow

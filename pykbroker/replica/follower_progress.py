@@ -1,6 +1,6 @@
-"""What a leader knows of one follower: how far it has fetched, and when it had everything. (Replica, ReplicaState)
+"""The leader's view of one follower: its offsets, and when it was last caught up. (Replica, ReplicaState)
 
-Seconds of the monotonic clock, offsets -1 as long as nothing is known.
+Times are monotonic seconds. Offsets are -1 while unknown.
 """
 
 from math import inf
@@ -9,13 +9,16 @@ from pykbroker.errors import KafkaError
 from pykbroker.protocol.error_codes import ErrorCode
 
 UNKNOWN = -1
-# A fetch without a broker epoch (before KIP-903) passes every check of one.
+# A fetch without a broker epoch (before KIP-903) passes all broker epoch checks.
 NO_BROKER_EPOCH = -1
 
 
 class FollowerProgress:
-    """`last_caught_up`: the largest time at which its log reached the leader's end. `broker_epoch` None: it has not
-    fetched since this broker leads."""
+    """One follower's progress.
+
+    `last_caught_up` is the last time it had reached the leader's log end. `broker_epoch` is None until its first fetch
+    from this leader.
+    """
 
     __slots__ = (
         "broker_epoch",
@@ -46,8 +49,10 @@ class FollowerProgress:
         registered_epoch: int | None,
         now: float,
     ) -> None:
-        """Notes a fetch from `offset`, which is the follower's log end. `registered_epoch`: of the broker as it is
-        alive now. Raises NOT_LEADER_OR_FOLLOWER for a fetch of an earlier life of it (KIP-903)."""
+        """Records a fetch from `offset`, the follower's log end.
+
+        Raises NOT_LEADER_OR_FOLLOWER if the fetch's broker epoch is older than `registered_epoch` (KIP-903).
+        """
         if broker_epoch != NO_BROKER_EPOCH and registered_epoch is not None and registered_epoch > broker_epoch:
             raise KafkaError(
                 ErrorCode.NOT_LEADER_OR_FOLLOWER,
@@ -57,7 +62,7 @@ class FollowerProgress:
         if offset >= leader_end:
             self.last_caught_up = max(self.last_caught_up, now)
         elif offset >= self.last_fetch_leader_end:
-            # It has all that there was at its last fetch: under a steady load no fetch ever reaches the end.
+            # Reaching the log end as of the previous fetch counts too, or no follower would catch up under steady load.
             self.last_caught_up = max(self.last_caught_up, self.last_fetch)
         self.log_start_offset = log_start_offset
         self.log_end_offset = offset
@@ -66,7 +71,7 @@ class FollowerProgress:
         self.broker_epoch = broker_epoch
 
     def reset(self, leader_end: int, now: float, *, is_new_leader: bool, is_in_sync: bool) -> None:
-        """A leader epoch begins. Who is in sync gets time to fetch; who is not, holds nothing up."""
+        """Resets the state for a new leader epoch. Only an ISR member counts as caught up, giving it time to fetch."""
         self.last_caught_up = now if is_in_sync else -inf
         if is_new_leader:
             self.log_start_offset = self.log_end_offset = self.last_fetch_leader_end = UNKNOWN
@@ -77,5 +82,5 @@ class FollowerProgress:
             self.last_fetch = now if is_in_sync else -inf
 
     def is_caught_up(self, leader_end: int, now: float, max_lag: float) -> bool:
-        """`max_lag` in seconds (replica.lag.time.max.ms)."""
+        """Returns whether the follower is at the log end, or was within `max_lag` seconds (replica.lag.time.max.ms)."""
         return self.log_end_offset == leader_end or now - self.last_caught_up <= max_lag

@@ -1,8 +1,8 @@
-"""The in-sync replicas of a partition that this broker leads: who joins, who leaves, how far is committed. Pure.
+"""The ISR of a partition that this broker leads: expansion, shrinking and the committed offset. No I/O.
 
-What the leader wants is proposed to the controller (AlterPartition) and counts when that has agreed; until then the
-high watermark waits for the larger of both sets, the maximal ISR. (kafka.cluster.Partition's PartitionState; KIP-497,
-KIP-841, KIP-903, KIP-966)
+The leader proposes a change with AlterPartition, and it takes effect when the controller accepts it. Until then the
+high watermark waits for the larger of both sets, the maximal ISR.
+(kafka.cluster.Partition's PartitionState; KIP-497, KIP-841, KIP-903, KIP-966)
 """
 
 from collections.abc import Callable, Iterable, Mapping
@@ -19,7 +19,7 @@ NO_REGISTRATIONS: "Mapping[int, BrokerRegistration]" = {}
 
 
 class LeaderAndIsr(NamedTuple):
-    """What the controller is asked to decide. `isr`: (broker id, broker epoch)."""
+    """An ISR proposed to the controller. `isr` holds (broker id, broker epoch) pairs."""
 
     leader_epoch: int
     partition_epoch: int
@@ -27,7 +27,7 @@ class LeaderAndIsr(NamedTuple):
 
 
 class CommittedPartitionState(NamedTuple):
-    """As the controller has it."""
+    """The ISR as committed by the controller."""
 
     isr: tuple[int, ...]
 
@@ -37,7 +37,7 @@ class CommittedPartitionState(NamedTuple):
 
 
 class PendingExpandIsr(NamedTuple):
-    """One more is to join: it counts at once, which only makes the high watermark wait for it."""
+    """A proposed ISR expansion. The high watermark already waits for the new replica, which is always safe."""
 
     new_in_sync_replica: int
     sent: LeaderAndIsr
@@ -53,7 +53,7 @@ class PendingExpandIsr(NamedTuple):
 
 
 class PendingShrinkIsr(NamedTuple):
-    """Some are to leave: they count until the controller has agreed, for it may not."""
+    """A proposed ISR shrink. The replicas still count until the controller accepts it, because it may be rejected."""
 
     out_of_sync_replicas: frozenset[int]
     sent: LeaderAndIsr
@@ -73,7 +73,7 @@ PartitionState: TypeAlias = CommittedPartitionState | PendingPartitionChange
 
 
 class Peers:
-    """What leaders must know of the other brokers; one for all partitions. Filled from the metadata image."""
+    """The broker registrations from the metadata image, shared by all partitions that this broker leads."""
 
     def __init__(self, node_id: int, clock: Clock) -> None:
         self.node_id = node_id
@@ -84,18 +84,19 @@ class Peers:
 
     @property
     def broker_epoch(self) -> int:
-        """This broker's own, -1 as long as it is not registered."""
+        """Returns this broker's epoch, or -1 while it is not registered."""
         own = self.brokers.get(self.node_id)
         return NO_BROKER_EPOCH if own is None else own.epoch
 
     def alive_epoch(self, broker_id: int) -> int | None:
-        """The epoch of a broker that is registered and not fenced."""
+        """Returns the broker's epoch, or None if it is unregistered or fenced."""
         broker = self.brokers.get(broker_id)
         return None if broker is None or broker.fenced else broker.epoch
 
     def may_join(self, follower: FollowerProgress) -> bool:
-        """Neither fenced nor shutting down, and it fetches as what is registered now: one that restarted since may
-        have lost what it had (KIP-841, KIP-903)."""
+        """Returns whether the follower may join the ISR. It must be unfenced, not shutting down, and have fetched with
+        its current broker epoch, because a restart can lose data (KIP-841, KIP-903).
+        """
         broker = self.brokers.get(follower.id)
         if broker is None or not broker.is_active or follower.broker_epoch is None:
             return False
@@ -103,14 +104,14 @@ class Peers:
 
 
 class InSyncReplicas:
-    """Of one partition, as long as this broker leads it. `propose` sends a change to the controller."""
+    """The ISR of one partition while this broker leads it. `propose` sends a change to the controller."""
 
     __slots__ = ("_peers", "_propose", "followers", "leader_epoch", "partition_epoch", "state")
 
     def __init__(
         self, peers: Peers, propose: "Callable[[PendingPartitionChange], None]", leader_epoch: int = -1
     ) -> None:
-        """`leader_epoch`: the one before, which may be that of the first image, too."""
+        """`leader_epoch` is the partition's previous epoch, which may equal that of the first image."""
         self._peers = peers
         self._propose = propose
         self.followers: dict[int, FollowerProgress] = {}
@@ -118,10 +119,10 @@ class InSyncReplicas:
         self.leader_epoch = leader_epoch
         self.partition_epoch = -1
 
-    # What the controller says
+    # Updates from the controller
 
     def take_over(self, image: "PartitionImage", log_end_offset: int, *, is_new_leader: bool) -> None:
-        """Assignment and ISR as decided; with another leader epoch the followers begin anew (makeLeader)."""
+        """Applies the image's replicas and ISR. A new leader epoch resets the followers' progress (makeLeader)."""
         own = self._peers.node_id
         known = {} if is_new_leader else self.followers
         self.followers = {id_: known.get(id_) or FollowerProgress(id_) for id_ in image.replicas if id_ != own}
@@ -137,7 +138,7 @@ class InSyncReplicas:
     def agreed(
         self, change: PendingPartitionChange, leader_epoch: int, partition_epoch: int, isr: Iterable[int]
     ) -> bool:
-        """The controller's answer to a proposal; False: it came too late to count (handleAlterPartitionUpdate)."""
+        """Applies an accepted proposal. Returns False if the response is stale (handleAlterPartitionUpdate)."""
         if self.state is not change or leader_epoch != self.leader_epoch or partition_epoch < self.partition_epoch:
             return False
         self.state = CommittedPartitionState(tuple(isr))
@@ -145,11 +146,11 @@ class InSyncReplicas:
         return True
 
     def rejected(self, change: PendingPartitionChange) -> None:
-        """The controller has not done it, and says that nobody has."""
+        """Reverts to the last committed ISR, once the proposal is known not to have been applied."""
         if self.state is change:
             self.state = change.last_committed
 
-    # What followers say
+    # Fetches from followers
 
     def fetched(
         self, follower: FollowerProgress, offset: int, log_start_offset: int, leader_end: int, broker_epoch: int
@@ -160,7 +161,7 @@ class InSyncReplicas:
         follower.fetched(offset, log_start_offset, leader_end, broker_epoch, registered, peers.clock.monotonic())
 
     def polled(self, follower_id: int, log_end_offset: int, log_start_offset: int, broker_epoch: int) -> bool:
-        """The same for one in sync that has everything and says nothing but that; False: fetched() has to look."""
+        """Fast path of fetched() for a caught-up ISR member. Returns False if fetched() is needed instead."""
         follower = self.followers.get(follower_id)
         if (
             follower is None
@@ -178,21 +179,23 @@ class InSyncReplicas:
         return True
 
     def ends_of(self, broker_ids: Iterable[int]) -> dict[int, int]:
-        """Log end offsets, for people."""
+        """Returns the log end offsets of these followers, for log messages."""
         return {id_: self.followers[id_].log_end_offset for id_ in broker_ids if id_ in self.followers}
 
-    # How far is committed
+    # Watermarks
 
     def is_under_min(self, min_in_sync_replicas: int) -> bool:
-        """Fewer in sync than wanted, or than there are replicas at all (effectiveMinIsr)."""
+        """Returns whether the ISR is below the minimum, which is capped at the replica count (effectiveMinIsr)."""
         return len(self.state.isr) < min(min_in_sync_replicas, len(self.followers) + 1)
 
     def is_maximal_under_min(self, min_in_sync_replicas: int) -> bool:
         return len(self.state.maximal_isr) < min(min_in_sync_replicas, len(self.followers) + 1)
 
     def committed_end(self, log_end_offset: int) -> int:
-        """Where the log of the last one ends, of those in sync and of those about to be: without waiting for these
-        they might never get there (maybeIncrementLeaderHW)."""
+        """Returns the smallest log end offset in the maximal ISR (maybeIncrementLeaderHW).
+
+        Followers that are about to join count too, or they might never reach the high watermark.
+        """
         end = log_end_offset
         maximal = self.state.maximal_isr
         for follower in self.followers.values():
@@ -206,7 +209,7 @@ class InSyncReplicas:
         return follower.is_caught_up(log_end_offset, now, peers.max_lag) and peers.may_join(follower)
 
     def low_watermark(self, log_start_offset: int) -> int:
-        """The smallest log start offset of all replicas that are alive (lowWatermarkIfLeader)."""
+        """Returns the smallest log start offset of all live replicas (lowWatermarkIfLeader)."""
         starts = [
             follower.log_start_offset
             for follower in self.followers.values()
@@ -214,11 +217,13 @@ class InSyncReplicas:
         ]
         return min([log_start_offset, *starts])
 
-    # Who joins, who leaves
+    # Expanding and shrinking
 
     def expand(self, follower: FollowerProgress, high_watermark: int, epoch_start_offset: int) -> None:
-        """Proposes that `follower` joins when it has all that is committed, and all that was when this epoch began:
-        what the leader before had committed may lie above the high watermark."""
+        """Proposes adding `follower` once it has reached the high watermark and the start of this leader epoch.
+
+        The latter matters because the previous leader may have committed beyond our high watermark.
+        """
         state = self.state
         if not isinstance(state, CommittedPartitionState) or follower.id in state.isr:
             return
@@ -228,7 +233,7 @@ class InSyncReplicas:
             self._propose(self.state)
 
     def out_of_sync(self, log_end_offset: int) -> frozenset[int]:
-        """Who did not catch up for replica.lag.time.max.ms."""
+        """Returns the ISR members that have not been caught up for replica.lag.time.max.ms."""
         peers = self._peers
         now = peers.clock.monotonic()
         return frozenset(
@@ -239,7 +244,7 @@ class InSyncReplicas:
         )
 
     def shrink(self, log_end_offset: int) -> frozenset[int]:
-        """Proposes that those out of sync leave; who they are."""
+        """Proposes removing the out-of-sync replicas from the ISR, and returns them."""
         state = self.state
         if not isinstance(state, CommittedPartitionState):
             return frozenset()
@@ -254,8 +259,10 @@ class InSyncReplicas:
         return LeaderAndIsr(self.leader_epoch, self.partition_epoch, tuple((id_, self._epoch_of(id_)) for id_ in isr))
 
     def _epoch_of(self, broker_id: int) -> int:
-        """-1 skips the controller's check. One in sync that has not fetched yet: should it restart, the controller
-        takes it out and the partition epoch of the proposal is old."""
+        """Returns the broker epoch for a proposal, or -1, which skips the controller's check.
+
+        That is safe for an ISR member that has not fetched yet, because its restart would bump the partition epoch.
+        """
         if broker_id == self._peers.node_id:
             return self._peers.broker_epoch
         follower = self.followers.get(broker_id)

@@ -1,4 +1,4 @@
-"""Takes laggards out of ISRs on time, and carries changes of ISRs to the controller. (isr-expiration)"""
+"""Periodically removes lagging replicas from ISRs, and sends ISR changes to the controller. (isr-expiration)"""
 
 from typing import TYPE_CHECKING, Protocol, cast
 
@@ -15,14 +15,14 @@ if TYPE_CHECKING:
 
 
 class Link(Protocol):
-    """What this loop needs of a ControllerLink."""
+    """The part of ControllerLink that this loop uses."""
 
     async def call(self, api_key: int, request: "Message") -> "Message":
         """Raises KafkaError."""
 
 
 class IsrLoop:
-    """Two tasks: an unreachable controller must not keep laggards in."""
+    """Runs two tasks, so that an unreachable controller does not delay the check for lagging replicas."""
 
     def __init__(self, replicas: ReplicaManager, replication: Replication, link: Link) -> None:
         self._replicas = replicas
@@ -31,7 +31,7 @@ class IsrLoop:
         self._wake = trio.Event()
 
     async def run(self) -> None:
-        """Until cancelled."""
+        """Runs until cancelled."""
         self._replication.alterations.on_work = self._on_work
         async with trio.open_nursery() as nursery:
             nursery.start_soon(self._shrink, name="ISR expiration")
@@ -41,7 +41,7 @@ class IsrLoop:
         self._wake.set()
 
     async def _shrink(self) -> None:
-        """A replica leaves between one and one and a half times replica.lag.time.max.ms after it was caught up."""
+        """Removes a replica 1 to 1.5 times replica.lag.time.max.ms after it was last caught up."""
         while True:
             await trio.sleep(self._replication.peers.max_lag / 2)
             for partition in self._replicas:

@@ -12,7 +12,7 @@ MAX_TIMESTAMP = -3
 EARLIEST_LOCAL = -4
 LATEST_TIERED = -5
 EARLIEST_PENDING_UPLOAD = -6
-# The first version of ListOffsets that knows a special timestamp.
+# The first ListOffsets version that supports each special timestamp.
 MIN_VERSION = {
     LATEST: 1,
     EARLIEST: 1,
@@ -29,14 +29,14 @@ DEBUGGING_REPLICA = -2
 
 
 def is_supported(timestamp: int, version: int) -> bool:
-    """Whether this version of ListOffsets knows the special timestamp; all others are >= 0."""
+    """Returns whether this ListOffsets version supports the timestamp. Only special ones are negative."""
     return timestamp >= 0 or version >= MIN_VERSION.get(timestamp, version + 1)
 
 
 def offset_for(
     partition: Partition, timestamp: int, *, isolation_level: int, replica_id: int, current_leader_epoch: int
 ) -> TimestampOffset:
-    """NOT_FOUND where Kafka answers offset -1. Raises KafkaError."""
+    """Returns the offset for `timestamp`, or NOT_FOUND where Kafka returns offset -1. Raises KafkaError."""
     partition.check_leader(current_leader_epoch, only_leader=replica_id != DEBUGGING_REPLICA)
     log = partition.log
     end = _last_fetchable(log, isolation_level, replica_id)
@@ -54,13 +54,13 @@ def offset_for(
 
 
 def latest_offset(partition: Partition) -> int:
-    """Where consumers find its end. Raises KafkaError."""
+    """Returns the end offset that read_uncommitted consumers see. Raises KafkaError."""
     return offset_for(partition, LATEST, isolation_level=0, replica_id=CONSUMER, current_leader_epoch=-1).offset
 
 
 def _find(log: UnifiedLog, timestamp: int) -> TimestampOffset | None:
     if timestamp in (LATEST_TIERED, EARLIEST_PENDING_UPLOAD):
-        return None  # nothing is tiered
+        return None  # there is no tiered storage
     try:
         return log.offset_of_max_timestamp() if timestamp == MAX_TIMESTAMP else log.offset_for_timestamp(timestamp)
     except OSError as error:
@@ -74,7 +74,7 @@ def _last_fetchable(log: UnifiedLog, isolation_level: int, replica_id: int) -> i
 
 
 def _check_high_watermark(partition: Partition, replica_id: int) -> None:
-    """A new leader's high watermark may lag behind what the one before had committed (KIP-207)."""
+    """Raises OFFSET_NOT_AVAILABLE for a consumer while a new leader's high watermark may be stale (KIP-207)."""
     log = partition.log
     if replica_id == CONSUMER and partition.epoch_start_offset > log.high_watermark:
         raise KafkaError(

@@ -1,4 +1,4 @@
-"""One partition here: who leads it at which epoch, its high watermark, who waits for it. (kafka.cluster.Partition)"""
+"""One local partition replica: its leader, epoch, high watermark and delayed operations. (kafka.cluster.Partition)"""
 
 from collections.abc import Callable
 from logging import INFO, WARNING, getLogger
@@ -23,9 +23,9 @@ HighWatermarkListener = Callable[[int], None]
 NO_EPOCH = -1
 ACKS_ALL = -1
 TO_HIGH_WATERMARK = -1
-# Answers to AlterPartition. The controller knows the partition as we do, and has done nothing.
+# AlterPartition errors after which the change is known not to have been applied.
 NOT_APPLIED = frozenset((ErrorCode.OPERATION_NOT_ATTEMPTED, ErrorCode.INELIGIBLE_REPLICA))
-# It knows more, or it did it and this broker leads no more.
+# AlterPartition errors after which the leader waits for newer metadata instead of retrying.
 AWAIT_METADATA = frozenset(
     (
         ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
@@ -39,28 +39,31 @@ AWAIT_METADATA = frozenset(
 
 
 class Waiter(Protocol):
-    """Somebody who waits for more bytes of this partition, for its high watermark, or for its end."""
+    """A delayed operation that waits for new bytes, the high watermark or a state change of a partition."""
 
     def on_append(self, partition: "Partition", size: int) -> None:
-        """`size` bytes more are in the log, and may be read by who waits."""
+        """Called when `size` more bytes have become readable for this waiter."""
 
     def on_high_watermark(self, partition: "Partition") -> None:
-        """It has moved, nobody counted by how many bytes: that was not with an append."""
+        """Called when the high watermark has moved by an unknown number of bytes."""
 
     def on_change(self) -> None:
-        """Look again: the leader, its epoch or the log is another."""
+        """Called when the leader, the leader epoch, the log or the low watermark may have changed."""
 
 
 class InSyncReplicasSource(Protocol):
-    """Knows the brokers that follow, and how to ask the controller: replica/replication.py."""
+    """Creates the ISR state of a partition. Implemented in replica/replication.py."""
 
     def in_sync_replicas(self, partition: "Partition", leader_epoch: int) -> "InSyncReplicas":
-        """For a partition that this broker begins to lead; `leader_epoch`: the one before."""
+        """Returns the ISR state for a partition that this broker starts to lead. `leader_epoch` is the previous one."""
 
 
 class Partition:
-    """Driven by the metadata image. With one replica everything appended is committed; with more, `in_sync` knows how
-    far the others are, as long as this broker leads."""
+    """A replica, driven by the metadata image.
+
+    With a single replica, every append is committed immediately. Otherwise `in_sync` tracks the followers while this
+    broker leads.
+    """
 
     __slots__ = (
         "_is_alone",
@@ -90,7 +93,7 @@ class Partition:
         image: "PartitionImage",
         stats: TopicStats,
     ) -> None:
-        """Neither leader nor follower yet: apply() makes it one."""
+        """Creates a partition that is neither leader nor follower until apply()."""
         self.topic_partition = topic_partition
         self.topic_id = topic_id
         self.node_id = node_id
@@ -104,20 +107,18 @@ class Partition:
         self._is_alone = False
         self.in_sync: InSyncReplicas | None = None
         self.listeners: list[HighWatermarkListener] = []
-        # Those who read up to the high watermark, or wait for it; those who read up to the log end; those who wait for
-        # the start offsets of all replicas.
+        # Delayed operations that wait for the high watermark, the log end and the low watermark, respectively.
         self.waiters: set[Waiter] = set()
         self.end_waiters: set[Waiter] = set()
         self.low_watermark_waiters: set[Waiter] = set()
-        # Transactions that are about to begin here, made when the first one is.
+        # Pending transaction verifications (KIP-890), created on first use.
         self.verifications: Verifications | None = None
 
     def apply(self, image: "PartitionImage", replication: "InSyncReplicasSource | None" = None) -> bool:
-        """Takes over what the controller decided (makeLeader, makeFollower). True: a leader epoch has begun in which
-        this broker does not lead.
+        """Applies the partition's metadata (makeLeader, makeFollower). Returns True if this broker is a follower in a
+        new leader epoch.
 
-        `replication` is needed when there are other replicas. An image older than the last answer of the controller
-        changes nothing.
+        `replication` is required if there are other replicas. An image with a stale partition epoch is ignored.
         """
         if image.partition_epoch < self.partition_epoch:
             return False
@@ -125,12 +126,12 @@ class Partition:
         was_leader, before = self.is_leader, self.leader_epoch
         is_leader = image.leader == self.node_id
         if is_leader and is_new_epoch:
-            # Also without an append: a follower may ask for an epoch later than any batch here.
+            # Record the epoch before any append, because a follower may request its end offset.
             self.log.leader_epochs.begin(image.leader_epoch, self.log.log_end_offset)
             self.epoch_start_offset = self.log.log_end_offset
             if image.leader_recovery_state == RECOVERING and not was_leader:
                 self.stats.unclean_elections += 1
-        # The only replica: in sync by definition, whatever min.insync.replicas says.
+        # A sole replica is always in sync, regardless of min.insync.replicas.
         self._is_alone = len(image.replicas) == 1
         if not is_leader or self._is_alone:
             self.in_sync = None
@@ -138,8 +139,8 @@ class Partition:
             assert replication is not None
             if self.in_sync is None:
                 self.in_sync = replication.in_sync_replicas(self, before)
-            # Somebody else may have led in an epoch that this broker never heard of, and have cut the followers back.
-            # Kafka believes their offsets of before, and may commit what they have no more.
+            # If an epoch was skipped, another leader may have truncated the followers, so reset their offsets. Kafka
+            # keeps the old offsets, and may commit records that the followers no longer have.
             is_new_leader = not was_leader or image.leader_epoch > before + 1
             self.in_sync.take_over(image, self.log.log_end_offset, is_new_leader=is_new_leader)
         self.image = image
@@ -151,21 +152,21 @@ class Partition:
         return is_new_epoch and not is_leader
 
     def retire(self) -> None:
-        """The log is gone: whoever holds this partition is told that it leads no more."""
+        """Gives up leadership and wakes all waiters, because the log is no longer served."""
         self.is_leader = False
         self.in_sync = None
         self.wake_all()
 
     @property
     def partition_epoch(self) -> int:
-        """The last one known: the leader's answer from the controller may be ahead of the metadata."""
+        """Returns the newest known partition epoch. An AlterPartition response may be ahead of the metadata."""
         if self.in_sync is not None:
             return self.in_sync.partition_epoch
         return self.image.partition_epoch
 
     @property
     def isr(self) -> tuple[int, ...]:
-        """Committed by the controller."""
+        """Returns the ISR as committed by the controller."""
         return self.image.isr if self.in_sync is None else self.in_sync.state.isr
 
     def check_leader(self, current_leader_epoch: int = NO_EPOCH, *, only_leader: bool = True) -> None:
@@ -183,8 +184,9 @@ class Partition:
             )
 
     def check_follower(self, replica_id: int, current_leader_epoch: int) -> None:
-        """Raises UNKNOWN_LEADER_EPOCH, or NOT_LEADER_OR_FOLLOWER without an epoch, for a stranger
-        (Partition.followerReplicaOrThrow)."""
+        """Raises UNKNOWN_LEADER_EPOCH if `replica_id` is not a follower, or NOT_LEADER_OR_FOLLOWER if the request has
+        no epoch (Partition.followerReplicaOrThrow).
+        """
         if replica_id in self.image.replicas and replica_id != self.node_id:
             return
         knows_epoch = current_leader_epoch != NO_EPOCH
@@ -202,8 +204,11 @@ class Partition:
         origin: str = CLIENT,
         checked: "Checked | None" = None,
     ) -> LogAppendInfo:
-        """As leader. Raises RecordValidationError, KafkaError: NOT_LEADER_OR_FOLLOWER, NOT_ENOUGH_REPLICAS …; and
-        TakesLong: let a thread call log.check(), and come again with what it returns."""
+        """Appends as leader.
+
+        Raises RecordValidationError, KafkaError (NOT_LEADER_OR_FOLLOWER, NOT_ENOUGH_REPLICAS …) or TakesLong. After
+        TakesLong, run log.check() in a thread and pass its result as `checked`.
+        """
         if not self.is_leader:
             self.check_leader()
         if acks == ACKS_ALL and not self._is_alone:
@@ -219,7 +224,7 @@ class Partition:
         return info
 
     def append_own(self, records: WritableBuffer, now_ms: int) -> int:
-        """What a coordinator here writes, with acks=all; the offset behind it. Raises KafkaError as append()."""
+        """Appends a local coordinator's batch with acks=all. Returns the offset after it. Raises KafkaError."""
         if not self.is_leader:
             self.check_leader()
         if not self._is_alone:
@@ -242,7 +247,7 @@ class Partition:
             )
 
     def on_flushed(self, info: LogAppendInfo) -> None:
-        """An append whose flush was due is on disk: now consumers may see it."""
+        """Makes an append visible to consumers after its required flush has finished."""
         if self.is_leader:
             self._appended(info.num_bytes)
 
@@ -259,16 +264,19 @@ class Partition:
 
     @property
     def is_under_min_isr(self) -> bool:
-        """Fewer in sync than min.insync.replicas, or than there are replicas at all (effectiveMinIsr)."""
+        """Returns whether the ISR is below min.insync.replicas, capped at the replica count (effectiveMinIsr)."""
         return self.in_sync is not None and self.in_sync.is_under_min(self.log.config.min_insync_replicas)
 
     @property
     def is_short_of_replicas(self) -> bool:
-        """The same, counting one who is about to join: what was committed with it counts as enough."""
+        """Like is_under_min_isr, but also counts a replica whose addition to the ISR is pending."""
         return self.in_sync is not None and self.in_sync.is_maximal_under_min(self.log.config.min_insync_replicas)
 
     def _advance_high_watermark(self) -> bool:
-        """As leader. Below min.insync.replicas nothing is committed (KIP-966)."""
+        """Advances the leader's high watermark, except below min.insync.replicas (KIP-966).
+
+        Returns whether it moved.
+        """
         log = self.log
         end = log.log_end_offset
         if log.high_watermark == end:
@@ -289,18 +297,21 @@ class Partition:
             waiter.on_high_watermark(self)
 
     def wake_all(self) -> None:
-        """Something other than an append happened: whoever waits looks again."""
+        """Notifies all waiters of a change other than an append."""
         for waiters in (self.waiters, self.end_waiters, self.low_watermark_waiters):
             for waiter in list(waiters):
                 waiter.on_change()
 
-    # As leader: what followers and the controller say
+    # As leader: follower fetches and ISR changes
 
     def follower_fetched(
         self, follower_id: int, offset: int, log_start_offset: int, leader_end: int, broker_epoch: int
     ) -> None:
-        """A follower, which check_follower() knows, has everything before `offset`; `leader_end`: where the log ended
-        when it asked. Raises NOT_LEADER_OR_FOLLOWER for a fetch of an earlier life of it (updateFollowerFetchState)."""
+        """Records a follower's fetch, which may expand the ISR and advance the high watermark.
+
+        `leader_end` is the log end at that fetch. Raises NOT_LEADER_OR_FOLLOWER for a stale broker epoch
+        (updateFollowerFetchState).
+        """
         in_sync = self.in_sync
         follower = None if in_sync is None else in_sync.followers.get(follower_id)
         if in_sync is None or follower is None:
@@ -314,7 +325,7 @@ class Partition:
             waiter.on_change()
 
     def shrink_isr(self) -> None:
-        """Proposes to the controller that those who lag behind leave the ISR (maybeShrinkIsr)."""
+        """Proposes to the controller that lagging replicas leave the ISR (maybeShrinkIsr)."""
         if self.in_sync is None:
             return
         log, isr = self.log, self.isr
@@ -333,7 +344,7 @@ class Partition:
     def isr_agreed(
         self, change: "PendingPartitionChange", leader_epoch: int, partition_epoch: int, isr: tuple[int, ...]
     ) -> None:
-        """The controller's answer to a proposal. The high watermark may move: the ISR can be down to one."""
+        """Applies an ISR change that the controller accepted. A smaller ISR may advance the high watermark."""
         if self.in_sync is None or not self.in_sync.agreed(change, leader_epoch, partition_epoch, isr):
             return
         if len(isr) > len(change.last_committed.isr):
@@ -345,8 +356,7 @@ class Partition:
             self._tell_high_watermark()
 
     def isr_refused(self, change: "PendingPartitionChange", error_code: int) -> bool:
-        """The controller has not agreed; True: ask again (handleAlterPartitionError). With most errors it is the
-        metadata on its way here that knows more."""
+        """Handles a rejected ISR change and returns whether to retry it (handleAlterPartitionError)."""
         if self.in_sync is None or self.in_sync.state is not change:
             return False
         self.stats.failed_isr_updates += 1
@@ -367,7 +377,7 @@ class Partition:
     # As follower
 
     def followed(self, high_watermark: int, log_start_offset: int) -> None:
-        """Takes over the leader's offsets, as far as the log reaches. Raises KafkaError."""
+        """Applies the leader's high watermark and log start offset, within the local log. Raises KafkaError."""
         log = self.log
         before = log.high_watermark
         log.update_high_watermark(high_watermark)
@@ -378,9 +388,9 @@ class Partition:
             self._tell_high_watermark()
 
     def delete_records_before(self, offset: int) -> int:
-        """Moves the log start offset and returns what was asked for; -1 means the high watermark. Raises KafkaError.
+        """Advances the log start offset to `offset` (-1 for the high watermark) and returns it. Raises KafkaError.
 
-        Done is it when low_watermark() has come there too.
+        The deletion is complete when low_watermark() has reached that offset.
         """
         self.check_leader()
         log = self.log
@@ -399,11 +409,11 @@ class Partition:
         return target
 
     def low_watermark(self) -> int:
-        """The smallest log start offset of all replicas that are alive; a leader's question."""
+        """Returns the smallest log start offset of all live replicas. Only meaningful on the leader."""
         start = self.log.log_start_offset
         return start if self.in_sync is None else self.in_sync.low_watermark(start)
 
     def last_offset_for_epoch(self, current_leader_epoch: int, epoch: int) -> tuple[int, int]:
-        """(epoch, end offset) of the largest epoch not above `epoch`; (-1, -1) unknown. Raises KafkaError."""
+        """Returns the largest epoch not above `epoch` and its end offset, or (-1, -1). Raises KafkaError."""
         self.check_leader(current_leader_epoch)
         return self.log.end_offset_for_epoch(epoch)

@@ -1,4 +1,4 @@
-"""What a Produce request must be before a log sees it. (ProduceRequest.validateRecords, RequestUtils)"""
+"""Validates a Produce request before it is appended. (ProduceRequest.validateRecords, RequestUtils)"""
 
 from struct import Struct
 
@@ -29,11 +29,11 @@ _LAST_ATTRIBUTES_BYTE = ATTRIBUTES_OFFSET + 1
 
 
 def check_first_batches(request: ProduceQuery, version: int) -> bool:
-    """A damaged first batch fails the whole request, as does a transactional one in a request without transactional id
-    (RequestUtils.hasTransactionalRecords).
+    """Fails the whole request if a partition's first batch is corrupt, or transactional without a transactional id.
 
-    True: every entry is plain, so that check_one_batch has nothing to find, and nothing belongs to a transaction.
-    Raises KafkaError: CORRUPT_MESSAGE, UNKNOWN_SERVER_ERROR, TRANSACTIONAL_ID_AUTHORIZATION_FAILED.
+    Returns True if every entry is one non-transactional batch that needs no check_one_batch
+    (RequestUtils.hasTransactionalRecords). Raises KafkaError: CORRUPT_MESSAGE, UNKNOWN_SERVER_ERROR,
+    TRANSACTIONAL_ID_AUTHORIZATION_FAILED.
     """
     are_plain = version >= ZSTD_FROM_VERSION
     for _, rows in request.topics:
@@ -47,7 +47,7 @@ def check_first_batches(request: ProduceQuery, version: int) -> bool:
 
 
 def is_transactional(records: memoryview) -> bool:
-    """Whether the first batch is whole and says so. Raises KafkaError when its size or magic is none."""
+    """Returns whether the first batch is complete and transactional. Raises KafkaError for a bad size or magic."""
     if is_one_batch(records):
         return bool(records[_LAST_ATTRIBUTES_BYTE] & TRANSACTIONAL_BIT)
     size = batch_length_at(records, 0)
@@ -57,7 +57,7 @@ def is_transactional(records: memoryview) -> bool:
 
 
 def is_one_batch(records: memoryview) -> bool:
-    """The usual case, seen at a glance: one batch of magic 2 fills the bytes."""
+    """Returns whether `records` is exactly one batch of magic 2, which is the usual case."""
     size = len(records)
     return (
         size >= HEADER_SIZE
@@ -67,7 +67,7 @@ def is_one_batch(records: memoryview) -> bool:
 
 
 def without_duplicates(topics: Topics) -> Topics:
-    """Of several entries for one partition the last counts, as in the map that Kafka makes of them."""
+    """Keeps only the last entry for each partition, as Kafka does."""
     if len(topics) == 1 and len(topics[0][1]) == 1:
         return topics
     merged: dict[TopicKey, dict[int, Records]] = {}
@@ -78,7 +78,10 @@ def without_duplicates(topics: Topics) -> Topics:
 
 
 def check_one_batch(records: Records, version: int) -> None:
-    """Exactly one batch of magic 2. Raises KafkaError CORRUPT_MESSAGE, INVALID_RECORD, UNSUPPORTED_COMPRESSION_TYPE."""
+    """Checks that `records` is exactly one batch of magic 2.
+
+    Raises KafkaError CORRUPT_MESSAGE, INVALID_RECORD, UNSUPPORTED_COMPRESSION_TYPE.
+    """
     if records is not None and version >= ZSTD_FROM_VERSION and is_one_batch(records):
         return
     requests = f"Produce requests with version {version}"
@@ -98,7 +101,7 @@ def check_one_batch(records: Records, version: int) -> None:
 
 
 def transactional_header(records: Records) -> BatchHeader | None:
-    """The header of a batch that belongs to a transaction."""
+    """Returns the first batch's header if the batch is transactional, else None."""
     if records is None or not is_transactional(records):
         return None
     header = parse_header(records)

@@ -1,4 +1,4 @@
-"""Producer ids, one by one, from blocks of the controller. (RPCProducerIdManager, KIP-730)"""
+"""Hands out producer ids from blocks that the controller allocates. (RPCProducerIdManager, KIP-730)"""
 
 from logging import getLogger
 from typing import Protocol
@@ -12,34 +12,34 @@ logger = getLogger(__name__)
 
 class BlockSource(Protocol):
     async def allocate_producer_ids(self) -> tuple[int, int]:
-        """(first id, count) of a fresh block. Raises KafkaError."""
+        """Returns (first id, count) of a new block. Raises KafkaError."""
 
 
 class ProducerIdManager:
-    """Ids of a block that a stop leaves unused are never given."""
+    """Hands out the ids of the current block. Ids that are unused at shutdown are never handed out."""
 
     def __init__(self, source: BlockSource) -> None:
         self._source = source
         self._next = 0
         self._end = 0
-        # Set while somebody asks for a block; all others wait for that one.
+        # Set while a block is being requested. Other callers wait for that request.
         self._request: Pending[None] | None = None
 
     async def next(self) -> int:
-        """A producer id never given before. Raises KafkaError COORDINATOR_LOAD_IN_PROGRESS: try again."""
+        """Returns a new producer id. Raises KafkaError COORDINATOR_LOAD_IN_PROGRESS, which is retriable."""
         while (producer_id := self.take()) is None:
             await self.reserve()
         return producer_id
 
     def take(self) -> int | None:
-        """A producer id never given before, if one is at hand."""
+        """Returns a new producer id, or None if the current block is used up."""
         if self._next == self._end:
             return None
         self._next += 1
         return self._next - 1
 
     async def reserve(self) -> None:
-        """Sees to it that there is one to take, unless others are faster. Raises KafkaError as `next`."""
+        """Waits for a new block if needed, though other callers may use it up first. Raises KafkaError like next()."""
         if self._next == self._end:
             if self._request is None:
                 await self._allocate()

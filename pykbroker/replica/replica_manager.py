@@ -1,4 +1,4 @@
-"""All partitions of this broker, as the metadata image says; handlers find them here. (ReplicaManager)"""
+"""All partitions of this broker, kept in step with the metadata image. (ReplicaManager)"""
 
 from collections.abc import Callable, Iterable, Iterator
 from logging import getLogger
@@ -37,7 +37,7 @@ _LAST_ATTRIBUTES_BYTE = ATTRIBUTES_OFFSET + 1
 
 
 class ReplicaManager:
-    """`config_for(topic)` gives a topic's effective configs. Implements the coordinators' PartitionWriter."""
+    """Owns the partitions and implements PartitionWriter. `config_for(topic)` returns a topic's effective config."""
 
     def __init__(self, *, node_id: int, logs: LogManager, clock: Clock, config_for: Callable[[str], LogConfig]) -> None:
         self.node_id = node_id
@@ -51,11 +51,11 @@ class ReplicaManager:
         # The hot path finds a partition without building a TopicPartition.
         self._by_name: dict[str, dict[int, Partition]] = {}
         self._offline: set[TopicPartition] = set()
-        # Offline until another program closes a file of an earlier log of the same name.
+        # Partitions that are offline until another process closes a file of an earlier log with the same name.
         self._blocked: dict[TopicPartition, tuple[TopicIdPartition, PartitionImage]] = {}
         self._is_loaded = False
         self._topics: TopicsImage = EMPTY_TOPICS
-        # Made with the first partition that has other replicas; on_replication starts its loops.
+        # Created with the first partition that has other replicas. on_replication starts its loops.
         self.replication: Replication | None = None
         self.replication_settings: Callable[[], ReplicationSettings] | None = None
         self.on_replication: Callable[[Replication], None] = _ignore
@@ -63,10 +63,10 @@ class ReplicaManager:
         self.directories = ReplicaDirectories(self)
         logs.on_directory_failure = self.on_directory_failure
 
-    # Following the image
+    # Metadata updates
 
     def apply(self, changes: LocalChanges, image: "MetadataImage") -> "Steps":
-        """Makes the partitions what `image` says; `changes` names those that differ. One partition a step."""
+        """Creates, updates and deletes the partitions in `changes`, yielding after each one."""
         self._topics = image.topics
         self.logs.on_retry = lambda: self._retry_blocked(image)
         if self.replication is not None:
@@ -83,7 +83,7 @@ class ReplicaManager:
             self.replication.fetchers.close_idle()
 
     def on_metadata_update(self, delta: "MetadataDelta", image: "MetadataImage") -> "Steps":
-        """As a subscriber of the metadata publisher; the first image must be up to date, see load()."""
+        """Applies a metadata update. The first image must be up to date, because load() uses it to find stray logs."""
         if not self._is_loaded:
             yield from self.load(image)
             return
@@ -96,8 +96,7 @@ class ReplicaManager:
                 yield None
 
     def load(self, image: "MetadataImage") -> "Steps":
-        """Every partition of this broker, and no log beside them: one that `image` does not know is a stray
-        (LogManager.isStrayReplica)."""
+        """Opens all of this broker's partitions, and marks logs not in `image` as stray (LogManager.isStrayReplica)."""
         self._is_loaded = True
         self._topics = image.topics
         self.logs.on_retry = lambda: self._retry_blocked(image)
@@ -119,13 +118,13 @@ class ReplicaManager:
             yield None
 
     def _forget_earlier(self, wanted: Iterable[TopicIdPartition]) -> "Steps":
-        """Before logs are made whose names others had."""
+        """Discards the state of earlier logs that had the same names as the partitions about to be created."""
         fresh = [key.topic_partition for key in wanted if key.topic_partition not in self._partitions]
         if fresh:
             yield from self.logs.forget_earlier(fresh)
 
     def _apply(self, key: TopicIdPartition, image: "PartitionImage", cluster: "MetadataImage") -> None:
-        """Whatever is wrong with one partition, the others are served."""
+        """Applies one partition's metadata. Errors are handled here, so that they do not affect other partitions."""
         tp = key.topic_partition
         self._blocked.pop(tp, None)
         try:
@@ -139,7 +138,7 @@ class ReplicaManager:
                 self._blocked[tp] = key, image
             else:
                 logger.error("%s", self._partitions[tp].log.storage_error(error))
-        except Exception:  # our bug: it is not served until the controller decides something new of it
+        except Exception:  # our bug; the partition stays offline until its metadata changes
             self._set_offline(tp)
             verify.report_unforeseen(logger, "Cannot apply the metadata of %s: %r", tp, image)
 
@@ -148,7 +147,7 @@ class ReplicaManager:
             self._apply(key, image, cluster)
 
     def _become(self, key: TopicIdPartition, image: "PartitionImage", cluster: "MetadataImage") -> None:
-        """Leader or follower. Raises KafkaError, OSError."""
+        """Makes the partition a leader or a follower, opening its log if needed. Raises KafkaError, OSError."""
         tp = key.topic_partition
         partition = self._partitions.get(tp) or self._open(key, image)
         if self.replication is None and len(image.replicas) > 1:
@@ -167,8 +166,11 @@ class ReplicaManager:
         self.on_replication(self.replication)
 
     def _settle_fetcher(self, partition: Partition, replication: "Replication", begins_to_follow: bool) -> None:
-        """Who leads follows nobody. In a controlled shutdown a replica that is out of its ISR rests: it would only join
-        again (applyLocalFollowersDelta)."""
+        """Starts or stops fetching the partition.
+
+        During controlled shutdown, a replica outside the ISR stops fetching so that it does not rejoin
+        (applyLocalFollowersDelta).
+        """
         image = partition.image
         is_out = self._is_shutting_down and (image.leader < 0 or self.node_id not in image.isr)
         if partition.is_leader or is_out:
@@ -210,28 +212,28 @@ class ReplicaManager:
         return partition
 
     def on_directory_failure(self, _: str) -> None:
-        """Nobody is served any more what lay there."""
+        """Takes the partitions of a failed log directory offline."""
         for tp in [tp for tp in self._partitions if self.logs.get(tp) is None]:
             self._set_offline(tp)
 
     def _set_offline(self, tp: TopicPartition) -> None:
-        """It is not served any more; clients are told of a storage error (markPartitionOffline)."""
+        """Stops serving the partition. Clients then get KAFKA_STORAGE_ERROR (markPartitionOffline)."""
         partition = self._forget(tp)
         self._offline.add(tp)
         if partition is not None:
             partition.retire()
 
     def begin_controlled_shutdown(self) -> None:
-        """Partitions are about to be led by others."""
+        """Notes that controlled shutdown has begun, so that replicas which leave the ISR stop fetching."""
         self._is_shutting_down = True
 
     def reconfigure_replication(self) -> None:
-        """The broker's configs have changed."""
+        """Applies changed broker configs to replication."""
         if self.replication is not None and self.replication_settings is not None:
             self.replication.reconfigure(self.replication_settings())
 
     def shut_down(self) -> None:
-        """No partition is served here any more; whoever waits for one is answered (ReplicaManager.shutdown)."""
+        """Stops serving all partitions and completes their delayed operations (ReplicaManager.shutdown)."""
         if self.replication is not None:
             self.replication.fetchers.shut_down()
         for tp in list(self._partitions):
@@ -240,13 +242,13 @@ class ReplicaManager:
                 partition.retire()
 
     def update_topic_config(self, topic: str) -> None:
-        """The topic's configs changed."""
+        """Applies the topic's current config to its logs."""
         config = self._config_for(topic)
         for partition in self._by_name.get(topic, {}).values():
             partition.log.update_config(config)
 
     def update_all_configs(self) -> Iterator[None]:
-        """The broker's defaults for topic configs changed. One topic a step."""
+        """Applies changed broker defaults to all logs, yielding after each topic."""
         for topic in list(self._by_name):
             self.update_topic_config(topic)
             yield
@@ -254,12 +256,12 @@ class ReplicaManager:
     # Finding partitions
 
     def find(self, topic: str, index: int) -> Partition | None:
-        """A partition with an online log here, as fast as it gets."""
+        """Returns the partition if it has an online log on this broker, else None. This is the hot path."""
         partitions = self._by_name.get(topic)
         return partitions.get(index) if partitions is not None else None
 
     def name_of(self, topic_id: Uuid) -> str | None:
-        """The name of any topic of the cluster, None for an id that it does not have."""
+        """Returns the name of the topic with this id, or None if the cluster has no such topic."""
         topic = self._topics.by_id(topic_id)
         return None if topic is None else topic.name
 
@@ -271,11 +273,11 @@ class ReplicaManager:
         return partition
 
     def knows(self, topic: str, index: int) -> bool:
-        """Whether the cluster has this partition, here or elsewhere."""
+        """Returns whether the partition exists anywhere in the cluster."""
         return self._topics.partition(topic, index) is not None
 
     def missing(self, topic: str, index: int) -> KafkaError:
-        """Why there is no such partition here (getPartitionOrException)."""
+        """Returns the error for a partition that find() did not find (getPartitionOrException)."""
         if (topic, index) in self._offline:
             return KafkaError(
                 ErrorCode.KAFKA_STORAGE_ERROR, f"Partition {topic}-{index} is in an offline log directory"
@@ -287,7 +289,7 @@ class ReplicaManager:
         return KafkaError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, f"This server does not host partition {topic}-{index}")
 
     def leader_of(self, topic: str, index: int) -> tuple[int, int]:
-        """(node id, leader epoch) as far as this broker knows; -1 for none (KIP-951)."""
+        """Returns (leader id, leader epoch) from this broker's metadata, with -1 for unknown (KIP-951)."""
         image = self._topics.partition(topic, index)
         return (-1, -1) if image is None else (image.leader, image.leader_epoch)
 
@@ -301,7 +303,7 @@ class ReplicaManager:
     # PartitionWriter
 
     def append_batch(self, tp: TopicPartition, batch: bytearray, leader_epoch: int, guard: object | None = None) -> int:
-        """A coordinator's batch; the offset behind it. Raises KafkaError."""
+        """Appends a coordinator's batch and returns the offset after it. Raises KafkaError."""
         partition = self._partitions.get(tp)
         if partition is None or partition.leader_epoch != leader_epoch or not partition.is_leader:
             partition = self._led(tp, leader_epoch)
@@ -316,11 +318,14 @@ class ReplicaManager:
         return end
 
     def append_marker(self, tp: TopicPartition, marker: "Marker", leader_epoch: int) -> int:
-        """The end of a transaction; the offset behind it. Raises KafkaError."""
+        """Appends a transaction marker and returns the offset after it. Raises KafkaError."""
         return append_marker(self._led(tp, leader_epoch), marker, self.clock.wall_ms())
 
     def write_marker(self, tp: TopicPartition, marker: "Marker") -> Pending[None] | None:
-        """The same, under whatever leader epoch; None: committed, else who waits for that. Raises KafkaError."""
+        """Appends a transaction marker in any leader epoch.
+
+        Returns a Pending for its replication, or None if it is already committed. Raises KafkaError.
+        """
         partition = self.partition(tp)
         end = append_marker(partition, marker, self.clock.wall_ms())
         return None if partition.log.high_watermark >= end else committed(partition, end)
@@ -336,7 +341,7 @@ class ReplicaManager:
         return partition
 
     def read_for_load(self, tp: TopicPartition, offset: int, max_bytes: int) -> bytes:
-        """Whole batches up to the log end, at least one; b"" at the end. Raises KafkaError."""
+        """Returns whole batches from `offset` on, at least one, or b"" at the log end. Raises KafkaError."""
         partition = self.partition(tp)
         partition.check_leader()
         log = partition.log
@@ -351,13 +356,13 @@ class ReplicaManager:
         return data[:end]
 
     def log_bounds(self, tp: TopicPartition) -> tuple[int, int]:
-        """(log start offset, high watermark). Raises KafkaError."""
+        """Returns (log start offset, high watermark). Raises KafkaError."""
         partition = self.partition(tp)
         partition.check_leader()
         return partition.log.log_start_offset, partition.log.high_watermark
 
     def delete_records(self, tp: TopicPartition, offset: int) -> None:
-        """Of any topic, also of Kafka's own. Raises KafkaError."""
+        """Deletes the records before `offset`, in internal topics too. Raises KafkaError."""
         self.partition(tp).delete_records_before(offset)
 
     def add_high_watermark_listener(self, tp: TopicPartition, callback: HighWatermarkListener) -> None:

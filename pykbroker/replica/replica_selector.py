@@ -1,4 +1,4 @@
-"""From which replica a consumer should read: one in its own rack. (RackAwareReplicaSelector, KIP-392)"""
+"""Selects a replica in the consumer's rack for it to read from. (RackAwareReplicaSelector, KIP-392)"""
 
 from typing import TYPE_CHECKING
 
@@ -9,9 +9,9 @@ if TYPE_CHECKING:
 
 
 def select_rack_aware(partition: "Partition", peers: Peers, rack_id: str, offset: int) -> int | None:
-    """The one in the rack that is furthest, then freshest; None: this broker, the leader, itself.
+    """Returns the most caught-up follower in the rack, or None to read from the leader.
 
-    Only replicas in sync count: one that lags behind would hold its consumers back for good.
+    Only ISR members qualify, because a lagging replica could stall its consumers indefinitely.
     """
     own = peers.brokers.get(peers.node_id)
     if partition.in_sync is None or (own is not None and own.rack == rack_id):

@@ -1,4 +1,4 @@
-"""Which replicas are copied no faster than a rate, and whether that is reached. (ReplicationQuotaManager, KIP-73)"""
+"""Decides which replicas are throttled and whether their quota is exceeded. (ReplicationQuotaManager, KIP-73)"""
 
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
@@ -14,7 +14,7 @@ ALL_REPLICAS = "*"
 
 
 class ReplicaThrottle:
-    """One side, leading or following; `listed` is the topic config that names its replicas, partition:broker each."""
+    """The leader or follower throttle. `listed` returns a topic's throttled replicas, as partition:broker entries."""
 
     def __init__(
         self, node_id: int, clock: Clock, listed: "Callable[[LogConfig], Sequence[str]]", quota: ReplicationQuota
@@ -34,7 +34,7 @@ class ReplicaThrottle:
         return self.quota.rest(self._clock.monotonic()) > 0
 
     def record(self, count: int) -> None:
-        """So many bytes were copied."""
+        """Records `count` replicated bytes."""
         self.quota.record(count, self._clock.monotonic())
 
 

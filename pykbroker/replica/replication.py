@@ -1,7 +1,6 @@
-"""What a broker needs as soon as it holds a partition that has other replicas: made then, by ReplicaManager.
+"""A broker's replication state: peers, pending ISR changes, fetchers and throttles. (Part of ReplicaManager.scala)
 
-The brokers it must know of, ISRs on their way to the controller, fetchers, throttles. isr_loop and fetcher_loop carry
-it out. (What ReplicaManager.scala owns for this)
+ReplicaManager creates it with the first partition that has other replicas. isr_loop and fetcher_loop do its I/O.
 """
 
 from collections.abc import Callable
@@ -39,7 +38,7 @@ class ReplicationSettings(NamedTuple):
 
 
 def settings_of(config: "BrokerConfig", broker_quota: Callable[[str], int]) -> ReplicationSettings:
-    """As they are now; `broker_quota` gives this broker's dynamic rates."""
+    """Returns the current replication settings. `broker_quota` returns this broker's dynamic throttle rates."""
     return ReplicationSettings(
         max_lag=config.replica_lag_time_max_ms / 1000,
         num_fetchers=config.num_replica_fetchers,
@@ -79,7 +78,7 @@ class Replication:
         return self.peers.broker_epoch
 
     def reconfigure(self, settings: ReplicationSettings) -> None:
-        """What may change while the broker runs."""
+        """Applies the settings that can change at runtime."""
         self.settings = settings.fetchers
         self.peers.max_lag = settings.max_lag
         self.leader_throttle.quota.rate = settings.leader_rate
@@ -87,16 +86,16 @@ class Replication:
         self.fetchers.resize(settings.num_fetchers)
 
     def see(self, image: "MetadataImage") -> None:
-        """The cluster as it is now; before the partitions are told of their part in it."""
+        """Updates the brokers and the metadata version. Call it before `image` is applied to the partitions."""
         self.peers.brokers = image.brokers
         self.metadata_version = image.features.metadata_version
 
     def in_sync_replicas(self, partition: "Partition", leader_epoch: int) -> InSyncReplicas:
-        """For a partition that this broker begins to lead; `leader_epoch`: the one before."""
+        """Returns the ISR state for a partition that this broker starts to lead. `leader_epoch` is the previous one."""
         return InSyncReplicas(self.peers, partial(self.alterations.submit, partition), leader_epoch)
 
     def preferred_read_replica(self, partition: "Partition", rack_id: str, offset: int) -> int | None:
-        """The replica in that rack from which `offset` should rather be read than from here (KIP-392)."""
+        """Returns the follower in the rack that should serve `offset`, or None for the leader (KIP-392)."""
         from pykbroker.replica.replica_selector import select_rack_aware
 
         return select_rack_aware(partition, self.peers, rack_id, offset)

@@ -1,4 +1,4 @@
-"""Carries out what Replication decides: one task per fetcher, and those of the ISRs. (ReplicaManager.startup)"""
+"""Runs the replication tasks: one per fetcher, plus the ISR tasks. (ReplicaManager.startup)"""
 
 from collections.abc import Callable
 from typing import TYPE_CHECKING
@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 
 class ReplicationLoop:
-    """`where` tells how a broker is reached now; `connect` opens a channel there under a client id."""
+    """`where` returns a broker's current endpoint. `connect` opens a channel to an endpoint with a given client id."""
 
     def __init__(
         self,
@@ -33,7 +33,7 @@ class ReplicationLoop:
         self._node_id = replication.node_id
 
     async def run(self) -> None:
-        """Until cancelled."""
+        """Runs until cancelled."""
         async with trio.open_nursery() as nursery:
 
             def start(fetcher: "Fetcher") -> None:

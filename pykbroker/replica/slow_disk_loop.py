@@ -1,4 +1,4 @@
-"""Large appends on a disk that lets writers wait: a thread writes them, the event loop goes on. (log/slow_disk.py)"""
+"""Writes large appends in a thread when the disk is slow, to keep the event loop responsive. (log/slow_disk.py)"""
 
 from collections.abc import Callable
 from typing import Final, TypeVar
@@ -10,12 +10,15 @@ from pykbroker.log.validator import Checked
 from pykbroker.replica.partition import Partition
 
 T = TypeVar("T")
-WRITERS: Final = 8  # threads that write to one disk, as Kafka has them
+WRITERS: Final = 8  # writer threads per disk, as many as Kafka has I/O threads
 
 
 async def append_when_written(partition: Partition, checked: Checked, now_ms: int, append: Callable[[], T]) -> T:
-    """append(), which adds `checked` to the partition. Where the disk is slow it waits for its turn in this partition,
-    and for a thread that writes. Raises KafkaError KAFKA_STORAGE_ERROR."""
+    """Calls append(), which adds `checked` to the partition.
+
+    On a slow disk, a thread first writes the bytes, one append per partition at a time. Raises KafkaError
+    KAFKA_STORAGE_ERROR.
+    """
     log = partition.log
     if not log.disk.is_slow and log.active.ahead is None:
         return append()
@@ -23,7 +26,7 @@ async def append_when_written(partition: Partition, checked: Checked, now_ms: in
         log.writing = trio.StrictFIFOLock()
     async with log.writing:
         if not partition.is_leader or partition.log is not log:
-            return append()  # what is left of the log may be another's by now
+            return append()  # do not write ahead: the log's files may belong to another log by now
         try:
             return await _append(log, checked, partition.leader_epoch, now_ms, append)
         except OSError as error:

@@ -1,4 +1,4 @@
-"""What has gone into and out of the topics on this broker since its start. (BrokerTopicStats)"""
+"""Traffic counters for each topic on this broker since it started. (BrokerTopicStats)"""
 
 from collections import OrderedDict
 
@@ -10,7 +10,7 @@ MAX_FLOWS = 5000  # pairs of client and topic, in each direction
 
 
 class TopicStats:
-    """The partitions of a topic share one. As in Kafka, a request counts once for each of its partitions."""
+    """Counters shared by a topic's partitions. As in Kafka, a request counts once for each of its partitions."""
 
     __slots__ = (
         "bytes_in",
@@ -41,7 +41,7 @@ class TopicStats:
 
 
 class Flow:
-    """Between one client and one topic. A reader's `records` stay 0, because fetched bytes are never parsed."""
+    """Traffic between one client and one topic. A consumer's `records` stays 0, as fetched bytes are not parsed."""
 
     __slots__ = ("bytes", "records", "requests")
 
@@ -50,7 +50,7 @@ class Flow:
 
 
 class Flows(OrderedDict[tuple[str, str], Flow]):
-    """By (client id, topic). Beyond MAX_FLOWS the oldest is dropped, and starts at 0 if it comes back."""
+    """Flows by (client id, topic). Beyond MAX_FLOWS the oldest is dropped, and restarts at 0 if it returns."""
 
     def count(self, ctx: RequestContext, topic: str, records: int, size: int) -> None:
         if ctx.principal == NODE:
@@ -72,12 +72,12 @@ class Flows(OrderedDict[tuple[str, str], Flow]):
 
 
 class BrokerTopicStats:
-    """`gone` sums up the topics that have left, so that the broker's totals never fall."""
+    """Counters of all topics. `gone` accumulates those of removed topics, so that the broker's totals never fall."""
 
     def __init__(self) -> None:
         self.topics: dict[str, TopicStats] = {}
         self.gone = TopicStats()
-        # Answered Fetch requests, by version.
+        # Number of Fetch responses sent, by API version.
         self.consumer_fetches = [0] * (API_TABLE[ApiKey.FETCH].latest_version + 1)
         self.follower_fetches = self.consumer_fetches.copy()
         self.writers: Flows | None = None
@@ -93,7 +93,7 @@ class BrokerTopicStats:
                 flows.forget(topic)
 
     def watch_clients(self) -> tuple[Flows, Flows]:
-        """Writers and readers, counted from the first call until ignore_clients()."""
+        """Starts counting traffic per client, until ignore_clients(). Returns the producer and consumer flows."""
         if self.writers is None or self.readers is None:
             self.writers, self.readers = Flows(), Flows()
         return self.writers, self.readers

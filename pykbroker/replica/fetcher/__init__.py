@@ -1,1 +1,1 @@
-"""Partitions that this broker follows: one fetcher for each leader asks for all of them (AbstractFetcherManager)."""
+"""Replica fetchers, which copy the partitions that this broker follows from their leaders (AbstractFetcherManager)."""

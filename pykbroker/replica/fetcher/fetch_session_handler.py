@@ -19,7 +19,7 @@ Key = tuple[Uuid, int]
 
 
 class FetchPlan(NamedTuple):
-    """What a request names. `is_empty`: nothing is in the session, nothing leaves it: there is nothing to ask."""
+    """The session part of a Fetch request. If `is_empty`, there is nothing to fetch or forget, so none is sent."""
 
     session_id: int
     session_epoch: int
@@ -29,7 +29,7 @@ class FetchPlan(NamedTuple):
 
 
 class FetchSessionHandler:
-    """`partitions`: what the leader was told last; what is to be fetched in the answer to come."""
+    """Tracks one fetch session. `partitions` is the session's content as last sent to the leader."""
 
     def __init__(self) -> None:
         self.session_id = NO_SESSION
@@ -38,11 +38,11 @@ class FetchSessionHandler:
 
     @property
     def is_full(self) -> bool:
-        """The next request names every partition, and asks for a session; that of session_id is closed."""
+        """Returns whether the next request is a full fetch, which closes any old session and opens a new one."""
         return self.epoch == INITIAL_EPOCH
 
     def plan(self, everything: Iterable[Key], changed: set[Key], wanted: Callable[[Key], Wanted | None]) -> FetchPlan:
-        """`changed`: those of which wanted() may say something else than before; None: not to be fetched now."""
+        """Plans the next request. `changed` holds the partitions to re-check. wanted() returns None to skip one."""
         if self.is_full:
             found = ((key, wanted(key)) for key in everything)
             self.partitions = {key: one for key, one in found if one is not None}
@@ -66,7 +66,7 @@ class FetchSessionHandler:
         return self._plan({**added, **altered}, removed)
 
     def _in_order(self, changed: set[Key]) -> list[Key]:
-        """Those in the session."""
+        """Returns the changed partitions that are in the session, in session order."""
         if len(changed) > 1:
             return [key for key in self.partitions if key in changed]
         return [key for key in changed if key in self.partitions]
@@ -75,7 +75,7 @@ class FetchSessionHandler:
         return FetchPlan(self.session_id, self.epoch, to_send, to_forget, not self.partitions and not to_forget)
 
     def took(self, keys: set[Key], session_id: int, error_code: int) -> bool:
-        """Whether the partitions in an answer may be used; says what the next request is."""
+        """Checks a response's partitions and advances or resets the session. Returns whether the response is usable."""
         if error_code:
             logger.info("A fetch in session %d was rejected with error code %d", self.session_id, error_code)
             self.start_over(is_known=error_code != ErrorCode.FETCH_SESSION_ID_NOT_FOUND)
@@ -95,7 +95,7 @@ class FetchSessionHandler:
         return True
 
     def start_over(self, *, is_known: bool) -> None:
-        """The next request is a full one; it closes the session before, if the leader may know of it."""
+        """Makes the next request a full fetch. If `is_known`, it also closes the old session on the leader."""
         self.epoch = INITIAL_EPOCH
         if not is_known:
             self.session_id = NO_SESSION

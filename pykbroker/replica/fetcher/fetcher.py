@@ -1,6 +1,6 @@
-"""All partitions that one fetcher follows at one leader: what to ask next, and what to make of the answer. Sans-I/O.
+"""Builds the requests and handles the responses for the partitions fetched from one leader. Sans-I/O.
 
-One request is under way at a time. Kafka: AbstractFetcherThread, ReplicaFetcherThread, RemoteLeaderEndPoint.
+One request is in flight at a time. Kafka: AbstractFetcherThread, ReplicaFetcherThread, RemoteLeaderEndPoint.
 """
 
 from collections.abc import Awaitable, Callable, Iterable
@@ -37,10 +37,10 @@ if TYPE_CHECKING:
 
 logger = getLogger(__name__)
 REPLICA_STATE_FROM = 15
-# Of many partitions, so many in a line of the log.
+# Maximum number of partitions named in one log line.
 NAMED = 5
 _LOST_SESSION = (ErrorCode.FETCH_SESSION_ID_NOT_FOUND, ErrorCode.INVALID_FETCH_SESSION_EPOCH)
-# Awaited between a leader's answer and its append: the slow disk of the test kit.
+# A hook awaited before a response is appended. The test kit uses it to simulate a slow disk.
 BeforeAppend = Callable[["Message"], Awaitable[None]]
 
 
@@ -56,18 +56,18 @@ class FetcherSettings(NamedTuple):
 
 
 class Throttle(Protocol):
-    """How fast followers may fetch (ReplicaQuota)."""
+    """Limits the rate at which followers fetch (ReplicaQuota)."""
 
     def is_throttled(self, partition: "Partition") -> bool:
-        """Whether it is one of those that the limit is for."""
+        """Returns whether the limit applies to this partition."""
 
     def is_exceeded(self) -> bool: ...
     def record(self, count: int) -> None:
-        """So many bytes came."""
+        """Records `count` fetched bytes."""
 
 
 class Environment(Protocol):
-    """What all fetchers of a broker share."""
+    """The state that all fetchers of a broker share."""
 
     @property
     def node_id(self) -> int: ...
@@ -95,7 +95,7 @@ class Asked(NamedTuple):
 
 
 class Fetcher:
-    """`on_work` is called when there may be something to ask; `on_failed` with a partition that it has given up."""
+    """Fetches from one leader. Calls `on_work` when a request may be due, and `on_failed` for a dropped partition."""
 
     def __init__(self, leader_id: int, fetcher_id: int, environment: Environment) -> None:
         self.leader_id = leader_id
@@ -103,30 +103,30 @@ class Fetcher:
         self.on_work: Callable[[], None] = _nobody
         self.before_append: BeforeAppend | None = None
         self.on_failed: Callable[[Partition], None] = _ignore
-        # Nothing is left to follow, or the leader is reached elsewhere: its loop ends.
+        # Set by close(), to end the fetcher's loop.
         self.is_closed = False
         self.followers: dict[Key, Follower] = {}
         self.session = FetchSessionHandler()
         self._environment = environment
-        # Those of which something may have changed since the last request; those that wait for a time.
+        # Partitions that may have changed since the last request, and partitions that are backing off.
         self._changed: set[Key] = set()
         self._delayed: set[Key] = set()
         self._looking_up: dict[Key, int] = {}
-        # In the answer at hand, by how they ended.
+        # Names of the partitions dropped during the current response, by outcome.
         self._given_up: dict[Outcome, list[str]] = {}
         self._is_busy = False
-        # The last request got no answer: said once.
+        # Whether the last request got no response. Used to log that only once.
         self._is_cut_off = False
-        # By the throttle: time alone changes that.
+        # Whether the throttle excluded a partition, in which case the fetcher retries after a backoff.
         self._is_held_back = False
 
     def __repr__(self) -> str:
         return f"<Fetcher {self.fetcher_id} of leader {self.leader_id}>"
 
-    # Which partitions
+    # Partitions
 
     def add(self, partition: "Partition") -> None:
-        """From now on, or anew because its leader epoch changed. Raises KafkaError when it cannot be cut back."""
+        """Starts fetching a partition, or restarts in a new leader epoch. Raises KafkaError if truncation fails."""
         key = key_of(partition)
         self.remove([key])
         self.followers[key] = Follower(partition, self._environment.truncation)
@@ -144,17 +144,17 @@ class Fetcher:
         self.remove(list(self.followers))
         self.on_work()
 
-    # Asking
+    # Requests
 
     def next_time(self, now: float) -> float:
-        """When next_request() may have one, monotonic seconds; inf as long as nothing changes."""
+        """Returns when the next request may be due, in monotonic seconds, or inf if none is scheduled."""
         if self._is_busy or self.is_closed or not self.followers:
             return inf
         throttled = now + self._environment.settings.backoff if self._is_held_back else inf
         return min((self.followers[key].delayed_until for key in self._delayed), default=throttled)
 
     def next_request(self, now: float) -> Asked | None:
-        """To be answered by on_response() or on_failure() before there is another."""
+        """Returns a request if one is due. The caller must then call on_response() or on_failure()."""
         if self._is_busy or self.is_closed:
             return None
         for key in [key for key in self._delayed if self.followers[key].delayed_until <= now]:
@@ -224,7 +224,7 @@ class Fetcher:
         )
 
     def _lookup_request(self, now: float) -> Asked | None:
-        """Where the leader's logs begin or end, of those whose offset it does not have."""
+        """Returns a ListOffsets request for the partitions whose fetch offset was out of range, if any."""
         self._looking_up = {
             key: one.lookup
             for key, one in self.followers.items()
@@ -247,10 +247,10 @@ class Fetcher:
         )
         return Asked(ApiKey.LIST_OFFSETS, version, request, self._environment.settings.timeout)
 
-    # Answers
+    # Responses
 
     def on_failure(self, reason: object, now: float) -> None:
-        """No answer came: all partitions wait a while, and the session may be lost (handleError)."""
+        """Backs off all partitions and resets the session after a request got no response (handleError)."""
         self._is_busy = False
         if not self._is_cut_off and not self.is_closed:
             logger.info("%r: no response from the leader, retrying: %s", self, reason)
@@ -274,16 +274,16 @@ class Fetcher:
                 self._pause_after_refusal(now)
             return
         now_ms = self._environment.clock.wall_ms()
-        with self._environment.truncation.truncations():  # each has one row: it is cut, or there are records for it
+        with self._environment.truncation.truncations():  # a partition is truncated or appended to, never both
             for key, row in rows.items():
                 follower, sent = self.followers.get(key), self.session.partitions[key]
                 if follower is None or not follower.is_ready(now) or not is_answer_to(sent, follower):
-                    continue  # added anew or cut back since
+                    continue  # re-added or truncated since the request
                 self._take(key, follower, row, now, now_ms)
         self._report_given_up()
 
     def _pause_after_refusal(self, now: float) -> None:
-        """A lost session is over with the next request; whatever else it is shall not be asked all the time."""
+        """Backs off all partitions, so that a persistent error does not cause a busy loop."""
         for key in self.followers:
             self._delay(key, now)
 
@@ -318,7 +318,7 @@ class Fetcher:
             self.on_failed(follower.partition)
 
     def _report_given_up(self) -> None:
-        """In one line: when a broker stops, all that it led has another leader epoch."""
+        """Logs the dropped partitions in one line per outcome, because a stopping leader affects many of them."""
         given_up, self._given_up = self._given_up, {}
         for outcome, names in given_up.items():
             level, why = (WARNING, "") if outcome is Outcome.FAILED else (INFO, " (fenced, waiting for new metadata)")

@@ -1,4 +1,4 @@
-"""One fetcher at its leader: the connection, and the order of request and answer. (ReplicaFetcherThread.doWork)"""
+"""Sends one fetcher's requests to its leader and owns the connection. (ReplicaFetcherThread.doWork)"""
 
 from collections.abc import Callable
 from logging import getLogger
@@ -18,7 +18,7 @@ logger = getLogger(__name__)
 
 
 class Channel(Protocol):
-    """What this loop needs of a NodeChannel."""
+    """The part of NodeChannel that this loop uses."""
 
     async def send_frame(self, api_key: int, version: int, body: bytes, *, timeout: float) -> memoryview:
         """Raises NodeUnreachable, MalformedFrame."""
@@ -27,7 +27,7 @@ class Channel(Protocol):
 
 
 class FetcherLoop:
-    """`where` tells how the leader is reached now, None: not at all."""
+    """Drives one Fetcher. `where` returns a broker's current endpoint, or None if it has none."""
 
     def __init__(
         self,
@@ -45,7 +45,7 @@ class FetcherLoop:
         self._wake = trio.Event()
 
     async def run(self) -> None:
-        """Until the fetcher is closed, or cancelled."""
+        """Runs until the fetcher is closed or the task is cancelled."""
         self._fetcher.on_work = self._on_work
         try:
             while not self._fetcher.is_closed:
@@ -56,7 +56,7 @@ class FetcherLoop:
     def _on_work(self) -> None:
         self._wake.set()
         if self._fetcher.is_closed:
-            self._close()  # a request under way ends at once
+            self._close()  # aborts a request in flight
 
     async def _step(self) -> None:
         fetcher = self._fetcher
@@ -74,17 +74,17 @@ class FetcherLoop:
             if fetcher.before_append is not None:
                 await fetcher.before_append(response)
             fetcher.on_response(response, trio.current_time())
-        await trio.lowlevel.checkpoint()  # a full answer every time must not starve the others
+        await trio.lowlevel.checkpoint()  # a busy fetcher must not starve other tasks
 
     async def _ask(self, asked: Asked) -> "Message":
         """Raises NodeUnreachable, MalformedFrame."""
         body = bytes(asked.request.encode(asked.version))
         answer = await self._connected().send_frame(asked.api_key, asked.version, body, timeout=asked.timeout)
-        # Its records stay views of the channel's buffer: they are in the log before the next request.
+        # The records are views into the channel's buffer. That is safe, as they are appended before the next request.
         return response_class(asked.api_key).decode(answer, asked.version)[0]
 
     def _connected(self) -> Channel:
-        """To where the leader is now: it may have come back elsewhere. Raises NodeUnreachable."""
+        """Returns a channel to the leader, reconnecting if its endpoint has changed. Raises NodeUnreachable."""
         endpoint = self._where(self._fetcher.leader_id)
         if endpoint is None:
             raise NodeUnreachable(f"broker {self._fetcher.leader_id} has no registered inter-broker listener")

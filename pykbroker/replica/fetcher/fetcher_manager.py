@@ -1,4 +1,4 @@
-"""Which fetcher follows which partition: exactly one each, by leader and hash. (AbstractFetcherManager)"""
+"""Assigns each followed partition to one fetcher, by leader and hash. (AbstractFetcherManager)"""
 
 from collections import Counter
 from collections.abc import Callable, Iterable
@@ -19,8 +19,10 @@ _POSITIVE = 0x7FFFFFFF
 
 
 class ReplicaFetcherManager:
-    """`on_fetcher` is called with a new one, whose loop is to be started. `failed`: partitions given up until their
-    leader epoch changes."""
+    """Owns the fetchers, and calls `on_fetcher` to start each new one's loop.
+
+    `failed` holds the partitions that are not fetched until their leader epoch changes.
+    """
 
     def __init__(self, environment: Environment, num_fetchers: int) -> None:
         self.on_fetcher: Callable[[Fetcher], None] = _ignore
@@ -33,7 +35,7 @@ class ReplicaFetcherManager:
         self._before_append: BeforeAppend | None = None
 
     def add(self, partition: "Partition") -> None:
-        """Follows its leader from the log end on, in the leader epoch that it has; nobody when it has no leader."""
+        """Starts fetching the partition from its log end offset, unless it has no leader or is paused."""
         self.remove([partition])
         key, leader_id = key_of(partition), partition.image.leader
         if leader_id < 0 or key in self._paused:
@@ -56,7 +58,7 @@ class ReplicaFetcherManager:
                 fetcher.remove([key])
 
     def pause(self, partition: "Partition") -> None:
-        """The partition follows no leader until resume() was called as often. The test kit makes replicas lag so."""
+        """Stops fetching the partition until a matching resume(). The test kit uses this to make a replica lag."""
         self._paused[key_of(partition)] += 1
         self.remove([partition])
 
@@ -65,20 +67,20 @@ class ReplicaFetcherManager:
         self._paused -= Counter([key_of(partition)])
 
     def slow_down(self, before_append: BeforeAppend | None) -> None:
-        """Sets Fetcher.before_append, also of the fetchers to come."""
+        """Sets Fetcher.before_append on all current and future fetchers."""
         self._before_append = before_append
         for fetcher in self.fetchers.values():
             fetcher.before_append = before_append
 
     def close_idle(self) -> None:
-        """Ends the loops of those that follow nothing any more; after changes, not between them."""
+        """Closes the fetchers that have no partitions. Call it after a whole batch of changes."""
         for where, fetcher in list(self.fetchers.items()):
             if not fetcher.followers:
                 del self.fetchers[where]
                 fetcher.close()
 
     def resize(self, num_fetchers: int) -> None:
-        """num.replica.fetchers changed: partitions go where their hash says now, each at the end of its log."""
+        """Redistributes the partitions after num.replica.fetchers has changed."""
         if num_fetchers == self._num_fetchers:
             return
         logger.info("Changing the number of fetchers per leader to %d (was %d)", num_fetchers, self._num_fetchers)
@@ -92,7 +94,7 @@ class ReplicaFetcherManager:
         return self._fetcher_of.get(key_of(partition))
 
     def shut_down(self) -> None:
-        """Nothing is followed any more."""
+        """Closes all fetchers."""
         for fetcher in self.fetchers.values():
             fetcher.close()
         self.fetchers.clear()
@@ -115,7 +117,7 @@ class ReplicaFetcherManager:
 
 
 def fetcher_id_of(tp: "TopicPartition", num_fetchers: int) -> int:
-    """Spread by hash (getFetcherId)."""
+    """Returns the id of the partition's fetcher, by hash (getFetcherId)."""
     return ((31 * java_string_hash(tp.topic) + tp.partition) & _POSITIVE) % num_fetchers
 
 

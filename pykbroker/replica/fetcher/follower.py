@@ -1,7 +1,7 @@
-"""How far this broker follows one partition, and what an answer of the leader makes of its log. No sockets.
+"""The fetch state of one followed partition. Applies the leader's responses to its log. No network I/O.
 
 Kafka: PartitionFetchState, AbstractFetcherThread.processFetchRequest and fetchOffsetAndTruncate, ReplicaFetcherThread;
-KIP-101, KIP-279, KIP-595 (truncation by what a fetch says).
+KIP-101, KIP-279, KIP-595 (truncation on fetch).
 """
 
 from contextlib import AbstractContextManager
@@ -27,7 +27,7 @@ UNDEFINED = -1
 
 
 class Wanted(NamedTuple):
-    """What a fetch asks for one partition; equal ones need not be sent again (FetchRequest.PartitionData)."""
+    """The fetch parameters of one partition. A session resends them only on change (FetchRequest.PartitionData)."""
 
     current_leader_epoch: int
     fetch_offset: int
@@ -37,19 +37,19 @@ class Wanted(NamedTuple):
 
 
 class Outcome(Enum):
-    """What becomes of the partition after an answer."""
+    """How the fetcher continues with a partition after a response."""
 
     GOES_ON = "goes on"
     RETRIED = "retried"  # after replica.fetch.backoff.ms
-    FAILED = "failed"  # until it has another leader epoch
-    FENCED = "fenced"  # the same; the metadata that tell of the epoch are on their way
+    FAILED = "failed"  # not fetched until the leader epoch changes
+    FENCED = "fenced"  # like FAILED, but metadata with a newer epoch is expected
 
 
 class Truncation(Protocol):
-    """What a follower needs of the LogManager."""
+    """The part of LogManager that a follower uses."""
 
     def truncations(self) -> AbstractContextManager[None]:
-        """Around truncate_to() of many logs, to none of which anything is appended."""
+        """Groups truncate_to() calls on many logs. A truncated log must not be appended to inside the block."""
 
     def truncate_to(self, log: "UnifiedLog", offset: int) -> bool:
         """Raises OSError."""
@@ -59,7 +59,7 @@ class Truncation(Protocol):
 
 
 class Follower:
-    """One leader epoch of one partition. Times in monotonic seconds."""
+    """The fetch state of one partition in one leader epoch. Times are in monotonic seconds."""
 
     __slots__ = (
         "_truncation",
@@ -74,15 +74,18 @@ class Follower:
     )
 
     def __init__(self, partition: "Partition", truncation: Truncation) -> None:
-        """Goes on at the log end. A log without epochs cannot be compared with the leader's: only what is committed
-        stays. Raises KafkaError."""
+        """Starts at the log end.
+
+        A log without leader epochs cannot be compared with the leader's, so it is first truncated to the high
+        watermark. Raises KafkaError.
+        """
         self.partition = partition
         self.leader_epoch = partition.leader_epoch
         self._truncation = truncation
         self.delayed_until = -inf
-        # Records between here and the leader's high watermark; None as long as the leader has not answered.
+        # Number of records behind the leader's high watermark, or None before the first response.
         self.lag: int | None = None
-        # ListOffsets' timestamp of what must be known of the leader's log before anything is fetched.
+        # The ListOffsets timestamp (LATEST or EARLIEST) to look up before fetching resumes, if any.
         self.lookup: int | None = None
         self.leader_end = UNDEFINED
         log = partition.log
@@ -108,16 +111,16 @@ class Follower:
         start = self.partition.log.log_start_offset
         return Wanted(self.leader_epoch, self.fetch_offset, self.last_fetched_epoch, start, max_bytes)
 
-    # A fetch's answer
+    # Fetch responses
 
     def take(self, row: "PartitionData", now_ms: int) -> Outcome:
-        """One partition of a Fetch response, asked with what wanted() says."""
+        """Applies this partition's entry of a Fetch response."""
         if row.error_code:
             return self._refused(row.error_code)
         try:
             diverging = row.diverging_epoch
             if diverging.epoch >= 0:
-                # The offsets in the row count when the log has been cut: they come with the next answer.
+                # Ignore this response's high watermark and log start offset. The next response has them again.
                 self._truncate_diverging(diverging.epoch, diverging.end_offset)
             else:
                 self._store(row, now_ms)
@@ -132,7 +135,7 @@ class Follower:
         except KafkaError as error:
             logger.error("Cannot follow %s from offset %d on: %s", self.name, self.fetch_offset, error)
             return Outcome.FAILED
-        except Exception:  # whatever one partition's data do, the others go on
+        except Exception:  # one partition's failure must not stop the others
             logger.exception("Cannot follow %s from offset %d on", self.name, self.fetch_offset)
             return Outcome.FAILED
         return Outcome.GOES_ON
@@ -147,7 +150,7 @@ class Follower:
             return Outcome.GOES_ON
         if code == ErrorCode.FENCED_LEADER_EPOCH:
             return Outcome.FENCED
-        # Usual while leaders change: it knows less or more than this broker.
+        # These two errors are normal during a leader change, while the brokers' metadata differs.
         level = DEBUG if code in (ErrorCode.UNKNOWN_LEADER_EPOCH, ErrorCode.NOT_LEADER_OR_FOLLOWER) else WARNING
         logger.log(level, "The leader of %s returned error code %d, retrying", self.name, code)
         return Outcome.RETRIED
@@ -176,7 +179,7 @@ class Follower:
         try:
             return append_as_follower(log, records, now_ms, self.leader_epoch)
         except UnexpectedAppendOffset as error:
-            # The leader's log may begin within a batch, after DeleteRecords: the batch comes as a whole.
+            # After DeleteRecords, the leader's log may start inside a batch, but it still sends the whole batch.
             is_empty = log.log_end_offset == log.log_start_offset
             if not is_empty or not error.first_offset < log.log_end_offset <= error.last_offset:
                 raise
@@ -187,8 +190,7 @@ class Follower:
     # Truncating
 
     def _truncate_diverging(self, epoch: int, end_offset: int) -> None:
-        """To where both logs may be the same; the next answer tells whether they are (getOffsetTruncationState).
-        Raises KafkaError."""
+        """Truncates to the last offset at which the logs may agree (getOffsetTruncationState). Raises KafkaError."""
         log = self.partition.log
         own_epoch, own_end = log.end_offset_for_epoch(epoch)
         if own_end == UNDEFINED:
@@ -226,11 +228,14 @@ class Follower:
         except OSError as error:
             raise log.storage_error(error) from error
 
-    # Where the leader's log begins and ends, after OFFSET_OUT_OF_RANGE
+    # Offset reset after OFFSET_OUT_OF_RANGE
 
     def looked_up(self, offset: int, error_code: int) -> Outcome:
-        """The answer to `lookup`. The leader's log may end before this one, after an unclean election; or begin behind
-        it, when this broker was away for long."""
+        """Applies the ListOffsets result for `lookup`.
+
+        The leader's log may end before ours after an unclean election, or start after our end if this broker was down
+        for long.
+        """
         if error_code:
             return self._refused_lookup(error_code)
         try:

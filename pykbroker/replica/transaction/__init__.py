@@ -1,1 +1,1 @@
-"""Transactions in the partitions led here: whether one may begin, its batches, its end. KIP-98, 890, 1228."""
+"""Transactions on partition leaders: verification, transactional batches and markers. KIP-98, 890, 1228."""

@@ -1,6 +1,6 @@
-"""Asks the transaction coordinator before the first batch of a transaction goes into a partition (KIP-890).
+"""Checks with the transaction coordinator before a transaction's first batch is appended to a partition (KIP-890).
 
-Old clients add partitions beforehand, so that it is only checked here; new ones leave that to the broker.
+Older clients add partitions themselves, so the broker only verifies them. For newer clients, the broker adds them.
 (AddPartitionsToTxnManager, ReplicaManager.maybeSendPartitionsToTransactionCoordinator)
 """
 
@@ -22,7 +22,10 @@ if TYPE_CHECKING:
 
 
 class Support(NamedTuple):
-    """What a client of some version knows. `adds_partitions`: the broker does it for it, and bumps epochs."""
+    """The transaction features of a request version.
+
+    `adds_partitions` means transactions v2, where the broker adds partitions and bumps epochs.
+    """
 
     adds_partitions: bool
     abortable_error: bool
@@ -42,14 +45,14 @@ def txn_offset_commit_support(version: int) -> Support:
 
 
 class Admission(NamedTuple):
-    """`guard`: what to append with; None: the transaction is open in the partition already."""
+    """The verification result for one partition. `guard` is None on error, or if the transaction is already open."""
 
     error: int = ErrorCode.NONE
     guard: Verification | None = None
 
 
 class Coordinator(Protocol):
-    """TransactionCoordinatorService."""
+    """The part of TransactionCoordinatorService that verification uses."""
 
     async def admit(
         self,
@@ -59,11 +62,11 @@ class Coordinator(Protocol):
         *,
         adds: bool,
     ) -> Mapping[TopicPartition, int]:
-        """The errors of those that are not in the transaction; `adds`: which they are to be then."""
+        """Returns an error code for each partition not in the transaction. If `adds`, adds missing partitions first."""
 
 
 class Admissions:
-    """One request's. `retries`: how often to ask again while the transaction before is being completed."""
+    """Verifies the partitions of one request. `retries` limits the retries on CONCURRENT_TRANSACTIONS."""
 
     def __init__(
         self,
@@ -87,7 +90,7 @@ class Admissions:
         self._asks = support.adds_partitions or config.transaction_partition_verification_enable
 
     async def of(self, sequences: Mapping[TopicPartition, int]) -> dict[TopicPartition, Admission]:
-        """By partition; `sequences`: the first one of each batch."""
+        """Returns the verification result of each partition. `sequences` holds each batch's first sequence number."""
         found = self._start(sequences)
         to_ask = [tp for tp, admission in found.items() if admission.guard is not None]
         if not to_ask or not self._asks:
@@ -97,7 +100,7 @@ class Admissions:
             if ErrorCode.CONCURRENT_TRANSACTIONS not in errors.values():
                 break
             await Pending[None]().wait_until(self._clock.monotonic() + self._backoff)
-            # Meanwhile a marker may have taken the guards back.
+            # A marker may have invalidated the guards during the wait.
             found = self._start(sequences)
             to_ask = [tp for tp, admission in found.items() if admission.guard is not None]
             errors = await self._ask(to_ask)
@@ -123,7 +126,7 @@ class Admissions:
         return Admission(guard=guard)
 
     async def _ask(self, partitions: list[TopicPartition]) -> Mapping[TopicPartition, int]:
-        """The errors of those that are not in the transaction."""
+        """Returns the coordinator's error code for each partition that is not in the transaction."""
         if not partitions:
             return {}
         return await self._coordinator.admit(
@@ -132,7 +135,7 @@ class Admissions:
 
     def _client_error(self, code: int) -> int:
         if code == ErrorCode.PRODUCER_FENCED:
-            return ErrorCode.INVALID_PRODUCER_EPOCH  # which producers know from their batches
+            return ErrorCode.INVALID_PRODUCER_EPOCH  # the fencing error that producers expect in a Produce response
         if code == ErrorCode.TRANSACTION_ABORTABLE and not self._support.abortable_error:
             return ErrorCode.INVALID_TXN_STATE
         return code

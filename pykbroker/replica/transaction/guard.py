@@ -1,4 +1,5 @@
-"""What a producer holds while its transaction's coordinator is asked whether it may begin here (KIP-890).
+"""The guard that a producer holds while its transaction is being verified with the coordinator (KIP-890).
+
 (VerificationGuard, VerificationStateEntry)
 """
 
@@ -8,8 +9,11 @@ NO_SEQUENCE: Final = -1
 
 
 class Verification:
-    """One producer's; it is its own guard. `lowest_sequence`: no batch behind it may overtake it. `started_ms`:
-    by the monotonic clock."""
+    """One producer's pending verification.
+
+    The object itself is the guard. No batch above `lowest_sequence` may be appended first. `started_ms` is monotonic
+    time.
+    """
 
     __slots__ = ("bumps_epochs", "epoch", "lowest_sequence", "started_ms")
 

@@ -1,4 +1,4 @@
-"""Commit and abort markers in a partition led here. (ProducerAppendInfo.appendEndTxnMarker; KIP-98, KIP-1228)"""
+"""Appends commit and abort markers as leader. (ProducerAppendInfo.appendEndTxnMarker; KIP-98, KIP-1228)"""
 
 from typing import TYPE_CHECKING, Final
 
@@ -14,12 +14,12 @@ from pykbroker.replica.transaction.verifications import forget_verification, is_
 if TYPE_CHECKING:
     from pykbroker.coordinator.shard import Marker
 
-# From this transaction version on a marker has an epoch above that of what it ends; again, when it is repeated.
+# From this transaction version on, a marker's epoch must be higher than that of the open transaction.
 STRICT_FROM: Final = 2
 
 
 def append_marker(partition: Partition, marker: "Marker", now_ms: int) -> int:
-    """The offset behind the marker. Raises KafkaError."""
+    """Appends the marker and returns the offset after it. Raises KafkaError."""
     partition.check_leader()
     entry = partition.log.producer_state.producers.get(marker.producer_id)
     if marker.transaction_version >= STRICT_FROM and is_open(entry, marker.epoch):
@@ -41,8 +41,10 @@ def append_marker(partition: Partition, marker: "Marker", now_ms: int) -> int:
 
 
 def committed(partition: Partition, offset: int) -> Pending[None]:
-    """Done when the high watermark reaches `offset`; fails with a KafkaError when the leader moves before. That may be
-    long in coming: who waits no longer completes it themselves."""
+    """Returns a Pending that completes when the high watermark reaches `offset`, or fails if leadership is lost.
+
+    It has no timeout, so a caller that stops waiting must complete it.
+    """
     pending: Pending[None] = Pending()
 
     def wake() -> None:

@@ -1,4 +1,4 @@
-"""The batches of a Produce request that belong to a transaction. (ReplicaManager.handleProduceAppend)"""
+"""Verifies the transactional batches of a Produce request. (ReplicaManager.handleProduceAppend)"""
 
 from typing import TYPE_CHECKING, Final
 
@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from pykbroker.request import RequestContext
     from pykbroker.services import Services
 
-# Producers retry these only as an error that has nothing to do with their transaction.
+# Coordinator errors that are reported as NOT_ENOUGH_REPLICAS, so that producers retry them.
 _RETRIABLE: Final = frozenset(
     (
         ErrorCode.NETWORK_EXCEPTION,
@@ -29,7 +29,7 @@ _RETRIABLE: Final = frozenset(
 
 
 class NotAdmitted(KafkaError):
-    """The coordinator does not agree; the message, if there is one, is for the client."""
+    """The transaction could not be verified. The message, if any, is sent to the client."""
 
 
 class TransactionalProduce:
@@ -43,7 +43,7 @@ class TransactionalProduce:
     async def admitted(
         cls, broker: "Services", ctx: "RequestContext", request: "ProduceQuery", topics: "Topics"
     ) -> "TransactionalProduce":
-        """Raises KafkaError INVALID_PRODUCER_ID_MAPPING: the batches are of several producers."""
+        """Verifies the request's batches. Raises KafkaError INVALID_PRODUCER_ID_MAPPING for several producers."""
         support = produce_support(ctx.api_version)
         headers = _transactional_headers(broker, ctx, topics)
         producers = {ProducerIdentity(header.producer_id, header.producer_epoch) for header in headers.values()}
@@ -93,7 +93,7 @@ class TransactionalProduce:
         return NotAdmitted(code)
 
     def on_append(self, partition: "Partition", records: "Records") -> None:
-        """The transaction is open in this partition now."""
+        """Removes the producer's verification guard, because its transaction is now open in this partition."""
         header = transactional_header(records)
         if header is not None:
             forget_verification(partition, header.producer_id)
@@ -102,7 +102,7 @@ class TransactionalProduce:
 def _transactional_headers(
     broker: "Services", ctx: "RequestContext", topics: "Topics"
 ) -> "dict[TopicPartition, BatchHeader]":
-    """Of the batches that would be appended but for their transaction."""
+    """Returns the headers of the valid transactional batches for existing partitions."""
     headers = {}
     for topic, rows in topics:
         name = broker.replicas.name_of(topic) if isinstance(topic, Uuid) else topic

@@ -1,7 +1,7 @@
-"""Transactional records come into a log only where their coordinator knows of the transaction (KIP-890).
+"""Ensures that transactional records are appended only if the coordinator knows the transaction (KIP-890).
 
-Before the first batch of a transaction the coordinator is asked. Who asks holds a guard; a marker, or the first batch,
-takes it back. So a late answer can't begin what has ended meanwhile, which would hang for ever.
+The producer holds a guard while the coordinator verifies its first batch. A marker or that batch removes the guard, so
+a late verification cannot reopen a finished transaction, which would hang forever.
 (VerificationGuard, VerificationStateEntry, UnifiedLog.maybeStartTransactionVerification)
 """
 
@@ -20,9 +20,9 @@ if TYPE_CHECKING:
 def start_verification(
     partition: "Partition", producer_id: int, epoch: int, sequence: int, *, bumps_epochs: bool, now_ms: int
 ) -> Verification | None:
-    """The guard to append with once the coordinator agrees; None: the transaction is open here, nobody is asked.
+    """Returns the guard to append with after verification, or None if the transaction is already open.
 
-    `now_ms`: of the monotonic clock. Raises KafkaError INVALID_PRODUCER_EPOCH.
+    `now_ms` is monotonic time. Raises KafkaError INVALID_PRODUCER_EPOCH.
     """
     partition.check_leader()
     state = partition.log.producer_state
@@ -43,8 +43,10 @@ def start_verification(
 
 
 def check_verified(partition: "Partition", header: BatchHeader, guard: object | None) -> None:
-    """Whether a transactional batch may be appended now. Raises KafkaError INVALID_PRODUCER_EPOCH, INVALID_TXN_STATE,
-    OUT_OF_ORDER_SEQUENCE_NUMBER."""
+    """Checks that the batch's transaction is open or `guard` is still valid.
+
+    Raises KafkaError INVALID_PRODUCER_EPOCH, INVALID_TXN_STATE.
+    """
     entry = partition.log.producer_state.producers.get(header.producer_id)
     _check_epoch(entry, header.producer_epoch)
     if is_open(entry, header.producer_epoch):
@@ -55,8 +57,9 @@ def check_verified(partition: "Partition", header: BatchHeader, guard: object | 
 
 
 def check_first_sequence(partition: "Partition", header: BatchHeader) -> None:
-    """Raises OUT_OF_ORDER_SEQUENCE_NUMBER for a client's batch that overtakes one that is being verified, or that does
-    not begin at 0 where transactions v2 give every transaction an epoch of its own."""
+    """Raises OUT_OF_ORDER_SEQUENCE_NUMBER if the batch overtakes one that is being verified, or if a producer's first
+    batch under transactions v2 does not start at sequence 0.
+    """
     verification = (partition.verifications or {}).get(header.producer_id)
     if verification is None:
         return
@@ -72,7 +75,7 @@ def check_first_sequence(partition: "Partition", header: BatchHeader) -> None:
 
 
 def forget_verification(partition: "Partition", producer_id: int) -> None:
-    """A batch or a marker is in the log: guards are of no use any more."""
+    """Removes the producer's guard after its batch or marker was appended."""
     if partition.verifications:
         partition.verifications.pop(producer_id, None)
 
@@ -87,12 +90,12 @@ def _check_epoch(entry: ProducerEntry | None, epoch: int) -> None:
 
 
 def is_open(entry: ProducerEntry | None, epoch: int) -> bool:
-    """Whether the producer has a transaction of this epoch open."""
+    """Returns whether the producer has an open transaction in this epoch."""
     return entry is not None and entry.first_offset != NO_TRANSACTION and entry.epoch == epoch
 
 
 def _expire(verifications: Verifications, before_ms: int) -> None:
-    """In the order in which they were started."""
+    """Removes the verifications that started at or before `before_ms`. The dict is in start order."""
     while verifications:
         producer_id, oldest = next(iter(verifications.items()))
         if oldest.started_ms > before_ms:

@@ -1,17 +1,23 @@
-"""Share partitions (KIP-932): who has which record at the moment, how often it was delivered, what is done with it.
+"""Share partitions (KIP-932): the owner, delivery count and state of each record.
 
-in_flight            states of records: of a whole batch, or offset by offset
-cached_state         the batches in flight, in order of their offsets
-locks                acquisition locks and when they run out
-share_partition      one share partition: life, offsets, what the persister is told
-acquire              records given to a member
-aborted              records of aborted transactions taken out of that (read_committed)
-acknowledge          accept, release, reject, renew; what a member that leaves gives back; locks that ran out
-fetched_records      record batches as they are read for a share fetch
+in_flight            record states, per batch or per offset
+cached_state         the in-flight batches, in offset order
+locks                acquisition locks and their expiry
+share_partition      one share partition: lifecycle, offsets, state updates
+start_offset         advances the start offset and archives records
+acquire              acquires records for a member
+aborted              filters out aborted transactions (read_committed)
+acknowledge          accept, release, reject, renew; release on session close or lock expiry
+fetched_records      reads record batches for a share fetch
 share_session        share sessions
 delayed_share_fetch  a share fetch that may wait
-share_partition_manager  all share partitions of this broker, led here
-share_loop           the tasks of all that
-dead_letters/        the queues that hear of records which nobody could process (KIP-1191)
+group_limits         a group's effective configs
+led_partition        links a share partition to its log and its pending writes
+persister_calls      requests to the persister, and their errors
+share_partition_manager  all share partitions that this broker leads
+share_loop           runs lock expiry and persister calls
+share_services_loop  creates and runs all share group components
+dead_letters/        dead letter queues (KIP-1191)
+
 Kafka: kafka.server.share, org.apache.kafka.server.share. May import what a handler's helpers may: replica, coordinator.
 """

@@ -1,4 +1,5 @@
-"""Records of aborted transactions are never given to members of a read_committed group: they are archived.
+"""Archives the records of aborted transactions, so that a read_committed group never receives them.
+
 (SharePartition.filterAbortedTransactionalAcquiredRecords)
 """
 
@@ -16,10 +17,10 @@ if TYPE_CHECKING:
 def without_aborted(
     partition: "SharePartition", fetched: FetchedRecords, acquired: list[AcquiredRecords], count: int
 ) -> tuple[list[AcquiredRecords], int]:
-    """What of `acquired` the member gets, and how many records that is.
+    """Returns `acquired` without the aborted records, and the remaining record count.
 
-    The start offset moves at once where that frees it. Kafka waits for the next acknowledgement, which never comes
-    when everything in flight is aborted.
+    Advances the start offset immediately. Kafka waits for the next acknowledgement, which never comes if all in-flight
+    records are aborted.
     """
     if not fetched.aborted or not acquired:
         return acquired, count
@@ -36,7 +37,7 @@ def without_aborted(
 
 
 def aborted_batches(fetched: FetchedRecords) -> list[Batch]:
-    """A producer's batches between the start of an aborted transaction and its marker."""
+    """Returns the fetched batches that belong to aborted transactions."""
     waiting = sorted(fetched.aborted, key=lambda transaction: transaction.first_offset, reverse=True)
     producers: set[int] = set()
     found = []

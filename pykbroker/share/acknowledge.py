@@ -1,7 +1,7 @@
-"""What members say of the records they have, and what is released without them. (SharePartition.acknowledge,
-releaseAcquiredRecords, releaseAcquisitionLockOnTimeout)
+"""Acknowledges and releases acquired records.
 
-Each operation starts transitions and returns what has to be written for them; SharePartition.complete() ends them.
+Each operation starts state transitions and returns the update to persist. SharePartition.complete() finishes them.
+(SharePartition.acknowledge, releaseAcquiredRecords, releaseAcquisitionLockOnTimeout)
 """
 
 from enum import IntEnum
@@ -19,14 +19,14 @@ if TYPE_CHECKING:
 
 
 class AcknowledgeType(IntEnum):
-    GAP = 0  # there is no such record: its batch was compacted, or it is a control record
+    GAP = 0  # the offset has no record: it was compacted away, or is a control record
     ACCEPT = 1
     RELEASE = 2
     REJECT = 3
     RENEW = 4  # KIP-1222
 
 
-# What is rejected is given up, see Limits.
+# REJECT is not listed, because its state depends on the group (Limits.given_up).
 _RESULTS = {
     AcknowledgeType.GAP: RecordState.ARCHIVED,
     AcknowledgeType.ACCEPT: RecordState.ACKNOWLEDGED,
@@ -35,7 +35,7 @@ _RESULTS = {
 
 
 class Acknowledgement(NamedTuple):
-    """`types`: one for all offsets, or one for each."""
+    """Acknowledges a range of offsets. `types` has one entry for the whole range, or one per offset."""
 
     first_offset: int
     last_offset: int
@@ -48,8 +48,10 @@ class Acknowledgement(NamedTuple):
 def acknowledge(
     partition: "SharePartition", member_id: str, acknowledgements: list[Acknowledgement], now: float
 ) -> StateUpdate:
-    """All of them or none: in Kafka, renewals before an error stay. Raises KafkaError INVALID_RECORD_STATE,
-    INVALID_REQUEST."""
+    """Applies all acknowledgements or none, whereas Kafka keeps the renewals that precede an error.
+
+    Raises KafkaError INVALID_RECORD_STATE, INVALID_REQUEST.
+    """
     operation = _Acknowledging(partition, member_id, now)
     try:
         for acknowledgement in acknowledgements:
@@ -160,7 +162,7 @@ class _Acknowledging:
 
 
 def release_acquired(partition: "SharePartition", member_id: str) -> StateUpdate:
-    """Everything the member has: its session is over. Those before the start offset are archived."""
+    """Releases all records of a member whose session has ended. Archives those before the start offset."""
     update = StateUpdate()
     limits = partition.limits()
     for batch in partition.cached:
@@ -193,8 +195,7 @@ def _release(
 
 
 def release_expired(partition: "SharePartition", now: float) -> StateUpdate:
-    """What locks that have run out by `now` held, available at once. Records whose acknowledgement is being written
-    stay as they are until that is known."""
+    """Releases the records whose locks have expired by `now`, except those with an acknowledgement being written."""
     update = StateUpdate()
     limits = partition.limits()
     while (lock := partition.locks.pop_expired(now)) is not None:

@@ -1,4 +1,4 @@
-"""Records given to a member: in batches as they are stored, or as many as it asked for. (SharePartition.acquire)"""
+"""Acquires records for a member, in whole batches or up to a record limit. (SharePartition.acquire)"""
 
 from math import ceil
 from typing import TYPE_CHECKING, NamedTuple
@@ -13,13 +13,16 @@ if TYPE_CHECKING:
     from pykbroker.share.in_flight import Limits
     from pykbroker.share.share_partition import SharePartition
 
-# Below it no record is ever thought to be what makes its members fail.
+# Records with a lower delivery count are never throttled as suspected poison records.
 MIN_THROTTLED_DELIVERY_COUNT = 2
 
 
 class Wish(NamedTuple):
-    """Who wants how much. `is_record_limit`: never more than `max_records` (ShareAcquireMode, KIP-1206); else whole
-    batches as they are stored, grouped until there are `batch_size` records. `fetch_offset`: where the read began."""
+    """A member's request to acquire records that were read from `fetch_offset`.
+
+    If `is_record_limit`, `max_records` is a hard limit (ShareAcquireMode, KIP-1206). Otherwise whole log batches are
+    acquired, grouped up to `batch_size` records.
+    """
 
     member_id: str
     max_records: int
@@ -31,7 +34,7 @@ class Wish(NamedTuple):
 def acquire(
     partition: "SharePartition", wish: Wish, fetched: FetchedRecords, now: float
 ) -> tuple[list[AcquiredRecords], int]:
-    """(what is the member's now, how many records that is); `now`: clock.monotonic seconds."""
+    """Acquires records and returns their ranges and their count. `now` is in clock.monotonic seconds."""
     return _Acquisition(partition, wish, fetched, now).run()
 
 
@@ -72,7 +75,7 @@ class _Acquisition:
         return without_aborted(partition, self.fetched, self.acquired, self.count)
 
     def _make_room(self, last: int) -> int:
-        """How many records at most, and up to which offset: when too many are in flight, only what was released."""
+        """Sets `room` and returns the last offset to acquire. At the in-flight limit, only released records fit."""
         partition, wanted = self.partition, self.wish.max_records
         self.room = min(wanted, self.limits.record_locks - partition.in_flight_count)
         if self.room <= 0 and self.wish.fetch_offset <= partition.end_offset:
@@ -81,13 +84,13 @@ class _Acquisition:
         return last
 
     def _base_offset(self, first: int) -> int:
-        """The first stored batch may begin before what is still of interest, or within a batch in flight."""
+        """Returns the offset to start at: that of the in-flight batch with `first`, else at least the start offset."""
         floor = self.partition.cached.floor(first)
         if floor is not None and floor.last_offset >= first:
             return floor.first_offset
         return max(first, self.partition.start_offset)
 
-    # -- what was released, and gaps
+    # -- released records and gaps
 
     def _acquire_known(self, known: list[InFlightBatch], base: int, first: int, last: int) -> None:
         partition = self.partition
@@ -103,7 +106,7 @@ class _Acquisition:
                     break
             is_throttled = self._is_throttled(batch, first, last)
             if is_throttled and self.count:
-                return  # they come alone
+                return  # throttled records are delivered on their own
             before = self.count
             self._acquire_batch(batch, first, last, is_throttled)
             if is_throttled and self.count > before:
@@ -137,8 +140,11 @@ class _Acquisition:
         return True
 
     def _take_offsets(self, batch: InFlightBatch, first: int, last: int) -> None:
-        """Records delivered often already come in ever smaller parts, the last time one by one: whichever of them
-        makes its member fail shall not take the others along."""
+        """Acquires records offset by offset.
+
+        Often redelivered records go out in ever smaller groups, and alone on the last attempt, so that a poison record
+        does not use up the attempts of the others.
+        """
         limit, throttled_from = self.limits.delivery_count, self._throttled_from
         most: int | None = self.room - self.count if self.wish.is_record_limit else None
         most_throttled: int | None = None
@@ -168,7 +174,7 @@ class _Acquisition:
         states = [batch.state] if batch.state is not None else [state for _, state in batch.items(first, last)]
         return any(state.is_acquirable and state.delivery_count >= self._throttled_from for state in states)
 
-    # -- what was never given out
+    # -- records that were never delivered
 
     def _acquire_new(self, first: int, last: int, most: int) -> None:
         partition = self.partition
@@ -190,7 +196,7 @@ class _Acquisition:
         self.count += end - first + 1
 
     def _end_of_batch(self, offset: int) -> int:
-        """The last offset of the stored batch that holds `offset`; `offset` when there is none."""
+        """Returns the last offset of the log batch that contains `offset`, or `offset` if there is none."""
         found = None
         for batch in self.fetched.batches:
             if batch.base_offset > offset:
@@ -214,7 +220,7 @@ class _Acquisition:
         return rows
 
     def _add_limited(self, first: int, last: int, most: int) -> AcquiredRecords:
-        """One batch; what of it is beyond the limit is available to others."""
+        """Adds one in-flight batch and acquires its first `most` records. The rest stay available."""
         last_acquired = min(last, first + most - 1)
         if last_acquired == last:
             self._add(first, last)
@@ -236,7 +242,7 @@ def _row(first: int, last: int, delivery_count: int) -> AcquiredRecords:
 
 
 def _rows(taken: list[tuple[int, int]]) -> list[AcquiredRecords]:
-    """Neighbours delivered as often are one row (accumulateAcquiredRecords)."""
+    """Merges adjacent offsets with the same delivery count into ranges (accumulateAcquiredRecords)."""
     rows: list[AcquiredRecords] = []
     for offset, count in taken:
         if rows and rows[-1].last_offset + 1 == offset and rows[-1].delivery_count == count:

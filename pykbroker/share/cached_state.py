@@ -1,4 +1,4 @@
-"""The batches in flight of a share partition, in order of their offsets. (SharePartition.cachedState)"""
+"""The in-flight batches of a share partition, in offset order. (SharePartition.cachedState)"""
 
 from bisect import bisect_left, bisect_right
 from collections.abc import Iterator
@@ -7,7 +7,7 @@ from pykbroker.share.in_flight import InFlightBatch
 
 
 class CachedState:
-    """By first offset; batches never overlap. New ones come last nearly always, done ones go first."""
+    """Non-overlapping batches by first offset. Optimized for adding at the end and removing from the front."""
 
     __slots__ = ("_batches", "_keys")
 
@@ -38,26 +38,29 @@ class CachedState:
         return self._batches[self._keys[-1]]
 
     def floor(self, offset: int) -> InFlightBatch | None:
-        """The batch with the greatest first offset up to `offset`; it may end before it."""
+        """Returns the last batch that starts at or before `offset`. It may end before `offset`."""
         at = bisect_right(self._keys, offset)
         return self._batches[self._keys[at - 1]] if at else None
 
     def higher_key(self, offset: int) -> int:
-        """The next first offset behind `offset`. Raises IndexError when there is none."""
+        """Returns the first offset of the first batch that starts after `offset`.
+
+        Raises IndexError if there is none.
+        """
         return self._keys[bisect_right(self._keys, offset)]
 
     def between(self, first: int, last: int) -> list[InFlightBatch]:
-        """Those whose first offset is in there, both ends included."""
+        """Returns the batches that start between `first` and `last`, inclusive."""
         keys = self._keys
         return [self._batches[key] for key in keys[bisect_left(keys, first) : bisect_right(keys, last)]]
 
     def overlapping(self, first: int, last: int) -> list[InFlightBatch]:
-        """Those with offsets in there, and possibly one before them."""
+        """Returns the batches that overlap the range, and possibly one batch before it."""
         floor = self.floor(first)
         return self.between(first if floor is None else floor.first_offset, last)
 
     def remove_before(self, offset: int) -> None:
-        """Those whose first offset is less."""
+        """Removes the batches that start before `offset`."""
         end = bisect_left(self._keys, offset)
         for key in self._keys[:end]:
             del self._batches[key]

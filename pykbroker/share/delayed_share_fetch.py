@@ -1,4 +1,5 @@
-"""A share fetch: it waits until enough records are there that nobody else has, then they are its member's.
+"""A share fetch that waits until enough records are available, then acquires them for its member.
+
 (DelayedShareFetch, ShareFetchUtils)
 """
 
@@ -25,8 +26,8 @@ from pykbroker.share.start_offset import move_to_log_start
 LOG = logging.getLogger("pykbroker.share")
 _CONSUMER = -1
 _NO_EPOCH = -1
-FEW = 100  # partitions that are looked at in a millisecond
-_random = Random()  # who gets the odd bytes
+FEW = 100  # partitions handled in about a millisecond; larger fetches yield to other tasks
+_random = Random()  # picks the partition that gets the remainder of max.bytes
 
 Answer = dict[RowKey, PartitionData]
 
@@ -51,9 +52,11 @@ class _Read(NamedTuple):
 
 
 class DelayedShareFetch:
-    """`rows`: the share partitions asked for, in the order in which they are served; `errors`: of those not here.
-    `is_wanted`: whether the member's session is still the one that asks. Who has left gets nothing any more: nobody
-    would release it."""
+    """One share fetch. `rows` are its share partitions in serving order, and `errors` the unavailable ones.
+
+    `is_wanted` returns whether the member's session is still current. If not, nothing is acquired, because nothing
+    would release it.
+    """
 
     def __init__(
         self,
@@ -77,7 +80,7 @@ class DelayedShareFetch:
         self._changed.try_complete(None)
 
     async def run(self, deadline: float | None) -> Answer:
-        """The rows there is something to say about; `deadline`: clock.monotonic seconds, None: at once."""
+        """Returns the partitions' results. Waits until `deadline` (clock.monotonic seconds), or not at all if None."""
         if self._params.max_records == 0 or self._params.max_bytes == 0 or not self._rows:
             return self._with_errors({})
         if len(self._rows) > FEW:
@@ -91,7 +94,7 @@ class DelayedShareFetch:
         return self._with_errors(answer)
 
     async def _wait(self, deadline: float) -> Answer | None:
-        """None: as before when the time is over."""
+        """Waits for enough records and acquires them. Returns None on timeout, shutdown or the end of the session."""
         with self._listening():
             while not self._manager.is_closing:
                 self._changed = Pending()
@@ -114,7 +117,7 @@ class DelayedShareFetch:
                 share.waiters.discard(self)
 
     def _try(self) -> Answer | None:
-        """None: not enough yet."""
+        """Acquires and returns records if enough are available, else returns None."""
         reads = self._read()
         return self._acquire(reads) if reads and self._is_enough(reads) else None
 
@@ -126,11 +129,13 @@ class DelayedShareFetch:
             size += read.fetched.size
         return size >= self._params.min_bytes
 
-    # -- of very many partitions
+    # -- fetches of many partitions
 
     async def _run_many(self, deadline: float | None) -> Answer:
-        """Others have their turns meanwhile: so it listens first, and looks at each partition again before it gives out
-        records of it."""
+        """Like run(), but yields to other tasks.
+
+        It therefore registers as a waiter before reading, and re-reads each partition just before acquiring.
+        """
         if deadline is not None:
             with self._listening():
                 while not self._manager.is_closing:
@@ -169,7 +174,7 @@ class DelayedShareFetch:
         return answer
 
     async def _read_in_turns(self, use: Callable[[_Read], bool]) -> bool:
-        """As _read, but `use` has each at once: True ends it, and is the answer."""
+        """Like _read, but yields to other tasks and passes each read to `use`. Stops and returns True if `use` does."""
         turn = Turn(self._manager.clock.monotonic)
         rows = []
         for led in self._rows.values():
@@ -182,7 +187,7 @@ class DelayedShareFetch:
         for led, most in zip(rows, _shares_of(left, len(rows)), strict=True):
             if turn.is_over:
                 await turn.pass_on()
-            if not _may_give(led):  # others may have it by now
+            if not _may_give(led):  # another fetch may have acquired its records meanwhile
                 continue
             read = self._read_one(led, most, left, min_one)
             min_one = min_one and not _size(read)
@@ -194,7 +199,7 @@ class DelayedShareFetch:
     # -- reading
 
     def _read(self) -> list[_Read]:
-        """Every partition with something to give out gets an equal part of max.bytes (PartitionMaxBytesStrategy)."""
+        """Reads each partition that allows acquiring, with an equal share of max.bytes (PartitionMaxBytesStrategy)."""
         rows = [led for led in self._rows.values() if _may_give(led)]
         left = self._params.max_bytes
         min_one = True
@@ -216,7 +221,7 @@ class DelayedShareFetch:
         except KafkaError as error:
             return _Read(led, offset, error)
 
-    # -- giving out
+    # -- acquiring
 
     def _acquire(self, reads: list[_Read]) -> Answer:
         answer: Answer = {}
@@ -228,14 +233,14 @@ class DelayedShareFetch:
         return answer
 
     def _take(self, read: _Read, max_records: int) -> tuple[PartitionData, int]:
-        """(its row, how many records)."""
+        """Returns the partition's response entry and the number of records acquired."""
         led, offset, fetched = read
         if isinstance(fetched, KafkaError):
             return self._failed(led, fetched), 0
         return self._give_out(led, offset, fetched, max_records)
 
     def _failed(self, led: LedPartition, error: KafkaError) -> PartitionData:
-        """Records that were deleted are nobody's any more; no error of the client's."""
+        """Returns the entry for a failed read. If the records were deleted, skips them and reports no error."""
         index = led.share.key.partition.partition
         if error.code != ErrorCode.OFFSET_OUT_OF_RANGE:
             return PartitionData(partition_index=index, error_code=error.code)
@@ -245,8 +250,10 @@ class DelayedShareFetch:
     def _give_out(
         self, led: LedPartition, offset: int, fetched: FetchedPartition, max_records: int
     ) -> tuple[PartitionData, int]:
-        """(its row, how many records). What cannot be read is told in its row alone; Kafka gives this error to every
-        partition of the request."""
+        """Acquires records, and returns the response entry and their count.
+
+        A read error affects only this partition, whereas Kafka fails every partition of the request.
+        """
         params, share = self._params, led.share
         data = PartitionData(partition_index=share.key.partition.partition)
         if max_records <= 0 or not fetched.size:
@@ -284,7 +291,7 @@ def _may_give(led: LedPartition) -> bool:
 
 
 def _shares_of(size: int, count: int) -> list[int]:
-    """`size` in `count` parts as equal as can be; what does not divide goes to one of them by chance."""
+    """Splits `size` into `count` nearly equal parts. The remainder is assigned at random."""
     if not count:
         return []
     part, rest = divmod(size, count)

@@ -1,8 +1,8 @@
-"""Record batches as they are read for a share fetch: their offsets, and the bytes to send. (ShareFetchUtils)
+"""Reads record batches for a share fetch: their offsets, and the bytes to send. (ShareFetchUtils)
 
-A share fetch may find megabytes and give out a few hundred records, so only what may be given out is read. As in Kafka
-nobody looks into batches of magic 2, damaged or not: whoever gets them does. What has to be looked into and cannot be
-read ends the answer; Kafka's ends with the error even when there are good batches before it.
+Only the batches that may be acquired are read, because a fetch may find megabytes but acquire a few hundred records.
+As in Kafka, the records of magic 2 batches are not validated. A batch that must be parsed but is corrupt ends the
+response, whereas Kafka returns an error even if good batches precede it.
 """
 
 from collections.abc import Iterable
@@ -28,8 +28,11 @@ CHUNK = 256 * 1024  # bytes
 
 
 class Batch(NamedTuple):
-    """One of any magic, `size` bytes from `position` on. `header` None for magic 0 and 1; `is_abort`: the marker of an
-    aborted transaction, told only where such transactions are left out."""
+    """A log batch of `size` bytes at `position`.
+
+    `header` is None for magic 0 and 1. `is_abort` marks an abort marker, and is only set if the fetch has aborted
+    transactions.
+    """
 
     base_offset: int
     last_offset: int
@@ -47,7 +50,7 @@ class Aborted(Protocol):
 
 
 class FetchedRecords:
-    """`aborted`: transactions that touch them, for read_committed alone."""
+    """The batches read for a share fetch. For read_committed, `aborted` lists the overlapping aborted transactions."""
 
     __slots__ = ("_data", "aborted", "batches")
 
@@ -57,7 +60,7 @@ class FetchedRecords:
         self.aborted = list(aborted)
 
     def slice(self, acquired: list[AcquiredRecords]) -> memoryview:
-        """The whole batches that hold what was acquired, and those between them (maybeSliceFetchRecords)."""
+        """Returns the bytes of the batches from the first to the last acquired record (maybeSliceFetchRecords)."""
         first, last = acquired[0].first_offset, acquired[-1].last_offset
         start, end = 0, self.batches[0].size
         for batch in self.batches[1:]:
@@ -72,8 +75,10 @@ class FetchedRecords:
 def read_records(
     regions: Iterable[Region], in_flight_until: int, max_records: int, aborted: Iterable[Aborted] = ()
 ) -> FetchedRecords:
-    """What of `regions` may be given out: up to `max_records` behind `in_flight_until`, the last offset that was given
-    out before, rounded up to a batch. Raises OSError; KafkaError when the first batch cannot be read."""
+    """Reads whole batches until `max_records` past `in_flight_until`, the last offset delivered before.
+
+    Raises OSError, or KafkaError if the first batch is corrupt.
+    """
     data = bytearray()
     batches: list[Batch] = []
     aborted = list(aborted)
@@ -96,8 +101,10 @@ def _is_enough(batches: list[Batch], in_flight_until: int, max_records: int) -> 
 
 
 def _find_batches(data: bytearray, batches: list[Batch], *, with_markers: bool) -> bool:
-    """Adds those that are whole by now. False: the next one cannot be read. Raises KafkaError when there is none
-    before it."""
+    """Adds the newly complete batches in `data`.
+
+    Returns False at a corrupt one, or raises KafkaError if it is first.
+    """
     position = batches[-1].position + batches[-1].size if batches else 0
     try:
         while (size := batch_length_at(data, position)) is not None and position + size <= len(data):
@@ -128,7 +135,7 @@ def _is_abort_marker(data: bytearray, position: int) -> bool:
 
 
 def _check_offsets(batch: Batch, before: list[Batch]) -> None:
-    """Raises CorruptBatch when they go back: no record would be where it is looked for."""
+    """Raises CorruptBatch if the batch's offsets go backwards, which would break lookups by offset."""
     least = before[-1].last_offset + 1 if before else 0
     if not least <= batch.base_offset <= batch.last_offset:
         raise CorruptBatch(

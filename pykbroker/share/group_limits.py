@@ -1,4 +1,4 @@
-"""What the configs of a share group, else the broker's, say about its share partitions. (ShareGroupConfigProvider)"""
+"""A share group's effective configs: its overrides, else the broker's defaults. (ShareGroupConfigProvider)"""
 
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Final
@@ -16,12 +16,12 @@ READ_COMMITTED: Final = 1
 LATEST: Final = "latest"
 EARLIEST: Final = "earliest"
 _BY_DURATION: Final = "by_duration:"
-_QUEUES_FROM: Final = 2  # this share.version on there are dead letter queues
+_QUEUES_FROM: Final = 2  # first share.version with dead letter queues
 _NANOSECONDS_IN_MS: Final = 1_000_000
 
 
 class GroupLimits:
-    """A value out of what the broker allows counts as the nearest that it does (GroupConfig.evaluate)."""
+    """Reads group configs, clamping each value to the range that the broker allows (GroupConfig.evaluate)."""
 
     __slots__ = ("_config", "_image")
 
@@ -65,12 +65,12 @@ class GroupLimits:
         return READ_COMMITTED if level == "read_committed" else READ_UNCOMMITTED
 
     def auto_offset_reset(self, group_id: str) -> str:
-        """`latest`, `earliest` or by_duration:<ISO 8601>: where a share partition begins that has no state yet."""
+        """Returns where a new share partition starts: `latest`, `earliest` or by_duration:<ISO 8601>."""
         return self._image().configs.group(group_id).get("share.auto.offset.reset", LATEST)
 
 
 def timestamp_of(reset: str, now_ms: int) -> int:
-    """Milliseconds since 1970; `reset`: by_duration:…, as it was accepted. Raises ValueError."""
+    """Returns the timestamp, in epoch milliseconds, for a by_duration:… reset strategy. Raises ValueError."""
     nanoseconds = parse_duration(reset.removeprefix(_BY_DURATION))
     return (now_ms * _NANOSECONDS_IN_MS - nanoseconds) // _NANOSECONDS_IN_MS
 

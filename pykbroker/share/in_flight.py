@@ -1,4 +1,4 @@
-"""States of records that were given out: of a whole batch, or offset by offset. (InFlightState, InFlightBatch)"""
+"""States of in-flight records, per batch or per offset. (InFlightState, InFlightBatch)"""
 
 from collections.abc import Iterator
 from enum import IntEnum
@@ -10,12 +10,12 @@ NOBODY: Final = ""
 
 
 class RecordState(IntEnum):
-    """As stored in `__share_group_state`."""
+    """The delivery state of a record, as stored in `__share_group_state`."""
 
     AVAILABLE = 0
     ACQUIRED = 1
     ACKNOWLEDGED = 2
-    ARCHIVING = 3  # on its way to the group's dead letter queue (KIP-1191), and archived when it is there
+    ARCHIVING = 3  # being written to the dead letter queue (KIP-1191), then ARCHIVED
     ARCHIVED = 4
 
     @property
@@ -23,7 +23,7 @@ class RecordState(IntEnum):
         return self in _TERMINAL
 
     def may_become(self, other: "RecordState") -> bool:
-        """RecordState.validateTransition."""
+        """Returns whether the transition to `other` is valid (RecordState.validateTransition)."""
         if self in _TERMINAL or self == other:
             return False
         return self != RecordState.AVAILABLE or other == RecordState.ACQUIRED
@@ -33,8 +33,11 @@ _TERMINAL = (RecordState.ACKNOWLEDGED, RecordState.ARCHIVED)
 
 
 class Limits(NamedTuple):
-    """What a group's configs allow. `lock_duration` in seconds; `given_up`: what becomes of records that are rejected,
-    or were delivered `delivery_count` times in vain: ARCHIVED, or ARCHIVING where there is a dead letter queue."""
+    """A group's limits, with `lock_duration` in seconds.
+
+    `given_up` is the state of records that are rejected or reach `delivery_count`: ARCHIVED, or ARCHIVING if the group
+    has a dead letter queue.
+    """
 
     lock_duration: float
     delivery_count: int
@@ -44,7 +47,7 @@ class Limits(NamedTuple):
 
 
 class _Before(NamedTuple):
-    """What a transition goes back to when it is not written."""
+    """The state to roll back to if a transition cannot be persisted."""
 
     state: RecordState
     member_id: str
@@ -69,7 +72,7 @@ class InFlightState:
 
     @property
     def is_in_transition(self) -> bool:
-        """Its new state is being written: nobody else may change it."""
+        """Returns whether a new state is being persisted, which blocks other changes."""
         return self._before is not None
 
     @property
@@ -78,12 +81,14 @@ class InFlightState:
 
     @property
     def is_done(self) -> bool:
-        """For good, and written."""
+        """Returns whether the state is terminal and persisted."""
         return self.state.is_terminal and self._before is None
 
     def try_update(self, state: RecordState, limits: Limits, member_id: str = NOBODY) -> bool:
-        """False, and no effect, when it must not change. Records delivered as often as may be are given up, not
-        released; an acquisition counts as a delivery."""
+        """Changes the state, or returns False if that is not allowed.
+
+        A release at the delivery limit archives the record instead. An acquisition increments the delivery count.
+        """
         if self._before is not None:
             return False
         if state == RecordState.AVAILABLE and self.delivery_count >= limits.delivery_count:
@@ -97,7 +102,7 @@ class InFlightState:
         return True
 
     def start_transition(self, state: RecordState, limits: Limits) -> bool:
-        """As try_update, to be completed when the new state is written, or not."""
+        """Like try_update, but the change stays pending until complete_transition()."""
         before = _Before(self.state, self.member_id, limits)
         if not self.try_update(state, limits):
             return False
@@ -105,7 +110,7 @@ class InFlightState:
         return True
 
     def complete_transition(self, *, commit: bool) -> None:
-        """Not committed: as before, unless the lock ran out meanwhile."""
+        """Commits or rolls back the pending change. A rollback releases the record if its lock has expired."""
         before = self._before
         self._before = None
         if commit or self._is_archived:
@@ -121,14 +126,14 @@ class InFlightState:
             self.state, self.member_id = before.state, before.member_id
 
     def archive(self) -> None:
-        """Whatever it was: nobody gets it any more."""
+        """Archives the record, whatever its current state."""
         self._is_archived = True
         self.state = RecordState.ARCHIVED
         self.member_id = NOBODY
         self.unlock()
 
     def split(self, parts: "list[InFlightState]") -> None:
-        """They are the state of one offset each from now on, in the midst of a transition too."""
+        """Replaces this batch state with one state per offset. `parts` inherit any pending transition."""
         if self._before is not None:
             for part in parts:
                 part._before = self._before
@@ -136,7 +141,7 @@ class InFlightState:
         self.unlock()
 
     def pieces(self, first: int, last: int) -> "list[tuple[InFlightState, int, int]]":
-        """What has become of the state of these offsets: itself, or a state for each."""
+        """Returns (state, first, last) for this state, or for each of its parts if it was split."""
         if self._parts is None:
             return [(self, first, last)]
         return [(part, offset, offset) for offset, part in enumerate(self._parts, first)]
@@ -148,7 +153,7 @@ class InFlightState:
 
 
 class InFlightBatch:
-    """`state` of all its offsets, or `offsets`: a state for each from `first_offset` on; one of the two is None."""
+    """An in-flight batch. It has either one `state` for all offsets or, once split, one per offset in `offsets`."""
 
     __slots__ = ("first_offset", "last_offset", "offsets", "state")
 
@@ -168,7 +173,7 @@ class InFlightBatch:
         return self.state if self.state is not None else self._split()[offset - self.first_offset]
 
     def items(self, first: int, last: int) -> Iterator[tuple[int, InFlightState]]:
-        """Offset by offset, those between `first` and `last`; only once it is split."""
+        """Yields (offset, state) from `first` to `last`. The batch must be split."""
         offsets = self._split()
         start = max(first, self.first_offset)
         for offset in range(start, min(last, self.last_offset) + 1):
@@ -179,7 +184,7 @@ class InFlightBatch:
         return self.offsets
 
     def split(self, locks: AcquisitionLocks) -> None:
-        """From now on a state per offset; the locks run out when that of the batch does, or have done so with it."""
+        """Switches to one state per offset. Each offset's lock inherits the deadline and expiry of the batch's lock."""
         state = self.state
         if state is None:
             return
@@ -197,7 +202,7 @@ class InFlightBatch:
         self.state = None
 
     def split_at(self, last_acquired: int, locks: AcquisitionLocks, deadline: float) -> None:
-        """A fresh batch of which only the offsets up to `last_acquired` are given out (RECORD_LIMIT)."""
+        """Splits a new batch so that only the offsets up to `last_acquired` are acquired (RECORD_LIMIT)."""
         state = self.state
         assert state is not None
         self.offsets = [

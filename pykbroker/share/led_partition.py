@@ -1,4 +1,4 @@
-"""A share partition that this broker leads: its state, its log, what is being written. Told by the log of changes."""
+"""Links a share partition that this broker leads to its log and its pending state writes."""
 
 from collections import deque
 from collections.abc import Callable
@@ -10,7 +10,7 @@ from pykbroker.share.share_partition import SharePartition, StateUpdate
 
 
 class LedPartition:
-    """Implements replica.partition.Waiter as long as it is followed. `failure`: why its state could not be read."""
+    """A replica.partition.Waiter that wakes share fetches. `failure` is the error from reading the state, if any."""
 
     __slots__ = ("_on_lost", "failure", "partition", "share", "writes", "writing")
 
@@ -18,9 +18,9 @@ class LedPartition:
         self.share = share
         self.partition = partition
         self.failure: KafkaError | None = None
-        # One after the other: the persister must not see a later state before an earlier one.
+        # Written in order, because the persister must not see a later state before an earlier one.
         self.writes: deque[tuple[StateUpdate, Pending[None]]] = deque()
-        # Done when nothing is left to be written, None when nothing is.
+        # Completes when `writes` is drained. None while no write is in progress.
         self.writing: Pending[None] | None = None
         self._on_lost = on_lost
 

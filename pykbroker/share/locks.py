@@ -1,7 +1,6 @@
-"""Acquisition locks: a record that its member does not acknowledge in time is given to another.
-(AcquisitionLockTimerTask)
+"""Acquisition locks, whose expiry releases records that were not acknowledged in time. (AcquisitionLockTimerTask)
 
-Times are seconds of clock.monotonic.
+Times are in clock.monotonic seconds.
 """
 
 from heapq import heapify, heappop, heappush
@@ -12,7 +11,7 @@ _SLACK = 64
 
 
 class AcquisitionLock:
-    """Of the offsets from `first_offset` to `last_offset`."""
+    """A lock on the offsets from `first_offset` to `last_offset`."""
 
     __slots__ = ("_locks", "deadline", "first_offset", "has_expired", "is_cancelled", "last_offset")
 
@@ -31,7 +30,7 @@ class AcquisitionLock:
 
 
 class AcquisitionLocks:
-    """Those of one share partition: a heap with lazy deletion."""
+    """The locks of one share partition, in a heap with lazy deletion."""
 
     __slots__ = ("_cancelled", "_heap", "_sequence")
 
@@ -49,8 +48,10 @@ class AcquisitionLocks:
         return lock
 
     def add_part(self, whole: AcquisitionLock, offset: int) -> AcquisitionLock:
-        """For one offset of `whole`. One that has run out does not do so again, as in Kafka, where a second timeout
-        follows at once and finds nothing to release."""
+        """Returns a lock for one offset of `whole`.
+
+        If `whole` has expired, so has the new lock, and it does not fire. In Kafka it fires again but releases nothing.
+        """
         if not whole.has_expired:
             return self.add(offset, offset, whole.deadline)
         part = AcquisitionLock(self, offset, offset, whole.deadline)
@@ -58,7 +59,7 @@ class AcquisitionLocks:
         return part
 
     def next_deadline(self) -> float:
-        """Infinity when nothing is locked."""
+        """Returns the earliest lock deadline, or infinity if there are no locks."""
         heap = self._heap
         while heap and heap[0][2].is_cancelled:
             heappop(heap)
@@ -66,7 +67,7 @@ class AcquisitionLocks:
         return heap[0][0] if heap else inf
 
     def pop_expired(self, now: float) -> AcquisitionLock | None:
-        """One that has run out by `now`."""
+        """Removes and returns a lock that has expired by `now`, if any."""
         if self.next_deadline() > now:
             return None
         lock = heappop(self._heap)[2]

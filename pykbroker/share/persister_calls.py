@@ -1,4 +1,4 @@
-"""What share partitions ask the persister, and how they understand its errors. (SharePartition.fetchPersisterError)"""
+"""Builds share partitions' requests to the persister, and maps its errors. (SharePartition.fetchPersisterError)"""
 
 from collections.abc import Sequence
 from typing import Final, Protocol
@@ -31,7 +31,7 @@ _MEANING: Final = {
     ErrorCode.FENCED_LEADER_EPOCH: ErrorCode.NOT_LEADER_OR_FOLLOWER,
     ErrorCode.FENCED_STATE_EPOCH: ErrorCode.NOT_LEADER_OR_FOLLOWER,
 }
-# After these the share partition is read again before it is used.
+# After these errors, the share partition is fenced and its state is read again on next use.
 FENCING: Final = frozenset(
     {
         ErrorCode.NOT_LEADER_OR_FOLLOWER,

@@ -1,4 +1,4 @@
-"""The tasks of the share partitions: locks that run out, and what is asked of the persister, a task each."""
+"""Expires acquisition locks, and runs each persister job of the share partitions in its own task."""
 
 import trio
 
@@ -7,7 +7,7 @@ from pykbroker.share.share_partition_manager import Job, SharePartitionManager
 
 
 class ShareLoop:
-    """run() until cancelled."""
+    """Drives a SharePartitionManager. run() runs until cancelled."""
 
     def __init__(self, manager: SharePartitionManager, clock: Clock) -> None:
         self._manager = manager

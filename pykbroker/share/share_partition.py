@@ -1,10 +1,8 @@
-"""One share partition: what a share group does with one partition. Its life, its offsets, what is to be written.
-(SharePartition, KIP-932)
+"""A share group's delivery state for one partition. (SharePartition, KIP-932)
 
-From `start_offset` to `end_offset` records are in flight: acquired, released, or done behind ones that are not done.
-All before is done; all behind was never given out. Only results are written, never acquisitions: after a restart
-whatever was acquired is available again. Nothing here waits: a change starts, its StateUpdate is written elsewhere, and
-complete() is told how that went.
+Records from `start_offset` to `end_offset` are in flight. Earlier ones are complete, and later ones were never
+delivered. Acquisitions are not persisted, so acquired records are available again after a restart. Nothing here blocks:
+an operation returns a StateUpdate, and the caller persists it and then calls complete().
 """
 
 from collections.abc import Callable, Iterable, Iterator
@@ -37,9 +35,9 @@ class Status(Enum):
 
 
 class GapWindow:
-    """Offsets that were never given out though later ones were: the persister's state has holes there.
+    """The range in which the persisted state has gaps of offsets that were never delivered.
 
-    It counts until something is given out behind `end_offset`. Gaps begin at `start_offset` or later.
+    It applies until a record after `end_offset` is acquired.
     """
 
     __slots__ = ("end_offset", "start_offset")
@@ -50,7 +48,7 @@ class GapWindow:
 
 
 class StateRow:
-    """The new state of some offsets. `is_rejected`: a member wanted it so."""
+    """The new state of an offset range. `is_rejected` means that a member rejected the records."""
 
     __slots__ = ("delivery_count", "delivery_state", "first_offset", "is_rejected", "last_offset")
 
@@ -71,7 +69,7 @@ class StateRow:
 
 
 class StateUpdate:
-    """What the persister has to be told. `states` are in transition until it was."""
+    """State changes to persist. `states` stay in transition until the write has finished."""
 
     __slots__ = ("rows", "states")
 
@@ -83,7 +81,7 @@ class StateUpdate:
         return bool(self.rows)
 
     def add(self, first: int, last: int, state: InFlightState, *, is_rejected: bool = False) -> None:
-        """Neighbours in the same state are one row."""
+        """Adds a range, merging it with the previous one if they are adjacent and in the same state."""
         previous = self.rows[-1] if self.rows else None
         if (
             previous is not None
@@ -100,13 +98,13 @@ class StateUpdate:
         self.states.append((state, first, last))
 
     def given_up(self, *, is_written: bool) -> list[StateRow]:
-        """What the dead letter queue gets. Transitions that are not written have not happened."""
+        """Returns the ranges to send to the dead letter queue, or none if the transitions were rolled back."""
         if self.states and not is_written:
             return []
         return [row for row in self.rows if row.delivery_state is RecordState.ARCHIVING]
 
     def transitions(self) -> Iterator[tuple[InFlightState, int, int]]:
-        """Those states and their offsets, as they are by now."""
+        """Yields (state, first, last) for each transition, per offset if its batch has been split since."""
         for state, first, last in self.states:
             yield from state.pieces(first, last)
 
@@ -129,7 +127,7 @@ def _is_sound(stored: StoredBatch, start_offset: int) -> bool:
 
 
 class SharePartition:
-    """`limits` is asked anew for each operation: group configs change."""
+    """The delivery state of one partition for one group. `limits` is called each time, as group configs can change."""
 
     __slots__ = (
         "cached",
@@ -160,7 +158,7 @@ class SharePartition:
         self.gap: GapWindow | None = None
         # Whether records may be available before `end_offset`.
         self.looks_for_next_offset = False
-        # Records from `start_offset` on that are done: with them the group's lag is known (KIP-1226).
+        # Completed records from `start_offset` on, used to compute the group's lag (KIP-1226).
         self.delivery_complete_count = 0
         self.waiters: set[Waiter] = set()
 
@@ -168,15 +166,17 @@ class SharePartition:
         for waiter in list(self.waiters):
             waiter.wake()
 
-    # -- life
+    # -- lifecycle
 
     @property
     def is_active(self) -> bool:
         return self.status is Status.ACTIVE
 
     def initialize(self, start_offset: int, state_epoch: int, batches: Iterable[StoredBatch]) -> list[StateRow]:
-        """Takes over the state that was read; what of it was on its way to the dead letter queue. Raises KafkaError
-        when it cannot be."""
+        """Loads the persisted state and returns the ranges that still need dead letters.
+
+        Raises KafkaError if the state is invalid.
+        """
         given_up: list[StateRow] = []
         self.start_offset = start_offset
         self.state_epoch = state_epoch
@@ -193,7 +193,7 @@ class SharePartition:
                 self.delivery_complete_count += stored.last_offset - stored.first_offset + 1
             elif state.state is RecordState.ARCHIVING:
                 first, last, count = stored.first_offset, stored.last_offset, stored.delivery_count
-                is_rejected = count < self.limits().delivery_count  # as far as can be told by now
+                is_rejected = count < self.limits().delivery_count  # a guess, because the reason is not persisted
                 given_up.append(StateRow(first, last, state.state, count, is_rejected=is_rejected))
         self.end_offset = start_offset
         if self.cached:
@@ -206,7 +206,7 @@ class SharePartition:
         return given_up
 
     def fence(self) -> None:
-        """Somebody else knows the truth about it from now on."""
+        """Fences the share partition, whose in-memory state is no longer authoritative."""
         self.status = Status.FENCED
         self.locks.clear()
         self.wake()
@@ -218,7 +218,7 @@ class SharePartition:
         return self.gap is not None and self.gap.end_offset == self.end_offset
 
     def gap_given_out_before(self, offset: int) -> None:
-        """It never grows again, as Kafka's does when something before it is given out once more."""
+        """Shrinks the gap window to start at `offset`. Unlike Kafka's, it never grows again on a redelivery."""
         if self.gap is None:
             return
         if self.has_gap and offset <= self.gap.end_offset:
@@ -231,7 +231,7 @@ class SharePartition:
         return not self.cached or self.start_offset > self.cached.last.last_offset
 
     def next_fetch_offset(self) -> int:
-        """Where the next records to give out are, or will be."""
+        """Returns the offset of the first available record, or else the offset after the in-flight records."""
         if self.is_behind_cache:
             self.looks_for_next_offset = False
             return self.end_offset
@@ -263,17 +263,19 @@ class SharePartition:
         return self.end_offset - self.start_offset + 1 if self.cached else 0
 
     def can_acquire(self) -> bool:
-        """Whether reading makes sense: something was released, or there may be more in flight."""
+        """Returns whether a released record is available or the in-flight limit has room."""
         return self.next_fetch_offset() != self.end_offset + 1 or self.in_flight_count < self.limits().record_locks
 
     def count_from_start(self, first: int, last: int) -> int:
         return max(0, last - max(self.start_offset, first) + 1)
 
-    # -- what is written
+    # -- persistence
 
     def roll_back(self, update: StateUpdate) -> StateUpdate:
-        """It was not written, or will not be. What has to be written instead: records whose locks ran out meanwhile,
-        and that the dead letter queue gets now."""
+        """Undoes an update that was not persisted.
+
+        Returns a new update for the records whose locks expired meanwhile and that now go to the dead letter queue.
+        """
         given_up = StateUpdate()
         for state, first, last in update.transitions():
             was_terminal = state.state.is_terminal
@@ -289,8 +291,10 @@ class SharePartition:
         return given_up
 
     def complete(self, update: StateUpdate, *, is_written: bool) -> StateUpdate | None:
-        """What has to be written now, see roll_back. A lock that ran out is released at once, whatever becomes of its
-        update: then only the offset moves."""
+        """Commits or rolls back `update` and advances the start offset. Returns the result of roll_back(), if any.
+
+        Releases after a lock expiry are never rolled back.
+        """
         given_up = None
         if is_written:
             for state, _, _ in update.transitions():
@@ -304,7 +308,7 @@ class SharePartition:
         return given_up
 
     def archive(self, given_up: StateRow) -> StateUpdate:
-        """The dead letter queue has these records, or cannot have them."""
+        """Archives records once their dead letters are written or dropped. Returns the update to persist."""
         first, last = given_up.first_offset, given_up.last_offset
         archive_records(
             self, first, last, self.cached.overlapping(first, last), initial=RecordState.ARCHIVING, counts=True

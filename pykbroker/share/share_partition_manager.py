@@ -1,7 +1,6 @@
 """All share partitions that this broker leads, and the share sessions of their members. (SharePartitionManager)
 
-Synchronous but for what asks the persister: that is handed to `share_loop` as jobs, so that nothing is lost when the
-client that caused it has gone.
+Persister calls run as jobs in `share_loop`, so they finish even if the client disconnects. The rest is synchronous.
 """
 
 import logging
@@ -41,8 +40,11 @@ Job = Callable[[], Awaitable[None]]
 
 
 class SharePartitionManager:
-    """`dead_letters` is called when the first record goes there. `is_closing`: waiting share fetches are answered at
-    once."""
+    """Owns the share partitions.
+
+    `dead_letters` returns the dead letter queue, creating it on first use. Once `is_closing` is set, share fetches no
+    longer wait.
+    """
 
     def __init__(
         self,
@@ -59,7 +61,7 @@ class SharePartitionManager:
         self.limits = limits
         self.sessions = sessions
         self.jobs: deque[Job] = deque()
-        # When the next lock may run out, seconds of clock.monotonic: never too late.
+        # No lock expires before this time, in clock.monotonic seconds.
         self.deadline = inf
         # Called when there are jobs, or an earlier deadline.
         self.on_work: Callable[[], None] = lambda: None
@@ -67,7 +69,7 @@ class SharePartitionManager:
         self._persister = persister
         self._dead_letters = dead_letters
         self._groups: dict[str, dict[RowKey, LedPartition]] = {}
-        # Those removed whose last writes are under way: who reads the state next waits for them.
+        # The unfinished writes of removed share partitions. The next read of their state waits for them.
         self._retiring: dict[SharePartitionKey, Pending[None]] = {}
         sessions.on_member_leave = self._on_member_leave
         sessions.on_group_empty = self._remove_group
@@ -83,7 +85,7 @@ class SharePartitionManager:
         return None if group is None else group.get(key)
 
     def open(self, group_id: str, topic: TopicIdPartition) -> LedPartition:
-        """The share partition, its state being read if it is new. Raises KafkaError when it is not led here."""
+        """Returns the share partition, and starts loading it if new. Raises KafkaError if this broker is not leader."""
         key = (topic.topic_id, topic.partition)
         found = self.find(group_id, key)
         if found is not None:
@@ -103,7 +105,7 @@ class SharePartitionManager:
         return led
 
     def remove(self, led: LedPartition) -> None:
-        """It is led no more, or its state is not what is written."""
+        """Removes and fences a share partition after a loss of leadership, a persister error or its last session."""
         group_id, topic = led.share.key
         key = (topic.topic_id, topic.partition)
         if self.find(group_id, key) is led:
@@ -121,7 +123,7 @@ class SharePartitionManager:
             self.remove(led)
 
     async def _initialize(self, led: LedPartition) -> None:
-        # With its messages only when the first share partition is used: a broker starts in no time.
+        # Imported on first use, to keep the broker's startup fast.
         from pykbroker.share.persister_calls import UNINITIALIZED, read_request, read_result
 
         share = led.share
@@ -143,7 +145,7 @@ class SharePartitionManager:
         share.wake()
 
     def _initial_offset(self, led: LedPartition) -> int:
-        """By share.auto.offset.reset. Raises KafkaError."""
+        """Returns the start offset according to share.auto.offset.reset. Raises KafkaError."""
         reset = self.limits.auto_offset_reset(led.share.key.group_id)
         if reset == LATEST:
             timestamp = LATEST_TIMESTAMP
@@ -170,7 +172,7 @@ class SharePartitionManager:
     def acknowledge(
         self, group_id: str, member_id: str, topic: RowKey, acknowledgements: list[Acknowledgement]
     ) -> Pending[None]:
-        """Done when the persister has it, failed with a KafkaError when nothing of it counts."""
+        """Returns a Pending that completes once the acknowledgements are persisted, or fails if none was applied."""
         led = self.find(group_id, topic)
         if led is None:
             return _failed(KafkaError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, NOT_HOSTED))
@@ -182,19 +184,19 @@ class SharePartitionManager:
         return self._write(led, update)
 
     def release_session(self, key: SessionKey) -> bool:
-        """What the member has acquired is available again. False: there is no such session."""
+        """Closes the session and releases the member's records. Returns False if there is no such session."""
         session = self.sessions.remove(key)
         if session is None:
             return False
         group = self._groups.get(key.group_id, {})
-        # A session may name very many that nobody leads here.
+        # Iterate over the smaller set, because a session may list very many partitions that are not led here.
         topics = session.rows if len(session.rows) <= len(group) else group
         for topic in list(topics):
             if topic in session.rows and topic in group:
                 led = group[topic]
                 self._write(led, release_acquired(led.share, key.member_id))
         if len(session.rows) > MANY:
-            rows, session.rows = session.rows, {}  # a request may still look at the session
+            rows, session.rows = session.rows, {}  # swapped out, because a request may still be reading the session
             self._start(partial(in_thread, partial(_let_go, rows)))
         return True
 
@@ -202,10 +204,10 @@ class SharePartitionManager:
         self.release_session(key)
 
     def disconnected(self, connection: object) -> None:
-        """A client has gone: what it had is released."""
+        """Closes the share session of a closed connection and releases its records."""
         self.sessions.disconnected(connection)
 
-    # -- what is written
+    # -- state writes
 
     def _write(self, led: LedPartition, update: StateUpdate) -> Pending[None]:
         pending: Pending[None] = Pending()
@@ -249,7 +251,7 @@ class SharePartitionManager:
         led.writing = None
 
     def _give_up(self, led: LedPartition, rows: list[StateRow]) -> None:
-        """The group's dead letter queue is told of them; then, or when it cannot be, they are archived."""
+        """Sends the records to the dead letter queue, and archives them afterwards even if that fails."""
         for row in rows:
             self._dead_letters().put(led.share.key, row, partial(self._archive, led, row))
 
@@ -263,38 +265,38 @@ class SharePartitionManager:
         self.on_work()
 
     def look_at_locks(self, led: LedPartition) -> None:
-        """Something was acquired or renewed there."""
+        """Brings the expiry deadline forward if needed, after locks were acquired or renewed."""
         deadline = led.share.locks.next_deadline()
         if deadline < self.deadline:
             self.deadline = deadline
             self.on_work()
 
     def on_deadline(self) -> None:
-        """Releases what was acquired too long ago."""
+        """Releases the records whose acquisition locks have expired."""
         now = self.clock.monotonic()
         for led in list(self._led()):
             if led.share.locks.next_deadline() <= now:
                 self._write(led, release_expired(led.share, now))
         self.deadline = min((led.share.locks.next_deadline() for led in self._led()), default=inf)
 
-    # -- the broker
+    # -- broker events
 
     def on_metadata_update(self, delta: "MetadataDelta", image: "MetadataImage") -> None:
-        """share.version 0: nothing of this exists any more."""
+        """Drops all sessions and share partitions when share.version is lowered to 0."""
         if delta.base.features.level(SHARE_VERSION) and not image.features.level(SHARE_VERSION):
             self.sessions.clear()
             for led in list(self._led()):
                 self.remove(led)
 
     def close(self) -> None:
-        """Whoever waits is answered."""
+        """Wakes all waiting share fetches, so that they respond before shutdown."""
         self.is_closing = True
         for led in list(self._led()):
             led.share.wake()
 
 
 def _let_go(rows: dict[RowKey, SessionRow]) -> None:
-    """One after the other: Python would free a hundred thousand at one go, and nobody else would run."""
+    """Frees the entries one by one, because freeing a huge dict in one step would block all other threads."""
     while rows:
         rows.popitem()
 

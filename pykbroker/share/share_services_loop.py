@@ -1,4 +1,4 @@
-"""All that serves share groups, made when the first request or the state topic calls for it: most brokers have none.
+"""Creates and runs the share group components. They are created on first use, as most brokers never need them.
 
 Kafka: BrokerServer's share coordinator, persister and SharePartitionManager.
 """
@@ -35,7 +35,7 @@ if TYPE_CHECKING:
 
 
 class ShareServices:
-    """`run` must run in a nursery, after `follow`."""
+    """The share group components of a broker. Call follow(), then start run() in a nursery."""
 
     def __init__(self, broker: "Services", state_topic: StateTopic, others: "Callable[[], OtherBrokers]") -> None:
         self._broker = broker
@@ -72,7 +72,7 @@ class ShareServices:
         return None if topic is None else len(topic.partitions)
 
     def _keeper_elsewhere(self, partition: int) -> int | None:
-        """Another broker that leads a partition of the state topic."""
+        """Returns the leader of a state topic partition if it is another broker, else None."""
         leader = self._broker.replicas.leader_of(SHARE_GROUP_STATE_TOPIC, partition)[0]
         return leader if leader >= 0 and leader != self._broker.node_id else None
 
@@ -89,7 +89,7 @@ class ShareServices:
         return self._broker.image.features.finalized.get(SHARE_VERSION, 0) > 0
 
     def _open_dead_letters(self) -> "DeadLetterQueue":
-        """Made and started with the first record that a group with a dead letter queue gives up: while run() runs."""
+        """Returns the dead letter queue, creating and starting it on first use. Requires run() to be running."""
         if self._dead_letters is None:
             from pykbroker.share.dead_letters.dead_letter_loop import DeadLetterLoop, dead_letter_queue
 
@@ -99,12 +99,12 @@ class ShareServices:
         return self._dead_letters
 
     def follow(self, publisher: "MetadataPublisher") -> None:
-        """A coordinator that is elected appends at once: the replicas must be told before."""
+        """Subscribes to metadata. ReplicaManager must subscribe first, as a new coordinator appends immediately."""
         publisher.subscribe(Elections(SHARE_GROUP_STATE_TOPIC, self.coordinator, self._broker.node_id))
         publisher.subscribe(self.partitions)
 
     async def run(self) -> None:
-        """Until cancelled."""
+        """Runs until cancelled."""
         async with trio.open_nursery() as self._nursery:
             nursery = self._nursery
             nursery.start_soon(self._initializations.run, name="share group initialization")

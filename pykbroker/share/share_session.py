@@ -1,4 +1,5 @@
-"""Share sessions: which partitions a member of a share group fetches; each request carries the next epoch.
+"""Share sessions, which track the partitions that a member fetches. Each request carries the next epoch.
+
 (ShareSession, ShareSessionCache, ShareSessionContext; KIP-932)
 """
 
@@ -12,7 +13,7 @@ from pykbroker.protocol.error_codes import ErrorCode
 INITIAL_EPOCH = 0
 FINAL_EPOCH = -1
 _INT32_MAX = 0x7FFFFFFF
-# Over all sessions, some 250 bytes each: Kafka has no such bound, a client could fill its memory.
+# Limit across all sessions, at about 250 bytes each, so that a client cannot exhaust memory. Kafka has no such limit.
 MAX_PARTITIONS = 200_000
 
 RowKey = tuple[Uuid, int]
@@ -24,25 +25,25 @@ class SessionKey(NamedTuple):
 
 
 class SessionRow:
-    """A partition of a session. `must_tell`: the next answer names it, with records or without."""
+    """A partition of a session. If `must_tell`, the next response includes it even without records."""
 
     __slots__ = ("key", "must_tell", "name")
 
     def __init__(self, key: RowKey, name: str | None, *, must_tell: bool) -> None:
-        """A topic whose name was unknown when it was asked for stays unknown for the session."""
+        """`name` is None if the topic was unknown when it was added, and stays None for the whole session."""
         self.key = key
         self.name = name
         self.must_tell = must_tell
 
     def tell(self, *, has_records: bool, is_error: bool) -> bool:
-        """True when the answer has to name it (CachedSharePartition.maybeUpdateResponseData)."""
+        """Returns whether the response must include this partition (CachedSharePartition.maybeUpdateResponseData)."""
         is_news = self.must_tell or has_records or is_error
         self.must_tell = is_error
         return is_news
 
 
 class ShareSession:
-    """`epoch` is what the next request must carry. Partitions that gave records go to the end."""
+    """One member's session. `epoch` is the epoch that the next request must carry. `rows` is in fetch order."""
 
     __slots__ = ("connection", "epoch", "key", "rows")
 
@@ -57,14 +58,14 @@ class ShareSession:
 
 
 def next_epoch(epoch: int) -> int:
-    """After 2³¹-1 comes 1: 0 and -1 mean something else."""
+    """Returns the next session epoch. It wraps to 1, because 0 and -1 are reserved."""
     if epoch < 0:
         return FINAL_EPOCH
     return 1 if epoch == _INT32_MAX else epoch + 1
 
 
 class _Connected:
-    """The session that a connection opened last; stale once that is gone, or another has taken its place."""
+    """The session that a connection opened last. It is stale once that session is removed or replaced."""
 
     __slots__ = ("is_stale", "key")
 
@@ -74,7 +75,7 @@ class _Connected:
 
 
 class ShareSessionCache:
-    """At most `max_sessions`. `on_member_leave` and `on_group_empty` are told when a connection went."""
+    """Holds up to `max_sessions` sessions. A disconnect may call `on_member_leave` and `on_group_empty`."""
 
     def __init__(self, max_sessions: int) -> None:
         self.max_sessions = max_sessions
@@ -96,7 +97,10 @@ class ShareSessionCache:
         return self._sessions.get(key)
 
     def require(self, key: SessionKey, epoch: int = FINAL_EPOCH) -> ShareSession:
-        """The final epoch fits any. Raises KafkaError SHARE_SESSION_NOT_FOUND, INVALID_SHARE_SESSION_EPOCH."""
+        """Returns the session if `epoch` matches or is FINAL_EPOCH.
+
+        Raises KafkaError SHARE_SESSION_NOT_FOUND, INVALID_SHARE_SESSION_EPOCH.
+        """
         session = self._sessions.get(key)
         if session is None:
             raise KafkaError(ErrorCode.SHARE_SESSION_NOT_FOUND)
@@ -105,7 +109,7 @@ class ShareSessionCache:
         return session
 
     def create(self, key: SessionKey, rows: dict[RowKey, SessionRow], connection: object) -> ShareSession:
-        """In place of an older one of this member. Raises KafkaError SHARE_SESSION_LIMIT_REACHED."""
+        """Creates a session, replacing the member's old one. Raises KafkaError SHARE_SESSION_LIMIT_REACHED."""
         self.remove(key)
         if len(self._sessions) >= self.max_sessions or self._partitions + len(rows) > MAX_PARTITIONS:
             raise KafkaError(ErrorCode.SHARE_SESSION_LIMIT_REACHED)
@@ -116,7 +120,7 @@ class ShareSessionCache:
         return session
 
     def update(self, session: ShareSession, asked: dict[RowKey, SessionRow], forgotten: Collection[RowKey]) -> None:
-        """Raises KafkaError SHARE_SESSION_LIMIT_REACHED, nothing changed."""
+        """Adds and removes partitions, or raises KafkaError SHARE_SESSION_LIMIT_REACHED without changing anything."""
         if len(asked) > MAX_PARTITIONS:
             raise KafkaError(ErrorCode.SHARE_SESSION_LIMIT_REACHED)
         added = {key: row for key, row in asked.items() if key not in session.rows}
@@ -124,7 +128,7 @@ class ShareSessionCache:
             raise KafkaError(ErrorCode.SHARE_SESSION_LIMIT_REACHED)
         before = len(session.rows)
         session.rows.update(added)
-        if len(forgotten) > len(session.rows):  # a request may name millions
+        if len(forgotten) > len(session.rows):  # a request may list millions of partitions to forget
             forgotten = [key for key in session.rows if key in forgotten]
         for key in forgotten:
             session.rows.pop(key, None)
@@ -145,7 +149,7 @@ class ShareSessionCache:
         return session
 
     def clear(self) -> None:
-        """share.version went to 0. Connections stay: they are forgotten as they close."""
+        """Removes all sessions when share.version drops to 0. Connections are tracked until they close."""
         self._sessions.clear()
         self._members.clear()
         self._partitions = 0
@@ -153,7 +157,7 @@ class ShareSessionCache:
             connected.is_stale = True
 
     def disconnected(self, connection: object) -> None:
-        """Its session goes with it; a group whose last session that was needs no share partitions here any more."""
+        """Removes the connection's session, and calls `on_group_empty` if its group has no sessions left."""
         connected = self._connected.pop(connection, None)
         if connected is None:
             return

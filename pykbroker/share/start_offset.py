@@ -1,4 +1,5 @@
-"""How the start offset of a share partition moves: behind what is done, and with the start of the log.
+"""Advances a share partition's start offset past completed records and to the log start offset.
+
 (SharePartition.maybeUpdateCachedStateAndOffsets, updateCacheAndOffsets)
 """
 
@@ -12,7 +13,7 @@ if TYPE_CHECKING:
 
 
 def advance_start_offset(partition: "SharePartition") -> bool:
-    """Behind the last record of those at the start that are done and written. False: it stays."""
+    """Moves the start offset past the leading records that are complete and persisted. Returns False if none are."""
     if not _is_first_done(partition):
         return False
     last_done, count = _last_done(partition)
@@ -46,7 +47,7 @@ def _is_first_done(partition: "SharePartition") -> bool:
 
 
 def _last_done(partition: "SharePartition") -> tuple[int, int]:
-    """(the last offset before the first that is not done, how many of those are counted); -1: none is done."""
+    """Returns the last offset of the leading completed records (-1 if none), and their count from the start offset."""
     last, count = -1, 0
     gap_start = partition.gap.start_offset if partition.gap is not None and partition.has_gap else None
     for batch in partition.cached:
@@ -69,7 +70,10 @@ def _last_done(partition: "SharePartition") -> tuple[int, int]:
 
 
 def move_to_log_start(partition: "SharePartition", log_start_offset: int) -> None:
-    """Records before it are gone. Those acquired may still be acknowledged by whoever has them."""
+    """Moves the start offset up to the log start offset.
+
+    Deleted records that are acquired can still be acknowledged.
+    """
     if log_start_offset <= partition.start_offset:
         return
     if not partition.cached:
@@ -84,14 +88,14 @@ def move_to_log_start(partition: "SharePartition", log_start_offset: int) -> Non
     partition.start_offset = log_start_offset
     partition.delivery_complete_count -= done
     if partition.gap is not None:
-        # Kafka keeps its start, reads there for ever, and never gets on.
+        # Kafka does not move the gap's start, and so fetches the deleted offset forever.
         partition.gap.start_offset = max(partition.gap.start_offset, log_start_offset)
     partition.end_offset = max(partition.end_offset, log_start_offset)
     advance_start_offset(partition)
 
 
 def _count_done(partition: "SharePartition", end: int) -> int:
-    """Records from the start offset up to `end`, exclusive, that are counted as done."""
+    """Counts the records in a terminal state from the start offset up to `end`, exclusive."""
     count = 0
     for batch in partition.cached:
         if batch.first_offset >= end:
@@ -106,13 +110,13 @@ def _count_done(partition: "SharePartition", end: int) -> int:
 
 
 def archive_deleted(partition: "SharePartition") -> None:
-    """Of what became available again, those before the start offset: they are not in the log any more."""
+    """Archives the available records before the start offset, because they have been deleted from the log."""
     cached, last = partition.cached, partition.start_offset - 1
     archive_records(partition, 0, last, cached.between(0, last), RecordState.AVAILABLE, counts=False)
 
 
 def archive_stale(partition: "SharePartition", fetch_offset: int, base_offset: int) -> None:
-    """Reading at `fetch_offset` gave nothing before `base_offset`: those records were compacted away."""
+    """Archives the available records from `fetch_offset` to just before `base_offset`, which compaction removed."""
     if not partition.cached or fetch_offset >= base_offset:
         return
     floor = partition.cached.floor(fetch_offset)
@@ -131,7 +135,10 @@ def archive_records(
     *,
     counts: bool,
 ) -> bool:
-    """Those from `first` to `last` that are in state `initial`; False when there are none. `counts`: as done."""
+    """Archives the records from `first` to `last` that are in state `initial`, and returns whether there were any.
+
+    If `counts`, adds them to delivery_complete_count.
+    """
     found, done = False, 0
     for batch in batches:
         if batch.first_offset > last:

@@ -1,4 +1,4 @@
-"""Records that were given up, read once more for their copies in the dead letter queue. (ShareGroupDLQRecordFetcher)"""
+"""Reads the original records, to copy them into the dead letter queue. (ShareGroupDLQRecordFetcher)"""
 
 import logging
 from collections.abc import Callable, Iterator
@@ -13,19 +13,19 @@ LOG = logging.getLogger("pykbroker.share")
 
 NOTHING: Final = (None, None)
 
-# Whole batches from the one that holds an offset on, b"" at the end. Raises KafkaError.
+# Returns whole batches, starting with the one that holds the offset, or b"" at the log end. Raises KafkaError.
 ReadLog = Callable[[int], bytes]
 
 
 class Copies:
-    """Key and value of records whose offsets ascend; the log is read no further than they are asked for."""
+    """Reads keys and values from the log lazily. Offsets must be requested in ascending order."""
 
     def __init__(self, read: ReadLog, first_offset: int, max_bytes: int) -> None:
         self._records = _records(read, first_offset, max_bytes)
         self._next = next(self._records, None)
 
     def at(self, offset: int) -> tuple[bytes | None, bytes | None]:
-        """NOTHING where the record is gone, or cannot be read."""
+        """Returns the record's (key, value), or NOTHING if it is deleted or unreadable."""
         while self._next is not None and self._next.offset < offset:
             self._next = next(self._records, None)
         if self._next is None or self._next.offset != offset:
@@ -34,7 +34,7 @@ class Copies:
 
 
 def _records(read: ReadLog, offset: int, max_bytes: int) -> Iterator[Record]:
-    """Batches that grow beyond `max_bytes`, more than a letter may have, are passed over, as are damaged ones."""
+    """Yields the records from `offset` on. Skips batches that are corrupt or decompress to more than `max_bytes`."""
     while True:
         try:
             data = read(offset)

@@ -1,6 +1,4 @@
-"""Writes dead letters: here, or over the wire where another broker leads the partition. (ShareGroupDLQStateManager's
-SendThread)
-"""
+"""Appends dead letters locally, or sends them to the partition's leader. (ShareGroupDLQStateManager's SendThread)"""
 
 from collections.abc import Callable
 from functools import partial
@@ -29,7 +27,7 @@ if TYPE_CHECKING:
 
 BROKER_DEFAULT: Final = -1
 TIMEOUT_SECONDS: Final = 30.0
-MAX_READ_BYTES: Final = 1 << 20  # bytes of a log that copies are made from
+MAX_READ_BYTES: Final = 1 << 20  # bytes per log read when records are copied
 CONFIGS: Final = {"errors.deadletterqueue.group.enable": "true", "message.timestamp.type": "CreateTime"}
 
 
@@ -41,7 +39,7 @@ def dead_letter_queue(broker: "Services") -> DeadLetterQueue:
 
 
 class DeadLetterLoop:
-    """run() until cancelled."""
+    """Executes the steps of a DeadLetterQueue. run() runs until cancelled."""
 
     def __init__(self, queue: DeadLetterQueue, broker: "Services", others: "Callable[[], OtherBrokers]") -> None:
         self._queue = queue
@@ -78,7 +76,7 @@ class DeadLetterLoop:
             self._queue.done(step)
 
     async def _append(self, step: Append) -> None:
-        """As a client's produce with acks=all. Raises KafkaError."""
+        """Appends the batch locally, like a Produce with acks=all. Raises KafkaError."""
         broker = self._broker
         partition = broker.replicas.partition(step.destination.partition.topic_partition)
         now_ms = broker.clock.wall_ms()

@@ -1,7 +1,6 @@
-"""Records on their way to the dead letter queues of their groups: one batch at a time for each partition of a queue
-topic, topics created where that is allowed, a few attempts. Sans-I/O. (ShareGroupDLQStateManager)
+"""Schedules writes to dead letter queues, one batch at a time per partition. Sans-I/O. (ShareGroupDLQStateManager)
 
-Nobody waits for ever: what cannot be written is given up too, and said so in the log.
+Missing topics are created if that is allowed. A write that keeps failing is logged and dropped.
 """
 
 import logging
@@ -22,11 +21,11 @@ from pykbroker.share.share_partition import SharePartitionKey, StateRow
 LOG = logging.getLogger("pykbroker.share")
 
 ATTEMPTS: Final = 5
-# Seconds. The first pause is twice the least.
+# The first backoff is twice the minimum.
 MIN_BACKOFF_SECONDS: Final = 1.0
 MAX_BACKOFF_SECONDS: Final = 30.0
 JITTER: Final = 0.2
-# These pass by themselves, or when the metadata are newer.
+# Retriable errors.
 _PASSING: Final = frozenset(
     (
         ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
@@ -43,12 +42,12 @@ _PASSING: Final = frozenset(
     )
 )
 
-# Whole batches of a partition led here, from the one that holds an offset on; b"" at the end. Raises KafkaError.
+# Returns a local leader's whole batches from the one that holds the offset, or b"" at the end. Raises KafkaError.
 ReadLog: TypeAlias = Callable[[TopicPartition, int], bytes]
 
 
 class _Errand:
-    """Records of one share partition; `next_offset`: the first that has no letter yet."""
+    """A range of records that need dead letters. `next_offset` is the first whose dead letter is not written yet."""
 
     __slots__ = ("due", "failures", "key", "next_offset", "on_done", "row")
 
@@ -62,13 +61,13 @@ class _Errand:
 
 
 class Creation(NamedTuple):
-    """A queue topic is missing, and may be created."""
+    """A step that creates a missing dead letter topic."""
 
     topic: str
 
 
 class Append(NamedTuple):
-    """`parts`: whose letters these are, and the offset behind the last of each."""
+    """A step that appends a batch. `parts` holds each range in it, with the offset after its last included record."""
 
     destination: Destination
     batch: bytearray
@@ -76,12 +75,12 @@ class Append(NamedTuple):
 
 
 Step: TypeAlias = Creation | Append
-# What is done one after the other: batches for a partition, the creation of a topic.
+# Steps in one lane run sequentially. A lane is a partition to append to, or the name of a topic to create.
 _Lane: TypeAlias = TopicPartition | str
 
 
 class DeadLetterQueue:
-    """`on_work` is called when there may be something to do."""
+    """The pending dead letters of all groups. Calls `on_work` when a step may be due."""
 
     def __init__(self, topics: QueueTopics, read: ReadLog, clock: Clock, random: Random | None = None) -> None:
         self.on_work: Callable[[], None] = lambda: None
@@ -94,16 +93,16 @@ class DeadLetterQueue:
         self._resting: list[_Errand] = []
 
     def put(self, key: SharePartitionKey, row: StateRow, on_done: Callable[[], None]) -> None:
-        """`on_done` is called once: each record of `row` has a letter, or they cannot have any."""
+        """Queues dead letters for the records of `row`. Calls `on_done` once, when they are written or dropped."""
         self._route(_Errand(key, row, on_done))
         self.on_work()
 
     def next_time(self) -> float:
-        """When something is to be tried again, seconds of clock.monotonic."""
+        """Returns when the next retry is due, in clock.monotonic seconds."""
         return min((errand.due for errand in self._resting), default=inf)
 
     def next_steps(self) -> list[Step]:
-        """To be done side by side; each ends with done() or failed()."""
+        """Returns the steps that may now run concurrently. The caller reports each with done() or failed()."""
         now = self._clock.monotonic()
         due = [errand for errand in self._resting if errand.due <= now]
         self._resting = [errand for errand in self._resting if errand.due > now]
@@ -135,7 +134,7 @@ class DeadLetterQueue:
             self._try_again(errand, error)
         self.on_work()
 
-    # -- where to
+    # -- routing
 
     def _route(self, errand: _Errand) -> None:
         try:
@@ -149,7 +148,7 @@ class DeadLetterQueue:
         self._lanes.setdefault(lane, []).append(errand)
 
     def _created(self, topic: str) -> None:
-        """By us or by others. This broker may hear of it later."""
+        """Reroutes the records that waited for the topic. Retries later if it is not in our metadata yet."""
         self._busy.remove(topic)
         for errand in self._lanes.pop(topic):
             if self._topics.exists(topic):
@@ -159,7 +158,7 @@ class DeadLetterQueue:
                 self._try_again(errand, KafkaError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION))
 
     def _try_again(self, errand: _Errand, error: KafkaError) -> None:
-        """After a while, and not for ever."""
+        """Schedules a retry with backoff, or gives up after ATTEMPTS failures or a non-retriable error."""
         errand.failures += 1
         if errand.failures >= ATTEMPTS or error.code not in _PASSING:
             self._give_up(errand, error)
@@ -179,7 +178,7 @@ class DeadLetterQueue:
         )
         errand.on_done()
 
-    # -- letters
+    # -- batching
 
     def _append(self, lane: TopicPartition) -> Append | None:
         errands = self._lanes.pop(lane)
@@ -201,7 +200,7 @@ class DeadLetterQueue:
         return Append(destination, batch.finish(), parts)
 
     def _fill(self, batch: LetterBatch, errand: _Errand, max_bytes: int) -> int:
-        """The offset behind the last that had room."""
+        """Adds dead letters until the batch is full. Returns the offset after the last record added."""
         key, row, first = errand.key, errand.row, errand.next_offset
         headers = headers_of(key, row)
         copies = None
@@ -222,5 +221,5 @@ class DeadLetterQueue:
             errand.next_offset = end
             if end > errand.row.last_offset:
                 errand.on_done()
-            else:  # at most the last one
+            else:  # only the batch's last range can be incomplete
                 self._lanes.setdefault(lane, []).insert(0, errand)

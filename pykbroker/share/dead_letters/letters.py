@@ -1,5 +1,6 @@
-"""Letters: for each record that a share group gave up one of its own, whose headers say what happened. (KIP-1191;
-ShareGroupDLQStateManager.ProduceRequestHandler)
+"""Builds dead letters: one record for each failed record, with headers that describe the failure.
+
+(KIP-1191; ShareGroupDLQStateManager.ProduceRequestHandler)
 """
 
 from collections.abc import Callable
@@ -14,8 +15,10 @@ DELIVERED_TOO_OFTEN: Final = "Offset delivery count exceeded the threshold."
 
 
 def headers_of(key: SharePartitionKey, row: StateRow) -> Callable[[int], bytes]:
-    """Those of the letter about an offset of `row`, encoded: thousands may be written at once, and differ in one of
-    them. Clients may count on their order."""
+    """Returns a function that encodes the dead letter headers for an offset of `row`.
+
+    The constant headers are encoded only once, for speed. Clients may rely on the header order.
+    """
     topic = key.partition
     before = [
         ("__dlq.errors.topic", topic.topic.encode()),
@@ -27,7 +30,7 @@ def headers_of(key: SharePartitionKey, row: StateRow) -> Callable[[int], bytes]:
         ("__dlq.errors.delivery.count", b"%d" % row.delivery_count),
         ("__dlq.errors.message", (REJECTED if row.is_rejected else DELIVERED_TOO_OFTEN).encode()),
     ]
-    # Numbers below 64 take one byte: how many headers there are, and how long the text of an offset is.
+    # The header count and the length of the offset's text are below 64, so each is a one-byte varint.
     count = _number(len(before) + len(behind))
     start, end = count + encode_headers(before)[1:-1], encode_headers(behind)[1:]
 
@@ -43,7 +46,7 @@ def _number(value: int) -> bytes:
 
 
 class LetterBatch:
-    """One batch, uncompressed, of as many letters as `max_bytes` lets in."""
+    """Builds one uncompressed batch of dead letters, of at most `max_bytes`."""
 
     def __init__(self, max_bytes: int, now_ms: int) -> None:
         self._max_bytes = max_bytes
@@ -52,7 +55,7 @@ class LetterBatch:
         self._count = 0
 
     def add(self, headers: bytes, key: bytes | None, value: bytes | None) -> bool:
-        """False: it belongs into the next batch. A copy that would not fit into any is left out: its letter counts."""
+        """Adds a dead letter, or returns False if the batch is full. Omits a key and value too large for any batch."""
         size = len(self._out)
         self._append(headers, key, value)
         if len(self._out) > self._max_bytes:
@@ -67,7 +70,7 @@ class LetterBatch:
         append_record(self._out, (key, value, headers, self._now_ms), self._count, 0)
 
     def finish(self) -> bytearray:
-        """There is at least one letter in it."""
+        """Returns the encoded batch, which must not be empty."""
         count, now_ms = self._count, self._now_ms
         pack_fields(self._out, 0, -1, 0, count - 1, now_ms, now_ms, -1, -1, -1, count)
         return self._out

@@ -1,6 +1,4 @@
-"""Which topic is the dead letter queue of a share group, and whether it may be. (validateDlqTopic,
-ShareGroupDLQMetadataCacheHelper)
-"""
+"""Finds and validates a share group's dead letter topic. (validateDlqTopic, ShareGroupDLQMetadataCacheHelper)"""
 
 from typing import TYPE_CHECKING, NamedTuple
 
@@ -15,20 +13,20 @@ NO_LEADER = -1
 
 
 class Destination(NamedTuple):
-    """Where a batch of letters goes; `leader`: a node id, NO_LEADER when there is none now."""
+    """The partition that a batch of dead letters goes to. `leader` is a node id, or NO_LEADER."""
 
     partition: TopicIdPartition
     leader: int
 
 
 class QueueTopics:
-    """Looks at the newest configs and metadata at each call."""
+    """Looks up dead letter topics. Every call reads the current configs and metadata."""
 
     def __init__(self, broker: "Services") -> None:
         self._broker = broker
 
     def topic_of(self, group_id: str) -> str:
-        """Raises KafkaError INVALID_CONFIG when the group has none that may be written or created."""
+        """Returns the group's dead letter topic. Raises KafkaError INVALID_CONFIG if it has no usable one."""
         configs = self._broker.dynamic_config
         name = configs.group_config(group_id).errors_deadletterqueue_topic_name
         prefix = configs.current.errors_deadletterqueue_topic_name_prefix
@@ -56,11 +54,11 @@ class QueueTopics:
         return min(config.max_message_bytes, config.segment_bytes)
 
     def partition_for(self, name: str, source: int) -> int:
-        """The topic exists."""
+        """Returns the dead letter partition for a source partition. The topic must exist."""
         return source % len(self._broker.image.topics.by_name[name].partitions)
 
     def destination(self, name: str, index: int) -> Destination | None:
-        """None: there is no such partition any more."""
+        """Returns the partition and its leader, or None if it no longer exists."""
         topic = self._broker.image.topics.get(name)
         partition = None if topic is None else topic.partitions.get(index)
         if topic is None or partition is None:

@@ -27,6 +27,8 @@ _NOT_SETTINGS = frozenset(
         "KAFKA_BROKER",
         "KAFKA_BROKERS",
         "KAFKA_BROKER_URL",
+        "KAFKA_CLIENT_LISTENER_NAME",
+        "KAFKA_CLIENT_SASL_MECHANISM",
         "KAFKA_CLUSTER_ID",
         "KAFKA_DEBUG",
         "KAFKA_ENABLE_KRAFT",
@@ -36,6 +38,7 @@ _NOT_SETTINGS = frozenset(
         "KAFKA_HOST",
         "KAFKA_KRAFT_CLUSTER_ID",
         "KAFKA_MODE",
+        "KAFKA_MOUNTED_CONF_DIR",
         "KAFKA_OPTS",
         "KAFKA_ORACLE",  # where our tools/oracle keeps Kafka's jars
         "KAFKA_PORT",
@@ -45,8 +48,11 @@ _NOT_SETTINGS = frozenset(
     }
 )
 _NOT_SETTINGS_PREFIXES = ("KAFKA_JMX_", "KAFKA_JVM_", "KAFKA_LOG4J_", "KAFKA_TOOLS_", "KAFKA_SERVICE_")
-# Files of secrets that the image's start script turns into settings.
-_IMAGE_SECRETS = r"KAFKA_SSL_.*_(FILENAME|CREDENTIALS)"
+# The images' start scripts turn these into settings: see sources/image_security.py.
+_IMAGE_SECURITY = (
+    r"KAFKA_(SSL_.*_(FILENAME|CREDENTIALS)|(CLIENT_(USERS|PASSWORDS)|(BROKER|INTER_BROKER|CONTROLLER)_(USER|PASSWORD)"
+    r"|CERTIFICATE_PASSWORD|TLS_(TYPE|TRUSTSTORE_FILE|(.+_)?CLIENT_AUTH))(_FILE)?)"
+)
 # Kubernetes tells every container of a service named kafka: KAFKA_PORT_9092_TCP_ADDR, KAFKA_BROKER_SERVICE_HOST.
 _KUBERNETES = r"KAFKA_(.+_)?(PORT(_[0-9]+_(TCP|UDP).*)?|SERVICE_(HOST|PORT).*)"
 
@@ -57,14 +63,22 @@ def is_setting(variable: str) -> bool:
         and len(variable) > len(PREFIX)
         and variable not in _NOT_SETTINGS
         and not variable.startswith(_NOT_SETTINGS_PREFIXES)
-        and not re.fullmatch(_IMAGE_SECRETS, variable)
+        and not is_image_security(variable)
         and not re.fullmatch(_KUBERNETES, variable)
     )
+
+
+def is_image_security(variable: str) -> bool:
+    return variable.startswith(PREFIX) and re.fullmatch(_IMAGE_SECURITY, variable) is not None
 
 
 def setting_of(variable: str) -> str:
     """KAFKA_LOG_SEGMENT_BYTES → log.segment.bytes; two underscores stand for one, three for a dash."""
     dotted = variable.removeprefix(MARKED_PREFIX).removeprefix(PREFIX).lower().replace("_", ".")
+    if variable.startswith(MARKED_PREFIX):  # Bitnami's image knows these two names of listeners
+        dotted = re.sub(
+            r"^(listener\.name\.sasl)\.(?=(ssl|plaintext)\.(ssl|sasl|plain|scram|oauthbearer)\b)", r"\1_", dotted
+        )
     return dotted.replace("...", "-").replace("..", "_")
 
 

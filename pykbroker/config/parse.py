@@ -8,10 +8,10 @@ from collections.abc import Mapping, Sequence
 
 from pykbroker.config.broker_config import BrokerConfig
 from pykbroker.config.definitions import BROKER, BROKER_SYNONYMS
-from pykbroker.config.environment import TOLD, settings
+from pykbroker.config.environment import MARKED_PREFIX, TOLD, is_image_security, settings
 from pykbroker.config.errors import ConfigError as ConfigError
 from pykbroker.config.known_names import base_name, is_obeyed, is_of_zookeeper, is_overlooked, nearest, row_of
-from pykbroker.config.sources.setting import COMMAND_LINE, escaped, shown
+from pykbroker.config.sources.setting import COMMAND_LINE, escaped
 from pykbroker.config.sources.setting import Setting as Setting
 from pykbroker.config.types import INERT, InvalidValue, parse_valid
 from pykbroker.config.validate import validate_broker
@@ -36,10 +36,9 @@ def load(
     path: str | None, environ: Mapping[str, str], overrides: Sequence[str], *, runs_here: bool = True
 ) -> BrokerConfig:
     """The node's settings. `overrides` are name=value. `runs_here`: hosts must be ours. Raises ConfigError."""
-    merged = given(path, environ, overrides)
-    remarks = []
+    merged, remarks = _collect(path, environ, overrides)
     if any(setting.source != COMMAND_LINE for setting in merged.values()):
-        from pykbroker.config.sources.moved_here import adapt
+        from pykbroker.config.sources.adapt_to_host import adapt
 
         remarks += adapt(merged, runs_here=runs_here)
     unknown = [setting for setting in merged.values() if not _is_known(setting)]
@@ -63,10 +62,18 @@ def load(
 
 def given(path: str | None, environ: Mapping[str, str], overrides: Sequence[str]) -> dict[str, Setting]:
     """What somebody has set, by name, not checked yet. Raises ConfigError."""
+    return _collect(path, environ, overrides)[0]
+
+
+def _collect(
+    path: str | None, environ: Mapping[str, str], overrides: Sequence[str]
+) -> tuple[dict[str, Setting], list[str]]:
+    """Returns the settings of all sources, and warnings about how they were read. Raises ConfigError."""
     merged: dict[str, Setting] = {}
     if path is not None:
         _merge(merged, _from_file(path, is_told=TOLD in environ))
-    _merge(merged, [Setting(name, value, variable) for variable, name, value in settings(environ)])
+    variables, remarks = _from_environment(environ)
+    _merge(merged, variables)
     command_line = _from_command_line(overrides)
     if any(setting.name == "listeners" for setting in command_line):
         # --port beside a server.properties: what the file says of its own listeners is not meant for this one.
@@ -81,7 +88,24 @@ def given(path: str | None, environ: Mapping[str, str], overrides: Sequence[str]
         from pykbroker.config.sources.providers import resolve
 
         resolve(merged, environ)
-    return merged
+    if any(is_image_security(variable) or variable.startswith(MARKED_PREFIX) for variable in environ):
+        from pykbroker.config.sources.image_security import add_security
+
+        remarks += add_security(merged, environ)
+    return merged, remarks
+
+
+def _from_environment(environ: Mapping[str, str]) -> tuple[list[Setting], list[str]]:
+    found, warnings = [], []
+    for variable, name, value in settings(environ):
+        setting = Setting(name, value, variable)
+        if "\\" in value:
+            from pykbroker.config.sources.variable_escapes import read_escapes
+
+            setting, warning = read_escapes(setting)
+            warnings += [warning] if warning else []
+        found.append(setting)
+    return found, warnings
 
 
 def _from_file(path: str, *, is_told: bool) -> list[Setting]:
@@ -101,7 +125,7 @@ def _from_file(path: str, *, is_told: bool) -> list[Setting]:
     except ValueError as error:
         raise ConfigError(f"cannot read {path}: {error}") from None
     if entries and not any(entry.name in BROKER for entry in entries):
-        from pykbroker.config.sources.other_file import check
+        from pykbroker.config.sources.wrong_file import check
 
         check(path, [entry.name for entry in entries])
     found = [Setting(name, value, f"{path}:{line}") for name, value, line in entries]
@@ -161,8 +185,7 @@ def _is_known(setting: Setting) -> bool:
     if source == COMMAND_LINE:
         meant = nearest(name)
         hint = f"; did you mean {meant}?" if meant else ""
-        told = shown(meant or name, value)
-        raise ConfigError(f"{source}: unknown setting {name}={told}: Kafka 4.4 has no such config{hint}")
+        raise ConfigError(f"{source}: unknown setting {name}: Kafka 4.4 has no such config{hint}")
     return False
 
 

@@ -23,7 +23,11 @@ def parse_properties(text: str) -> Iterator[Property]:
     for line, entry in _logical_lines(text):
         match = _KEY.match(entry)
         assert match is not None  # it matches the empty string too
-        yield Property(_unescape(match[1], line), _unescape(entry[match.end() :], line), line)
+        try:
+            name, value = unescape(match[1]), unescape(entry[match.end() :])
+        except ValueError as error:
+            raise ValueError(f"line {line}: {error}") from None
+        yield Property(name, value, line)
 
 
 def _logical_lines(text: str) -> Iterator[tuple[int, str]]:
@@ -47,7 +51,8 @@ def _is_continued(line: str) -> bool:
     return (len(line) - len(line.rstrip("\\"))) % 2 == 1
 
 
-def _unescape(text: str, line: int) -> str:
+def unescape(text: str) -> str:
+    """Replaces the escapes in a name or a value. Raises ValueError for a malformed one."""
     if "\\" not in text:
         return text
 
@@ -56,7 +61,7 @@ def _unescape(text: str, line: int) -> str:
         if escape[0] != "u":
             return _ESCAPES.get(escape, escape)
         if len(escape) == 1:
-            raise ValueError(f"line {line}: malformed \\uXXXX escape; write a backslash twice, or / in a path")
+            raise ValueError("malformed \\uXXXX escape; write a backslash twice, or / in a path")
         return chr(int(escape[1:], 16))
 
     # A letter beyond the first 65,536 is written as two, as Java has it.

@@ -260,7 +260,7 @@ def test_a_second_pykbroker_is_told_of_the_first(tmp_path: Path) -> None:
 @pytest.mark.slow
 def test_a_bad_setting_is_one_line() -> None:
     line = refused("--ephemeral", "--port", "0", "--set", "log.segment.bites=1")
-    assert line.startswith("pykbroker: --set: unknown setting log.segment.bites=1")
+    assert line.startswith("pykbroker: --set: unknown setting log.segment.bites:")
 
 
 @pytest.mark.parametrize(

@@ -17,6 +17,8 @@ from pykbroker.config.errors import ConfigError
         ("KAFKA_A___B", "a-b"),
         ("KAFKA_LISTENER_NAME_PLAIN___HOST_SASL_JAAS_CONFIG", "listener.name.plain-host.sasl.jaas.config"),
         ("KAFKA_CFG_LOG_SEGMENT_BYTES", "log.segment.bytes"),
+        ("KAFKA_CFG_LISTENER_NAME_SASL_SSL_SSL_CLIENT_AUTH", "listener.name.sasl_ssl.ssl.client.auth"),
+        ("KAFKA_CFG_LISTENER_NAME_SASL_SSL_CLIENT_AUTH", "listener.name.sasl.ssl.client.auth"),
         ("KAFKA_KAFKA_METRICS_REPORTERS", "kafka.metrics.reporters"),
     ],
 )

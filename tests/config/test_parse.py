@@ -136,9 +136,9 @@ def test_the_environment_of_kafka_s_own_image(monkeypatch: pytest.MonkeyPatch) -
 
 def test_an_unknown_setting_that_was_typed_is_refused() -> None:
     unknown = "Kafka 4.4 has no such config"
-    assert refused(None, {}, "xyz=5") == f"--set: unknown setting xyz=5: {unknown}"
+    assert refused(None, {}, "xyz=5") == f"--set: unknown setting xyz: {unknown}"
     told = refused(None, {}, "log.segment.byte=5")
-    assert told == f"--set: unknown setting log.segment.byte=5: {unknown}; did you mean log.segment.bytes?"
+    assert told == f"--set: unknown setting log.segment.byte: {unknown}; did you mean log.segment.bytes?"
 
 
 def test_ill_typed_settings_name_their_source(file: Path) -> None:

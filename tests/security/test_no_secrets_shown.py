@@ -5,7 +5,7 @@ import pytest
 from pykbroker.config.sources.setting import Setting
 from pykbroker.metadata.image import ScramCredential
 from pykbroker.security.sasl.jaas import parse_jaas
-from pykbroker.security.sasl.key_set import Key
+from pykbroker.security.sasl.web_keys import Key
 from pykbroker.security.tls.jks import JksEntry
 from pykbroker.security.tls.stores import KeyStore
 
@@ -16,7 +16,7 @@ from pykbroker.security.tls.stores import KeyStore
         Setting("ssl.key.password", "swordfish", "server.properties:3"),
         ScramCredential(b"salt", b"swordfish", b"swordfish", 4096),
         *parse_jaas('org.apache.kafka.common.security.plain.PlainLoginModule required user_alice="swordfish";'),
-        Key("1", "oct", "HS256", b"swordfish"),
+        Key("1", ("HS256",), b"swordfish"),
         KeyStore(b"swordfish", b"chain"),
         JksEntry(b"swordfish", [b"certificate"]),
     ],

@@ -18,15 +18,25 @@ def escape_paths(text: str) -> str:
             if raw.lstrip().startswith(("#", "!")):
                 lines.append(raw)
                 continue
-            is_path = _PATH_SETTING.match(raw) is not None
+            is_path = is_path_setting(raw)
         line = _escaped(raw) if is_path else _VARIABLE.sub(lambda match: _escaped(match[0]), raw)
         is_continued = (len(line) - len(line.rstrip("\\"))) % 2 == 1
         lines.append(line)
     return "\n".join(lines)
 
 
+def is_path_setting(line: str) -> bool:
+    """Returns whether a line that begins with `name=` sets a path."""
+    return _PATH_SETTING.match(line) is not None
+
+
+def is_unescaped_path(text: str) -> bool:
+    """Returns whether a path is written as Windows shows it, and not by Java's rule."""
+    return bool(_DRIVE.search(text)) or "\\" in _MEANT.sub("", text)
+
+
 def _escaped(line: str) -> str:
-    if not _DRIVE.search(line) and "\\" not in _MEANT.sub("", line):
+    if not is_unescaped_path(line):
         return line
     doubled = line.replace("\\", "\\\\")
     # A last backslash continues the line after a comma or a blank. After a name it ends the path.

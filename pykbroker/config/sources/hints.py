@@ -4,9 +4,10 @@ import os
 import re
 from collections.abc import Mapping
 
+from pykbroker.capture.redaction import redact_setting
 from pykbroker.config.errors import ConfigError
 from pykbroker.config.sources.providers import why_unfilled
-from pykbroker.config.sources.setting import HIDDEN, Setting, escaped, shown
+from pykbroker.config.sources.setting import Setting, escaped
 
 _QUOTES = "\"'“”‘’„«»`"
 _BOOLEANS = {"true": ("yes", "y", "on", "1"), "false": ("no", "n", "off", "0")}
@@ -21,7 +22,7 @@ _UNITS = {"k": 10, "m": 20, "g": 30, "t": 40}
 def hint(setting: Setting, reason: str) -> str:
     """What to do, to be put behind the refusal; empty when the value tells nothing, or must not be told."""
     text = setting.value.strip()
-    if shown(setting.name, text) == HIDDEN:
+    if redact_setting(setting.name, text) != text:
         return ""
     if not text:
         return "; it is empty: give it a value, or leave it out"

@@ -1,13 +1,10 @@
 """Setting: a name and a value, as somebody wrote them, and where."""
 
-import re
 from typing import NamedTuple
 
-from pykbroker.config.known_names import row_of
-from pykbroker.config.types import PASSWORD
+from pykbroker.capture.redaction import redact_setting
 
 COMMAND_LINE = "--set"
-HIDDEN = "[hidden]"
 
 
 class Setting(NamedTuple):
@@ -31,10 +28,7 @@ def is_variable(setting: Setting) -> bool:
 
 def shown(name: str, value: str) -> str:
     """On one line; what may be a secret is not shown."""
-    row = row_of(name)
-    if row[0] == PASSWORD if row else re.search("password|secret|jaas|credential|token", name.lower()):
-        return HIDDEN
-    return on_one_line(value)
+    return on_one_line(redact_setting(name, value))
 
 
 def on_one_line(text: str) -> str:

@@ -31,6 +31,15 @@ def decode(raw: bytes) -> tuple[str, set[int]]:
         return _by_lines(raw)
 
 
+def read_text(path: str) -> str:
+    """Reads and decodes a file. Raises ValueError with a reason that does not name the path."""
+    try:
+        with open(path, "rb") as file:
+            return decode(file.read())[0]
+    except OSError as error:
+        raise ValueError(error.strerror) from None
+
+
 def _by_lines(raw: bytes) -> tuple[str, set[int]]:
     """A line that came from elsewhere spoils no other."""
     lines, guessed = [], set()

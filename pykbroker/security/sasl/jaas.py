@@ -5,24 +5,24 @@ sections `NAME.KafkaServer` and `KafkaServer`, which Java is told of by -Djava.s
 """
 
 import re
+from collections import deque
 from collections.abc import Iterator, Mapping
 from typing import Final, NamedTuple
 
+from pykbroker.config.sources.jaas_text import CLASSES as CLASSES
+from pykbroker.config.sources.jaas_text import as_jaas as as_jaas
+
+# SIGNS is replaced: braces are signs in a file, and part of a word in a setting.
 _TOKEN: Final = r"""(?sx)
-    \s+ | //[^\n]* | /\*.*?\*/ | \#[^\n]*         # nothing
-    | "(?P<quoted>(?:[^"\\]|\\.)*)"
-    | '(?P<single>[^']*)'
-    | (?P<sign>[={};])
-    | (?P<word>[^\s=;{}"']+)
+    \s+ | //[^\r\n]* | /\*.*?(?:\*/|\Z) | (?<!=)\#[^\r\n]*         # whitespace and comments
+    | (?P<quoted>"(?:[^"\\]|\\.)*" | '(?:[^'\\]|\\.)*')
+    | (?P<sign>[SIGNS])
+    | (?P<word>[^\s"'SIGNS]+)
 """
 _FLAGS: Final = ("required", "requisite", "sufficient", "optional")
-# Kafka's login modules for those who log in by a password.
-CLASSES: Final = {
-    "PLAIN": "org.apache.kafka.common.security.plain.PlainLoginModule",
-    "SCRAM-SHA-256": "org.apache.kafka.common.security.scram.ScramLoginModule",
-    "SCRAM-SHA-512": "org.apache.kafka.common.security.scram.ScramLoginModule",
-}
-_ESCAPES: Final = {"n": "\n", "t": "\t", "r": "\r"}
+# As in java.io.StreamTokenizer.
+_ESCAPE: Final = r"(?s)\\(?:([0-3][0-7]{2}|[0-7]{1,2})|(.))"
+_ESCAPES: Final = {"a": "\a", "b": "\b", "f": "\f", "n": "\n", "r": "\r", "t": "\t", "v": "\v"}
 
 
 class LoginModule(NamedTuple):
@@ -52,70 +52,58 @@ def told_class(name: str) -> str:
 
 def parse_jaas(text: str) -> list[LoginModule]:
     """The modules of one setting. Raises ValueError: what it lacks; never with a secret."""
-    tokens = list(_tokens(text))
+    tokens = deque(_tokens(text, "=;"))
     modules = []
     while tokens:
         modules.append(_module(tokens))
     return modules
 
 
-def as_jaas(mechanism: str, options: Mapping[str, str]) -> str:
-    """The setting from which parse_jaas() and Java read the same."""
-    told = " ".join(f"{_written(name)}={_quoted(value)}" for name, value in options.items())
-    return f"{CLASSES[mechanism]} required {told};"
-
-
-def _written(name: str) -> str:
-    return name if re.fullmatch(r"\w+", name, re.ASCII) else _quoted(name)
-
-
-def _quoted(text: str) -> str:
-    """A brace is escaped too: ${…} is for who fills in settings."""
-    return '"' + re.sub(r'(["\\{])', r"\\\1", text) + '"'
-
-
 def parse_jaas_file(text: str) -> dict[str, list[LoginModule]]:
     """The modules of a file by their section. Raises ValueError."""
-    tokens = list(_tokens(text))
+    tokens = deque(_tokens(text, "=;{}"))
     sections: dict[str, list[LoginModule]] = {}
     while tokens:
         name = _take(tokens, "a section").text
-        if not tokens or tokens.pop(0) != _Token("{", True):
+        if not tokens or tokens.popleft() != _Token("{", True):
             raise ValueError(f"{{ is missing behind {name}")
         modules = sections.setdefault(name, [])
         while tokens and tokens[0] != _Token("}", True):
             modules.append(_module(tokens))
         if not tokens:
             raise ValueError(f"}} is missing at the end of {name}")
-        tokens.pop(0)
+        tokens.popleft()
         if tokens and tokens[0] == _Token(";", True):
-            tokens.pop(0)
+            tokens.popleft()
     return sections
 
 
-def _tokens(text: str) -> Iterator[_Token]:
+def _tokens(text: str, signs: str) -> Iterator[_Token]:
+    pattern = re.compile(_TOKEN.replace("SIGNS", signs))
     position = 0
     while position < len(text):
-        match = re.compile(_TOKEN).match(text, position)
+        match = pattern.match(text, position)
         if match is None:
             raise ValueError("a quote is not closed")
         position = match.end()
-        if match["quoted"] is not None:
-            yield _Token(re.sub(r"\\(.)", lambda found: _ESCAPES.get(found[1], found[1]), match["quoted"]), False)
-        elif match["sign"] is not None:
-            yield _Token(match["sign"], True)
-        elif (word := match["word"] if match["single"] is None else match["single"]) is not None:
-            yield _Token(word, False)
+        if match["quoted"]:
+            yield _Token(re.sub(_ESCAPE, _unescape, match["quoted"][1:-1]), False)
+        elif match["sign"] or match["word"]:
+            yield _Token(match[0], bool(match["sign"]))
 
 
-def _take(tokens: list[_Token], what: str) -> _Token:
+def _unescape(escape: re.Match[str]) -> str:
+    return chr(int(escape[1], 8)) if escape[1] else _ESCAPES.get(escape[2], escape[2])
+
+
+def _take(tokens: deque[_Token], what: str) -> _Token:
     if not tokens or tokens[0].is_sign:
         found = f"{tokens[0].text} stands" if tokens else "the end comes"
         raise ValueError(f"{found} where {what} should be")
-    return tokens.pop(0)
+    return tokens.popleft()
 
 
-def _module(tokens: list[_Token]) -> LoginModule:
+def _module(tokens: deque[_Token]) -> LoginModule:
     name = _take(tokens, "a login module").text
     flag = _take(tokens, f"one of {', '.join(_FLAGS)}").text
     if flag.lower() not in _FLAGS:
@@ -123,12 +111,12 @@ def _module(tokens: list[_Token]) -> LoginModule:
     options: dict[str, str] = {}
     while tokens and tokens[0] != _Token(";", True):
         option = _take(tokens, "an option").text
-        if not tokens or tokens.pop(0) != _Token("=", True):
+        if not tokens or tokens.popleft() != _Token("=", True):
             if options:  # what stands there may be half a password
                 raise ValueError(f"= is missing behind the value of {next(reversed(options))}: does it need quotes?")
             raise ValueError(f"= is missing behind {option}")
         options[option] = _take(tokens, f"the value of {option}").text
     if not tokens:
         raise ValueError("the semicolon at the end is missing")
-    tokens.pop(0)
+    tokens.popleft()
     return LoginModule(name, options)

@@ -3,49 +3,52 @@
 Only URLs that whoever starts the node has allowed are opened, as in Kafka since CVE-2025-27817.
 """
 
-import json
 import logging
 import os
+import re
+import ssl
 import threading
 import time
 import weakref
-from collections.abc import Iterator
-from http.client import HTTPException
-from typing import Any, Final, NamedTuple, Protocol
+from collections.abc import Iterator, Mapping
+from fnmatch import fnmatchcase
+from http.client import HTTPException, HTTPMessage, InvalidURL
+from typing import IO, Final, Protocol
 from urllib.error import HTTPError
-from urllib.parse import unquote, urlsplit
-from urllib.request import urlopen
+from urllib.parse import urlsplit
+from urllib.request import (
+    BaseHandler,
+    HTTPRedirectHandler,
+    HTTPSHandler,
+    OpenerDirector,
+    ProxyHandler,
+    Request,
+    build_opener,
+    url2pathname,
+)
 
-import jwt
-
+from pykbroker.capture.redaction import redact_setting
+from pykbroker.config.broker_config import BrokerConfig
+from pykbroker.config.definitions import BROKER
 from pykbroker.config.errors import ConfigError
-from pykbroker.security.sasl.java_options import system_property
+from pykbroker.config.listener_config import ListenerConfig
+from pykbroker.config.sources.java_options import location, system_properties
+from pykbroker.config.types import InvalidValue
 from pykbroker.security.sasl.oauthbearer import BadToken
+from pykbroker.security.sasl.web_keys import MAX_KEY_SET_BYTES, Key, parse_keys
+from pykbroker.security.tls.context import client_context
 
 LOG = logging.getLogger(__name__)
 URL: Final = "sasl.oauthbearer.jwks.endpoint.url"
 ALLOWED: Final = "org.apache.kafka.sasl.oauthbearer.allowed.urls"
-_LARGEST: Final = 1024 * 1024  # bytes
 _RESPONSE_TIMEOUT: Final = 10.0  # seconds that an answer may take
 _STARTUP_TIMEOUT: Final = 2.0  # seconds that the node waits for the first keys before it goes on without
 # Seconds between two looks for keys that tokens name and nobody knows.
 _LEAST_PAUSE: Final = 1.0
 
 
-class Key(NamedTuple):
-    """`kind`: its kty; `algorithm`: the only one that it is for, if it says so."""
-
-    id: str | None
-    kind: str
-    algorithm: str | None
-    key: Any
-
-    def __repr__(self) -> str:
-        return f"<Key {self.id} {self.kind}>"  # that of an HMAC is a secret
-
-
 class KeySet(Protocol):
-    url: str
+    url: str  # redacted, for messages
 
     def find(self, key_id: str | None) -> Iterator[Key]:
         """Those that may have signed a token; all for a token that names none. Raises BadToken."""
@@ -53,39 +56,15 @@ class KeySet(Protocol):
 
 def check_url(url: str) -> None:
     """Raises ConfigError."""
-    scheme = urlsplit(url).scheme.lower()
+    try:
+        scheme = urlsplit(url).scheme.lower()
+    except ValueError as error:
+        raise ConfigError(f"{URL}={url}: {error}") from None
     if scheme not in ("http", "https", "file"):
         raise ConfigError(f"{URL}={url} must begin with https://, http:// or file://")
-    try:
-        allowed = system_property(ALLOWED) or ""
-    except ValueError as error:
-        raise ConfigError(f"KAFKA_OPTS cannot be read: {error}") from None
+    allowed = location(system_properties(), ALLOWED) or ""
     if url not in [each.strip() for each in allowed.split(",")]:
         raise ConfigError(f"{URL}={url} is not allowed: start the node with KAFKA_OPTS=-D{ALLOWED}={url}")
-
-
-def parse_keys(text: bytes) -> list[Key]:
-    """Raises ValueError."""
-    try:
-        found = json.loads(text)
-    except (ValueError, RecursionError):
-        raise ValueError("it is no JSON") from None
-    rows = found.get("keys") if isinstance(found, dict) else None
-    if not isinstance(rows, list):
-        raise ValueError("it has no list of keys")
-    keys = []
-    for row in rows:
-        if not isinstance(row, dict) or row.get("use", "sig") != "sig":
-            continue
-        try:
-            key = jwt.PyJWK(row)
-        except (jwt.PyJWTError, KeyError, ValueError) as error:
-            LOG.warning("A key %s is passed over: %s", row.get("kid"), error)
-            continue
-        keys.append(Key(row.get("kid"), key.key_type or "", row.get("alg"), key.key))
-    if not keys:
-        raise ValueError("it has no key that signs")
-    return keys
 
 
 def _matching(keys: list[Key], key_id: str | None) -> Iterator[Key]:
@@ -98,8 +77,8 @@ class FileKeySet:
     def __init__(self, url: str) -> None:
         """Raises ConfigError."""
         check_url(url)
-        self.url = url
-        self._path = unquote(urlsplit(url).path)
+        self.url = redact_setting(URL, url)
+        self._path = url2pathname(urlsplit(url).path)
         self._read_at = -1
         try:
             self._keys = self._read()
@@ -117,30 +96,41 @@ class FileKeySet:
     def _read(self) -> list[Key]:
         with open(self._path, "rb") as file:
             self._read_at = os.fstat(file.fileno()).st_mtime_ns
-            return parse_keys(file.read(_LARGEST))
+            return parse_keys(file.read(MAX_KEY_SET_BYTES + 1))
 
 
 class HttpKeySet:
     """A thread looks for new keys every `refresh` seconds, and when a token names one that is not known. After a
     failure it tries again soon, then less and less often."""
 
-    def __init__(self, url: str, refresh: float, backoff: float, max_backoff: float) -> None:
+    def __init__(
+        self,
+        url: str,
+        refresh: float,
+        backoff: float,
+        max_backoff: float,
+        jaas_options: Mapping[str, str] | None = None,
+    ) -> None:
         """Has the keys, unless the provider is silent: then they come later. Raises ConfigError when it refuses."""
         check_url(url)
-        self.url = url
+        self.url = redact_setting(URL, url)
+        # Java ignores the credentials in a URL.
+        self._request_url = re.sub(r"(?<=://)[^/?#]*@", "", url, count=1)
+        self._opener = _opener(url, jaas_options or {})
         self._refresh = refresh
         self._first_backoff = self._backoff = backoff
         self._max_backoff = max_backoff
         self._keys: list[Key] = []
+        self._content = b""  # the response that the keys came from
         self._refusal = "it does not answer"  # why there are no keys
         self._wake = threading.Event()
         heard = threading.Event()
         arguments = weakref.ref(self), self._wake, heard
-        threading.Thread(target=_keep_fresh, args=arguments, name=f"keys of {url}", daemon=True).start()
+        threading.Thread(target=_keep_fresh, args=arguments, name=f"keys of {self.url}", daemon=True).start()
         if not heard.wait(_STARTUP_TIMEOUT):
-            LOG.warning("%s=%s does not answer: signed tokens are refused until it does", URL, url)
+            LOG.warning("%s=%s does not answer: signed tokens are refused until it does", URL, self.url)
         elif not self._keys:
-            raise ConfigError(f"{URL}={url}: {self._refusal}")
+            raise ConfigError(f"{URL}={self.url}: {self._refusal}")
 
     def find(self, key_id: str | None) -> Iterator[Key]:
         keys = self._keys
@@ -154,7 +144,7 @@ class HttpKeySet:
         """Loads the keys; seconds until the next time."""
         try:
             self._keys = self._load()
-        except (OSError, ValueError, HTTPException) as error:
+        except (OSError, ValueError, OverflowError, HTTPException) as error:
             self._refusal = _reason(error)
             if self._keys and self._backoff == self._first_backoff:
                 LOG.warning("The keys of %s stay as they were: %s", self.url, self._refusal)
@@ -165,11 +155,62 @@ class HttpKeySet:
 
     def _load(self) -> list[Key]:
         try:
-            with urlopen(self.url, timeout=_RESPONSE_TIMEOUT) as answer:
-                return parse_keys(answer.read(_LARGEST))
+            with self._opener.open(self._request_url, timeout=_RESPONSE_TIMEOUT) as answer:
+                content = answer.read(MAX_KEY_SET_BYTES + 1)
         except HTTPError as error:
             error.close()  # it holds the connection
             raise
+        # Any client can cause a refresh, so the warnings about unchanged keys are not repeated.
+        keys = self._keys if self._keys and content == self._content else parse_keys(content)
+        self._content = content
+        return keys
+
+
+def _opener(url: str, jaas_options: Mapping[str, str]) -> OpenerDirector:
+    """Returns an HTTP client that behaves like Java's, which ignores `http_proxy`. Raises ConfigError."""
+    handlers = [ProxyHandler({}), _JavaProxy(system_properties()), _SameSchemeRedirects()]
+    if urlsplit(url).scheme == "https":
+        handlers.append(HTTPSHandler(context=_tls_context(jaas_options)))
+    return build_opener(*handlers)
+
+
+def _tls_context(jaas_options: Mapping[str, str]) -> ssl.SSLContext:
+    """Uses the JAAS entry's `ssl.*` options or the JVM's trust store, never the listener's. Raises ConfigError."""
+    texts = {name: text for name, text in jaas_options.items() if name.startswith("ssl.") and name in BROKER}
+    texts["ssl.endpoint.identification.algorithm"] = "https"  # Java's HTTP client always checks the host name
+    try:
+        return client_context(ListenerConfig(BrokerConfig(texts), "JWKS"), is_node=True)
+    except (ConfigError, InvalidValue) as error:
+        raise ConfigError(f"{URL}: cannot set up TLS for this URL: {error}") from None
+
+
+class _JavaProxy(BaseHandler):
+    """Applies -Dhttp.proxyHost, -Dhttps.proxyHost, their ports, and -Dhttp.nonProxyHosts."""
+
+    def __init__(self, properties: Mapping[str, str]) -> None:
+        self._properties = properties
+        direct = location(properties, "http.nonProxyHosts")
+        # Only an empty list sends requests for the loopback interface to the proxy too.
+        self._direct = [] if direct == "" else ["localhost", "127.*", "::1", *(direct or "").lower().split("|")]
+
+    def default_open(self, request: Request) -> None:
+        proxy = self._properties.get(f"{request.type}.proxyHost")
+        host = urlsplit(request.full_url).hostname or ""
+        if proxy and not any(fnmatchcase(host, pattern.strip(" []")) for pattern in self._direct):
+            port = self._properties.get(f"{request.type}.proxyPort") or (443 if request.type == "https" else 80)
+            request.set_proxy(f"{proxy}:{port}", request.type)
+
+
+class _SameSchemeRedirects(HTTPRedirectHandler):
+    """Rejects a redirect to another scheme, as Java does, so that keys from an https URL never arrive unencrypted."""
+
+    def redirect_request(
+        self, req: Request, fp: IO[bytes], code: int, msg: str, headers: HTTPMessage, newurl: str
+    ) -> Request | None:
+        scheme = urlsplit(newurl).scheme
+        if scheme != req.type:
+            raise HTTPError(req.full_url, code, f"it redirects from {req.type} to {scheme}", headers, fp)
+        return super().redirect_request(req, fp, code, msg, headers, newurl)
 
 
 def _keep_fresh(key_set: "weakref.ref[HttpKeySet]", wake: threading.Event, heard: threading.Event) -> None:
@@ -190,4 +231,11 @@ def _keep_fresh(key_set: "weakref.ref[HttpKeySet]", wake: threading.Event, heard
 def _reason(error: Exception) -> str:
     """In plain words: URLError wraps the error that says it."""
     inner = getattr(error, "reason", error)
+    if isinstance(inner, InvalidURL):  # its message quotes a part of the URL, which may be a password
+        return "it is not a valid URL"
+    if isinstance(inner, ssl.SSLCertVerificationError):
+        return (
+            f"its certificate is rejected: {inner.verify_message}. The trusted CAs come from ssl.truststore.location "
+            "in the JAAS options, or from -Djavax.net.ssl.trustStore"
+        )
     return getattr(inner, "strerror", None) or str(inner)

@@ -7,11 +7,12 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from pykbroker.clock import Clock, SystemClock
 from pykbroker.config.errors import ConfigError
+from pykbroker.config.sources.java_options import system_properties
 from pykbroker.ids import TokenPrincipal
 from pykbroker.metadata.image import ScramCredential
 from pykbroker.security.sasl.conversation import Identity
-from pykbroker.security.sasl.jaas import LoginModule, parse_jaas, parse_jaas_file
-from pykbroker.security.sasl.java_options import system_property
+from pykbroker.security.sasl.jaas import LoginModule, parse_jaas, told_class
+from pykbroker.security.sasl.jaas_file import modules_in_file
 from pykbroker.security.sasl.plain import PlainServer
 from pykbroker.security.sasl.scram import Account, ScramServer, credential_of
 from pykbroker.security.scram import MECHANISMS as SCRAM_MECHANISMS
@@ -33,7 +34,6 @@ MODULES: Final = {
     OAUTHBEARER: "OAuthBearerLoginModule",
 }
 _USER: Final = "user_"
-_FILE_PROPERTY: Final = "java.security.auth.login.config"
 # Who checks the tokens of OAUTHBEARER; Kafka reads it with the prefix of the mechanism alone.
 _HANDLER: Final = "oauthbearer.sasl.server.callback.handler.class"
 _SIGNED: Final = "OAuthBearerValidatorCallbackHandler"
@@ -71,7 +71,8 @@ class SaslSettings:
             return None
         from pykbroker.security.sasl.signed_tokens import SignedTokens
 
-        return SignedTokens(config, self._clock.wall_ms)
+        module = login_module(config, OAUTHBEARER)
+        return SignedTokens(config, {} if module is None else module.options, self._clock.wall_ms)
 
     def reconfigure(self, config: "ListenerConfig") -> None:
         """For logins from now on. Raises ConfigError: all stays as it was."""
@@ -79,6 +80,8 @@ class SaslSettings:
 
     def _take(self, config: "ListenerConfig") -> None:
         mechanisms = {name: login_module(config, name) for name in config.get("sasl.enabled.mechanisms")}
+        for name in mechanisms:
+            _warn_of_placeholders(config, name)
         longest = {name: int(config.get_for(name.lower(), "connections.max.reauth.ms")) for name in mechanisms}
         if OAUTHBEARER in mechanisms:
             self._check_token = self._token_check(config, mechanisms[OAUTHBEARER])
@@ -184,31 +187,32 @@ def login_module(config: "ListenerConfig", mechanism: str) -> LoginModule | None
     name = f"{mechanism.lower()}.sasl.jaas.config"
     text = config.text(name)
     try:
-        modules = _from_file(config.listener) if text is None else parse_jaas(text)
+        path, modules = modules_in_file(config.listener) if text is None else (None, parse_jaas(text))
     except ValueError as error:
         raise ConfigError(f"{name}: {error}") from None
     own = [module for module in modules if module.kind == MODULES[mechanism]]
     if not own and mechanism == PLAIN:
-        found = f"it has {modules[0].kind}, not {MODULES[PLAIN]}" if modules else "it is missing"
+        source = f"listener.name.{config.listener.lower()}.{name}" if path is None else f"the JAAS file {path}"
+        missing = "it is missing" if path is None else "it has no section KafkaServer with a login module"
+        found = f"it has {told_class(modules[0].name)}, not {MODULES[PLAIN]}" if modules else missing
         raise ConfigError(
-            f"listener.name.{config.listener.lower()}.{name}: {found}; for example "
+            f"{source}: {found}; for example "
             f'org.apache.kafka.common.security.plain.PlainLoginModule required user_alice="secret";'
         )
-    return own[0] if own else None
+    if not own:
+        return None
+    # Kafka takes each option from the first module that has it.
+    return own[0]._replace(options={key: value for module in reversed(own) for key, value in module.options.items()})
 
 
-def _from_file(listener: str) -> list[LoginModule]:
-    """Of the file that Java is told of. Raises ValueError."""
-    path = system_property(_FILE_PROPERTY)
-    return [] if path is None else _section(path.lstrip("="), listener)
-
-
-def _section(path: str, listener: str) -> list[LoginModule]:
-    try:
-        with open(re.sub("^file:(//)?", "", path), encoding="utf-8") as file:
-            sections = parse_jaas_file(file.read())
-    except OSError as error:
-        raise ValueError(f"{path} cannot be read: {error.strerror}") from None
-    except ValueError as error:
-        raise ValueError(f"{path}: {error}") from None
-    return sections.get(f"{listener.lower()}.KafkaServer") or sections.get("KafkaServer") or []
+def _warn_of_placeholders(config: "ListenerConfig", mechanism: str) -> None:
+    """Warns if a setting refers to a system property, because the placeholder's own text is then the password."""
+    name = f"{mechanism.lower()}.sasl.jaas.config"
+    placeholders = re.findall(r"\$\{([^${}]+)\}", config.text(name) or "")
+    if placeholders and not system_properties().keys().isdisjoint(placeholders):
+        LOG.warning(
+            "Listener %s uses the ${...} in %s as plain text, as Kafka does. System properties are replaced only in a "
+            "JAAS file: move the entry there, or use config.providers",
+            config.listener,
+            name,
+        )

@@ -15,21 +15,20 @@ if TYPE_CHECKING:
     from pykbroker.config.listener_config import ListenerConfig
 
 LOG = logging.getLogger(__name__)
-# By which algorithms a key of each kind may sign: never those of another kind, for which a public key is no secret.
-_ALGORITHMS: Final[Mapping[str, list[str]]] = {
-    "RSA": ["RS256", "RS384", "RS512", "PS256", "PS384", "PS512"],
-    "EC": ["ES256", "ES384", "ES512", "ES256K"],
-    "OKP": ["EdDSA"],
-    "oct": ["HS256", "HS384", "HS512"],
+# Times are checked here, by the clock that is passed in. So is the issuer: PyJWT 2.10.0 accepts a part of it.
+_CHECKS: Final[Any] = {
+    "require": ["exp", "iat"],
+    "verify_exp": False,
+    "verify_iat": False,
+    "verify_iss": False,
+    "verify_nbf": False,
 }
-# Times are checked here, by the clock that is passed in.
-_CHECKS: Final[Any] = {"require": ["exp", "iat"], "verify_exp": False, "verify_iat": False, "verify_nbf": False}
 
 
 class SignedTokens:
     """What the settings sasl.oauthbearer.* of a listener ask of a token."""
 
-    def __init__(self, config: "ListenerConfig", wall_ms: Callable[[], int]) -> None:
+    def __init__(self, config: "ListenerConfig", jaas_options: Mapping[str, str], wall_ms: Callable[[], int]) -> None:
         """Loads the keys. Raises ConfigError."""
 
         def get(name: str) -> Any:
@@ -53,9 +52,9 @@ class SignedTokens:
                     f"sasl.oauthbearer.expected.{what} is missing for listener {config.listener}: set it to the {what} "
                     f"that tokens must name, or sasl.oauthbearer.allow.unverified.{what}=true to take those of any"
                 )
-        self._keys = self._key_set(config, get)
+        self._keys = self._key_set(config, jaas_options, get)
 
-    def _key_set(self, config: "ListenerConfig", get: Callable[[str], Any]) -> KeySet:
+    def _key_set(self, config: "ListenerConfig", jaas_options: Mapping[str, str], get: Callable[[str], Any]) -> KeySet:
         url = get(URL)
         if not url:
             raise ConfigError(f"{URL} is missing for listener {config.listener}: it names the keys that sign tokens")
@@ -66,11 +65,14 @@ class SignedTokens:
             get("sasl.oauthbearer.jwks.endpoint.refresh.ms") / 1000,
             get("sasl.oauthbearer.jwks.endpoint.retry.backoff.ms") / 1000,
             get("sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms") / 1000,
+            jaas_options,
         )
 
     def check(self, token: str) -> Identity:
         """Raises BadToken."""
         claims = self._verified(token)
+        if self._issuer and claims.get("iss") != self._issuer:
+            raise BadToken(f"the issuer of its token is not {self._issuer}")
         now = self._wall_ms()
         expires, begins, issued = (_time(claims, name) for name in ("exp", "nbf", "iat"))
         if now - self._skew >= expires:
@@ -90,20 +92,25 @@ class SignedTokens:
             header = jwt.get_unverified_header(token)
             if header.get("alg") == "none":
                 raise BadToken("its token is not signed")
-            options: Any = {**_CHECKS, "verify_aud": bool(self._audience), "verify_iss": bool(self._issuer)}
+            options: Any = {**_CHECKS, "verify_aud": bool(self._audience)}
             for key in self._keys.find(header.get("kid")):
                 try:
                     return jwt.decode(
                         token,
                         key.key,
-                        algorithms=[key.algorithm] if key.algorithm else _ALGORITHMS[key.kind],
+                        algorithms=list(key.algorithms),
                         audience=self._audience or None,
-                        issuer=self._issuer or None,
                         options=options,
                     )
-                except (jwt.InvalidSignatureError, jwt.InvalidAlgorithmError, jwt.InvalidKeyError, TypeError):
+                except (
+                    jwt.InvalidSignatureError,
+                    jwt.InvalidAlgorithmError,
+                    jwt.InvalidKeyError,
+                    TypeError,
+                    ValueError,
+                ):
                     continue  # another key may have signed it
-        except jwt.PyJWTError as error:
+        except (jwt.PyJWTError, RecursionError) as error:
             raise BadToken(f"its token is refused: {error}") from None
         raise BadToken(f"its token is signed by none of the keys of {self._keys.url}")
 

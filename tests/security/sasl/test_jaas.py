@@ -60,3 +60,11 @@ def test_what_is_written_is_read_again(value):
     assert module.name == PLAIN
     assert module.options == {"username": value, f"user_{value}": "x"}
     assert "${" not in as_jaas("PLAIN", {"username": value})
+
+
+@pytest.mark.parametrize(
+    ("written", "value"),
+    [(r'"\101\7\b\q"', "A\a\bq"), (r"'it\'s \\'", "it's \\"), ("#a", "#a"), ("a{b}", "a{b}"), ('""', "")],
+)
+def test_values_are_read_as_in_java(written, value):
+    assert parse_jaas(f"{PLAIN} required password={written};")[0].options == {"password": value}

@@ -1,8 +1,5 @@
 """Tokens that an identity provider signs, and its keys: from a file, and from a server on this machine."""
 
-import threading
-from http.server import BaseHTTPRequestHandler, HTTPServer
-
 import pytest
 
 from pykbroker.clock import ManualClock
@@ -15,6 +12,7 @@ from pykbroker.security.sasl.conversation import Identity
 from pykbroker.security.sasl.key_set import ALLOWED, HttpKeySet
 from pykbroker.security.sasl.listener import SaslSettings
 from pykbroker.security.sasl.oauthbearer import BadToken
+from tests.security.sasl.provider import serving
 from tests.security.sasl.tokens import AUDIENCE, ISSUER, first_message, key_set, signed, unsecured
 
 NOW = 1_700_000_000
@@ -83,6 +81,7 @@ def test_a_good_token(keys, options):
         signed(now=NOW, sub=" "),
         signed(now=NOW, iss="https://evil.example"),
         signed(now=NOW, iss=None),
+        signed(now=NOW, iss=ISSUER[:-1]),
         signed(now=NOW, aud="others-too"),
         signed(now=NOW, aud=None),
         signed(now=NOW, scope=["read", "read"]),
@@ -140,41 +139,11 @@ def test_tokens_of_anybody_where_that_is_wanted(keys):
     assert log_in(listener(keys.as_uri(), **anybody), signed(now=NOW, aud="whoever")) is not None
 
 
-class Provider(HTTPServer):
-    """Serves `keys`, once it `may_answer`; `asked` when somebody has."""
-
-    def __init__(self):
-        super().__init__(("127.0.0.1", 0), Answer)
-        self.keys = key_set("one")
-        self.asked = threading.Semaphore(0)
-        self.may_answer = threading.Event()
-        self.may_answer.set()
-        self.url = f"http://127.0.0.1:{self.server_port}/keys"
-
-
-class Answer(BaseHTTPRequestHandler):
-    def do_GET(self):
-        self.server.may_answer.wait(10)
-        body = self.server.keys.encode()
-        self.send_response(200 if body else 503)
-        self.end_headers()
-        self.wfile.write(body)
-        self.server.asked.release()
-
-    def log_message(self, *_):
-        pass
-
-
 @pytest.fixture
 def provider(monkeypatch):
-    server = Provider()
-    thread = threading.Thread(target=server.serve_forever, args=(0.01,))
-    thread.start()
-    monkeypatch.setenv("KAFKA_OPTS", f"-D{ALLOWED}={server.url}")
-    yield server
-    server.shutdown()
-    server.server_close()
-    thread.join()
+    with serving() as server:
+        monkeypatch.setenv("KAFKA_OPTS", f"-D{ALLOWED}={server.url}")
+        yield server
 
 
 def test_keys_over_http(provider):

@@ -16,10 +16,10 @@ AUDIENCE: Final = "brokers"
 
 @cache
 def key(name: str) -> Any:
-    """Of RSA, or of elliptic curves for names that begin so."""
+    """Returns an RSA key, which has only 1024 bits for the name "short", or an EC key if the name begins with "ec"."""
     if name.startswith("ec"):
         return ec.generate_private_key(ec.SECP256R1())
-    return rsa.generate_private_key(public_exponent=65537, key_size=2048)
+    return rsa.generate_private_key(public_exponent=65537, key_size=1024 if name == "short" else 2048)
 
 
 def key_set(*names: str) -> str:

@@ -1,4 +1,4 @@
-"""What apache/kafka does to the environment before Kafka sees it: defaults, listeners, files of secrets."""
+"""What apache/kafka does to the environment before Kafka sees it: defaults and listeners."""
 
 import os
 import re
@@ -9,10 +9,8 @@ from typing import NamedTuple
 from pykbroker.config.environment import OTHER_CLUSTER_IDS, TOLD
 from pykbroker.config.errors import ConfigError
 from pykbroker.config.parse import given
-from pykbroker.config.sources.text_file import decode
 
 MOUNTED = "/mnt/shared/config/server.properties"
-SECRETS = Path("/etc/kafka/secrets")
 # Containers without a CLUSTER_ID form one cluster because all of them take this one.
 USUAL_CLUSTER_ID = "5L6g3nShT-eMCtK--X86sw"
 _WITHOUT_SETTINGS = {
@@ -42,7 +40,6 @@ def prepare(environ: MutableMapping[str, str]) -> Node:
     """Completes the environment. Raises ConfigError."""
     file = MOUNTED if os.path.exists(MOUNTED) else None
     _tidy_listeners(environ)
-    environ.update(_secrets(environ))
     environ.update(_defaults(_written(file, environ)))
     if not any(map(environ.get, OTHER_CLUSTER_IDS)):
         environ["KAFKA_CLUSTER_ID"] = USUAL_CLUSTER_ID  # CLUSTER_ID and formatted directories count more
@@ -85,26 +82,6 @@ def _defaults(written: Mapping[str, str]) -> dict[str, str]:
             added["KAFKA_ADVERTISED_LISTENERS"] = "PLAINTEXT://localhost:9092"
     elif advertised and "listeners" not in written:
         added["KAFKA_LISTENERS"] = re.sub(r"://[^,]*:", "://:", advertised)
-    return added
-
-
-def _secrets(environ: Mapping[str, str]) -> dict[str, str]:
-    """Stores and their passwords, of which the environment has the file names. Raises ConfigError."""
-    added = {}
-    for variable, name in environ.items():
-        found = re.fullmatch(r"(KAFKA_SSL_(?:KEY|KEYSTORE|TRUSTSTORE))_(FILENAME|CREDENTIALS)", variable)
-        if found is None or not name.strip():
-            continue
-        path = SECRETS / name.strip()
-        if found[2] == "FILENAME":
-            added[f"{found[1]}_LOCATION"] = str(path)
-            continue
-        try:
-            added[f"{found[1]}_PASSWORD"] = decode(path.read_bytes())[0].rstrip("\r\n")
-        except (OSError, ValueError) as error:
-            # The value is not shown: people put the password itself there by mistake.
-            cause = error.strerror if isinstance(error, OSError) else error
-            raise ConfigError(f"{variable} must name a file in {SECRETS} that holds the password: {cause}") from None
     return added
 
 

@@ -1,0 +1,126 @@
+r"""Backslashes in the value of a `KAFKA_*` variable.
+
+Kafka's images copy the value into a properties file, so Java removes one level of escapes. People also write values
+that are meant as they are: `C:\kafka\new`, or `\w` in a rule. Java's reading applies if it explains every backslash and
+gives a sensible value for the setting. If the other reading is plausible too, a warning names the one that was chosen.
+"""
+
+import os
+import re
+from typing import Final, NamedTuple
+
+from pykbroker.config.known_names import base_name, is_obeyed, row_of
+from pykbroker.config.properties import unescape
+from pykbroker.config.sources.backslashes import is_path_setting, is_unescaped_path
+from pykbroker.config.sources.setting import Setting
+from pykbroker.config.types import PASSWORD, STRING
+
+_KEPT: Final = (
+    "its backslashes are kept as written, but Kafka's image would read them as escapes. "
+    "Write each one twice to get this value on both"
+)
+_REMOVED: Final = (
+    r"its backslashes are read as escapes, as in Kafka's image, so \\ is one backslash. "
+    "If they are part of the value, write each one twice"
+)
+_PEM_SETTINGS: Final = ("ssl.keystore.key", "ssl.keystore.certificate.chain", "ssl.truststore.certificates")
+# The escapes that people and programs write on purpose in a properties file.
+_DELIBERATE: Final = r"""\\(?:[\\ :=#!"']|u[0-9a-fA-F]{4})"""
+_UNICODE: Final = r"\\u[0-9a-fA-F]{4}"
+_PROVIDER_REFERENCE: Final = r"\$\{[^{}]*\}"
+# Group 1 is a backslash that JAAS cannot have: between its tokens.
+_JAAS_PARTS: Final = r"""(?sx)
+    "(?:[^"\\]|\\.)*" | '(?:[^'\\]|\\.)*' | //[^\n]* | =\s*(?:[^\s"'\\;]|\\[^\s"'])+ | (\\)
+"""
+_SENSIBLE_JAAS: Final = r"""(?:[^"'\\]|(?:"(?:[^"\\]|\\["'\\{])*"|'(?:[^'\\]|\\["'\\{])*')(?![^\s;=]))*"""
+
+
+class _Choice(NamedTuple):
+    is_escaped: bool
+    is_certain: bool
+
+
+def read_escapes(setting: Setting) -> tuple[Setting, str | None]:
+    """Returns the setting with the value that is meant, and a warning if that is a guess."""
+    name = base_name(setting.name) or setting.name
+    # A path may end with a backslash, and is continued only after a comma or a space.
+    text = _join_lines(setting.value, r"(?<=[,\s])" if is_path_setting(f"{name}=") else "")
+    is_continued = text != setting.value
+    protected = re.sub(_PROVIDER_REFERENCE, _escape_path, text)
+    without_paths = re.sub(_PROVIDER_REFERENCE, lambda match: "" if is_unescaped_path(match[0]) else match[0], text)
+    if "\\" not in without_paths:
+        return setting._replace(value=text), None
+    try:
+        # An odd backslash at the end continues the line with nothing.
+        unescaped = unescape(re.sub(r"(\\\\)|\\\Z", r"\1", protected))
+    except ValueError:
+        unescaped, choice = text, _Choice(is_escaped=False, is_certain=True)  # Kafka would not start
+    else:
+        choice = _choose(name, without_paths, unescaped, is_continued=is_continued)
+    setting = setting._replace(value=unescaped if choice.is_escaped else text)
+    if choice.is_certain or not (row_of(setting.name) or is_obeyed(setting.name)):
+        return setting, None
+    return setting, f"{setting.source}: {_REMOVED if choice.is_escaped else _KEPT}"
+
+
+def _join_lines(text: str, preceded_by: str) -> str:
+    return re.sub(rf"(\\\\)|{preceded_by}\\(?:\r\n|\r|\n)[ \t\f]*", r"\1", text)
+
+
+def _escape_path(reference: re.Match[str]) -> str:
+    return reference[0].replace("\\", "\\\\") if is_unescaped_path(reference[0]) else reference[0]
+
+
+def _choose(name: str, text: str, unescaped: str, *, is_continued: bool) -> _Choice:
+    row = row_of(name)
+    if is_path_setting(f"{name}="):
+        return _choose_for_path(text)
+    if name.endswith("sasl.jaas.config"):
+        return _choose_for_jaas(text, unescaped, is_continued=is_continued)
+    if name.endswith((".rules", ".pattern")):
+        return _choose_for_regex(text)
+    if name in _PEM_SETTINGS or (row is not None and row[0] not in (STRING, PASSWORD)):
+        return _Choice(is_escaped=True, is_certain=True)  # the value itself cannot have a backslash
+    if name == "super.users":
+        return _choose_for_principals(text, unescaped)
+    is_escaped = _is_all_deliberate(text)
+    return _Choice(is_escaped, is_escaped and "\\" not in re.sub(_UNICODE, "", text))
+
+
+def _is_all_deliberate(text: str) -> bool:
+    return "\\" not in re.sub(_DELIBERATE, "", text)
+
+
+def _choose_for_path(text: str) -> _Choice:
+    paths = [path.strip() for path in text.split(",")]
+    is_share = any(re.match(r"\\\\[^\\]", path) for path in paths)
+    is_literal = is_share or is_unescaped_path(text) or not _is_all_deliberate(text)
+    # A path that exists as it is written may hold the data of an earlier start.
+    return _Choice(not (is_literal or any("\\" in path and os.path.exists(path) for path in paths)), is_certain=True)
+
+
+def _choose_for_jaas(text: str, unescaped: str, *, is_continued: bool) -> _Choice:
+    if is_continued or any(part[1] for part in re.finditer(_JAAS_PARTS, text)):
+        return _Choice(is_escaped=True, is_certain=True)
+    is_escaped = _is_all_deliberate(text) and re.fullmatch(_SENSIBLE_JAAS, unescaped) is not None
+    return _Choice(is_escaped, is_escaped and "\\\\" not in text)
+
+
+def _choose_for_regex(text: str) -> _Choice:
+    # No distinguished name has a backslash before a letter, so such a rule would never match as it is written.
+    if re.search(r"(?<!\\)\\\\[A-Za-z]", text):
+        return _Choice(is_escaped=True, is_certain=_is_all_deliberate(text))
+    # These match the escapes in a distinguished name: \\, or [^\\] or (\\.|[^,]).
+    matches_escapes = re.search(r'(?<!\\)\\\\(?:[,"<>;\]]|\.\|)|\|\\\\\.', text)
+    return _Choice(_is_all_deliberate(text) and not matches_escapes, is_certain=False)
+
+
+def _choose_for_principals(text: str, unescaped: str) -> _Choice:
+    r"""A distinguished name has escapes of its own, such as `\,` and `\\`."""
+    if "User\\:" in text:
+        return _Choice(is_escaped=True, is_certain=True)
+    if "\\" in re.sub(rf"\\\\|{_UNICODE}", "", text):
+        return _Choice(is_escaped=False, is_certain=False)
+    names = [principal for principal in unescaped.split(";") if "=" in principal]
+    is_valid = not any("\\" in re.sub(r'\\[\\,=+<>#;" ]', "", name) for name in names)
+    return _Choice(is_valid, is_valid and "\\" not in re.sub(rf"\\\\,|{_UNICODE}", "", text))

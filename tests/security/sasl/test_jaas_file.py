@@ -1,0 +1,62 @@
+"""The JAAS file that a system property names."""
+
+import pytest
+
+from pykbroker.config.broker_config import BrokerConfig
+from pykbroker.config.errors import ConfigError
+from pykbroker.config.listener_config import ListenerConfig
+from pykbroker.metadata.image import MetadataImage
+from pykbroker.security.sasl.listener import SaslSettings
+
+PLAIN = "org.apache.kafka.common.security.plain.PlainLoginModule required"
+
+
+@pytest.fixture
+def file(tmp_path, monkeypatch):
+    path = tmp_path / "a b.conf"
+    monkeypatch.setenv("JAVA_TOOL_OPTIONS", f'-Ddir="{tmp_path}" -Djava.security.auth.login.config="${{dir}}/a b.conf"')
+    monkeypatch.setenv("KAFKA_OPTS", "-Dann.pw=tea -Dempty=")
+    return path
+
+
+def options(**settings):
+    config = ListenerConfig(BrokerConfig({"sasl.enabled.mechanisms": "PLAIN", **settings}), "A")
+    return SaslSettings(config, MetadataImage.empty).mechanisms["PLAIN"].options
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "latin-1"])
+@pytest.mark.parametrize("end", ["\n", "\r\n", "\r"])
+def test_system_properties_are_replaced(file, encoding, end):
+    lines = ["KafkaServer { // für", f'{PLAIN} user_ann="${{ann.pw}}";', "};", 'Client { X required a="${b}"; };']
+    file.write_bytes(end.join(lines).encode(encoding))
+    assert options() == {"user_ann": "tea"}
+
+
+def test_a_file_url(file, monkeypatch):
+    file.write_text(f'KafkaServer {{ {PLAIN} user_ann="1"; }};')
+    monkeypatch.setenv("KAFKA_OPTS", f"-Djava.security.auth.login.config=={file.as_uri()}")
+    assert options() == {"user_ann": "1"}
+
+
+def test_users_come_from_every_module(file):
+    file.write_text(f'KafkaServer {{ {PLAIN} user_ann="1"; {PLAIN} user_ann="2" user_bob="3"; }};')
+    assert options() == {"user_ann": "1", "user_bob": "3"}
+
+
+@pytest.mark.parametrize(
+    ("text", "cause"),
+    [
+        (f'KafkaServer {{ {PLAIN} user_ann="${{bob.pw}}"; }};', "user_ann: .*'bob.pw' is not defined: add -Dbob.pw="),
+        (f'KafkaServer {{ {PLAIN} user_ann="${{empty}}"; }};', "user_ann: .* is empty"),
+        (f"KafkaClient {{ {PLAIN}; }};", "it has no section KafkaServer"),
+    ],
+)
+def test_an_error_names_the_file_and_the_cause(file, text, cause):
+    file.write_text(text)
+    with pytest.raises(ConfigError, match=f"a b.conf.*: {cause}"):
+        options()
+
+
+def test_a_setting_keeps_the_placeholder_and_warns(file, caplog):
+    assert options(**{"plain.sasl.jaas.config": f'{PLAIN} user_ann="${{ann.pw}}";'}) == {"user_ann": "${ann.pw}"}
+    assert "replaced only in a JAAS file" in caplog.text

@@ -27,12 +27,12 @@ from pykbroker.protocol.error_codes import ErrorCode
 S = TypeVar("S", bound=Shard)
 # A batch above this size is written without lingering. Half of the default max.message.bytes.
 MAX_BATCH_BYTES: Final = 1 << 19
-MANY = 500  # maximum operations per batch; writing that many takes a few milliseconds
+MAX_BATCH_OPERATIONS = 500  # maximum operations per batch; writing that many takes a few milliseconds
 
 Frames = list[Any]  # (key, value, 0) of each record of an operation, encoded
 
 
-class GatheringContext(CoordinatorContext[S]):
+class BatchingContext(CoordinatorContext[S]):
     """A context that batches appends. It assigns offsets before writing, because it is the partition's only writer."""
 
     __slots__ = ("_due", "_gathered", "_size", "_written")
@@ -70,7 +70,7 @@ class GatheringContext(CoordinatorContext[S]):
             self._due = self._clock.monotonic() + self._settings.linger
         self._gathered.append(frames)
         self._size += _size(frames)
-        if self._size > MAX_BATCH_BYTES or len(self._gathered) >= MANY:
+        if self._size > MAX_BATCH_BYTES or len(self._gathered) >= MAX_BATCH_OPERATIONS:
             self._due = -inf
         if outcome.replay:
             self._replay_appended(base, outcome)
@@ -135,7 +135,7 @@ class GatheringContext(CoordinatorContext[S]):
     def _write_batches(self, gathered: list[Frames]) -> int:
         """Writes as few batches as possible, never splitting an operation. Returns the log end offset."""
         records = [record for frames in gathered for record in frames]
-        batch = encode_batch(records, self._clock.wall_ms(), self._settings.codec, None, _as_it_is)
+        batch = encode_batch(records, self._clock.wall_ms(), self._settings.codec, None, _already_encoded)
         try:
             return self._writer.append_batch(self.tp, batch, self.epoch)
         except KafkaError as error:
@@ -150,5 +150,5 @@ def _size(frames: Frames) -> int:
     return sum(len(key) + len(value or b"") for key, value, _ in frames)
 
 
-def _as_it_is(key: Any, value: Any, version: int) -> tuple[bytes, bytes | None]:
+def _already_encoded(key: Any, value: Any, version: int) -> tuple[bytes, bytes | None]:
     return key, value

@@ -34,7 +34,7 @@ FAILED: Final = "failed"
 CLOSED: Final = "closed"
 
 # Append errors that leave the log unchanged, so the shard does not need a reload.
-_REFUSED: Final = frozenset(
+_LOG_UNCHANGED_ERRORS: Final = frozenset(
     {
         ErrorCode.NOT_LEADER_OR_FOLLOWER,
         ErrorCode.FENCED_LEADER_EPOCH,
@@ -290,7 +290,7 @@ class CoordinatorContext(Generic[S]):
             code = error.code if isinstance(error, KafkaError) else ErrorCode.UNKNOWN_SERVER_ERROR
             if outcome.on_failed is not None:
                 deliver(outcome.on_failed(code))
-            if code not in _REFUSED and not isinstance(error, _Unencodable):
+            if code not in _LOG_UNCHANGED_ERRORS and not isinstance(error, _Unencodable):
                 self._reload(f"appending failed with {error!r}")
             raise
         encoded = outcome.encoded

@@ -68,9 +68,9 @@ class CoordinatorRuntime(Generic[S]):
     def _kind_of_context(self) -> Callable[..., CoordinatorContext[S]]:
         if self._settings.linger <= 0:
             return CoordinatorContext
-        from pykbroker.coordinator.batching import GatheringContext
+        from pykbroker.coordinator.batching import BatchingContext
 
-        return GatheringContext
+        return BatchingContext
 
     def resign(self, partition: int, leader_epoch: int | None) -> None:
         """Unloads the shard after losing leadership in `leader_epoch`, which is None if the replica was deleted."""

@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 from pykbroker.clock import Clock
 from pykbroker.ids import TopicPartition, Uuid
-from pykbroker.log.directory.leftovers import LEFT
+from pykbroker.log.directory.leftovers import LEFTOVER_SUFFIXES
 from pykbroker.log.directory.log_dir import CLEAN_SHUTDOWN
 from pykbroker.log.files import Files
 from pykbroker.log.flushing import run_all
@@ -27,7 +27,7 @@ from pykbroker.system.paths import native
 logger = getLogger(__name__)
 FILE_NAME = "closed-logs-checkpoint"
 # The checkpoint is written only for at least this many logs. Fewer open just as fast without it.
-MANY = 100
+MIN_LOGS = 100
 _VERSION = 0
 
 
@@ -138,7 +138,7 @@ class ClosedLogs:
             row = before.get(name) if log.is_untouched else _row_of(log)
             if row is not None:
                 rows[name] = row
-        if len(rows) < MANY:
+        if len(rows) < MIN_LOGS:
             self._files.unlink(self._path)
             return
         content = {"version": _VERSION, "mark": self._mark(), "logs": rows}
@@ -207,7 +207,12 @@ def _row_of(log: UnifiedLog) -> ClosedLog | None:
     bases = [segment.base_offset for segment in log.segments]
     is_whole = [name for name in files if name.endswith(".log")] == [f"{base:020d}.log" for base in bases]
     is_snapshotted = producers.last_snapshot_offset == producers.map_end_offset == end
-    if log.topic_id is None or not is_whole or not is_snapshotted or any(name.endswith(LEFT) for name in files):
+    if (
+        log.topic_id is None
+        or not is_whole
+        or not is_snapshotted
+        or any(name.endswith(LEFTOVER_SUFFIXES) for name in files)
+    ):
         return None
     return ClosedLog(
         changed,

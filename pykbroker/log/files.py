@@ -7,7 +7,7 @@ from contextlib import suppress
 
 from pykbroker import system
 from pykbroker.log.descriptors import SHORTAGE, first_spare, make_room, open_descriptor
-from pykbroker.log.held_files import HeldForNow, briefly, insisting, report, try_again, without_waiting
+from pykbroker.log.held_files import HeldForNow, briefly, report, try_again, waiting_for_held_files, without_waiting
 from pykbroker.system.paths import native
 
 Buffer = bytes | bytearray | memoryview
@@ -169,7 +169,7 @@ class Files:
     def _replace_or_leave_pending(self, temporary: str, path: str) -> None:
         """Renames `temporary` to path.pending, then to `path` unless it is locked. A pending file is never stale."""
         pending = path + PENDING
-        with insisting():
+        with waiting_for_held_files():
             self.rename(temporary, pending)
         with suppress(HeldForNow), briefly():
             self.rename(pending, path)
@@ -211,7 +211,7 @@ def sync_path(files: Files, path: str) -> None:
     except FileNotFoundError:
         return
     except HeldForNow as error:
-        raise HeldShut(error.errno, error.strerror, path) from error
+        raise HeldOnOpen(error.errno, error.strerror, path) from error
     try:
         files.fsync(fd)
     finally:
@@ -222,7 +222,7 @@ class OutOfDescriptors(OSError):
     """A segment cannot be opened because file descriptors have run out. The segment is not damaged."""
 
 
-class HeldShut(HeldForNow):
+class HeldOnOpen(HeldForNow):
     """Another program keeps the broker from opening a segment or syncing a file; the log is unchanged."""
 
 
@@ -238,7 +238,7 @@ class LogFile:
         try:
             self._fd = files.open(path, os.O_RDWR)
         except HeldForNow as error:
-            raise HeldShut(error.errno, error.strerror, path) from error
+            raise HeldOnOpen(error.errno, error.strerror, path) from error
         except OSError as error:
             if error.errno in SHORTAGE:
                 raise OutOfDescriptors(error.errno, error.strerror, path) from error

@@ -11,7 +11,7 @@ if TYPE_CHECKING:
     import trio
 
 
-MANY = 100  # run_all() uses threads only for more than this many jobs
+MAX_SERIAL_JOBS = 100  # run_all() uses threads only for more than this many jobs
 THREADS = 16
 
 
@@ -67,7 +67,7 @@ def run_all(jobs: "Sequence[FlushJob]") -> list[OSError | None]:
             except Exception as error:
                 outcomes[index] = error
 
-    helpers = [threading.Thread(target=work) for _ in range(THREADS)] if len(jobs) > MANY else []
+    helpers = [threading.Thread(target=work) for _ in range(THREADS)] if len(jobs) > MAX_SERIAL_JOBS else []
     started = []
     try:
         for helper in helpers:

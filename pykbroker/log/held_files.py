@@ -15,15 +15,15 @@ from pykbroker import system
 
 logger = getLogger(__name__)
 # The default wait for a locked file, in seconds. It is short because it may block the event loop.
-MOMENT = 0.25
-LONG = 10.0
+SHORT_WAIT_SECONDS = 0.25
+LONG_WAIT_SECONDS = 10.0
 _SHORTEST_PAUSE, _LONGEST_PAUSE = 0.01, 0.1
 # If a file is found locked again within this many seconds, the broker neither waits nor warns again.
-_SAME = 150.0
+_REPORT_INTERVAL_SECONDS = 150.0
 _MAX_REPORTED_FILES = 1000
 
 Result = TypeVar("Result")
-_mood = local()
+_thread_wait = local()
 _refused: dict[str, float] = {}
 
 
@@ -36,29 +36,29 @@ class HeldForNow(FileHeld):
 
 
 class HeldTooLong(FileHeld):
-    """The file was still locked by another program when the wait in insisting() timed out."""
+    """The file was still locked by another program when the wait in waiting_for_held_files() timed out."""
 
 
 @contextmanager
 def _waiting(seconds: float) -> Iterator[None]:
-    before = getattr(_mood, "seconds", MOMENT)
-    _mood.seconds = seconds
+    before = getattr(_thread_wait, "seconds", SHORT_WAIT_SECONDS)
+    _thread_wait.seconds = seconds
     try:
         yield
     finally:
-        _mood.seconds = before
+        _thread_wait.seconds = before
 
 
 @contextmanager
-def insisting() -> Iterator[None]:
-    """Makes this thread wait up to LONG seconds for a locked file. For startup and work that must not stop halfway."""
-    with _waiting(LONG):
+def waiting_for_held_files() -> Iterator[None]:
+    """Makes this thread wait up to LONG_WAIT_SECONDS for a locked file. Used for work that must finish."""
+    with _waiting(LONG_WAIT_SECONDS):
         yield
 
 
 def briefly() -> AbstractContextManager[None]:
-    """Makes this thread wait only MOMENT seconds for a locked file, even inside insisting()."""
-    return _waiting(MOMENT)
+    """Makes this thread wait only SHORT_WAIT_SECONDS for a locked file, even inside waiting_for_held_files()."""
+    return _waiting(SHORT_WAIT_SECONDS)
 
 
 def without_waiting() -> AbstractContextManager[None]:
@@ -69,13 +69,13 @@ def without_waiting() -> AbstractContextManager[None]:
 def try_again(call: Callable[[], Result], path: str, error: OSError) -> Result:
     """Retries `call`, which failed with `error`, until `path` is unlocked or the wait times out.
 
-    A timeout raises HeldForNow, or HeldTooLong inside insisting(). Any other OSError is re-raised.
+    A timeout raises HeldForNow, or HeldTooLong inside waiting_for_held_files(). Any other OSError is re-raised.
     """
     if not system.is_held(error):
         raise error
-    seconds = getattr(_mood, "seconds", MOMENT)
-    insists = seconds == LONG
-    left = LONG if insists else 0.0 if _is_known(path) else seconds
+    seconds = getattr(_thread_wait, "seconds", SHORT_WAIT_SECONDS)
+    insists = seconds == LONG_WAIT_SECONDS
+    left = LONG_WAIT_SECONDS if insists else 0.0 if _is_known(path) else seconds
     pause = _SHORTEST_PAUSE
     while left > 0:
         time.sleep(pause)
@@ -95,7 +95,7 @@ def try_again(call: Callable[[], Result], path: str, error: OSError) -> Result:
 
 
 def _is_known(path: str) -> bool:
-    return time.monotonic() - _refused.get(path, -_SAME) < _SAME
+    return time.monotonic() - _refused.get(path, -_REPORT_INTERVAL_SECONDS) < _REPORT_INTERVAL_SECONDS
 
 
 def report(path: str) -> None:

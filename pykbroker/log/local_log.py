@@ -13,12 +13,12 @@ from typing import TYPE_CHECKING, NamedTuple
 from pykbroker.clock import Clock
 from pykbroker.errors import KafkaError
 from pykbroker.ids import TopicPartition
-from pykbroker.log.files import Files, HeldShut, OutOfDescriptors
+from pykbroker.log.files import Files, HeldOnOpen, OutOfDescriptors
 from pykbroker.log.flushing import RunningFlush, sync_directory
 from pykbroker.log.index.transaction_index import AbortedTransaction
 from pykbroker.log.log_config import LogConfig
 from pykbroker.log.segment import LogSegment, Region
-from pykbroker.log.slow_disk import DiskPace
+from pykbroker.log.slow_disk import SlowDiskDetector
 from pykbroker.protocol.error_codes import ErrorCode
 
 if TYPE_CHECKING:
@@ -71,7 +71,7 @@ class LocalLog:
         # The flush that is running in a thread, if any (see flush_loop).
         self.running_flush: RunningFlush | None = None
         # `disk` tracks whether the log directory is slow. `writing` queues the appends that wait for it.
-        self.disk = DiskPace()
+        self.disk = SlowDiskDetector()
         self.writing: trio.StrictFIFOLock | None = None
         # Files of removed segments, renamed to .deleted: (monotonic seconds when to unlink, path).
         self.doomed: list[tuple[float, str]] = []
@@ -85,7 +85,7 @@ class LocalLog:
 
         The directory stays online if a file is only temporarily impossible to open.
         """
-        if not isinstance(error, OutOfDescriptors | HeldShut):
+        if not isinstance(error, OutOfDescriptors | HeldOnOpen):
             self.on_io_error(error)
         return KafkaError(
             ErrorCode.KAFKA_STORAGE_ERROR,

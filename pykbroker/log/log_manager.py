@@ -19,11 +19,11 @@ from pykbroker.log.directory.log_copy import CopyError, LogCopy
 from pykbroker.log.directory.log_dir import DirectoryLock, LogDirError, MetaProperties
 from pykbroker.log.directory.log_directory import LogDirectory as LogDirectory
 from pykbroker.log.directory.partition_metadata import CorruptPartitionMetadata, write_partition_metadata
-from pykbroker.log.directory.reused_names import Forgetting
+from pykbroker.log.directory.reused_names import NameReuseJob
 from pykbroker.log.directory.set_aside import SetAside
 from pykbroker.log.directory.space import note_if_full
 from pykbroker.log.files import Files
-from pykbroker.log.held_files import HeldForNow, insisting
+from pykbroker.log.held_files import HeldForNow, waiting_for_held_files
 from pykbroker.log.log_config import LogConfig
 from pykbroker.log.recovery import create_log, load_log
 from pykbroker.log.unified_log import UnifiedLog
@@ -133,7 +133,7 @@ class LogManager:
         epoch = epochs.pop() if len(epochs) == 1 else None
         return -1 if epoch is None else epoch
 
-    @insisting()
+    @waiting_for_held_files()
     def load(
         self, config_for: Callable[[str], LogConfig], assigned: Callable[[TopicPartition], Uuid] = _unassigned
     ) -> None:
@@ -174,7 +174,7 @@ class LogManager:
             entries = sorted(found, key=attrgetter("name"))
         for entry in entries:
             name, path = entry.name, os.path.join(directory.path, entry.name)
-            if log_dir.is_doomed(name):
+            if log_dir.is_deleted_directory(name):
                 self.doomed_directories.append((self.clock.monotonic(), path))
                 continue
             tp = log_dir.parse_partition_directory(name)
@@ -359,10 +359,10 @@ class LogManager:
                 except OSError as error:
                     self.fail(directory, error)
 
-    def _forgetting(self, directory: LogDirectory, partitions: Collection[TopicPartition]) -> Forgetting:
+    def _forgetting(self, directory: LogDirectory, partitions: Collection[TopicPartition]) -> NameReuseJob:
         path = directory.path if directory.has_unsynced_names else None
         directory.has_unsynced_names = False
-        return Forgetting(self.files, path, directory.checkpoints, partitions, self.logs_in(directory))
+        return NameReuseJob(self.files, path, directory.checkpoints, partitions, self.logs_in(directory))
 
     def _place(self, tp: TopicPartition, assigned: Uuid) -> LogDirectory:
         for directory in self.directories:
@@ -483,7 +483,7 @@ class LogManager:
             self.files.fsync_directory(copy.directory)
             self.files.rename(copy.directory, final)
             self.files.fsync_directory(directory.path)
-            with insisting():
+            with waiting_for_held_files():
                 new = self._open_log(directory, final, tp, old.config, synced, old.log_start_offset, was_clean=False)
         except (OSError, KafkaError, CorruptCheckpoint, CorruptPartitionMetadata) as error:
             raise CopyError(final, error) from error
@@ -568,7 +568,7 @@ class LogManager:
         """Iterates over the online logs in `directory`."""
         return (log for tp, log in self._logs.items() if self._directory_of[tp] is directory)
 
-    @insisting()
+    @waiting_for_held_files()
     def shutdown(self, broker_epoch: int) -> None:
         """Flushes and closes all logs, then writes the checkpoints and the clean-shutdown files."""
         close_all([log for log in self.all() if not log.is_untouched])

@@ -57,7 +57,7 @@ def load_log(
             raise
         # A power failure can corrupt this file, as it is synced only with the log. Rebuild it from the batches.
         logger.warning("%s; taking the epochs from the batches of %s", error, directory)
-        unlink_for_good(files, f"{directory}/{LEADER_EPOCHS}")
+        unlink_durably(files, f"{directory}/{LEADER_EPOCHS}")
         leader_epochs = LeaderEpochFileCache(files, directory)
         recovery_point = 0
     if not was_clean and leader_epochs.latest_epoch() is None:
@@ -167,11 +167,11 @@ def _topic_id(files: Files, directory: str, *, was_clean: bool) -> Uuid | None:
             raise
         # The file is synced with the first flush. If a power failure corrupted it, no flushed data is affected.
         logger.warning("%s; taking the topic id from the metadata log", error)
-        unlink_for_good(files, f"{directory}/{PARTITION_METADATA}")
+        unlink_durably(files, f"{directory}/{PARTITION_METADATA}")
         return None
 
 
-def unlink_for_good(files: Files, path: str) -> None:
+def unlink_durably(files: Files, path: str) -> None:
     """Deletes a corrupt file durably. If a power failure restored it after a clean shutdown, loading would fail."""
     files.unlink(path)
     files.fsync_directory(path.rpartition("/")[0])

@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from pykbroker.errors import KafkaError
 from pykbroker.log.files import Files, LogFile, sync_path, write_all
-from pykbroker.log.held_files import insisting
+from pykbroker.log.held_files import waiting_for_held_files
 from pykbroker.log.index.offset_index import OffsetIndex
 from pykbroker.log.index.time_index import TimeIndex
 from pykbroker.log.index.transaction_index import TransactionIndex
@@ -491,7 +491,7 @@ class LogSegment:
         """Returns False while another program locks a file that mark_deleted() would rename or replace."""
         return self._files.is_free(*(self.path(suffix + end) for suffix in _SUFFIXES for end in ("", DELETED_SUFFIX)))
 
-    @insisting()
+    @waiting_for_held_files()
     def mark_deleted(self) -> list[str]:
         """Renames all files to .deleted and returns the new paths, to be unlinked after file.delete.delay.ms."""
         self.release()

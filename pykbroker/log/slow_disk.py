@@ -17,11 +17,12 @@ if TYPE_CHECKING:
 
 LARGE: Final = 64 * 1024  # smallest write, in bytes, worth a thread: waking one costs as much as copying this much
 SLOW: Final = 0.01  # a write that blocks for more than this many seconds marks the disk as slow
-MEMORY: Final = 30.0  # seconds for which the disk counts as slow before the event loop writes directly again
+# seconds for which the disk counts as slow before the event loop writes directly again
+SLOW_PERIOD_SECONDS: Final = 30.0
 HEAD: Final = 16  # leading bytes of a batch that are set last: base offset, length, leader epoch
 
 
-class DiskPace:
+class SlowDiskDetector:
     """Tracks whether large writes to one data directory were recently slow. Times are in monotonic seconds."""
 
     __slots__ = ("_began", "_slow_until", "_times_waited", "_waited_before", "is_slow", "writers")
@@ -42,10 +43,10 @@ class DiskPace:
     def end(self, now: float) -> None:
         if now - self._began > SLOW and self._times_waited() != self._waited_before:
             self.is_slow = True
-            self._slow_until = now + MEMORY
+            self._slow_until = now + SLOW_PERIOD_SECONDS
 
     def is_still_slow(self, now: float) -> bool:
-        """Returns whether the disk still counts as slow. After MEMORY seconds the next large write tests it again.
+        """Returns whether the disk still counts as slow. It is tested again after SLOW_PERIOD_SECONDS.
 
         Writes in threads are not timed, because their duration depends on more than the disk.
         """

@@ -16,7 +16,7 @@ from pykbroker.log.cleaner.state import CleaningState
 from pykbroker.log.directory.partition_metadata import FILE_NAME as PARTITION_METADATA
 from pykbroker.log.files import Files, sync_path
 from pykbroker.log.flushing import FlushJob
-from pykbroker.log.held_files import HeldForNow, insisting
+from pykbroker.log.held_files import HeldForNow, waiting_for_held_files
 from pykbroker.log.index.transaction_index import AbortedTransaction
 from pykbroker.log.leader_epochs import LeaderEpochFileCache
 from pykbroker.log.local_log import LocalLog, LogRead
@@ -28,7 +28,7 @@ from pykbroker.log.retention import Removed, deletable_segments, removed_range
 from pykbroker.log.segment import LogSegment
 from pykbroker.log.slow_disk import LARGE, WriteAhead
 from pykbroker.log.time_search import TimestampOffset
-from pykbroker.log.validator import Checked, TakesLong, check, stamp_checked
+from pykbroker.log.validator import Checked, NeedsThread, check, stamp_checked
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.record.batch import (
     LOG_OVERHEAD,
@@ -137,7 +137,7 @@ class UnifiedLog(LocalLog):
         """Validates a produced batch, assigns its offsets in place in `records`, and appends it.
 
         A duplicate from an idempotent producer returns the original offsets. A coordinator's batches skip validation.
-        Raises RecordValidationError or KafkaError (KAFKA_STORAGE_ERROR if the disk fails). Raises TakesLong for a
+        Raises RecordValidationError or KafkaError (KAFKA_STORAGE_ERROR if the disk fails). Raises NeedsThread for a
         client's batch with very many records, or a large one on a slow disk. The caller then retries with `checked`,
         the result of check().
         """
@@ -163,7 +163,7 @@ class UnifiedLog(LocalLog):
                 flush_due = next_offset - self.recovery_point >= self.config.flush_messages
                 return LogAppendInfo(first, last, timestamp, self.log_start_offset, timestamp, 0, True, flush_due)
         if (self.disk.is_slow or self.active.ahead) and checked is None and self._has_to_wait(len(records)):
-            raise TakesLong(Checked(records, header or unpack_header(records), max_timestamp, log_append_time))
+            raise NeedsThread(Checked(records, header or unpack_header(records), max_timestamp, log_append_time))
         self.write(records, last_offset, max_timestamp, leader_epoch, now_ms)
         if header is not None:
             self.producer_state.append_data(header, next_offset)
@@ -456,7 +456,7 @@ class UnifiedLog(LocalLog):
 
     # Truncating
 
-    @insisting()
+    @waiting_for_held_files()
     def truncate_to(self, offset: int) -> bool:
         """Truncates at the batch that contains `offset`. Returns whether anything was removed. Raises OSError."""
         if offset >= self.log_end_offset:
@@ -471,7 +471,7 @@ class UnifiedLog(LocalLog):
         self._was_cut()
         return True
 
-    @insisting()
+    @waiting_for_held_files()
     def truncate_fully_and_start_at(self, offset: int) -> None:
         """Deletes all records and restarts the log at `offset`. Raises OSError."""
         self.start_over_at(offset)

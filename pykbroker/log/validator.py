@@ -30,7 +30,7 @@ from pykbroker.record.reader import check_sizes, decompress_records, iterate_pay
 from pykbroker.record.varints import wrap_int64
 
 if TYPE_CHECKING:
-    from pykbroker.log.records.scan import Seen
+    from pykbroker.log.records.scan import ScannedRecord
 
 NO_TIMESTAMP = -1
 INT64_MAX = 0x7FFFFFFFFFFFFFFF
@@ -71,7 +71,7 @@ class Checked(NamedTuple):
     log_append_time: int
 
 
-class TakesLong(Exception):
+class NeedsThread(Exception):
     """The batch would block the event loop, so the caller must run check() in a thread.
 
     If `checked` is set, the batch is already validated and only the disk is slow.
@@ -119,7 +119,7 @@ def check(
     """Runs all validation that does not depend on the batch's offset. Thread-safe. Ignores bytes after the batch.
 
     Raises RecordValidationError or KafkaError: CORRUPT_MESSAGE, MESSAGE_TOO_LARGE, INVALID_RECORD, UNKNOWN_SERVER_ERROR
-    (decompression failed). If `is_hurried`, raises TakesLong for an expensive batch, before changing anything.
+    (decompression failed). If `is_hurried`, raises NeedsThread for an expensive batch, before changing anything.
     """
     header = check_batch(records, topic_partition, config)
     if len(records) != header.size_in_bytes:
@@ -128,16 +128,16 @@ def check(
     check_header(header, topic_partition)
     stays = target == header.codec
     if is_hurried and header.record_count > (QUICK_RECORDS if stays else QUICK_REBUILT):
-        raise TakesLong
+        raise NeedsThread
     payload = memoryview(records)[HEADER_SIZE : header.size_in_bytes]
     limit = min(max_decompressed, QUICK_BYTES) if is_hurried else max_decompressed
     try:
         data, failure = decompressed(header, payload, config.max_decompressed_message_bytes, limit)
     except TooLargeDecompressed:
         if limit < max_decompressed:
-            raise TakesLong from None
+            raise NeedsThread from None
         raise
-    looked = look(header, data, failure, stays, topic_partition, config, now_ms, is_hurried=is_hurried)
+    looked = validate_records(header, data, failure, stays, topic_partition, config, now_ms, is_hurried=is_hurried)
     is_append_time = config.message_timestamp_type == LOG_APPEND_TIME
     log_append_time = now_ms if is_append_time else NO_TIMESTAMP
     if not stays:
@@ -163,12 +163,12 @@ def decompressed(header: BatchHeader, payload: memoryview, largest: int, limit: 
         return error.partial, error
 
 
-class Looked(NamedTuple):
+class RecordSummary(NamedTuple):
     max_timestamp: int  # never below -1
     is_consecutive: bool  # offset deltas are 0, 1, 2 …
 
 
-def look(
+def validate_records(
     header: BatchHeader,
     data: bytes,
     failure: KafkaError | None,
@@ -178,19 +178,19 @@ def look(
     now_ms: int,
     *,
     is_hurried: bool = False,
-) -> Looked:
+) -> RecordSummary:
     """Validates each record with the fast parser, falling back to Kafka's exact checks for anything unusual.
 
-    Raises RecordValidationError, InvalidRecord, UNKNOWN_SERVER_ERROR, TakesLong.
+    Raises RecordValidationError, InvalidRecord, UNKNOWN_SERVER_ERROR, NeedsThread.
     """
     count = header.record_count
     if header.codec:
         check_sizes(data, count, config.max_decompressed_message_bytes)
     walked = None if failure else walk_records(data, count)
     if walked and is_plain(header, walked, config, now_ms):
-        return Looked(header.base_timestamp + walked[0], is_consecutive=True)
+        return RecordSummary(header.base_timestamp + walked[0], is_consecutive=True)
     if is_hurried and count > QUICK_REBUILT:
-        raise TakesLong
+        raise NeedsThread
     # Imported lazily for faster startup: few producers need the slow parser.
     from pykbroker.log.records.scan import scan_buffer, scan_skipping, scan_stream
 
@@ -272,8 +272,12 @@ def target_codec(config: LogConfig, source: int) -> int:
 
 
 def check_keys_and_timestamps(
-    header: BatchHeader, seen: "Iterable[Seen]", topic_partition: TopicPartition, config: LogConfig, now_ms: int
-) -> Looked:
+    header: BatchHeader,
+    seen: "Iterable[ScannedRecord]",
+    topic_partition: TopicPartition,
+    config: LogConfig,
+    now_ms: int,
+) -> RecordSummary:
     """Validates each record's key and timestamp (LogValidator.validateRecord). Raises RecordValidationError."""
     is_compacted = "compact" in config.cleanup_policy
     no_key = f"Compacted topic cannot accept message without key in topic partition {topic_partition}"
@@ -296,7 +300,7 @@ def check_keys_and_timestamps(
         is_consecutive = is_consecutive and record.offset_delta == index
     if errors:
         raise_record_errors(code, errors)
-    return Looked(max_timestamp, is_consecutive)
+    return RecordSummary(max_timestamp, is_consecutive)
 
 
 def timestamp_error(header: BatchHeader, timestamp: int, offset: int, config: LogConfig, now_ms: int) -> str | None:

@@ -27,7 +27,7 @@ from pykbroker.controller_link.streams_topics_loop import StreamsTopicCreation
 from pykbroker.coordinator.elections import Elections
 from pykbroker.coordinator.group.service import OFFSETS_TOPIC, GroupCoordinatorService
 from pykbroker.coordinator.transaction.marker_writer import MarkerWriter
-from pykbroker.coordinator.transaction.service import Elsewhere, TransactionCoordinatorService
+from pykbroker.coordinator.transaction.service import ClusterAccess, TransactionCoordinatorService
 from pykbroker.diagnostics.events.journal import JOURNAL
 from pykbroker.diagnostics.why_loop import Why
 from pykbroker.dispatch.dispatcher import Dispatcher, Session
@@ -149,7 +149,7 @@ class Broker:
             producer_ids=lambda: self.producer_ids,
             partitions=lambda: self._partitions_of(TRANSACTION_STATE_TOPIC),
             transaction_version=lambda: self.image.features.finalized.get(TRANSACTION_VERSION, 0),
-            elsewhere=Elsewhere(self.node_id, self._leader_of, self._other_brokers),
+            elsewhere=ClusterAccess(self.node_id, self._leader_of, self._other_brokers),
         )
         self._shares: ShareServices | None = None
         self._client_metrics: ClientMetricsManager | None = None

@@ -11,7 +11,7 @@ from pykbroker.controller.controller import Controller
 from pykbroker.controller.controller_loop import ControllerLoop
 from pykbroker.controller_link.local import LocalControllerLink
 from pykbroker.ids import Endpoint
-from pykbroker.log.directory.log_dir import explained, folds_names
+from pykbroker.log.directory.log_dir import as_log_dir_error, is_case_insensitive
 from pykbroker.network.socket_server import BoundListener
 from pykbroker.node.shared_server import logins
 from pykbroker.raft.opening import is_fresh, open_metadata_log
@@ -52,7 +52,7 @@ class ControllerServer:
             self.bound.append(BoundListener(endpoint, shared.config))
             opened.callback(self.bound[-1].close)
             self.bound[-1].warn_of_exposure()
-        with explained(shared.metadata_directory.path):
+        with as_log_dir_error(shared.metadata_directory.path):
             self._open_log(opened)
         self.link = LocalControllerLink(self.controller, shared.node_id)
 
@@ -87,7 +87,7 @@ class ControllerServer:
         """Asked when topics are created. Brokers elsewhere have such disks when this node has, or refuse themselves."""
         if self._is_folding is None:
             paths = {self._shared.metadata_directory.path, *(each.path for each in self._shared.logs.directories)}
-            self._is_folding = any(folds_names(path) for path in paths)
+            self._is_folding = any(is_case_insensitive(path) for path in paths)
         return self._is_folding
 
     def _first_voters(self, directory: "LogDirectory") -> "VotersRecord | None":

@@ -8,7 +8,7 @@ import trio
 
 from pykbroker.config.quorum import bootstrap_controllers, quorum_voters
 from pykbroker.controller_link.remote_loop import RemoteControllerLink
-from pykbroker.log.directory.log_dir import explained
+from pykbroker.log.directory.log_dir import as_log_dir_error
 from pykbroker.node.shared_server import StartError
 from pykbroker.raft.metadata_loader import MetadataLoader
 from pykbroker.raft.observer import Observer
@@ -36,7 +36,7 @@ class ObserverServer:
         shared = self._shared
         directory = shared.metadata_directory
         try:
-            with explained(directory.path):
+            with as_log_dir_error(directory.path):
                 log = open_observer_log(
                     directory.path, files=shared.logs.files, clock=shared.clock, config=shared.config
                 )

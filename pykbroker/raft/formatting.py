@@ -11,7 +11,7 @@ from pykbroker.ids import Uuid
 from pykbroker.log.directory.log_dir import (
     LogDirError,
     MetaProperties,
-    explained,
+    as_log_dir_error,
     prepare,
     read_meta_properties,
     write_meta_properties,
@@ -106,7 +106,7 @@ class Formatter(NamedTuple):
             prepare(directory)
             if self.is_controller and directory == self.metadata_directory:
                 voters = self._voters_record()
-                with explained(directory):
+                with as_log_dir_error(directory):
                     write_bootstrap(directory, self.levels, now_ms, files, others=self.credentials, voters=voters)
             properties = MetaProperties(self.cluster_id, self.node_id, self._directory_id(directory))
             write_meta_properties(files, directory, properties)

@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from pykbroker.protocol.messages.fetch import FetchPartition
 
 # First Fetch version whose response carries the leader's endpoint (RaftUtil.singletonFetchResponse).
-TELLS_ENDPOINTS = 17
+ENDPOINTS_FROM_VERSION = 17
 
 
 class Answer(NamedTuple):
@@ -125,7 +125,7 @@ def _refusal(state: LeaderState, leader: Leader, error: int) -> PartitionData:
 
 def _response(leader: Leader, data: PartitionData, version: int) -> FetchResponse:
     response = FetchResponse(responses=[FetchableTopicResponse(topic_id=METADATA_TOPIC_ID, partitions=[data])])
-    if version >= TELLS_ENDPOINTS:
+    if version >= ENDPOINTS_FROM_VERSION:
         host, port = leader.address
         response.node_endpoints = [NodeEndpoint(node_id=leader.id, host=host, port=port)]
     return response

@@ -42,7 +42,7 @@ FETCH_WAIT_MS: Final = 500
 MAX_BACKOFF: Final = 1.0
 _UNKNOWN_VALUE: Final = -1
 # Errors which mean that our view of the leader or its epoch differs from the controller's.
-_ABOUT_LEADERS = (ErrorCode.FENCED_LEADER_EPOCH, ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.UNKNOWN_LEADER_EPOCH)
+_LEADERSHIP_ERRORS = (ErrorCode.FENCED_LEADER_EPOCH, ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.UNKNOWN_LEADER_EPOCH)
 
 
 class RaftRequest(NamedTuple):
@@ -198,7 +198,7 @@ class Observer:
         row = rows[0]
         nodes = {node.node_id: (node.host, node.port) for node in response.node_endpoints}
         has_news = self._learn(row.current_leader.leader_id, row.current_leader.leader_epoch, nodes)
-        if row.error_code in _ABOUT_LEADERS and has_news:
+        if row.error_code in _LEADERSHIP_ERRORS and has_news:
             self._failures, self._retry_at = 0, now
             return None
         if row.error_code:

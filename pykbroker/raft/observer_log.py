@@ -12,7 +12,7 @@ from pykbroker import system
 from pykbroker.errors import KafkaError, MalformedFrame
 from pykbroker.log.files import write_all
 from pykbroker.log.follower_append import append_as_follower
-from pykbroker.log.held_files import insisting
+from pykbroker.log.held_files import waiting_for_held_files
 from pykbroker.raft import snapshot
 from pykbroker.raft.metadata_log import LoadedBatch, MetadataLog
 from pykbroker.raft.snapshot import SnapshotId
@@ -184,7 +184,7 @@ class SnapshotDownload:
         system.make_read_only(self._fd)
         files.fsync(self._fd)
         files.close(self._fd)
-        with insisting():
+        with waiting_for_held_files():
             files.rename(self._partial, self._path)
         files.fsync_directory(self._log.directory)
         self._log.install(self.snapshot_id)

@@ -49,7 +49,7 @@ def open_metadata_log(
         levels = default_levels(highest_metadata_version(unstable=config.unstable_feature_versions_enable))
         levels[KRAFT_VERSION] = int(voters is not None)
         write_bootstrap(folder, levels, clock.wall_ms(), files, voters=voters)
-    return MetadataLog(_load(_made(folder, files), files, clock, config), clock)
+    return MetadataLog(_load(_ensure_directory(folder, files), files, clock, config), clock)
 
 
 def open_observer_log(folder: str, *, files: "Files", clock: "Clock", config: "BrokerConfig") -> "ObserverLog":
@@ -59,10 +59,10 @@ def open_observer_log(folder: str, *, files: "Files", clock: "Clock", config: "B
     """
     from pykbroker.raft.observer_log import ObserverLog
 
-    return ObserverLog(_load(_made(folder, files), files, clock, config), clock)
+    return ObserverLog(_load(_ensure_directory(folder, files), files, clock, config), clock)
 
 
-def _made(folder: str, files: "Files") -> str:
+def _ensure_directory(folder: str, files: "Files") -> str:
     """Returns the log's directory in `folder`, creating it if needed."""
     directory = os.path.join(folder, str(METADATA_PARTITION))
     if files.make_directory(directory):

@@ -49,7 +49,7 @@ def _new_voters(
     if known is None:  # a node that was formatted to join a dynamic quorum starts its own instead
         return first_voters(node_id, directory_id, endpoints) if log.quorum.kraft_version else None
     (voter,) = known.voters
-    told = _told(endpoints) or voter.endpoints
+    told = _voter_endpoints(endpoints) or voter.endpoints
     if log.voters_are_in_log and told == voter.endpoints:
         return None
     return _only_voter(voter.voter_id, voter.voter_directory_id, told, voter.kraft_version_feature)
@@ -61,10 +61,10 @@ def first_voters(node_id: int, directory_id: Uuid, endpoints: Sequence[Endpoint]
 
     lowest, highest = supported_features(unstable=False)[KRAFT_VERSION]
     feature = KRaftVersionFeature(min_supported_version=lowest, max_supported_version=highest)
-    return _only_voter(node_id, directory_id, _told(endpoints), feature)
+    return _only_voter(node_id, directory_id, _voter_endpoints(endpoints), feature)
 
 
-def _told(endpoints: Sequence[Endpoint]) -> "list[VoterEndpoint]":
+def _voter_endpoints(endpoints: Sequence[Endpoint]) -> "list[VoterEndpoint]":
     from pykbroker.protocol.embedded.voters import Endpoint as VoterEndpoint
 
     return [VoterEndpoint(name=each.listener, host=each.host, port=each.port) for each in endpoints]

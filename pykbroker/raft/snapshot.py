@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, NamedTuple, Self
 from pykbroker import system
 from pykbroker.errors import MalformedFrame
 from pykbroker.log.files import Files, write_all
-from pykbroker.log.held_files import insisting
+from pykbroker.log.held_files import waiting_for_held_files
 from pykbroker.raft import control
 from pykbroker.record.batch import crc_is_valid, iterate_batches
 from pykbroker.record.builder import SimpleRecord, build_batch
@@ -95,7 +95,7 @@ def write(
         files.fsync(fd)
     finally:
         files.close(fd)
-    with insisting():
+    with waiting_for_held_files():
         files.rename(temporary, path)
     files.fsync_directory(os.path.dirname(path))
     return size

@@ -293,12 +293,12 @@ def aborted_transactions(log: UnifiedLog, read: LogRead, upper_bound: int) -> li
     if not read.segments:
         return []
     try:
-        return log.aborted_transactions(read.offset, min(upper_bound, offset_behind(log, read)))
+        return log.aborted_transactions(read.offset, min(upper_bound, upper_bound_offset(log, read)))
     except OSError as error:
         raise log.storage_error(error) from error
 
 
-def offset_behind(log: UnifiedLog, read: LogRead) -> int:
+def upper_bound_offset(log: UnifiedLog, read: LogRead) -> int:
     """Returns an upper bound for the offsets in `read`, from the offset index (LogSegment.fetchUpperBoundOffset)."""
     region = read.segments[-1]
     end = region.position + region.length

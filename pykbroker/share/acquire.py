@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 MIN_THROTTLED_DELIVERY_COUNT = 2
 
 
-class Wish(NamedTuple):
+class AcquireRequest(NamedTuple):
     """A member's request to acquire records that were read from `fetch_offset`.
 
     If `is_record_limit`, `max_records` is a hard limit (ShareAcquireMode, KIP-1206). Otherwise whole log batches are
@@ -32,7 +32,7 @@ class Wish(NamedTuple):
 
 
 def acquire(
-    partition: "SharePartition", wish: Wish, fetched: FetchedRecords, now: float
+    partition: "SharePartition", wish: AcquireRequest, fetched: FetchedRecords, now: float
 ) -> tuple[list[AcquiredRecords], int]:
     """Acquires records and returns their ranges and their count. `now` is in clock.monotonic seconds."""
     return _Acquisition(partition, wish, fetched, now).run()
@@ -41,7 +41,7 @@ def acquire(
 class _Acquisition:
     __slots__ = ("acquired", "count", "deadline", "fetched", "limits", "partition", "room", "wish")
 
-    def __init__(self, partition: "SharePartition", wish: Wish, fetched: FetchedRecords, now: float) -> None:
+    def __init__(self, partition: "SharePartition", wish: AcquireRequest, fetched: FetchedRecords, now: float) -> None:
         self.partition = partition
         self.wish = wish
         self.fetched = fetched

@@ -16,7 +16,7 @@ from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages.share_fetch import PartitionData
 from pykbroker.replica.fetch_read import FetchParams, read_partition
 from pykbroker.replica.fetched_partition import FetchedPartition, FetchRow
-from pykbroker.share.acquire import Wish, acquire
+from pykbroker.share.acquire import AcquireRequest, acquire
 from pykbroker.share.fetched_records import read_records
 from pykbroker.share.led_partition import LedPartition
 from pykbroker.share.share_partition_manager import SharePartitionManager
@@ -180,14 +180,14 @@ class DelayedShareFetch:
         for led in self._rows.values():
             if turn.is_over:
                 await turn.pass_on()
-            if _may_give(led):
+            if _can_acquire(led):
                 rows.append(led)
         left = self._params.max_bytes
         min_one = True
         for led, most in zip(rows, _shares_of(left, len(rows)), strict=True):
             if turn.is_over:
                 await turn.pass_on()
-            if not _may_give(led):  # another fetch may have acquired its records meanwhile
+            if not _can_acquire(led):  # another fetch may have acquired its records meanwhile
                 continue
             read = self._read_one(led, most, left, min_one)
             min_one = min_one and not _size(read)
@@ -200,7 +200,7 @@ class DelayedShareFetch:
 
     def _read(self) -> list[_Read]:
         """Reads each partition that allows acquiring, with an equal share of max.bytes (PartitionMaxBytesStrategy)."""
-        rows = [led for led in self._rows.values() if _may_give(led)]
+        rows = [led for led in self._rows.values() if _can_acquire(led)]
         left = self._params.max_bytes
         min_one = True
         reads = []
@@ -267,7 +267,7 @@ class DelayedShareFetch:
             LOG.warning("Records of %s from offset %d on cannot be read: %s", share.key.partition, offset, error)
             data.error_code = error.code
             return data, 0
-        wish = Wish(params.member_id, max_records, params.batch_size, params.is_record_limit, offset)
+        wish = AcquireRequest(params.member_id, max_records, params.batch_size, params.is_record_limit, offset)
         acquired, count = acquire(share, wish, records, self._manager.clock.monotonic())
         if acquired:
             data.acquired_records = acquired
@@ -286,7 +286,7 @@ def _size(read: _Read) -> int:
     return 0 if isinstance(read.fetched, KafkaError) else read.fetched.size
 
 
-def _may_give(led: LedPartition) -> bool:
+def _can_acquire(led: LedPartition) -> bool:
     return led.share.is_active and led.share.can_acquire()
 
 

@@ -22,7 +22,7 @@ from pykbroker.protocol.messages.write_share_group_state import (
 from pykbroker.share.share_partition import SharePartition, SharePartitionKey, StateUpdate
 
 UNINITIALIZED: Final = -1
-_MEANING: Final = {
+_ERROR_MAPPING: Final = {
     ErrorCode.NOT_COORDINATOR: ErrorCode.COORDINATOR_NOT_AVAILABLE,
     ErrorCode.COORDINATOR_NOT_AVAILABLE: ErrorCode.COORDINATOR_NOT_AVAILABLE,
     ErrorCode.COORDINATOR_LOAD_IN_PROGRESS: ErrorCode.COORDINATOR_NOT_AVAILABLE,
@@ -94,4 +94,4 @@ def _require_success(key: SharePartitionKey, rows: Sequence[_Result]) -> None:
         raise KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, f"The persister returned no result for share partition {key}")
     code = rows[0].error_code
     if code:
-        raise KafkaError(_MEANING.get(ErrorCode(code), ErrorCode.UNKNOWN_SERVER_ERROR), rows[0].error_message)
+        raise KafkaError(_ERROR_MAPPING.get(ErrorCode(code), ErrorCode.UNKNOWN_SERVER_ERROR), rows[0].error_message)

@@ -197,7 +197,7 @@ class SharePartitionManager:
                 self._write(led, release_acquired(led.share, key.member_id))
         if len(session.rows) > MANY:
             rows, session.rows = session.rows, {}  # swapped out, because a request may still be reading the session
-            self._start(partial(in_thread, partial(_let_go, rows)))
+            self._start(partial(in_thread, partial(_free_gradually, rows)))
         return True
 
     def _on_member_leave(self, key: SessionKey) -> None:
@@ -295,7 +295,7 @@ class SharePartitionManager:
             led.share.wake()
 
 
-def _let_go(rows: dict[RowKey, SessionRow]) -> None:
+def _free_gradually(rows: dict[RowKey, SessionRow]) -> None:
     """Frees the entries one by one, because freeing a huge dict in one step would block all other threads."""
     while rows:
         rows.popitem()

@@ -11,7 +11,7 @@ from pykbroker.telemetry.otlp import Attributes, Metric
 MAX_CLIENTS: Final = 16_384
 MAX_ROWS: Final = 20_000  # metric values stored across all clients
 MAX_SHOWN: Final = 500  # metrics in one log line
-_AT_ONCE: Final = 1000  # metrics stored per step, which takes a few milliseconds
+_METRICS_PER_STEP: Final = 1000  # metrics stored per step, which takes a few milliseconds
 
 LOG = logging.getLogger(__name__)
 
@@ -38,10 +38,10 @@ class ClientMetrics:
         # Keep only the sums. A gauge that is not pushed again is gone, such as the lag of a revoked partition.
         rows = {series: row for series, row in self._clients.get(instance_id, {}).items() if row.is_sum}
         latest: list[Metric] = []
-        for start in range(0, len(metrics), _AT_ONCE):
+        for start in range(0, len(metrics), _METRICS_PER_STEP):
             if start:
                 yield
-            latest += [_keep(rows, metric, now_ms) for metric in metrics[start : start + _AT_ONCE]]
+            latest += [_keep(rows, metric, now_ms) for metric in metrics[start : start + _METRICS_PER_STEP]]
         is_first = instance_id not in self._clients
         if is_first and len(self._clients) >= self._max_clients:
             self.forget(next(iter(self._clients)))

@@ -65,7 +65,7 @@ class Subscription(NamedTuple):
     push_interval_ms: int
 
 
-class _Wanted(NamedTuple):
+class _SubscriptionConfig(NamedTuple):
     """A configured subscription. `match` holds a matcher per client attribute, and all of them must match."""
 
     metrics: list[str]
@@ -123,7 +123,7 @@ class ClientMetricsManager:
         self._configs = configs
         self._max_instances = max_instances
         self._known: Configs = {}
-        self._wanted: list[_Wanted] = []
+        self._wanted: list[_SubscriptionConfig] = []
         self._version = 0
         self._instances: dict[Uuid, _Instance] = {}  # least recently seen first
         self._by_connection: dict[object, set[Uuid]] = {}
@@ -252,7 +252,7 @@ class ClientMetricsManager:
         return Subscription(instance_id, checksum - (1 << 31), names, interval_ms)
 
 
-def _read_all(configs: Configs) -> Iterable[_Wanted]:
+def _read_all(configs: Configs) -> Iterable[_SubscriptionConfig]:
     for name, overrides in configs.items():
         try:
             yield _read(overrides)
@@ -260,7 +260,7 @@ def _read_all(configs: Configs) -> Iterable[_Wanted]:
             LOG.warning("The client metrics subscription %s is invalid and is ignored: %s", name, error)
 
 
-def _read(overrides: Mapping[str, str]) -> _Wanted:
+def _read(overrides: Mapping[str, str]) -> _SubscriptionConfig:
     """Raises InvalidValue, re.error."""
     values = {name: row[1] for name, row in CLIENT_METRICS.items()}
     values |= {name: parse_valid(name, text, CLIENT_METRICS[name]) for name, text in overrides.items()}
@@ -268,7 +268,7 @@ def _read(overrides: Mapping[str, str]) -> _Wanted:
     for pattern in values["match"]:
         attribute, _, expression = pattern.partition("=")
         match[attribute.strip()] = _matcher(expression.strip())
-    return _Wanted(values["metrics"], values["interval.ms"], match)
+    return _SubscriptionConfig(values["metrics"], values["interval.ms"], match)
 
 
 def _matcher(expression: str) -> Callable[[str], object]:

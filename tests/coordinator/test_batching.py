@@ -8,7 +8,7 @@ import trio
 
 from pykbroker.config.broker_config import BrokerConfig
 from pykbroker.coordinator import batching
-from pykbroker.coordinator.batching import GatheringContext
+from pykbroker.coordinator.batching import BatchingContext
 from pykbroker.coordinator.context import Settings
 from pykbroker.coordinator.group.group_shard import GroupShard
 from pykbroker.coordinator.runtime_loop import CoordinatorRuntime
@@ -43,7 +43,7 @@ class GatheringPlay(GroupPlay):
 
     def _open(self, steps: float = inf) -> Any:
         settings = SETTINGS._replace(linger=0.01)
-        context = GatheringContext(TP, self.epoch, self.new_shard, self.log, self.clock, settings, Commit)
+        context = BatchingContext(TP, self.epoch, self.new_shard, self.log, self.clock, settings, Commit)
         while steps > 0 and context.load_step():
             steps -= 1
         return context

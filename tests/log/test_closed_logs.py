@@ -19,7 +19,7 @@ FIRST = f"{0:020d}"
 @pytest.fixture
 def stand(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Stand:
     """One log that was written to, by a producer with a number too, in two segments; one that is empty."""
-    monkeypatch.setattr(closed_logs, "MANY", 1)
+    monkeypatch.setattr(closed_logs, "MIN_LOGS", 1)
     stand = Stand(tmp_path / "data")
     stand.create(batches=3)
     log = stand.manager.get(TP)

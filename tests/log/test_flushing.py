@@ -4,7 +4,7 @@ import threading
 
 import pytest
 
-from pykbroker.log.flushing import MANY, THREADS, run_all
+from pykbroker.log.flushing import MAX_SERIAL_JOBS, THREADS, run_all
 
 
 class Job:
@@ -18,7 +18,7 @@ class Job:
             raise self.error
 
 
-@pytest.mark.parametrize("count", [0, 3, MANY * 2])
+@pytest.mark.parametrize("count", [0, 3, MAX_SERIAL_JOBS * 2])
 @pytest.mark.parametrize("room", [0, 2, THREADS])
 def test_each_is_done_once_whatever_room_there_is_for_threads(
     count: int, room: int, monkeypatch: pytest.MonkeyPatch
@@ -39,7 +39,7 @@ def test_each_is_done_once_whatever_room_there_is_for_threads(
     assert all(job.runs == 1 for job in jobs)
 
 
-@pytest.mark.parametrize("count", [1, MANY * 2])
+@pytest.mark.parametrize("count", [1, MAX_SERIAL_JOBS * 2])
 def test_a_bug_in_one_is_not_taken_for_the_disk(count: int) -> None:
     with pytest.raises(KeyError):
         run_all([Job(KeyError("bug")) for _ in range(count)])

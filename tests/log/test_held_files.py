@@ -8,7 +8,14 @@ from pathlib import Path
 import pytest
 
 from pykbroker.log.files import Files
-from pykbroker.log.held_files import LONG, MOMENT, HeldForNow, HeldTooLong, insisting, without_waiting
+from pykbroker.log.held_files import (
+    LONG_WAIT_SECONDS,
+    SHORT_WAIT_SECONDS,
+    HeldForNow,
+    HeldTooLong,
+    waiting_for_held_files,
+    without_waiting,
+)
 from tests.log.windows_files import Windows, windows
 
 __all__ = ["windows"]
@@ -17,10 +24,10 @@ __all__ = ["windows"]
 def test_a_virus_scanner_is_waited_for(windows: Windows, tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
     path = tmp_path / "checkpoint"
     path.write_bytes(b"old")
-    windows.hold(path, MOMENT / 2)
+    windows.hold(path, SHORT_WAIT_SECONDS / 2)
     Files().write_atomically(str(path), b"new")
     assert path.read_bytes() == b"new"
-    windows.hold(path, MOMENT / 2)
+    windows.hold(path, SHORT_WAIT_SECONDS / 2)
     Files().unlink(str(path))
     assert os.listdir(tmp_path) == []
     assert caplog.text == ""
@@ -34,7 +41,7 @@ def test_who_holds_on_is_told_of_once(windows: Windows, tmp_path: Path, caplog: 
         Files().write_atomically(str(path), content)
         assert Files().read_bytes(str(path)) == content
     assert path.read_bytes() == b"old"
-    assert windows.now < 2 * MOMENT  # the second time nobody waits
+    assert windows.now < 2 * SHORT_WAIT_SECONDS  # the second time nobody waits
     assert [(record.levelno, str(path) in record.message) for record in caplog.records] == [(logging.WARNING, True)]
     windows.let_go(path)
     Files().write_atomically(str(path), b"newest")
@@ -45,12 +52,12 @@ def test_who_holds_on_is_told_of_once(windows: Windows, tmp_path: Path, caplog: 
 def test_who_insists_waits_long(windows: Windows, tmp_path: Path) -> None:
     path = tmp_path / "file"
     path.touch()
-    windows.hold(path, LONG / 2)
-    with insisting():
+    windows.hold(path, LONG_WAIT_SECONDS / 2)
+    with waiting_for_held_files():
         Files().unlink(str(path))
     path.touch()
     windows.hold(path)
-    with pytest.raises(HeldTooLong), insisting():
+    with pytest.raises(HeldTooLong), waiting_for_held_files():
         Files().unlink(str(path))
     with pytest.raises(HeldForNow):
         Files().unlink(str(path))

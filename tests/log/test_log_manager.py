@@ -355,7 +355,7 @@ class TestStopping:
         assert set(os.listdir(stand.paths[0] / "t-1")) == logs
 
     def test_many_logs_are_flushed_at_once(self, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-        monkeypatch.setattr(flushing, "MANY", 1)
+        monkeypatch.setattr(flushing, "MAX_SERIAL_JOBS", 1)
         stand = Stand(tmp_path / "data")
         for index in range(20):
             stand.create(TopicPartition("t", index), batches=index)

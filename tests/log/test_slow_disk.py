@@ -10,9 +10,9 @@ import pytest
 
 from pykbroker.clock import ManualClock
 from pykbroker.log.files import Buffer
-from pykbroker.log.slow_disk import LARGE, MEMORY, SLOW, DiskPace
+from pykbroker.log.slow_disk import LARGE, SLOW, SLOW_PERIOD_SECONDS, SlowDiskDetector
 from pykbroker.log.unified_log import CLIENT, UnifiedLog
-from pykbroker.log.validator import TakesLong
+from pykbroker.log.validator import NeedsThread
 from pykbroker.system import times_waited
 from tests.log.logs import NOW, Unsynced, append, batch, open_log, read_all
 
@@ -47,7 +47,7 @@ def log(tmp_path: Path, files: SlowFiles) -> UnifiedLog:
 
 def slow_log(directory: Path, files: SlowFiles, **config: Any) -> UnifiedLog:
     log = open_log(directory, files=files, clock=files.clock, **config)
-    log.disk = DiskPace(count().__next__)
+    log.disk = SlowDiskDetector(count().__next__)
     produce(log, large())
     assert log.disk.is_slow
     return log
@@ -62,7 +62,7 @@ def produce(log: UnifiedLog, records: bytearray, checked: Any = None, epoch: int
 
 
 def refused(log: UnifiedLog, records: bytearray) -> Any:
-    with pytest.raises(TakesLong) as late:
+    with pytest.raises(NeedsThread) as late:
         produce(log, records)
     assert late.value.checked is not None
     return late.value.checked
@@ -78,20 +78,20 @@ def size_on_disk(log: UnifiedLog, base_offset: int = 0) -> int:
 
 
 def test_a_disk_is_slow_for_a_while() -> None:
-    disk = DiskPace(count().__next__)
+    disk = SlowDiskDetector(count().__next__)
     disk.begin(1)
     disk.end(1 + SLOW / 2)
     assert not disk.is_slow
     disk.begin(1)
     disk.end(2)
     assert disk.is_slow
-    assert disk.is_still_slow(2 + MEMORY)
-    assert not disk.is_still_slow(2.1 + MEMORY)
+    assert disk.is_still_slow(2 + SLOW_PERIOD_SECONDS)
+    assert not disk.is_still_slow(2.1 + SLOW_PERIOD_SECONDS)
     assert not disk.is_slow
 
 
 def test_a_busy_machine_is_no_slow_disk() -> None:
-    disk = DiskPace(lambda: 7)
+    disk = SlowDiskDetector(lambda: 7)
     disk.begin(1)
     disk.end(2)
     assert not disk.is_slow

@@ -31,7 +31,7 @@ from pykbroker.protocol.messages.list_offsets import (
 from pykbroker.record.batch import iterate_batches
 from pykbroker.record.builder import build_batch
 from pykbroker.record.reader import iterate_records
-from pykbroker.replica.fetcher.fetcher import Asked
+from pykbroker.replica.fetcher.fetcher import LeaderRequest
 from pykbroker.replica.list_offsets import offset_for
 from pykbroker.replica.partition import ACKS_ALL, Partition
 from pykbroker.replica.replication import Replication
@@ -225,7 +225,7 @@ class Cluster:
         return {node_id: self.partition(node_id).log.high_watermark for node_id in self.nodes}
 
 
-def ask(leader: Stand, asked: Asked) -> FetchResponse | ListOffsetsResponse:
+def ask(leader: Stand, asked: LeaderRequest) -> FetchResponse | ListOffsetsResponse:
     """The leader's answer, at once."""
     if isinstance(asked.request, ListOffsetsRequest):
         return list_offsets(leader, asked.request)

@@ -9,7 +9,7 @@ from pykbroker.log.segment import Region
 from pykbroker.record.builder import build_batch
 from pykbroker.record.control import end_transaction_batch
 from pykbroker.share.aborted import aborted_batches
-from pykbroker.share.acquire import Wish, acquire
+from pykbroker.share.acquire import AcquireRequest, acquire
 from pykbroker.share.fetched_records import FetchedRecords, read_records
 from pykbroker.share.in_flight import Limits, RecordState
 from pykbroker.share.share_partition import SharePartition, SharePartitionKey
@@ -69,7 +69,7 @@ def share_partition() -> SharePartition:
 
 
 def take(partition: SharePartition, fetched: FetchedRecords) -> tuple[list[tuple[int, int, int]], int]:
-    rows, count = acquire(partition, Wish("ann", 100, 100, False, 0), fetched, NOW)
+    rows, count = acquire(partition, AcquireRequest("ann", 100, 100, False, 0), fetched, NOW)
     return [(row.first_offset, row.last_offset, row.delivery_count) for row in rows], count
 
 

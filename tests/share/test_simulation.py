@@ -12,7 +12,7 @@ import pytest
 from pykbroker.errors import KafkaError
 from pykbroker.ids import TopicIdPartition, Uuid
 from pykbroker.share.acknowledge import Acknowledgement, acknowledge, release_acquired, release_expired
-from pykbroker.share.acquire import Wish, acquire
+from pykbroker.share.acquire import AcquireRequest, acquire
 from pykbroker.share.fetched_records import Batch, FetchedRecords
 from pykbroker.share.in_flight import Limits, RecordState
 from pykbroker.share.share_partition import SharePartition, SharePartitionKey, StateRow, StateUpdate
@@ -101,10 +101,12 @@ class Run:
             return
         member = self.random.choice(MEMBERS)
         limited = self.mode == 1 or (self.mode == 2 and self.random.random() < 0.5)
-        wish = Wish(member, self.random.choice([1, 2, 7, 50]), self.random.choice([0, 1, 10]), limited, offset)
+        wish = AcquireRequest(
+            member, self.random.choice([1, 2, 7, 50]), self.random.choice([0, 1, 10]), limited, offset
+        )
         self.taken(wish, self.read(offset))
 
-    def taken(self, wish: Wish, fetched: FetchedRecords) -> None:
+    def taken(self, wish: AcquireRequest, fetched: FetchedRecords) -> None:
         rows, count = acquire(self.partition, wish, fetched, self.now)
         offsets = self.model.acquire(wish.member_id, rows, self.now)
         assert count == len(offsets)
@@ -245,7 +247,9 @@ class Run:
                 self.now = self.partition.locks.next_deadline()
                 self.wait()
                 continue
-            rows, _ = acquire(self.partition, Wish("last", 50, 10, False, offset), self.read(offset), self.now)
+            rows, _ = acquire(
+                self.partition, AcquireRequest("last", 50, 10, False, offset), self.read(offset), self.now
+            )
             for first, last in [(row.first_offset, row.last_offset) for row in rows]:
                 self.model.acquire("last", [row for row in rows if row.first_offset == first], self.now)
                 ack = Acknowledgement(first, last, [1])

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from pykbroker.config.broker_config import BrokerConfig
     from pykbroker.coordinator.group.group_shard import GroupShard
     from pykbroker.coordinator.group.modern.metadata_hash import MetadataHasher
-    from pykbroker.coordinator.group.offset.plain_commit import Place
+    from pykbroker.coordinator.group.offset.plain_commit import PartitionCommit
     from pykbroker.coordinator.group.streams.heartbeat import HeartbeatResult
     from pykbroker.coordinator.partition_writer import PartitionWriter
     from pykbroker.coordinator.shard import Marker, Outcome
@@ -284,7 +284,7 @@ class GroupCoordinatorService:
         )
 
     def offset_commit_plain(
-        self, version: int, committer: "Committer", rows: "list[Place]", answer: bytearray
+        self, version: int, committer: "Committer", rows: "list[PartitionCommit]", answer: bytearray
     ) -> "NowOrLater[bytearray | OffsetCommitResponse]":
         """Commits offsets parsed by read_plain_commit(). This fast path requires `takes_plain_commits`."""
         try:

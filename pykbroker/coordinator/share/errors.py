@@ -3,5 +3,5 @@
 from pykbroker.errors import KafkaError
 
 
-class Refused(KafkaError):
+class ShareStateRejected(KafkaError):
     """A rejected request: FENCED_LEADER_EPOCH, FENCED_STATE_EPOCH, INVALID_REQUEST or UNKNOWN_TOPIC_OR_PARTITION."""

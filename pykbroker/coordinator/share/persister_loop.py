@@ -34,7 +34,7 @@ if TYPE_CHECKING:
 Request = TypeVar("Request")
 Response = TypeVar("Response")
 
-_PASSING: Final = frozenset(
+_RETRIABLE_ERRORS: Final = frozenset(
     (ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, ErrorCode.COORDINATOR_NOT_AVAILABLE, ErrorCode.NOT_COORDINATOR)
 )
 # Kafka waits 1, 2, 4 and 8 s between five attempts. We retry sooner, because the coordinator is often local.
@@ -103,7 +103,7 @@ def _failed(response: Any) -> "set[tuple[Uuid, int]]":
         (topic.topic_id, row.partition)
         for topic in response.results
         for row in topic.partitions
-        if row.error_code in _PASSING
+        if row.error_code in _RETRIABLE_ERRORS
     }
 
 

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Final, Protocol, TypeVar
 from pykbroker.coordinator.context import Settings
 from pykbroker.coordinator.errors import client_error
 from pykbroker.coordinator.runtime_loop import CoordinatorRuntime
-from pykbroker.coordinator.share.errors import Refused
+from pykbroker.coordinator.share.errors import ShareStateRejected
 from pykbroker.coordinator.share.share_partition_key import SharePartitionKey
 from pykbroker.errors import KafkaError
 from pykbroker.ids import TopicPartition
@@ -331,7 +331,7 @@ class ShareCoordinatorService:
                     problem = caught.with_traceback(None)
             if problem is None:
                 return answer(row, response)
-            return refuse(row.partition, *_told(doing, problem))
+            return refuse(row.partition, *_client_code_and_message(doing, problem))
 
         return finish
 
@@ -341,9 +341,9 @@ def _complete(topics: list[Any]) -> list[Any]:
     return topics if all(topic.partitions for topic in topics) else []
 
 
-def _told(doing: str, error: KafkaError) -> tuple[int, str]:
+def _client_code_and_message(doing: str, error: KafkaError) -> tuple[int, str]:
     """Returns the error code and message to send to the client."""
     message = error.message or _MESSAGES.get(error.code, str(error))
-    if isinstance(error, Refused):
+    if isinstance(error, ShareStateRejected):
         return error.code, message
     return client_error(error.code), f"Unable to {doing}: {message}"

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Any, Final, cast
 
 from pykbroker.clock import age_ms
 from pykbroker.coordinator.shard import CoordinatorRecord, Outcome, Replies
-from pykbroker.coordinator.share.errors import Refused
+from pykbroker.coordinator.share.errors import ShareStateRejected
 from pykbroker.coordinator.share.share_group_offset import (
     NO_OFFSET,
     ShareGroupOffset,
@@ -89,7 +89,7 @@ class ShareCoordinatorShard:
     def on_deadline(self) -> Outcome[Any] | None:
         return None
 
-    # -- operations; all raise Refused
+    # -- operations; all raise ShareStateRejected
 
     def initialize_state(self, key: SharePartitionKey, asked: "InitializePartition") -> Outcome[SharePartitionState]:
         """Replaces any existing state with a snapshot that has no batches."""
@@ -97,7 +97,7 @@ class ShareCoordinatorShard:
         _check_not_negative("state", asked.state_epoch)
         state = self.table.get(key)
         if state is not None and asked.state_epoch < state.state_epoch:
-            raise Refused(ErrorCode.FENCED_STATE_EPOCH)
+            raise ShareStateRejected(ErrorCode.FENCED_STATE_EPOCH)
         self._check_topic(key)
         now = self._clock.wall_ms()
         offset = ShareGroupOffset(
@@ -137,7 +137,7 @@ class ShareCoordinatorShard:
         state = self._initialized(key, "Write")
         _check_leader_epoch(state, asked.leader_epoch)
         if asked.state_epoch < state.state_epoch:
-            raise Refused(ErrorCode.FENCED_STATE_EPOCH)
+            raise ShareStateRejected(ErrorCode.FENCED_STATE_EPOCH)
         self._check_topic(key)
         return Outcome(records=[self._record(key, state, asked, state.offset.leader_epoch)])
 
@@ -217,28 +217,28 @@ class ShareCoordinatorShard:
         state = self.table.get(key)
         if state is None:
             message = f"{verb} operation on uninitialized share partition not allowed."
-            raise Refused(ErrorCode.INVALID_REQUEST, message)
+            raise ShareStateRejected(ErrorCode.INVALID_REQUEST, message)
         return state
 
     def _check_topic(self, key: SharePartitionKey) -> None:
         count = self._partition_count(key.topic_id)
         if count is None or count <= key.partition:
-            raise Refused(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
+            raise ShareStateRejected(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
 
 
 def _check_partition(key: SharePartitionKey) -> None:
     if key.partition < 0:
-        raise Refused(ErrorCode.INVALID_REQUEST, "The partition id cannot be a negative number.")
+        raise ShareStateRejected(ErrorCode.INVALID_REQUEST, "The partition id cannot be a negative number.")
 
 
 def _check_not_negative(whose: str, epoch: int) -> None:
     if epoch < 0:
-        raise Refused(ErrorCode.INVALID_REQUEST, f"The {whose} epoch cannot be a negative number.")
+        raise ShareStateRejected(ErrorCode.INVALID_REQUEST, f"The {whose} epoch cannot be a negative number.")
 
 
 def _check_leader_epoch(state: SharePartitionState, leader_epoch: int) -> None:
     if leader_epoch < state.leader_epoch:
-        raise Refused(ErrorCode.FENCED_LEADER_EPOCH)
+        raise ShareStateRejected(ErrorCode.FENCED_LEADER_EPOCH)
 
 
 def _later_start(current: ShareGroupOffset, asked: WritePartition) -> tuple[int, int]:

@@ -40,13 +40,13 @@ R = TypeVar("R")
 Method = Callable[[Any], Awaitable[Any]]
 
 
-class Here(Persister, Protocol):
+class LocalCoordinator(Persister, Protocol):
     """The local share coordinator. Implemented by ShareCoordinatorService."""
 
     def partition_for(self, key: SharePartitionKey) -> int: ...
 
 
-class Elsewhere(Protocol):
+class RemoteCoordinators(Protocol):
     """Sends requests to remote share coordinators. Implemented by ShareStateQueue."""
 
     def ask(self, broker_id: int, request: Any, topic: Any, row: Any) -> "Pending[Answer]": ...
@@ -58,7 +58,12 @@ class ShareStateRouter:
     A partition without a reachable coordinator goes to the local one, which returns the retriable NOT_COORDINATOR.
     """
 
-    def __init__(self, here: Here, leader_of: Callable[[int], int | None], elsewhere: Callable[[], Elsewhere]) -> None:
+    def __init__(
+        self,
+        here: LocalCoordinator,
+        leader_of: Callable[[int], int | None],
+        elsewhere: Callable[[], RemoteCoordinators],
+    ) -> None:
         self._here = here
         self._leader_of = leader_of
         self._elsewhere = elsewhere

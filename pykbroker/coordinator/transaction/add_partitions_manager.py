@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from pykbroker.protocol.message import Message
 
 # First version of AddPartitionsToTxn for brokers. Clients use older versions.
-LOWEST = 4
+FIRST_BROKER_VERSION = 4
 Errors = Mapping[TopicPartition, int]
 
 
@@ -74,7 +74,7 @@ class AddPartitionsManager(BrokerQueue[_Entry]):
         for entry in entries:
             del self._latest[entry.broker_id, entry.transactional_id]
         transactions = [_transaction(entry) for entry in entries]
-        return ApiKey.ADD_PARTITIONS_TO_TXN, LOWEST, AddPartitionsToTxnRequest(transactions=transactions)
+        return ApiKey.ADD_PARTITIONS_TO_TXN, FIRST_BROKER_VERSION, AddPartitionsToTxnRequest(transactions=transactions)
 
     def answer(self, entries: list[_Entry], response: "Message") -> None:
         answered = cast(AddPartitionsToTxnResponse, response)

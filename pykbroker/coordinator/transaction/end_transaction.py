@@ -12,12 +12,12 @@ CompleteCommit  invalid       new epoch   done          invalid
 from collections.abc import Callable
 
 from pykbroker.coordinator.transaction.transaction_metadata import (
-    AT_REST,
     COMPLETE_ABORT,
     COMPLETE_COMMIT,
     EMPTY,
     ENDING,
     EPOCH_BUMP,
+    IDLE_STATES,
     LAST_EPOCH,
     NO_EPOCH,
     NO_PRODUCER_ID,
@@ -67,7 +67,7 @@ def end(
     bumps = client_version >= EPOCH_BUMP
     if current.state != ONGOING:
         is_retry = not bumps or _is_renewed(current, producer) or current.epoch == producer.epoch + 1
-        if is_retry or commit or current.state not in AT_REST:
+        if is_retry or commit or current.state not in IDLE_STATES:
             _require_same_end(current, commit, is_retry)
             return None
     renews = bumps and current.is_epoch_exhausted

@@ -28,7 +28,7 @@ GRACE_SECONDS: Final = 1.0
 SLICE: Final = 100
 # Errors that mean no marker is needed: the partition was deleted, or the transaction has already ended there, e.g.
 # through a marker written before the coordinator was reloaded.
-_OVER: Final = frozenset((ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, ErrorCode.INVALID_PRODUCER_EPOCH))
+_NO_MARKER_NEEDED: Final = frozenset((ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, ErrorCode.INVALID_PRODUCER_EPOCH))
 
 
 class Transactions(Protocol):
@@ -51,7 +51,7 @@ class Writer(Protocol):
         """Writes a marker. Returns a Pending for the commit, or None if committed. Raises or fails with KafkaError."""
 
 
-class _Telling:
+class _MarkerProgress:
     """Tracks which partitions of one transaction still need their marker."""
 
     __slots__ = ("complaint", "in_flight", "metadata", "remaining")
@@ -77,7 +77,7 @@ class MarkerLoop:
         self._writer = writer
         self._clock = clock
         self._patience = timeout + GRACE_SECONDS
-        self._tellings: dict[str, _Telling | None] = {}
+        self._tellings: dict[str, _MarkerProgress | None] = {}
         self._wakeup = trio.Event()
         self._budget = 0
 
@@ -123,7 +123,7 @@ class MarkerLoop:
         telling = self._tellings[transactional_id]
         if telling is None or telling.metadata is not metadata:
             self._drop(telling)
-            telling = self._tellings[transactional_id] = _Telling(metadata)
+            telling = self._tellings[transactional_id] = _MarkerProgress(metadata)
         marker = Marker(
             metadata.producer_id,
             metadata.epoch,
@@ -150,11 +150,11 @@ class MarkerLoop:
         if telling is not None:
             telling.complaint = error.code
 
-    def _drop(self, telling: _Telling | None) -> None:
+    def _drop(self, telling: _MarkerProgress | None) -> None:
         if telling is not None:
             telling.drop()
 
-    def _tell(self, telling: _Telling, tp: TopicPartition, marker: Marker) -> bool:
+    def _tell(self, telling: _MarkerProgress, tp: TopicPartition, marker: Marker) -> bool:
         """Writes or polls one partition's marker, and returns whether the partition is done. Raises _Fenced."""
         try:
             if tp not in telling.in_flight:
@@ -174,11 +174,11 @@ class MarkerLoop:
             return self._is_over(telling, tp, error)
         return True
 
-    def _is_over(self, telling: _Telling, tp: TopicPartition, error: KafkaError) -> bool:
+    def _is_over(self, telling: _MarkerProgress, tp: TopicPartition, error: KafkaError) -> bool:
         """Returns whether `error` means that the partition needs no marker. Raises _Fenced."""
         if error.code == ErrorCode.TRANSACTION_COORDINATOR_FENCED:
             raise _Fenced(str(error)) from error
-        if error.code in _OVER:
+        if error.code in _NO_MARKER_NEEDED:
             return True
         if telling.complaint != error.code:
             telling.complaint = error.code

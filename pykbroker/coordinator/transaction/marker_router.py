@@ -11,7 +11,7 @@ from pykbroker.pending import Pending
 from pykbroker.protocol.error_codes import ErrorCode
 
 
-class Elsewhere(Protocol):
+class RemoteMarkerWriter(Protocol):
     """Sends markers to other brokers. Implemented by MarkerQueue."""
 
     def write(self, broker_id: int, tp: TopicPartition, marker: Marker) -> Pending[None]: ...
@@ -25,7 +25,7 @@ class MarkerRouter:
         node_id: int,
         leader_of: Callable[[TopicPartition], int | None],
         here: MarkerWriter,
-        elsewhere: Callable[[], Elsewhere],
+        elsewhere: Callable[[], RemoteMarkerWriter],
     ) -> None:
         self._node_id = node_id
         self._leader_of = leader_of

@@ -49,7 +49,7 @@ class ProducerIds(Protocol):
         """Waits until a producer id is available. Raises the retriable KafkaError COORDINATOR_LOAD_IN_PROGRESS."""
 
 
-class Elsewhere(NamedTuple):
+class ClusterAccess(NamedTuple):
     """Gives access to other brokers.
 
     `leader_of` returns a node id, a negative id if leaderless, or None for an unknown partition.
@@ -79,7 +79,7 @@ class TransactionCoordinatorService:
         producer_ids: Callable[[], ProducerIds],
         partitions: Callable[[], int | None],
         transaction_version: Callable[[], int],
-        elsewhere: Elsewhere | None = None,
+        elsewhere: ClusterAccess | None = None,
     ) -> None:
         self._config = config
         self._clock = clock
@@ -288,7 +288,7 @@ class TransactionCoordinatorService:
         self.runtime.begin(self.partition_for(metadata.transactional_id), lambda shard: shard.complete(metadata))
 
 
-def _router(here: "MarkerWriter", elsewhere: Elsewhere) -> MarkerRouter:
+def _router(here: "MarkerWriter", elsewhere: ClusterAccess) -> MarkerRouter:
     return MarkerRouter(elsewhere.node_id, elsewhere.leader_of, here, lambda: elsewhere.others().markers)
 
 

@@ -38,7 +38,7 @@ STATE_NAMES: Final[Mapping[int, str]] = {
 }
 ENDING: Final = frozenset((PREPARE_COMMIT, PREPARE_ABORT))
 # States without an open transaction. In these, the id can expire or a new transaction can start.
-AT_REST: Final = frozenset((EMPTY, COMPLETE_COMMIT, COMPLETE_ABORT))
+IDLE_STATES: Final = frozenset((EMPTY, COMPLETE_COMMIT, COMPLETE_ABORT))
 
 NO_PRODUCER_ID: Final = -1
 NO_EPOCH: Final = -1
@@ -136,7 +136,7 @@ class TransactionMetadata(NamedTuple):
         return self._to(
             ONGOING,
             partitions=self.partitions.union(partitions),
-            start_timestamp=now_ms if self.state in AT_REST else self.start_timestamp,
+            start_timestamp=now_ms if self.state in IDLE_STATES else self.start_timestamp,
             last_update_timestamp=now_ms,
             client_version=client_version,
         )
@@ -150,7 +150,7 @@ class TransactionMetadata(NamedTuple):
             epoch=epoch,
             last_epoch=last_epoch,
             next_producer_id=next_producer_id,
-            start_timestamp=now_ms if self.state in AT_REST else self.start_timestamp,
+            start_timestamp=now_ms if self.state in IDLE_STATES else self.start_timestamp,
             last_update_timestamp=now_ms,
             client_version=client_version,
         )

@@ -10,8 +10,8 @@ from pykbroker.coordinator.timers import Timers
 from pykbroker.coordinator.transaction.end_transaction import check_producer, end, fence
 from pykbroker.coordinator.transaction.init_producer_id import initialize
 from pykbroker.coordinator.transaction.transaction_metadata import (
-    AT_REST,
     ENDING,
+    IDLE_STATES,
     NO_EPOCH,
     NO_IDENTITY,
     ONGOING,
@@ -41,7 +41,7 @@ ABORT_TIMER: Final = "abort timed out transactions"
 EXPIRATION_TIMER: Final = "expire transactional ids"
 
 
-class Surroundings(Protocol):
+class ShardCallbacks(Protocol):
     """The methods of TransactionCoordinatorService that a shard calls."""
 
     def transaction_version(self) -> int:
@@ -72,7 +72,7 @@ class TransactionShard:
         "timeline",
     )
 
-    def __init__(self, config: "BrokerConfig", clock: "Clock", surroundings: Surroundings) -> None:
+    def __init__(self, config: "BrokerConfig", clock: "Clock", surroundings: ShardCallbacks) -> None:
         self.timeline = Timeline()
         self.table: TimelineDict[str, TransactionMetadata] = TimelineDict(self.timeline)
         self._config = config
@@ -182,7 +182,7 @@ class TransactionShard:
         out: Outcome[None] = Outcome()
         out.atomic = False
         for key, metadata in self.table.items():
-            if metadata.state in AT_REST and metadata.last_update_timestamp <= latest and not self._is_pending(key):
+            if metadata.state in IDLE_STATES and metadata.last_update_timestamp <= latest and not self._is_pending(key):
                 out.records.append(transaction_tombstone(key))
         return out
 

@@ -16,7 +16,7 @@ from pykbroker.handlers.large_messages import COLLECTIONS, empty
 from pykbroker.ids import Uuid
 from pykbroker.log.flush_loop import flush_appended
 from pykbroker.log.unified_log import CLIENT, LogAppendInfo
-from pykbroker.log.validator import Checked, RecordValidationError, TakesLong
+from pykbroker.log.validator import Checked, NeedsThread, RecordValidationError
 from pykbroker.pending import MANY, Pending, Turn, compute, in_thread, in_turns
 from pykbroker.protocol.enums import AclOperation, ResourceType
 from pykbroker.protocol.error_codes import ErrorCode
@@ -237,7 +237,7 @@ class Produce:
         except KafkaError as error:
             self._note(error, partition, records)
             return self._failed(name, index, error, partition, where or self._where())
-        except TakesLong as late:
+        except NeedsThread as late:
             self.later = [*(self.later or ()), (name, partition, records, where or self._where(), late.checked)]
             return index, 0, -1, -1, -1
         if replicas.stats.writers is not None and not info.duplicate:

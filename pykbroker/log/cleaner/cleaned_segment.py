@@ -7,7 +7,7 @@ import os
 
 from pykbroker.log.directory.leftovers import CLEANED
 from pykbroker.log.files import Files, write_all
-from pykbroker.log.held_files import insisting
+from pykbroker.log.held_files import waiting_for_held_files
 from pykbroker.log.index.offset_index import OffsetIndex
 from pykbroker.log.index.time_index import TimeIndex
 from pykbroker.log.index.transaction_index import AbortedTransaction, TransactionIndex
@@ -78,7 +78,7 @@ class CleanedSegment:
         self._transaction_index.flush()
         self._files.set_modified(self.path(".log"), modified_ns)
 
-    @insisting()
+    @waiting_for_held_files()
     def discard(self) -> None:
         """Raises OSError."""
         self._close()

@@ -16,7 +16,7 @@ class CleanerMetrics:
 
     def gauges(self, logs: LogManager) -> dict[str, float]:
         """Returns the cleaner's gauges, aggregated over all log directories."""
-        found = [told for log in _compacted(logs) if (told := _told(log, logs.clock.wall_ms())) is not None]
+        found = [told for log in _compacted(logs) if (told := _gauges_of(log, logs.clock.wall_ms())) is not None]
         return {
             "max-dirty-percent": int(100 * max((each.ratio for each in found), default=0.0)),
             "max-compaction-delay-secs": max((each.delay_ms for each in found), default=0) // 1000,
@@ -32,13 +32,13 @@ def uncleanable(logs: LogManager) -> dict[str, tuple[int, int]]:
         directory = logs.directory_of(log.topic_partition)
         if not log.cleaning.is_uncleanable or directory is None:
             continue
-        told = _told(log, logs.clock.wall_ms())
+        told = _gauges_of(log, logs.clock.wall_ms())
         count, size = totals[directory.path]
         totals[directory.path] = count + 1, size + (0 if told is None else told.found.cleanable_bytes)
     return totals
 
 
-class _Told(NamedTuple):
+class _LogGauges(NamedTuple):
     found: LogToClean
     delay_ms: int
 
@@ -51,10 +51,10 @@ def _compacted(logs: LogManager) -> list[UnifiedLog]:
     return [log for log in logs.all() if "compact" in log.config.cleanup_policy]
 
 
-def _told(log: UnifiedLog, now_ms: int) -> _Told | None:
+def _gauges_of(log: UnifiedLog, now_ms: int) -> _LogGauges | None:
     try:
         found = to_clean(log, now_ms)
-        return _Told(found, compaction_delay(log, found.first_dirty, now_ms))
+        return _LogGauges(found, compaction_delay(log, found.first_dirty, now_ms))
     except OSError as error:
         log.on_io_error(error)
         return None

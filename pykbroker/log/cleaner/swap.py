@@ -10,13 +10,13 @@ from collections.abc import Sequence
 from pykbroker.log.cleaner.cleaned_segment import SUFFIXES, CleanedSegment
 from pykbroker.log.directory.leftovers import CLEANED, SWAP
 from pykbroker.log.files import Files
-from pykbroker.log.held_files import insisting
+from pykbroker.log.held_files import waiting_for_held_files
 from pykbroker.log.segment import LogSegment, segment_path
 from pykbroker.log.unified_log import UnifiedLog
 from pykbroker.system.paths import native
 
 
-@insisting()
+@waiting_for_held_files()
 def swap_in(log: UnifiedLog, cleaned: Sequence[CleanedSegment], old: Sequence[LogSegment]) -> list[str]:
     """Replaces the segments `old` with `cleaned`, both in offset order. Raises OSError.
 

@@ -15,7 +15,7 @@ SWAP = ".swap"
 CLEANED = ".cleaned"
 DELETED = ".deleted"
 TEMPORARY = ".tmp"
-LEFT = (SWAP, CLEANED, DELETED, TEMPORARY)
+LEFTOVER_SUFFIXES = (SWAP, CLEANED, DELETED, TEMPORARY)
 # Metadata snapshots that are being deleted. The raft layer removes them, so the log must not.
 RAFT_DELETED = ".checkpoint.deleted"
 INDEXES = (".index", ".timeindex", ".txnindex")
@@ -34,7 +34,7 @@ def tidy(files: Files, directory: str, config: LogConfig) -> list[str]:
     segment at or after a .cleaned file is removed instead, because the originals still exist. Raises OSError.
     """
     names = sorted(os.listdir(native(directory)))
-    if any(name.endswith(LEFT) and not name.endswith(RAFT_DELETED) for name in names):
+    if any(name.endswith(LEFTOVER_SUFFIXES) and not name.endswith(RAFT_DELETED) for name in names):
         _tidy(files, directory, config, names)
         names = sorted(os.listdir(native(directory)))
     return _without_orphaned_indexes(files, directory, names)

@@ -47,7 +47,7 @@ class LogDirError(Exception):
 
 
 @contextmanager
-def explained(directory: str) -> Iterator[None]:
+def as_log_dir_error(directory: str) -> Iterator[None]:
     """Converts an OSError, or a KafkaError caused by one, into a LogDirError."""
     try:
         yield
@@ -70,7 +70,7 @@ def read_meta_properties(files: Files, directory: str) -> MetaProperties | None:
     Raises LogDirError, also if the file is invalid or not version 1.
     """
     path = f"{directory}/{META_PROPERTIES}"
-    with explained(directory):
+    with as_log_dir_error(directory):
         try:
             text = files.read_bytes(path).decode("utf-8", "replace")
         except FileNotFoundError:
@@ -97,7 +97,7 @@ def write_meta_properties(files: Files, directory: str, properties: MetaProperti
         "version=1",
         f"cluster.id={properties.cluster_id}",
     )
-    with explained(directory):
+    with as_log_dir_error(directory):
         files.write_atomically(f"{directory}/{META_PROPERTIES}", ("\n".join(lines) + "\n").encode())
 
 
@@ -107,7 +107,7 @@ class DirectoryLock:
     def __init__(self, directory: str) -> None:
         """Acquires the lock. Raises LogDirError if another process holds it or the file cannot be opened."""
         self.path = f"{directory}/{LOCK}"
-        with explained(directory):
+        with as_log_dir_error(directory):
             self._fd = system.open_file(self.path, os.O_RDWR | os.O_CREAT)
         try:
             system.lock(self._fd)
@@ -149,7 +149,7 @@ def remove_clean_shutdown(files: Files, directory: str) -> None:
         files.fsync_directory(directory)
 
 
-def folds_names(directory: str) -> bool:
+def is_case_insensitive(directory: str) -> bool:
     """Returns whether the directory's file system is case-insensitive, as is the default on macOS. This is cheap."""
     return is_another_name(f"{directory}/{META_PROPERTIES.upper()}", f"{directory}/{META_PROPERTIES}")
 
@@ -189,7 +189,7 @@ def is_too_long_for_a_future(tp: TopicPartition) -> bool:
     return len(future_name(tp)) > _MAX_NAME
 
 
-def is_doomed(name: str) -> bool:
+def is_deleted_directory(name: str) -> bool:
     """Returns whether `name` is a deleted log's directory that awaits removal."""
     return name.endswith(DELETE_SUFFIX)
 

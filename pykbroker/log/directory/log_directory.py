@@ -4,7 +4,7 @@ from pykbroker.log.closed_logs import ClosedLogs
 from pykbroker.log.directory.log_dir import DirectoryLock, MetaProperties
 from pykbroker.log.directory.offset_checkpoints import OffsetCheckpoints
 from pykbroker.log.files import Files
-from pykbroker.log.slow_disk import DiskPace
+from pykbroker.log.slow_disk import SlowDiskDetector
 
 
 class LogDirectory:
@@ -25,4 +25,4 @@ class LogDirectory:
         self.has_unsynced_names = False
         self.checkpoints = OffsetCheckpoints(files, path)
         self.closed = ClosedLogs(files, path)
-        self.pace = DiskPace()
+        self.pace = SlowDiskDetector()

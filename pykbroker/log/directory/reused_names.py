@@ -8,7 +8,7 @@ from pykbroker.log.files import Files
 from pykbroker.log.unified_log import UnifiedLog
 
 
-class Forgetting:
+class NameReuseJob:
     """A job that stops a deleted log's files and checkpoint entries from reappearing after a power failure.
 
     Create it on the event loop, call it in a thread, then call finish() on the event loop.

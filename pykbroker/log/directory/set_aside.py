@@ -45,7 +45,7 @@ class SetAside:
         if not (system.FILES_CAN_BE_HELD and os.path.exists(native(f"{path}/{MARK}"))):
             return False
         name = os.path.basename(self._files.read_bytes(f"{path}/{MARK}").decode(errors="replace"))
-        if log_dir.is_doomed(name):
+        if log_dir.is_deleted_directory(name):
             name = log_dir.deleted_name(tp)  # use a new name, because this startup removes the old target
         elif not name.endswith(log_dir.STRAY_SUFFIX):
             name = log_dir.stray_name(tp)  # the marker is corrupt, so keep the data as a stray log
@@ -103,5 +103,5 @@ class SetAside:
         sync_path(self._files, f"{path}/{MARK}")
 
     def _moved(self, target: str, delay_ms: int) -> None:
-        if log_dir.is_doomed(target):
+        if log_dir.is_deleted_directory(target):
             self.doomed.append((self._clock.monotonic() + delay_ms / 1000, target))

@@ -7,7 +7,7 @@ from contextlib import contextmanager, suppress
 from struct import Struct
 
 from pykbroker.log.files import Files, sync_path, write_all
-from pykbroker.log.held_files import HeldForNow, insisting
+from pykbroker.log.held_files import HeldForNow, waiting_for_held_files
 from pykbroker.system import is_cached
 
 # New entries are buffered up to this many bytes, or until the segment is sealed or closed.
@@ -194,7 +194,7 @@ class SparseIndex:
         finally:
             self._files.close(fd)
 
-    @insisting()
+    @waiting_for_held_files()
     def trim(self) -> None:
         """Makes the file exactly as long as its entries, creating it where it is missing. Raises OSError."""
         self._write_pending()

@@ -4,7 +4,7 @@ from struct import Struct
 from typing import NamedTuple
 
 from pykbroker.log.files import Files, sync_path, write_all
-from pykbroker.log.held_files import insisting
+from pykbroker.log.held_files import waiting_for_held_files
 from pykbroker.log.index.sparse_index import CorruptIndex
 
 _ENTRY = Struct(">hqqqq")
@@ -51,7 +51,7 @@ class TransactionIndex:
                 raise CorruptIndex(f"{self.path}: {entries[-1]} ended before base offset {self.base_offset}")
         return entries
 
-    @insisting()
+    @waiting_for_held_files()
     def append(self, aborted: AbortedTransaction) -> None:
         entries = self.entries
         if entries and entries[-1].last_offset >= aborted.last_offset:

@@ -96,6 +96,6 @@ def _control_message(kind: ControlType, value: bytes) -> Row:
     return {"version": version, "data": redacted_json(message, version)}
 
 
-def told(error: Exception) -> str:
+def error_message(error: Exception) -> str:
     """Returns the error's message without the Kafka error code."""
     return error.message or str(error) if isinstance(error, KafkaError) else str(error)

@@ -9,7 +9,7 @@ from pykbroker.log.directory import checkpoints, log_dir
 from pykbroker.log.files import Files
 from pykbroker.log.inspection.checkpoint_check import Checkpoints
 from pykbroker.log.inspection.cluster_facts import ClusterFacts
-from pykbroker.log.inspection.partition_check import PartitionPlace, PartitionResult, check_partition
+from pykbroker.log.inspection.partition_check import PartitionResult, PartitionToCheck, check_partition
 from pykbroker.log.inspection.record_check import RecordCheck
 from pykbroker.log.inspection.report import Report, Severity
 from pykbroker.log.inspection.segment_check import BatchReader
@@ -59,7 +59,7 @@ class DirectoryCheck:
         self.properties = self._meta_properties()
         for name in sorted(os.listdir(native(self.path))):
             path = f"{self.path}/{name}"
-            if log_dir.is_doomed(name):
+            if log_dir.is_deleted_directory(name):
                 self._report.note("leftover", path, "belongs to a deleted topic; the next start removes it")
             elif name.endswith(log_dir.STRAY_SUFFIX):
                 self._report.note("leftover", path, "a stray partition, not in the metadata log; remove it by hand")
@@ -99,7 +99,7 @@ class DirectoryCheck:
         """Raises OSError."""
         tp = self.contents.partitions[METADATA_DIRECTORY]
         # Kafka leaves the metadata log open, and rebuilds its indexes at each start.
-        place = PartitionPlace(
+        place = PartitionToCheck(
             f"{self.path}/{METADATA_DIRECTORY}",
             tp,
             self.is_clean,
@@ -138,7 +138,7 @@ class DirectoryCheck:
         topic = facts.topics.get(tp.topic) if facts is not None else None
         if topic is not None:
             is_compacted |= topic.is_compacted
-        place = PartitionPlace(
+        place = PartitionToCheck(
             f"{self.path}/{name}",
             tp,
             is_clean,
@@ -152,7 +152,7 @@ class DirectoryCheck:
             self._compare(place, result, facts)
         return result
 
-    def _compare(self, place: PartitionPlace, result: PartitionResult, facts: ClusterFacts) -> None:
+    def _compare(self, place: PartitionToCheck, result: PartitionResult, facts: ClusterFacts) -> None:
         tp = place.topic_partition
         topic = facts.topics.get(tp.topic)
         if topic is None or tp.partition not in topic.replicas:

@@ -4,7 +4,7 @@ from collections.abc import Iterator
 
 from pykbroker.errors import KafkaError, MalformedFrame
 from pykbroker.log.inspection.batches import BadBytes, ByteFile, FoundBatch, scan
-from pykbroker.log.inspection.decoding import decode_control, decoder_of, told
+from pykbroker.log.inspection.decoding import decode_control, decoder_of, error_message
 from pykbroker.log.inspection.output_line import DumpOptions, Row, damage
 from pykbroker.record.compression import Codec
 from pykbroker.record.legacy import parse_message
@@ -28,7 +28,7 @@ def dump_batches(path: str, base_offset: int, records: str, options: DumpOptions
             try:
                 yield _batch_row(found)
             except KafkaError as error:  # a message of magic 0 or 1 whose fields exceed its size
-                yield damage(found.position, told(error), length=found.size)
+                yield damage(found.position, error_message(error), length=found.size)
                 continue
             if shows_records:
                 yield from _records(found, records, options.offset)
@@ -79,7 +79,7 @@ def _records(batch: FoundBatch, records: str, from_offset: int) -> Iterator[Row]
             if offset >= from_offset:
                 yield {**_head(record), **decode(record)}
     except (KafkaError, MalformedFrame) as error:
-        yield damage(batch.position, f"record at offset {offset}: {told(error)}", offset=offset)
+        yield damage(batch.position, f"record at offset {offset}: {error_message(error)}", offset=offset)
 
 
 def _head(record: Record) -> Row:

@@ -7,12 +7,12 @@ from typing import NamedTuple
 from pykbroker.ids import TopicPartition, Uuid
 from pykbroker.log import leader_epochs
 from pykbroker.log.directory import partition_metadata
-from pykbroker.log.directory.leftovers import DELETED, DIGITS, INDEXES, LEFT, SWAP, base_offset_of
+from pykbroker.log.directory.leftovers import DELETED, DIGITS, INDEXES, LEFTOVER_SUFFIXES, SWAP, base_offset_of
 from pykbroker.log.files import Files
 from pykbroker.log.inspection.epoch_check import EpochCheck
 from pykbroker.log.inspection.producer_check import ProducerCheck
 from pykbroker.log.inspection.report import Report, Severity
-from pykbroker.log.inspection.segment_check import BatchReader, Companions, Place, SegmentCheck
+from pykbroker.log.inspection.segment_check import BatchReader, LogCheckContext, SegmentCheck, SegmentToCheck
 from pykbroker.log.inspection.text_files import (
     EpochLine,
     FlawedFile,
@@ -29,7 +29,7 @@ _METADATA_FILES = re.compile(r"[0-9]{20}-[0-9]{10}\.checkpoint|quorum-state")
 _PARTLY_WRITTEN = ".checkpoint.part"
 
 
-class PartitionPlace(NamedTuple):
+class PartitionToCheck(NamedTuple):
     """A partition to check, with its checkpointed offsets (0 if there is no entry).
 
     `may_be_compacted` allows offset gaps. `is_left_open` means that a clean shutdown does not close the last segment.
@@ -57,7 +57,7 @@ class PartitionResult(NamedTuple):
     is_preallocated: bool
 
 
-def check_partition(place: PartitionPlace, report: Report, readers: list[BatchReader]) -> PartitionResult:
+def check_partition(place: PartitionToCheck, report: Report, readers: list[BatchReader]) -> PartitionResult:
     """Checks all files of a partition. Raises OSError."""
     names = sorted(os.listdir(native(place.directory)))
     bases = segment_offsets(names)
@@ -75,12 +75,12 @@ def check_partition(place: PartitionPlace, report: Report, readers: list[BatchRe
             report.defect("segment", place.directory, "there is no segment")
         return PartitionResult(topic_id, 0, log_start, -1, is_preallocated=False)
     producers = ProducerCheck(place.directory, place.topic_partition, report)
-    segments = SegmentCheck(Companions(report, producers, epochs, readers, place.may_be_compacted), bases[0])
+    segments = SegmentCheck(LogCheckContext(report, producers, epochs, readers, place.may_be_compacted), bases[0])
     for index, base in enumerate(bases):
         next_base = bases[index + 1] if index + 1 < len(bases) else None
         is_flushed = place.is_clean or (next_base is not None and next_base <= place.recovery_point)
         is_closed = is_flushed and not (next_base is None and place.is_left_open)
-        segment = Place(place.directory, base, next_base is None, is_flushed, is_closed)
+        segment = SegmentToCheck(place.directory, base, next_base is None, is_flushed, is_closed)
         if index == 0:
             producers.begin(base, segment.severity)
         segments.run(segment)
@@ -93,7 +93,7 @@ def check_partition(place: PartitionPlace, report: Report, readers: list[BatchRe
     return PartitionResult(topic_id, bases[0], segments.end_offset, epochs.latest_of_batches, segments.is_preallocated)
 
 
-def _topic_id(place: PartitionPlace, report: Report) -> Uuid | None:
+def _topic_id(place: PartitionToCheck, report: Report) -> Uuid | None:
     path = f"{place.directory}/{partition_metadata.FILE_NAME}"
     try:
         data = Files().read_bytes(path)
@@ -110,7 +110,7 @@ def _topic_id(place: PartitionPlace, report: Report) -> Uuid | None:
         return None
 
 
-def _epochs(place: PartitionPlace, names: list[str], has_segments: bool, report: Report) -> list[EpochLine]:
+def _epochs(place: PartitionToCheck, names: list[str], has_segments: bool, report: Report) -> list[EpochLine]:
     path = f"{place.directory}/{leader_epochs.FILE_NAME}"
     if leader_epochs.FILE_NAME not in names:
         return []  # normal if no leader ever wrote to the log; otherwise EpochCheck reports the missing epochs
@@ -125,7 +125,7 @@ def _epochs(place: PartitionPlace, names: list[str], has_segments: bool, report:
     return entries
 
 
-def _name_leftovers(place: PartitionPlace, names: list[str], bases: set[int], report: Report) -> None:
+def _name_leftovers(place: PartitionToCheck, names: list[str], bases: set[int], report: Report) -> None:
     """Reports leftover, orphaned and unknown files in the partition directory."""
     # During a segment swap, an index may get its final name before its .log file does.
     is_swapping = not place.is_clean and any(name.endswith(SWAP) for name in names)
@@ -138,7 +138,7 @@ def _name_leftovers(place: PartitionPlace, names: list[str], bases: set[int], re
         if name.endswith(DELETED):
             continue
         path = f"{place.directory}/{name}"
-        if name.endswith((*LEFT, _PARTLY_WRITTEN)):
+        if name.endswith((*LEFTOVER_SUFFIXES, _PARTLY_WRITTEN)):
             severity = Severity.RECOVERY if name.endswith(SWAP) else Severity.NOTE
             report.add(severity, "leftover", path, "left by an interrupted operation; the next start cleans it up")
         elif name.endswith(INDEXES) and base_offset_of(name) is not None and len(name) > DIGITS:
@@ -154,7 +154,7 @@ def _is_expected(name: str) -> bool:
     return is_segment or is_other or bool(_SNAPSHOT.fullmatch(name) or _METADATA_FILES.fullmatch(name))
 
 
-def _check_snapshot_names(place: PartitionPlace, names: list[str], end_offset: int, report: Report) -> None:
+def _check_snapshot_names(place: PartitionToCheck, names: list[str], end_offset: int, report: Report) -> None:
     """Reports producer snapshots beyond the log end. Mid-segment snapshots from earlier shutdowns are harmless."""
     severity = Severity.DEFECT if place.is_clean else Severity.RECOVERY
     for name in names:

@@ -2,7 +2,7 @@
 
 from pykbroker.errors import KafkaError, MalformedFrame
 from pykbroker.log.inspection.batches import FoundBatch
-from pykbroker.log.inspection.decoding import DECODED_TOPICS, decode_control, decoder_of, told
+from pykbroker.log.inspection.decoding import DECODED_TOPICS, decode_control, decoder_of, error_message
 from pykbroker.log.inspection.report import Report
 from pykbroker.record.reader import iterate_records
 
@@ -27,7 +27,7 @@ class RecordCheck:
                 self._check_place(path, batch, offset)
                 decode(record)
         except (KafkaError, MalformedFrame) as error:
-            self._report.defect("record", path, told(error), position=batch.position, offset=offset)
+            self._report.defect("record", path, error_message(error), position=batch.position, offset=offset)
 
     def _check_place(self, path: str, batch: FoundBatch, offset: int) -> None:
         if batch.header is not None and not batch.base_offset <= offset <= batch.last_offset:

@@ -6,7 +6,7 @@ from typing import NamedTuple, Protocol
 from pykbroker.errors import KafkaError
 from pykbroker.log.files import Files
 from pykbroker.log.inspection.batches import BadBytes, ByteFile, FoundBatch, scan
-from pykbroker.log.inspection.decoding import told
+from pykbroker.log.inspection.decoding import error_message
 from pykbroker.log.inspection.epoch_check import EpochCheck
 from pykbroker.log.inspection.index_check import OffsetIndexCheck, TimeIndexCheck
 from pykbroker.log.inspection.index_files import IndexContent, read_offset_index, read_time_index
@@ -25,7 +25,7 @@ class BatchReader(Protocol):
     def take(self, path: str, batch: FoundBatch) -> None: ...
 
 
-class Place(NamedTuple):
+class SegmentToCheck(NamedTuple):
     """A segment to check.
 
     If `is_flushed`, recovery skips the segment, so it must be valid. If `is_closed`, its indexes must be complete and
@@ -47,7 +47,7 @@ class Place(NamedTuple):
         return segment_path(self.directory, self.base_offset, suffix)
 
 
-class Companions(NamedTuple):
+class LogCheckContext(NamedTuple):
     """State shared by the checks of all segments of one log."""
 
     report: Report
@@ -60,7 +60,7 @@ class Companions(NamedTuple):
 class SegmentCheck:
     """Checks a log's segments in order. `end_offset` is the offset after the last batch seen so far."""
 
-    def __init__(self, companions: Companions, start_offset: int) -> None:
+    def __init__(self, companions: LogCheckContext, start_offset: int) -> None:
         self.end_offset = start_offset
         self.is_preallocated = False
         self.bytes_read = 0
@@ -72,7 +72,7 @@ class SegmentCheck:
         # False after corrupt data, when the next expected offset is unknown.
         self._is_sure_of_next = True
 
-    def run(self, place: Place) -> None:
+    def run(self, place: SegmentToCheck) -> None:
         """Raises OSError."""
         offsets = OffsetIndexCheck(self._index(place, ".index"))
         times = TimeIndexCheck(self._index(place, ".timeindex"))
@@ -100,7 +100,7 @@ class SegmentCheck:
             else:
                 self._producers.lose()
 
-    def _take(self, place: Place, path: str, batch: FoundBatch) -> None:
+    def _take(self, place: SegmentToCheck, path: str, batch: FoundBatch) -> None:
         if batch.base_offset < self.end_offset:
             message = f"offset {batch.base_offset} is also in the previous segment, which ends at {self.end_offset}"
             self._report.defect("offsets", path, message, position=batch.position, offset=batch.base_offset)
@@ -114,7 +114,7 @@ class SegmentCheck:
         try:
             self._producers.take(batch)
         except KafkaError as error:
-            self._report.defect("record", path, told(error), position=batch.position, offset=batch.base_offset)
+            self._report.defect("record", path, error_message(error), position=batch.position, offset=batch.base_offset)
             self._producers.lose()
 
     def _look_for_gaps(self, path: str, batch: FoundBatch, header: BatchHeader) -> None:
@@ -132,7 +132,7 @@ class SegmentCheck:
             self._report.defect("gap", path, message, position=batch.position, offset=self.end_offset)
         self._producers.lose()
 
-    def _tell_damage(self, place: Place, path: str, bad: BadBytes, size: int) -> None:
+    def _tell_damage(self, place: SegmentToCheck, path: str, bad: BadBytes, size: int) -> None:
         is_tail = bad.position + bad.length == size and place.is_last
         message = bad.message
         severity = Severity.DEFECT
@@ -149,7 +149,7 @@ class SegmentCheck:
         self._producers.lose()
         self._is_sure_of_next = False
 
-    def _index(self, place: Place, suffix: str) -> IndexContent:
+    def _index(self, place: SegmentToCheck, suffix: str) -> IndexContent:
         path = place.path(suffix)
         kind = "offset index" if suffix == ".index" else "time index"
         if not os.path.exists(native(path)):
@@ -165,6 +165,6 @@ class SegmentCheck:
         self.is_preallocated |= bool(content.preallocated)
         return content
 
-    def _tell(self, place: Place, suffix: str, kind: str, flaws: list[Flaw]) -> None:
+    def _tell(self, place: SegmentToCheck, suffix: str, kind: str, flaws: list[Flaw]) -> None:
         for flaw in flaws:
             self._report.add(place.severity, kind, place.path(suffix), flaw.message, position=flaw.position)

@@ -5,7 +5,7 @@ from collections.abc import Iterable
 from struct import Struct
 
 from pykbroker.log.files import Files, write_all
-from pykbroker.log.held_files import insisting
+from pykbroker.log.held_files import waiting_for_held_files
 from pykbroker.log.producer.entry import BatchMetadata, ProducerEntry
 from pykbroker.record.crc32c import crc32c
 from pykbroker.system.paths import native
@@ -42,7 +42,7 @@ def write_snapshot(files: Files, path: str, producers: Iterable[ProducerEntry], 
         count += 1
     _HEADER.pack_into(body, 0, _VERSION, 0, count)
     _HEADER.pack_into(body, 0, _VERSION, crc32c(memoryview(body)[_CHECKED_FROM:]), count)
-    with insisting():
+    with waiting_for_held_files():
         fd = files.open(path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC)
     try:
         write_all(files, fd, body, 0)

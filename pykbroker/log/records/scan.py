@@ -13,7 +13,7 @@ from pykbroker.record.damage import InvalidRecord
 from pykbroker.record.varints import read_varint, read_varlong
 
 
-class Seen(NamedTuple):
+class ScannedRecord(NamedTuple):
     """The fields of one record that LogValidator checks."""
 
     timestamp_delta: int
@@ -21,7 +21,7 @@ class Seen(NamedTuple):
     has_key: bool
 
 
-def scan_buffer(data: bytes, count: int) -> Iterator[Seen]:
+def scan_buffer(data: bytes, count: int) -> Iterator[ScannedRecord]:
     """Yields uncompressed records (DefaultRecordBatch.uncompressedIterator). Raises InvalidRecord, KafkaError."""
     pos = 0
     for _ in range(count):
@@ -37,7 +37,7 @@ def scan_buffer(data: bytes, count: int) -> Iterator[Seen]:
         raise InvalidRecord("Incorrect declared batch size, records still remaining in file")
 
 
-def scan_stream(data: bytes, count: int, failure: KafkaError | None) -> Iterator[Seen]:
+def scan_stream(data: bytes, count: int, failure: KafkaError | None) -> Iterator[ScannedRecord]:
     """Yields decompressed records that will be re-encoded (DefaultRecord.readFrom on a stream).
 
     `failure` is the decompression error, if any, to raise at the end of `data`.
@@ -45,7 +45,7 @@ def scan_stream(data: bytes, count: int, failure: KafkaError | None) -> Iterator
     return _scan_stream(data, count, failure, _read_from_stream)
 
 
-def scan_skipping(data: bytes, count: int, failure: KafkaError | None) -> Iterator[Seen]:
+def scan_skipping(data: bytes, count: int, failure: KafkaError | None) -> Iterator[ScannedRecord]:
     """Yields decompressed records without checking their length against their fields (readPartiallyFrom).
 
     For batches that are stored unchanged. Raises InvalidRecord, or `failure` at the end of `data`.
@@ -58,8 +58,8 @@ class _Ended(Exception):
 
 
 def _scan_stream(
-    data: bytes, count: int, failure: KafkaError | None, read: Callable[[bytes, int], tuple[Seen, int]]
-) -> Iterator[Seen]:
+    data: bytes, count: int, failure: KafkaError | None, read: Callable[[bytes, int], tuple[ScannedRecord, int]]
+) -> Iterator[ScannedRecord]:
     pos = 0
     for _ in range(count):
         try:
@@ -75,7 +75,7 @@ def _scan_stream(
         raise failure
 
 
-def _read_from_stream(data: bytes, pos: int) -> tuple[Seen, int]:
+def _read_from_stream(data: bytes, pos: int) -> tuple[ScannedRecord, int]:
     length, pos = read_varint(data, pos)
     if length < 0:
         raise InvalidRecord(f"Invalid record size {length}")
@@ -85,7 +85,7 @@ def _read_from_stream(data: bytes, pos: int) -> tuple[Seen, int]:
     return record, pos + length
 
 
-def _read_whole(data: bytes, pos: int, length: int) -> tuple[Seen, int]:
+def _read_whole(data: bytes, pos: int, length: int) -> tuple[ScannedRecord, int]:
     """Parses all fields of the record of `length` bytes at `pos`. Raises InvalidRecord."""
     end = pos + length
     if end > len(data):
@@ -100,12 +100,12 @@ def _read_whole(data: bytes, pos: int, length: int) -> tuple[Seen, int]:
     return record, pos
 
 
-def _read_partially(data: bytes, pos: int) -> tuple[Seen, int]:
+def _read_partially(data: bytes, pos: int) -> tuple[ScannedRecord, int]:
     _, pos = read_varint(data, pos)
     return _read_fields(data, pos + 1, is_whole=False)
 
 
-def _read_fields(data: bytes, pos: int, is_whole: bool = True) -> tuple[Seen, int]:
+def _read_fields(data: bytes, pos: int, is_whole: bool = True) -> tuple[ScannedRecord, int]:
     timestamp_delta, pos = read_varlong(data, pos)
     offset_delta, pos = read_varint(data, pos)
     key_size, pos = read_varint(data, pos)
@@ -122,7 +122,7 @@ def _read_fields(data: bytes, pos: int, is_whole: bool = True) -> tuple[Seen, in
         pos = _skip(data, pos, size)
         size, pos = read_varint(data, pos)
         pos = _skip(data, pos, size)
-    return Seen(timestamp_delta, offset_delta, key_size >= 0), pos
+    return ScannedRecord(timestamp_delta, offset_delta, key_size >= 0), pos
 
 
 def _skip(data: bytes, pos: int, size: int) -> int:

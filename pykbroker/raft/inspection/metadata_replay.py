@@ -4,7 +4,7 @@ from collections.abc import Mapping
 
 from pykbroker.errors import KafkaError, MalformedFrame
 from pykbroker.log.inspection.batches import FoundBatch
-from pykbroker.log.inspection.decoding import decode_control, told
+from pykbroker.log.inspection.decoding import decode_control, error_message
 from pykbroker.log.inspection.report import Report
 from pykbroker.metadata.delta import MetadataDelta, ReplayError
 from pykbroker.metadata.image import MetadataImage
@@ -46,7 +46,7 @@ class MetadataReplay:
                 else:
                     self._replay(parse_record(record.value or b"")[0])
         except (KafkaError, MalformedFrame, ReplayError) as error:
-            self._report.defect("metadata record", path, told(error), position=batch.position, offset=offset)
+            self._report.defect("metadata record", path, error_message(error), position=batch.position, offset=offset)
             self._delta = None
 
     def _start(self, image: MetadataImage, next_offset: int) -> None:

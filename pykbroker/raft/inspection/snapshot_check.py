@@ -2,7 +2,7 @@
 
 from pykbroker.errors import KafkaError, MalformedFrame
 from pykbroker.log.inspection.batches import BadBytes, ByteFile, FoundBatch, scan
-from pykbroker.log.inspection.decoding import decode_control, told
+from pykbroker.log.inspection.decoding import decode_control, error_message
 from pykbroker.log.inspection.report import Report
 from pykbroker.metadata.delta import MetadataDelta, ReplayError
 from pykbroker.metadata.image import MetadataImage
@@ -71,7 +71,7 @@ class _Reader:
                     raise ReplayError("a record outside of header and footer")
                 self.delta.replay(parse_record(record.value or b"")[0])
         except (KafkaError, MalformedFrame, ReplayError) as error:
-            self._tell(told(error), batch.position, offset)
+            self._tell(error_message(error), batch.position, offset)
 
     def finish(self, size: int) -> None:
         if not self.is_broken and self._controls[:1] != ["SNAPSHOT_HEADER"]:

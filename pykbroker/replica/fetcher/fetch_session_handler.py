@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from pykbroker.ids import Uuid
 from pykbroker.protocol.error_codes import ErrorCode
-from pykbroker.replica.fetcher.follower import Wanted
+from pykbroker.replica.fetcher.follower import PartitionFetchParams
 
 logger = getLogger(__name__)
 NO_SESSION = 0
@@ -23,7 +23,7 @@ class FetchPlan(NamedTuple):
 
     session_id: int
     session_epoch: int
-    to_send: dict[Key, Wanted]
+    to_send: dict[Key, PartitionFetchParams]
     to_forget: list[Key]
     is_empty: bool
 
@@ -34,20 +34,22 @@ class FetchSessionHandler:
     def __init__(self) -> None:
         self.session_id = NO_SESSION
         self.epoch = INITIAL_EPOCH
-        self.partitions: dict[Key, Wanted] = {}
+        self.partitions: dict[Key, PartitionFetchParams] = {}
 
     @property
     def is_full(self) -> bool:
         """Returns whether the next request is a full fetch, which closes any old session and opens a new one."""
         return self.epoch == INITIAL_EPOCH
 
-    def plan(self, everything: Iterable[Key], changed: set[Key], wanted: Callable[[Key], Wanted | None]) -> FetchPlan:
+    def plan(
+        self, everything: Iterable[Key], changed: set[Key], wanted: Callable[[Key], PartitionFetchParams | None]
+    ) -> FetchPlan:
         """Plans the next request. `changed` holds the partitions to re-check. wanted() returns None to skip one."""
         if self.is_full:
             found = ((key, wanted(key)) for key in everything)
             self.partitions = {key: one for key, one in found if one is not None}
             return self._plan(dict(self.partitions), [])
-        altered: dict[Key, Wanted] = {}
+        altered: dict[Key, PartitionFetchParams] = {}
         removed: list[Key] = []
         for key in self._in_order(changed):
             now = wanted(key)
@@ -56,7 +58,7 @@ class FetchSessionHandler:
                 removed.append(key)
             elif now != self.partitions[key]:
                 self.partitions[key] = altered[key] = now
-        added: dict[Key, Wanted] = {}
+        added: dict[Key, PartitionFetchParams] = {}
         for key in everything if changed - self.partitions.keys() else ():
             if key in changed and key not in self.partitions:
                 one = wanted(key)
@@ -71,7 +73,7 @@ class FetchSessionHandler:
             return [key for key in self.partitions if key in changed]
         return [key for key in changed if key in self.partitions]
 
-    def _plan(self, to_send: dict[Key, Wanted], to_forget: list[Key]) -> FetchPlan:
+    def _plan(self, to_send: dict[Key, PartitionFetchParams], to_forget: list[Key]) -> FetchPlan:
         return FetchPlan(self.session_id, self.epoch, to_send, to_forget, not self.partitions and not to_forget)
 
     def took(self, keys: set[Key], session_id: int, error_code: int) -> bool:

@@ -28,7 +28,7 @@ from pykbroker.protocol.messages.list_offsets import (
     ListOffsetsTopic,
 )
 from pykbroker.replica.fetcher.fetch_session_handler import FetchPlan, FetchSessionHandler, Key
-from pykbroker.replica.fetcher.follower import Follower, Outcome, Truncation, Wanted
+from pykbroker.replica.fetcher.follower import Follower, Outcome, PartitionFetchParams, Truncation
 
 if TYPE_CHECKING:
     from pykbroker.ids import Uuid
@@ -38,7 +38,7 @@ if TYPE_CHECKING:
 logger = getLogger(__name__)
 REPLICA_STATE_FROM = 15
 # Maximum number of partitions named in one log line.
-NAMED = 5
+MAX_LOGGED_PARTITIONS = 5
 _LOST_SESSION = (ErrorCode.FETCH_SESSION_ID_NOT_FOUND, ErrorCode.INVALID_FETCH_SESSION_EPOCH)
 # A hook awaited before a response is appended. The test kit uses it to simulate a slow disk.
 BeforeAppend = Callable[["Message"], Awaitable[None]]
@@ -85,7 +85,7 @@ class Environment(Protocol):
     def follower_throttle(self) -> Throttle: ...
 
 
-class Asked(NamedTuple):
+class LeaderRequest(NamedTuple):
     """A request to the leader. `timeout` in seconds."""
 
     api_key: int
@@ -153,7 +153,7 @@ class Fetcher:
         throttled = now + self._environment.settings.backoff if self._is_held_back else inf
         return min((self.followers[key].delayed_until for key in self._delayed), default=throttled)
 
-    def next_request(self, now: float) -> Asked | None:
+    def next_request(self, now: float) -> LeaderRequest | None:
         """Returns a request if one is due. The caller must then call on_response() or on_failure()."""
         if self._is_busy or self.is_closed:
             return None
@@ -164,14 +164,14 @@ class Fetcher:
         self._is_busy = asked is not None
         return asked
 
-    def _fetch_request(self, now: float) -> Asked | None:
+    def _fetch_request(self, now: float) -> LeaderRequest | None:
         settings = self._environment.settings
         throttle = self._environment.follower_throttle
         is_exceeded = throttle.is_exceeded()
         if is_exceeded:
             self._changed.update(key for key, one in self.followers.items() if throttle.is_throttled(one.partition))
 
-        def wanted(key: Key) -> Wanted | None:
+        def wanted(key: Key) -> PartitionFetchParams | None:
             follower = self.followers.get(key)
             if follower is None or not follower.is_ready(now):
                 return None
@@ -187,7 +187,7 @@ class Fetcher:
         if plan.is_empty:
             return None
         version = fetch_request_version(self._environment.metadata_version)
-        return Asked(ApiKey.FETCH, version, self._fetch_message(plan, version), settings.timeout)
+        return LeaderRequest(ApiKey.FETCH, version, self._fetch_message(plan, version), settings.timeout)
 
     def _fetch_message(self, plan: FetchPlan, version: int) -> FetchRequest:
         environment, settings = self._environment, self._environment.settings
@@ -223,7 +223,7 @@ class Fetcher:
             ],
         )
 
-    def _lookup_request(self, now: float) -> Asked | None:
+    def _lookup_request(self, now: float) -> LeaderRequest | None:
         """Returns a ListOffsets request for the partitions whose fetch offset was out of range, if any."""
         self._looking_up = {
             key: one.lookup
@@ -245,7 +245,7 @@ class Fetcher:
             replica_id=self._environment.node_id,
             topics=[ListOffsetsTopic(name=name, partitions=partitions) for name, partitions in topics.items()],
         )
-        return Asked(ApiKey.LIST_OFFSETS, version, request, self._environment.settings.timeout)
+        return LeaderRequest(ApiKey.LIST_OFFSETS, version, request, self._environment.settings.timeout)
 
     # Responses
 
@@ -322,8 +322,8 @@ class Fetcher:
         given_up, self._given_up = self._given_up, {}
         for outcome, names in given_up.items():
             level, why = (WARNING, "") if outcome is Outcome.FAILED else (INFO, " (fenced, waiting for new metadata)")
-            rest = f" and {len(names) - NAMED} more" if len(names) > NAMED else ""
-            listed = ", ".join(names[:NAMED]) + rest
+            rest = f" and {len(names) - MAX_LOGGED_PARTITIONS} more" if len(names) > MAX_LOGGED_PARTITIONS else ""
+            listed = ", ".join(names[:MAX_LOGGED_PARTITIONS]) + rest
             logger.log(level, "%r: %s: stopped fetching until the leader epoch changes%s", self, listed, why)
 
     def _delay(self, key: Key, now: float) -> None:
@@ -336,7 +336,7 @@ def key_of(partition: "Partition") -> Key:
     return partition.topic_id, partition.topic_partition.partition
 
 
-def is_answer_to(sent: Wanted, follower: Follower) -> bool:
+def is_answer_to(sent: PartitionFetchParams, follower: Follower) -> bool:
     return sent.fetch_offset == follower.fetch_offset and sent.current_leader_epoch == follower.leader_epoch
 
 

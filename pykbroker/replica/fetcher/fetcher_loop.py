@@ -9,7 +9,7 @@ import trio
 from pykbroker.errors import MalformedFrame, NodeUnreachable
 from pykbroker.ids import Endpoint
 from pykbroker.protocol.message_classes import response_class
-from pykbroker.replica.fetcher.fetcher import Asked, Fetcher
+from pykbroker.replica.fetcher.fetcher import Fetcher, LeaderRequest
 
 if TYPE_CHECKING:
     from pykbroker.protocol.message import Message
@@ -76,7 +76,7 @@ class FetcherLoop:
             fetcher.on_response(response, trio.current_time())
         await trio.lowlevel.checkpoint()  # a busy fetcher must not starve other tasks
 
-    async def _ask(self, asked: Asked) -> "Message":
+    async def _ask(self, asked: LeaderRequest) -> "Message":
         """Raises NodeUnreachable, MalformedFrame."""
         body = bytes(asked.request.encode(asked.version))
         answer = await self._connected().send_frame(asked.api_key, asked.version, body, timeout=asked.timeout)

@@ -26,7 +26,7 @@ NO_EPOCH = -1
 UNDEFINED = -1
 
 
-class Wanted(NamedTuple):
+class PartitionFetchParams(NamedTuple):
     """The fetch parameters of one partition. A session resends them only on change (FetchRequest.PartitionData)."""
 
     current_leader_epoch: int
@@ -107,9 +107,9 @@ class Follower:
     def is_in_sync(self) -> bool:
         return self.lag is not None and self.lag <= 0
 
-    def wanted(self, max_bytes: int) -> Wanted:
+    def wanted(self, max_bytes: int) -> PartitionFetchParams:
         start = self.partition.log.log_start_offset
-        return Wanted(self.leader_epoch, self.fetch_offset, self.last_fetched_epoch, start, max_bytes)
+        return PartitionFetchParams(self.leader_epoch, self.fetch_offset, self.last_fetched_epoch, start, max_bytes)
 
     # Fetch responses
 

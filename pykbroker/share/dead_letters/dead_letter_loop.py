@@ -9,7 +9,7 @@ import trio
 from pykbroker.errors import KafkaError
 from pykbroker.ids import TopicPartition
 from pykbroker.log.flush_loop import flush_appended
-from pykbroker.log.validator import TakesLong
+from pykbroker.log.validator import NeedsThread
 from pykbroker.pending import in_thread
 from pykbroker.protocol.apis import API_TABLE, ApiKey
 from pykbroker.protocol.error_codes import ErrorCode
@@ -82,7 +82,7 @@ class DeadLetterLoop:
         now_ms = broker.clock.wall_ms()
         try:
             info = partition.append(step.batch, ACKS_ALL, now_ms)
-        except TakesLong as late:
+        except NeedsThread as late:
             checked = late.checked or await in_thread(partial(partition.log.check, step.batch, now_ms))
             info = partition.append(step.batch, ACKS_ALL, now_ms, checked=checked)
         if info.flush_due:

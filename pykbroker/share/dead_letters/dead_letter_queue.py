@@ -26,7 +26,7 @@ MIN_BACKOFF_SECONDS: Final = 1.0
 MAX_BACKOFF_SECONDS: Final = 30.0
 JITTER: Final = 0.2
 # Retriable errors.
-_PASSING: Final = frozenset(
+_RETRIABLE: Final = frozenset(
     (
         ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
         ErrorCode.UNKNOWN_TOPIC_ID,
@@ -46,7 +46,7 @@ _PASSING: Final = frozenset(
 ReadLog: TypeAlias = Callable[[TopicPartition, int], bytes]
 
 
-class _Errand:
+class _PendingRange:
     """A range of records that need dead letters. `next_offset` is the first whose dead letter is not written yet."""
 
     __slots__ = ("due", "failures", "key", "next_offset", "on_done", "row")
@@ -71,7 +71,7 @@ class Append(NamedTuple):
 
     destination: Destination
     batch: bytearray
-    parts: list[tuple[_Errand, int]]
+    parts: list[tuple[_PendingRange, int]]
 
 
 Step: TypeAlias = Creation | Append
@@ -88,13 +88,13 @@ class DeadLetterQueue:
         self._read = read
         self._clock = clock
         self._random = random or Random()
-        self._lanes: dict[_Lane, list[_Errand]] = {}
+        self._lanes: dict[_Lane, list[_PendingRange]] = {}
         self._busy: set[_Lane] = set()
-        self._resting: list[_Errand] = []
+        self._resting: list[_PendingRange] = []
 
     def put(self, key: SharePartitionKey, row: StateRow, on_done: Callable[[], None]) -> None:
         """Queues dead letters for the records of `row`. Calls `on_done` once, when they are written or dropped."""
-        self._route(_Errand(key, row, on_done))
+        self._route(_PendingRange(key, row, on_done))
         self.on_work()
 
     def next_time(self) -> float:
@@ -136,7 +136,7 @@ class DeadLetterQueue:
 
     # -- routing
 
-    def _route(self, errand: _Errand) -> None:
+    def _route(self, errand: _PendingRange) -> None:
         try:
             topic = self._topics.topic_of(errand.key.group_id)
         except KafkaError as error:
@@ -157,17 +157,17 @@ class DeadLetterQueue:
             else:
                 self._try_again(errand, KafkaError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION))
 
-    def _try_again(self, errand: _Errand, error: KafkaError) -> None:
+    def _try_again(self, errand: _PendingRange, error: KafkaError) -> None:
         """Schedules a retry with backoff, or gives up after ATTEMPTS failures or a non-retriable error."""
         errand.failures += 1
-        if errand.failures >= ATTEMPTS or error.code not in _PASSING:
+        if errand.failures >= ATTEMPTS or error.code not in _RETRIABLE:
             self._give_up(errand, error)
             return
         backoff = MIN_BACKOFF_SECONDS * 2**errand.failures * self._random.uniform(1 - JITTER, 1 + JITTER)
         errand.due = self._clock.monotonic() + min(backoff, MAX_BACKOFF_SECONDS)
         self._resting.append(errand)
 
-    def _give_up(self, errand: _Errand, error: KafkaError) -> None:
+    def _give_up(self, errand: _PendingRange, error: KafkaError) -> None:
         last = errand.row.last_offset
         LOG.error(
             "Cannot write offsets %d to %d of %s to the dead letter queue: %s",
@@ -189,7 +189,7 @@ class DeadLetterQueue:
             return None
         max_bytes = self._topics.max_batch_bytes(lane.topic)
         batch = LetterBatch(max_bytes, self._clock.wall_ms())
-        parts: list[tuple[_Errand, int]] = []
+        parts: list[tuple[_PendingRange, int]] = []
         for errand in errands:
             end = self._fill(batch, errand, max_bytes)
             parts.append((errand, end))
@@ -199,7 +199,7 @@ class DeadLetterQueue:
             self._lanes[lane] = errands[len(parts) :]
         return Append(destination, batch.finish(), parts)
 
-    def _fill(self, batch: LetterBatch, errand: _Errand, max_bytes: int) -> int:
+    def _fill(self, batch: LetterBatch, errand: _PendingRange, max_bytes: int) -> int:
         """Adds dead letters until the batch is full. Returns the offset after the last record added."""
         key, row, first = errand.key, errand.row, errand.next_offset
         headers = headers_of(key, row)

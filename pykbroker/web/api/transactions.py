@@ -5,7 +5,12 @@ from operator import attrgetter
 from typing import NamedTuple
 
 from pykbroker.admin.local_broker import BrokerUnavailable, LocalBroker, probe
-from pykbroker.coordinator.transaction.transaction_metadata import AT_REST, NEVER_MS, STATE_NAMES, TransactionMetadata
+from pykbroker.coordinator.transaction.transaction_metadata import (
+    IDLE_STATES,
+    NEVER_MS,
+    STATE_NAMES,
+    TransactionMetadata,
+)
 from pykbroker.ids import TopicPartition
 from pykbroker.metadata.topic_names import GROUP_METADATA_TOPIC
 from pykbroker.pending import compute, pause_after
@@ -90,7 +95,7 @@ async def coordinated(inside: LocalBroker, listing: Listing, producer_ids: list[
 
 
 def _open_first(one: TransactionMetadata) -> tuple[bool, str]:
-    return one.state in AT_REST, one.transactional_id
+    return one.state in IDLE_STATES, one.transactional_id
 
 
 def _described(inside: LocalBroker, one: TransactionMetadata) -> Transaction:
@@ -100,7 +105,7 @@ def _described(inside: LocalBroker, one: TransactionMetadata) -> Transaction:
         one.producer_id,
         one.epoch,
         inside.broker.node_id,
-        None if one.state in AT_REST else max(0, inside.broker.clock.wall_ms() - one.start_timestamp),
+        None if one.state in IDLE_STATES else max(0, inside.broker.clock.wall_ms() - one.start_timestamp),
         None if one.timeout_ms == NEVER_MS else one.timeout_ms,
         len(one.partitions),
         nsmallest(_MOST_PARTITIONS, one.partitions),

@@ -160,9 +160,9 @@ async def test_leaving_a_group_that_is_not_there() -> None:
     assert (answer.error_code, answer.members[0].error_code) == (0, E.UNKNOWN_MEMBER_ID)
 
 
-@pytest.mark.parametrize("part", [1, offsets.PART])
+@pytest.mark.parametrize("part", [1, offsets.OFFSETS_PER_SLICE])
 async def test_deleted_topics_take_their_offsets_along(part: int, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(offsets, "PART", part)
+    monkeypatch.setattr(offsets, "OFFSETS_PER_SLICE", part)
     service = make()
     await eventually(service.offset_commit(CTX, commit_request()))
     deque(service.on_topics_deleted([]), maxlen=0)

@@ -12,7 +12,7 @@ from typing import Any
 
 import pytest
 
-from pykbroker.coordinator.share.errors import Refused
+from pykbroker.coordinator.share.errors import ShareStateRejected
 from pykbroker.coordinator.share.share_partition_key import SharePartitionKey
 from pykbroker.protocol.error_codes import ErrorCode as E
 from pykbroker.protocol.messages.initialize_share_group_state import PartitionData as InitializePartition
@@ -97,7 +97,7 @@ class Simulation:
         """The response, or the error code as a negative number, None for no response."""
         try:
             outcome, _ = self.play.service.runtime.begin(0, operation)
-        except Refused as error:
+        except ShareStateRejected as error:
             return -error.code
         return outcome.response
 

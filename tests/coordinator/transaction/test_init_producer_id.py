@@ -4,8 +4,8 @@ import pytest
 
 from pykbroker.coordinator.transaction.init_producer_id import initialize
 from pykbroker.coordinator.transaction.transaction_metadata import (
-    AT_REST,
     EMPTY,
+    IDLE_STATES,
     LAST_EPOCH,
     ONGOING,
     PREPARE_ABORT,
@@ -39,7 +39,7 @@ def identity(found: TransactionMetadata | int) -> tuple[int, int, int]:
     return found.producer_id, found.epoch, found.last_epoch
 
 
-@pytest.mark.parametrize("state", sorted(AT_REST))
+@pytest.mark.parametrize("state", sorted(IDLE_STATES))
 def test_who_may_go_on(state: int) -> None:
     current = CURRENT._replace(state=state)
     assert identity(init(current)) == (7, 6, -1)

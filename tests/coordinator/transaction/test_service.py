@@ -4,7 +4,7 @@ from collections.abc import Awaitable, Callable
 
 import pytest
 
-from pykbroker.coordinator.transaction.service import Elsewhere
+from pykbroker.coordinator.transaction.service import ClusterAccess
 from pykbroker.coordinator.transaction.transaction_metadata import COMPLETE_COMMIT, NEVER_MS, ProducerIdentity
 from pykbroker.errors import KafkaError
 from pykbroker.pending import Pending
@@ -127,7 +127,7 @@ async def test_who_is_asked(leader: int | None, code: int | None) -> None:
     play = TransactionPlay()
     service = play.service
     producer = await service.init_producer_id(ID, 1000, None)
-    service._elsewhere = Elsewhere(1, lambda tp: leader if tp.topic == "__transaction_state" else None, Others)
+    service._elsewhere = ClusterAccess(1, lambda tp: leader if tp.topic == "__transaction_state" else None, Others)
     expected = {} if code == 0 else {A: E.NETWORK_EXCEPTION if code is None else code}
     assert await service.admit(ID, producer, [A], adds=True) == expected
 

@@ -5,11 +5,11 @@ from itertools import product
 import pytest
 
 from pykbroker.coordinator.transaction.transaction_metadata import (
-    AT_REST,
     COMPLETE_ABORT,
     COMPLETE_COMMIT,
     EMPTY,
     ENDING,
+    IDLE_STATES,
     NEVER_MS,
     ONGOING,
     PREPARE_ABORT,
@@ -32,7 +32,7 @@ def test_states_are_numbered_and_named_as_in_kafka() -> None:
     for state, name in STATE_NAMES.items():
         known = TransactionState(state)
         assert known.name.replace("_", "") == name.upper()
-        assert TRANSACTION_STATE_IS_EXPIRATION_ALLOWED[known] == (state in AT_REST)
+        assert TRANSACTION_STATE_IS_EXPIRATION_ALLOWED[known] == (state in IDLE_STATES)
 
 
 def attempt(state: int, target: int) -> TransactionMetadata:
@@ -81,7 +81,7 @@ def test_the_next_producer_id_takes_over_when_the_old_one_is_done() -> None:
 
 
 def test_the_first_partition_starts_the_time() -> None:
-    for state in AT_REST:
+    for state in IDLE_STATES:
         assert metadata(state).with_partitions([A], 2, NOW).start_timestamp == NOW
     running = metadata(ONGOING, start_timestamp=5, partitions=frozenset((B,)))
     again = running.with_partitions([A], 2, NOW)

@@ -82,7 +82,7 @@ async def test_others_append_while_a_batch_is_checked(stand: Stand, monkeypatch:
 
     def check_slowly(*args: object, is_hurried: bool = False) -> object:
         if is_hurried:
-            raise validator.TakesLong
+            raise validator.NeedsThread
         trio.from_thread.run(send, stand, topic, small)
         return check(*args)
 

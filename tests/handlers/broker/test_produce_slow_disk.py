@@ -10,7 +10,7 @@ import trio
 import trio.testing
 
 from pykbroker.log.files import Buffer
-from pykbroker.log.slow_disk import LARGE, DiskPace
+from pykbroker.log.slow_disk import LARGE, SlowDiskDetector
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.record.builder import build_batch
 from tests.handlers.broker.asker import TIMESTAMP, Topic, batch
@@ -50,7 +50,7 @@ def disk(stand: Stand, topic: Topic) -> Iterator[SlowDisk]:
     assert isinstance(files, UnsyncedFiles)
     disk = SlowDisk(files)
     now = stand.clock.monotonic()
-    pace = DiskPace(count().__next__)
+    pace = SlowDiskDetector(count().__next__)
     pace.begin(now - 1)
     pace.end(now)
     for index in range(2):

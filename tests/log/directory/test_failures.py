@@ -8,7 +8,7 @@ import pytest
 
 from pykbroker.errors import KafkaError
 from pykbroker.log.directory.failures import reason
-from pykbroker.log.directory.log_dir import LogDirError, explained
+from pykbroker.log.directory.log_dir import LogDirError, as_log_dir_error
 from pykbroker.protocol.error_codes import ErrorCode
 
 ELSEWHERE = "choose another with --data-dir or log.dirs="
@@ -40,13 +40,13 @@ def test_a_directory_of_another_user_is_to_be_given_away(tmp_path: Path) -> None
 
 def test_a_file_on_the_way_is_named(tmp_path: Path) -> None:
     (tmp_path / "file").touch()
-    with pytest.raises(LogDirError) as raised, explained(f"{tmp_path}/file/a/b"):
+    with pytest.raises(LogDirError) as raised, as_log_dir_error(f"{tmp_path}/file/a/b"):
         os.listdir(tmp_path / "file" / "a" / "b")
     assert f"cannot be used: {tmp_path}/file is a file; {ELSEWHERE}" in str(raised.value)
 
 
 def test_an_error_of_the_log_tells_its_cause() -> None:
-    with pytest.raises(LogDirError, match="no space is left"), explained("/d"):
+    with pytest.raises(LogDirError, match="no space is left"), as_log_dir_error("/d"):
         raise KafkaError(ErrorCode.KAFKA_STORAGE_ERROR) from OSError(errno.ENOSPC, "")
-    with pytest.raises(KafkaError), explained("/d"):
+    with pytest.raises(KafkaError), as_log_dir_error("/d"):
         raise KafkaError(ErrorCode.KAFKA_STORAGE_ERROR)

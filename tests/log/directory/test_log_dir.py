@@ -112,7 +112,7 @@ class TestNames:
     def test_deleted_ones(self, topic: str) -> None:
         name = log_dir.deleted_name(TopicPartition(topic, 123))
         assert len(name) <= 255
-        assert log_dir.is_doomed(name)
+        assert log_dir.is_deleted_directory(name)
         assert log_dir.parse_partition_directory(name) is None
         front, _, unique = name.removesuffix("-delete").rpartition(".")
         assert front.endswith("-123")
@@ -141,18 +141,18 @@ class TestDisksThatTakeTwoNamesForOne:
 
     def test_most_do_not(self, tmp_path: Path) -> None:
         (tmp_path / "meta.properties").touch()
-        assert not log_dir.folds_names(str(tmp_path))
+        assert not log_dir.is_case_insensitive(str(tmp_path))
         (tmp_path / "META.PROPERTIES").touch()
-        assert not log_dir.folds_names(str(tmp_path)), "there may be such a file"
+        assert not log_dir.is_case_insensitive(str(tmp_path)), "there may be such a file"
 
     def test_one_file(self, tmp_path: Path) -> None:
         (tmp_path / "meta.properties").touch()
         (tmp_path / "META.PROPERTIES").symlink_to("meta.properties")
-        assert log_dir.folds_names(str(tmp_path))
+        assert log_dir.is_case_insensitive(str(tmp_path))
 
     def test_two_inode_numbers(self, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
         """Some of those in user space, which containers see, number names."""
         (tmp_path / "meta.properties").touch()
         (tmp_path / "META.PROPERTIES").touch()
         monkeypatch.setattr("os.listdir", lambda _: ["meta.properties"])
-        assert log_dir.folds_names(str(tmp_path))
+        assert log_dir.is_case_insensitive(str(tmp_path))

@@ -7,7 +7,7 @@ from pathlib import Path
 from pykbroker.ids import TopicPartition, Uuid
 from pykbroker.log.directory.partition_metadata import write_partition_metadata
 from pykbroker.log.files import Files
-from pykbroker.log.inspection.partition_check import PartitionPlace, PartitionResult, check_partition
+from pykbroker.log.inspection.partition_check import PartitionResult, PartitionToCheck, check_partition
 from pykbroker.log.unified_log import UnifiedLog
 from pykbroker.record.control import end_transaction_batch
 from tests.log.inspection.checking import Findings
@@ -28,7 +28,7 @@ class Written:
 
     def check(self) -> tuple[Findings, PartitionResult]:
         findings = Findings()
-        place = PartitionPlace(
+        place = PartitionToCheck(
             str(self.path), TP, self.is_clean, self.recovery_point, self.log_start_offset, self.may_be_compacted
         )
         return findings, check_partition(place, findings.report, [])

@@ -3,7 +3,7 @@
 import pytest
 
 from pykbroker.errors import KafkaError, MalformedFrame
-from pykbroker.log.inspection.decoding import decode_control, decode_plain, decoder_of, told
+from pykbroker.log.inspection.decoding import decode_control, decode_plain, decoder_of, error_message
 from pykbroker.protocol.coordinator_records import frame_key, frame_value
 from pykbroker.protocol.persisted.transaction.transaction_log import TransactionLogKey, TransactionLogValue
 from pykbroker.record.control import control_key
@@ -59,5 +59,5 @@ def test_control_records() -> None:
 
 
 def test_a_complaint_has_no_error_code() -> None:
-    assert told(InvalidRecord("odd")) == "odd"
-    assert told(MalformedFrame("odd", 3)) == "odd at byte 3"
+    assert error_message(InvalidRecord("odd")) == "odd"
+    assert error_message(MalformedFrame("odd", 3)) == "odd at byte 3"

@@ -1,21 +1,21 @@
 from pykbroker.ids import Uuid
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.replica.fetcher.fetch_session_handler import FetchPlan, FetchSessionHandler, Key
-from pykbroker.replica.fetcher.follower import Wanted
+from pykbroker.replica.fetcher.follower import PartitionFetchParams
 
 A, B, C = ((Uuid(bytes([n]) * 16), 0) for n in (1, 2, 3))
 
 
-def at(offset: int) -> Wanted:
-    return Wanted(1, offset, 1, 0, 100)
+def at(offset: int) -> PartitionFetchParams:
+    return PartitionFetchParams(1, offset, 1, 0, 100)
 
 
 class Client:
     def __init__(self, **wanted: int) -> None:
         self.handler = FetchSessionHandler()
-        self.wanted: dict[Key, Wanted] = {}
+        self.wanted: dict[Key, PartitionFetchParams] = {}
 
-    def plan(self, changed: dict[Key, Wanted | None]) -> FetchPlan:
+    def plan(self, changed: dict[Key, PartitionFetchParams | None]) -> FetchPlan:
         for key, one in changed.items():
             if one is None:
                 self.wanted.pop(key, None)

@@ -29,7 +29,7 @@ from pykbroker.protocol.messages.list_offsets import (
     ListOffsetsResponse,
     ListOffsetsTopicResponse,
 )
-from pykbroker.replica.fetcher.fetcher import Asked, Fetcher, FetcherSettings
+from pykbroker.replica.fetcher.fetcher import Fetcher, FetcherSettings, LeaderRequest
 from pykbroker.replica.list_offsets import EARLIEST, LATEST
 from pykbroker.replica.partition import Partition
 from pykbroker.replica.topic_stats import TopicStats
@@ -292,7 +292,7 @@ def test_an_answer_from_before_the_partition_was_added_anew(world: World) -> Non
 # Offsets that the leader does not have
 
 
-def looked_up(world: World, timestamp: int) -> Asked:
+def looked_up(world: World, timestamp: int) -> LeaderRequest:
     asked = world.fetcher.next_request(world.now)
     assert asked is not None
     assert isinstance(asked.request, ListOffsetsRequest)

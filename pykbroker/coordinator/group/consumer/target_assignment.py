@@ -8,7 +8,7 @@ from pykbroker.coordinator.group.assignor.spec import Assignor, GroupSpec, SpecM
 from pykbroker.coordinator.group.assignor.uniform import assign_uniform
 from pykbroker.coordinator.group.consumer.group import ConsumerGroup
 from pykbroker.coordinator.group.consumer.member import ConsumerMember
-from pykbroker.coordinator.group.modern.delayed_assignments import AT_ONCE
+from pykbroker.coordinator.group.modern.delayed_assignments import MAX_INLINE_ASSIGNMENT_SIZE
 from pykbroker.coordinator.group.modern.member import Partitions
 from pykbroker.ids import Uuid
 
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 ASSIGNORS: Final[Mapping[str, Assignor]] = {"uniform": assign_uniform, "range": assign_range}
 
 
-class Told(NamedTuple):
+class AssignorInput(NamedTuple):
     """The assignor's input for one member: its subscribed topic `names` and its current `target`.
 
     `stored` is the target recorded under this member id, or None.
@@ -30,28 +30,28 @@ class Told(NamedTuple):
     stored: Partitions | None
 
 
-def told_of(group: ConsumerGroup, members: Iterable[ConsumerMember]) -> list[Told]:
+def assignor_input(group: ConsumerGroup, members: Iterable[ConsumerMember]) -> list[AssignorInput]:
     return [
-        Told(member, group.topics_of(member), group.target(member), group.targets.get(member.member_id))
+        AssignorInput(member, group.topics_of(member), group.target(member), group.targets.get(member.member_id))
         for member in members
     ]
 
 
-def is_large(told: Iterable[Told], topics: "TopicsImage") -> bool:
+def is_large(told: Iterable[AssignorInput], topics: "TopicsImage") -> bool:
     """Returns whether the assignment would take more than a few milliseconds."""
     count = 0
     known: set[frozenset[str]] = set()
     for row in told:
         count += len(row.names)
-        if count > AT_ONCE:
+        if count > MAX_INLINE_ASSIGNMENT_SIZE:
             return True
         if row.names not in known:
             known.add(row.names)
             count += sum(len(topics.by_name[name].partitions) for name in row.names if name in topics)
-    return count > AT_ONCE
+    return count > MAX_INLINE_ASSIGNMENT_SIZE
 
 
-def new_targets(told: Iterable[Told], assignor: Assignor, topics: "TopicsImage") -> dict[str, Partitions]:
+def new_targets(told: Iterable[AssignorInput], assignor: Assignor, topics: "TopicsImage") -> dict[str, Partitions]:
     """Returns each member's new target assignment. Reads only immutable data, so it can run in a thread."""
     sizes: dict[Uuid, int] = {}
     rows: dict[str, SpecMember] = {}
@@ -65,7 +65,9 @@ def new_targets(told: Iterable[Told], assignor: Assignor, topics: "TopicsImage")
     return {member_id: _frozen(assignment.get(member_id, {})) for member_id in rows}
 
 
-def changed(told: Iterable[Told], targets: Mapping[str, Partitions]) -> list[tuple[ConsumerMember, Partitions]]:
+def changed(
+    told: Iterable[AssignorInput], targets: Mapping[str, Partitions]
+) -> list[tuple[ConsumerMember, Partitions]]:
     """Returns the members whose new target assignment differs from the stored one, with the new target."""
     return [(row.member, target) for row in told if row.stored != (target := targets[row.member.member_id])]
 

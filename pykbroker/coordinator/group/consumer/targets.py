@@ -9,7 +9,13 @@ from pykbroker.coordinator.group.assignor.spec import Assignor
 from pykbroker.coordinator.group.consumer.group import ConsumerGroup
 from pykbroker.coordinator.group.consumer.member import ConsumerMember
 from pykbroker.coordinator.group.consumer.records import target_assignment_record, target_epoch_record
-from pykbroker.coordinator.group.consumer.target_assignment import Told, changed, is_large, new_targets, told_of
+from pykbroker.coordinator.group.consumer.target_assignment import (
+    AssignorInput,
+    assignor_input,
+    changed,
+    is_large,
+    new_targets,
+)
 from pykbroker.coordinator.group.modern.delayed_assignments import DelayedAssignments
 from pykbroker.coordinator.group.modern.member import Partitions
 from pykbroker.coordinator.shard import CoordinatorRecord, Outcome
@@ -54,7 +60,7 @@ class Targets:
         too_soon = epochs.assigned_at and age_ms(epochs.assigned_at, now_ms) < interval
         if epoch <= epochs.assignment or too_soon or self.delayed.running(group.group_id) is not None:
             return epochs.assignment, group.target(member)
-        told = told_of(group, group.with_member(member))
+        told = assignor_input(group, group.with_member(member))
         topics = self._image().topics
         if is_large(told, topics):
             self.delayed.begin(group.group_id)
@@ -65,7 +71,7 @@ class Targets:
         out.records.append(target_epoch_record(group.group_id, epoch, now_ms))
         return epoch, targets[member.member_id]
 
-    def _assignor(self, group: ConsumerGroup, told: list[Told]) -> Assignor:
+    def _assignor(self, group: ConsumerGroup, told: list[AssignorInput]) -> Assignor:
         name = group.preferred_assignor(row.member for row in told) or ""
         assignors = self._settings.assignors
         # A stored member may name an assignor that is no longer configured.
@@ -79,7 +85,7 @@ class Targets:
         if not isinstance(group, ConsumerGroup) or group.epochs.group <= group.epochs.assignment:
             self.delayed.end(group_id, out)
             return
-        told = told_of(group, (member for _, member in group.members.items()))
+        told = assignor_input(group, (member for _, member in group.members.items()))
         compute = partial(_compute, told, self._assignor(group, told), self._image().topics)
         self.delayed.compute(group, compute, partial(self._records, group), out)
 
@@ -97,5 +103,7 @@ class Targets:
         return records
 
 
-def _compute(told: list[Told], assignor: Assignor, topics: "TopicsImage") -> list[tuple[ConsumerMember, Partitions]]:
+def _compute(
+    told: list[AssignorInput], assignor: Assignor, topics: "TopicsImage"
+) -> list[tuple[ConsumerMember, Partitions]]:
     return changed(told, new_targets(told, assignor, topics))

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 logger = logging.getLogger(__name__)
 
 # Groups with more subscriptions plus partitions than this are assigned in a thread.
-AT_ONCE: Final = 2000
+MAX_INLINE_ASSIGNMENT_SIZE: Final = 2000
 
 
 class DelayedAssignments:

@@ -12,7 +12,7 @@ if TYPE_CHECKING:
 
 _MAGIC = b"\0"
 # Maximum number of cached topic hashes. Most brokers have fewer topics.
-_REMEMBERED = 10_000
+_MAX_CACHED_TOPICS = 10_000
 _GROUPS = 100  # maximum number of cached subscription hashes
 
 
@@ -54,7 +54,7 @@ class MetadataHasher:
         known = self._known.get(name)
         if known is not None and known[0] is topic:
             return known[1]
-        if len(self._known) >= _REMEMBERED:
+        if len(self._known) >= _MAX_CACHED_TOPICS:
             self._known.clear()
         value = topic_hash(image, topic)
         self._known[name] = topic, value

@@ -16,7 +16,7 @@ from pykbroker.coordinator.group.group_types import SHARE, STREAMS
 from pykbroker.coordinator.group.groups import Groups
 from pykbroker.coordinator.group.offset.offset_and_metadata import NO_EXPIRATION, OffsetAndMetadata
 from pykbroker.coordinator.group.offset.offsets import GroupOffsetTable
-from pykbroker.coordinator.group.offset.plain_commit import Place, PlainCommit
+from pykbroker.coordinator.group.offset.plain_commit import PartitionCommit, PlainCommit
 from pykbroker.coordinator.group.offset.records import offset_record, offset_tombstone
 from pykbroker.coordinator.shard import CoordinatorRecord, Outcome, Producer
 from pykbroker.diagnostics.events.journal import note
@@ -132,7 +132,7 @@ class OffsetWriter:
             return False
         return len(metadata.encode("utf-16-le", "surrogatepass")) // 2 > self._max_metadata
 
-    def commit_plain(self, api_version: int, committer: Committer, rows: list[Place]) -> Outcome[None]:
+    def commit_plain(self, api_version: int, committer: Committer, rows: list[PartitionCommit]) -> Outcome[None]:
         """Commits offsets without metadata (fast path). The caller builds the response. Raises KafkaError."""
         self._validate(api_version, committer, ((topic.name, topic.id, index) for topic, index, _, _ in rows))
         out: Outcome[None] = Outcome()

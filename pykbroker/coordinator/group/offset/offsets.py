@@ -6,7 +6,7 @@ from pykbroker.coordinator.group.offset.offset_and_metadata import OffsetAndMeta
 from pykbroker.coordinator.timeline import Timeline, TimelineDict
 from pykbroker.ids import TopicPartition, Uuid
 
-PART = 5000  # offsets to scan before yielding (a few milliseconds); a deleted offset counts as ten
+OFFSETS_PER_SLICE = 5000  # offsets to scan before yielding (a few milliseconds); a deleted offset counts as ten
 GroupOffsets = TimelineDict[TopicPartition, OffsetAndMetadata]
 
 
@@ -134,7 +134,7 @@ class GroupOffsetTable:
                     if topic_id is not None and offset.is_of(topic_id):
                         found[group_id, tp] = None
                     seen += 1 + 10 * (topic_id is not None)
-                    if seen >= PART:
+                    if seen >= OFFSETS_PER_SLICE:
                         yield list(found)
                         found, seen = {}, 0
         yield list(found)

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from pykbroker.coordinator.group.group_shard import GroupShard
 
 # (topic, partition, offset, leader epoch)
-Place: TypeAlias = tuple[TopicImage, int, int, int]
+PartitionCommit: TypeAlias = tuple[TopicImage, int, int, int]
 
 # Record value: version, offset, leader epoch, empty metadata, commit timestamp, one tagged field (tag 0, 16 bytes of
 # topic id). The last byte is the record's header count of 0.
@@ -33,7 +33,7 @@ class PlainCommit:
 
     __slots__ = ("_group_id", "_now_ms", "_rows", "batch", "count")
 
-    def __init__(self, group_id: str, places: list[Place], now_ms: int) -> None:
+    def __init__(self, group_id: str, places: list[PartitionCommit], now_ms: int) -> None:
         self._group_id = group_id
         self._now_ms = now_ms
         self._rows: list[tuple[TopicPartition, int, int, Uuid]] = []

@@ -195,7 +195,7 @@ class ShareGroupService:
             return alteration.rows
         failed = await self._ask_to_initialize(alteration.request)
         if failed:
-            await compute(partial(_tell, alteration.rows, failed), _count(alteration.rows))
+            await compute(partial(_set_partition_errors, alteration.rows, failed), _count(alteration.rows))
         else:
             await self._complete(alteration.request)
         return alteration.rows
@@ -392,7 +392,7 @@ def _count(topics: "Iterable[_Topic]") -> int:
     return up_to_many(len(topic.partitions) + 1 for topic in topics)
 
 
-def _tell(
+def _set_partition_errors(
     topics: "Iterable[AlterShareGroupOffsetsResponseTopic]", failed: dict[tuple[Any, int], tuple[int, str | None]]
 ) -> None:
     for topic in topics:

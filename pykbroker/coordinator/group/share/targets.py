@@ -10,7 +10,13 @@ from pykbroker.coordinator.group.modern.member import Partitions
 from pykbroker.coordinator.group.share.group import ShareGroup
 from pykbroker.coordinator.group.share.member import NOTHING, ShareMember
 from pykbroker.coordinator.group.share.records import target_assignment_record, target_epoch_record
-from pykbroker.coordinator.group.share.target_assignment import ShareTold, changed, is_large, new_targets, told_of
+from pykbroker.coordinator.group.share.target_assignment import (
+    ShareAssignorInput,
+    assignor_input,
+    changed,
+    is_large,
+    new_targets,
+)
 from pykbroker.coordinator.shard import CoordinatorRecord, Outcome
 
 if TYPE_CHECKING:
@@ -51,7 +57,7 @@ class ShareTargets:
         current = epochs.assignment, group.targets.get(member.member_id) or NOTHING
         if epoch <= epochs.assignment or too_soon or self.delayed.running(group.group_id) is not None:
             return current
-        told = told_of(group, member)
+        told = assignor_input(group, member)
         if is_large(told):
             self.delayed.begin(group.group_id)
             return current
@@ -65,7 +71,7 @@ class ShareTargets:
         if not isinstance(group, ShareGroup) or group.epochs.group <= group.epochs.assignment:
             self.delayed.end(group_id, out)
             return
-        compute = partial(_compute, told_of(group), self._image().topics)
+        compute = partial(_compute, assignor_input(group), self._image().topics)
         self.delayed.compute(group, compute, partial(self._present_records, group), out)
 
     def _present_records(
@@ -79,5 +85,5 @@ class ShareTargets:
         return [*records, target_epoch_record(group.group_id, epoch, self._clock.wall_ms())]
 
 
-def _compute(told: ShareTold, topics: "TopicsImage") -> dict[str, Partitions]:
+def _compute(told: ShareAssignorInput, topics: "TopicsImage") -> dict[str, Partitions]:
     return changed(told, new_targets(told, topics))

@@ -129,7 +129,9 @@ class StreamsGroups:
         if configured.result.is_ready:
             check_tasks(configured.result, request)
         _take_offsets(group, request)
-        epochs = self._refresh(group, configured, updated, changed=_is_news(member, updated, request), out=out)
+        epochs = self._refresh(
+            group, configured, updated, changed=_needs_new_assignment(member, updated, request), out=out
+        )
         if group.is_empty and (delay := self.settings.initial_rebalance_delay_ms(group.group_id)) > 0:
             self.timers.await_members(group.group_id, delay)
         target_epoch, target = self.targets.update(group, updated, epochs, configured.result, statuses, out)
@@ -389,7 +391,7 @@ def _reported(request: "StreamsGroupHeartbeatRequest") -> Tasks | None:
     return Tasks(task_set(request.active_tasks), task_set(request.standby_tasks), task_set(request.warmup_tasks))
 
 
-def _is_news(old: StreamsMember, new: StreamsMember, request: "StreamsGroupHeartbeatRequest") -> bool:
+def _needs_new_assignment(old: StreamsMember, new: StreamsMember, request: "StreamsGroupHeartbeatRequest") -> bool:
     """Returns whether the member's change requires a new assignment. A static member's new address does not."""
     if request.instance_id is None:
         return new != old

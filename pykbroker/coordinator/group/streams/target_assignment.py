@@ -5,7 +5,7 @@ from typing import Final, NamedTuple, TypeAlias
 
 from pykbroker.coordinator.group.assignor.java_order import grown_table, java_order, string_hash
 from pykbroker.coordinator.group.assignor.sticky import StreamsSpecMember, assign_sticky
-from pykbroker.coordinator.group.modern.delayed_assignments import AT_ONCE
+from pykbroker.coordinator.group.modern.delayed_assignments import MAX_INLINE_ASSIGNMENT_SIZE
 from pykbroker.coordinator.group.streams.configured_topology import ConfiguredSubtopology, ConfiguredTopology
 from pykbroker.coordinator.group.streams.group import StreamsGroup
 from pykbroker.coordinator.group.streams.member import StreamsMember
@@ -19,7 +19,7 @@ TaskAssignor: TypeAlias = Callable[
 ASSIGNORS: Final[Mapping[str, TaskAssignor]] = {"sticky": assign_sticky}
 
 
-class StreamsTold(NamedTuple):
+class StreamsAssignorInput(NamedTuple):
     """The assignor's input. `targets` holds each member's stored target, or None if it has none."""
 
     members: Mapping[str, StreamsMember]
@@ -32,23 +32,26 @@ class StreamsTold(NamedTuple):
     def is_large(self) -> bool:
         """Returns whether the assignment would take more than a few milliseconds."""
         subtopologies = (self.topology.subtopologies or {}).values()
-        return len(self.members) + sum(row.tasks for row in subtopologies) * (1 + self.standby_replicas) > AT_ONCE
+        return (
+            len(self.members) + sum(row.tasks for row in subtopologies) * (1 + self.standby_replicas)
+            > MAX_INLINE_ASSIGNMENT_SIZE
+        )
 
 
-def told_of(
+def assignor_input(
     group: StreamsGroup,
     updated: StreamsMember | None,
     topology: ConfiguredTopology,
     configs: tuple[tuple[str, str], ...],
-) -> StreamsTold:
+) -> StreamsAssignorInput:
     """Returns the assignor's input for the group, with the `updated` member applied."""
     members = group.with_member(updated)
     targets = {member_id: group.target(member) for member_id, member in members.items()}
     standby_replicas = int(dict(configs).get("num.standby.replicas", 0))
-    return StreamsTold(members, targets, dict(group.task_offsets), topology, standby_replicas)
+    return StreamsAssignorInput(members, targets, dict(group.task_offsets), topology, standby_replicas)
 
 
-def new_targets(told: StreamsTold, assignor: TaskAssignor) -> dict[str, Tasks]:
+def new_targets(told: StreamsAssignorInput, assignor: TaskAssignor) -> dict[str, Tasks]:
     """Returns each member's new target, which is empty while the topology is not ready. Safe to run in a thread."""
     members = told.members
     if not told.topology.is_ready:
@@ -62,7 +65,7 @@ def new_targets(told: StreamsTold, assignor: TaskAssignor) -> dict[str, Tasks]:
     return assignor(spec, told.topology.subtopologies or {}, told.standby_replicas)
 
 
-def changed(told: StreamsTold, targets: Mapping[str, Tasks]) -> list[tuple[StreamsMember, Tasks]]:
+def changed(told: StreamsAssignorInput, targets: Mapping[str, Tasks]) -> list[tuple[StreamsMember, Tasks]]:
     """Returns the members whose new target differs from the stored one, in the order in which Kafka writes them."""
     members = told.members
     return [

@@ -11,11 +11,11 @@ from pykbroker.coordinator.group.streams.member import StreamsMember
 from pykbroker.coordinator.group.streams.records import target_assignment_record, target_epoch_record
 from pykbroker.coordinator.group.streams.target_assignment import (
     ASSIGNORS,
-    StreamsTold,
+    StreamsAssignorInput,
     TaskAssignor,
+    assignor_input,
     changed,
     new_targets,
-    told_of,
 )
 from pykbroker.coordinator.group.streams.tasks import Tasks
 from pykbroker.coordinator.shard import CoordinatorRecord, Outcome
@@ -102,7 +102,7 @@ class StreamsTargets:
         """Computes and writes every member's target. Returns None if the group is assigned in the background."""
         if self.delayed.running(group.group_id) is not None:
             return None
-        told = told_of(group, updated, topology, configs)
+        told = assignor_input(group, updated, topology, configs)
         if told.is_large:
             self._topologies[group.group_id] = topology
             self.delayed.begin(group.group_id)
@@ -130,7 +130,7 @@ class StreamsTargets:
         if not isinstance(group, StreamsGroup) or group.epochs.group <= group.epochs.assignment:
             self.delayed.end(group_id, out)
             return
-        told = told_of(group, None, topology, group.epochs.configs)
+        told = assignor_input(group, None, topology, group.epochs.configs)
         self.delayed.compute(group, partial(_compute, told, self._assignor(group)), partial(self._records, group), out)
 
     def _records(
@@ -147,5 +147,5 @@ class StreamsTargets:
         return records
 
 
-def _compute(told: StreamsTold, assignor: TaskAssignor) -> list[tuple[StreamsMember, Tasks]]:
+def _compute(told: StreamsAssignorInput, assignor: TaskAssignor) -> list[tuple[StreamsMember, Tasks]]:
     return changed(told, new_targets(told, assignor))

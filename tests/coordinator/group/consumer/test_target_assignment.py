@@ -3,7 +3,13 @@
 from pykbroker.coordinator.group.assignor.spec import Assignment, Assignor, GroupSpec
 from pykbroker.coordinator.group.consumer.group import ConsumerGroup, ResolvedPattern
 from pykbroker.coordinator.group.consumer.member import ConsumerMember
-from pykbroker.coordinator.group.consumer.target_assignment import ASSIGNORS, changed, new_targets, told_of, topic_ids
+from pykbroker.coordinator.group.consumer.target_assignment import (
+    ASSIGNORS,
+    assignor_input,
+    changed,
+    new_targets,
+    topic_ids,
+)
 from pykbroker.coordinator.group.modern.member import Partitions
 from pykbroker.coordinator.timeline import Timeline
 from tests.coordinator.group.consumer.plays import topic_id, topics_image
@@ -14,7 +20,7 @@ TOPICS = topics_image({"t": 2, "u": 1}).topics
 
 def assigned(group: ConsumerGroup, member: ConsumerMember, assignor: Assignor) -> tuple[Partitions, dict[str, object]]:
     """To the member, and to all of whom something is to be stored."""
-    told = told_of(group, group.with_member(member))
+    told = assignor_input(group, group.with_member(member))
     targets = new_targets(told, assignor, TOPICS)
     return targets[member.member_id], {row.member_id: target for row, target in changed(told, targets)}
 

@@ -9,10 +9,10 @@ if TYPE_CHECKING:
     from pykbroker.ids import Uuid
 
 
-class Winding(Protocol):
+class Advancement(Protocol):
     """How a clock that a test has wound on differs from the clocks of the clients."""
 
-    wound: float  # seconds
+    advanced_seconds: float
 
     def dated(self, topic_id: "Uuid", partition: int, offset: int, timestamp: int) -> int:
         """The timestamp of a record as the wound clock would have given it."""
@@ -20,7 +20,7 @@ class Winding(Protocol):
 
 class Clock(Protocol):
     @property
-    def winding(self) -> Winding | None:
+    def advancement(self) -> Advancement | None:
         """None until a test winds the clock on."""
 
     def monotonic(self) -> float:
@@ -40,31 +40,31 @@ class SystemClock:
     # Without a frame of our own: it is asked several times per request.
     monotonic: ClassVar[Callable[[], float]] = staticmethod(time.monotonic)
     left_out: ClassVar[float] = 0.0
-    winding: ClassVar[Winding | None] = None
+    advancement: ClassVar[Advancement | None] = None
 
     def wall_ms(self) -> int:
-        if self.winding is None:
+        if self.advancement is None:
             return time.time_ns() // 1_000_000
-        return time.time_ns() // 1_000_000 + round(self.winding.wound * 1000)
+        return time.time_ns() // 1_000_000 + round(self.advancement.advanced_seconds * 1000)
 
     @classmethod
     def leave_out(cls, seconds: float) -> None:
         """Monotonic time goes back by so much: by what has passed since the process was stopped."""
         cls.left_out += seconds
-        cls.follow(cls.winding)
+        cls.follow(cls.advancement)
 
     @classmethod
-    def follow(cls, winding: Winding | None) -> None:
-        """Runs as far ahead of the machine as `winding` says now."""
-        cls.winding = winding
-        ahead = (0.0 if winding is None else winding.wound) - cls.left_out
+    def follow(cls, advancement: Advancement | None) -> None:
+        """Runs as far ahead of the machine as `advancement` says now."""
+        cls.advancement = advancement
+        ahead = (0.0 if advancement is None else advancement.advanced_seconds) - cls.left_out
         cls.monotonic = staticmethod(lambda: time.monotonic() + ahead)
 
 
 def clients_wall_ms(clock: Clock) -> int:
     """The time by the clocks of the clients, which no test can wind."""
-    winding = clock.winding
-    return clock.wall_ms() - (0 if winding is None else round(winding.wound * 1000))
+    advancement = clock.advancement
+    return clock.wall_ms() - (0 if advancement is None else round(advancement.advanced_seconds * 1000))
 
 
 def age_ms(timestamp: int, now_ms: int) -> float:
@@ -75,7 +75,7 @@ def age_ms(timestamp: int, now_ms: int) -> float:
 class ManualClock:
     """A clock that a test moves by hand."""
 
-    winding = None
+    advancement = None
 
     def __init__(self, monotonic: float = 1000.0, wall_ms: int = 1_700_000_000_000) -> None:
         self._monotonic = monotonic

@@ -5,10 +5,10 @@ from collections.abc import Callable
 from typing import Any, NamedTuple
 
 from pykbroker.admin.local.cluster import LocalCluster, operation
+from pykbroker.node.advanceable_clock import MACHINE
 from pykbroker.node.client_files import kafka_python, librdkafka
 from pykbroker.node.secured import Secured
 from pykbroker.testing.setup.listener_security import ListenerSecurity, default_certificate_name
-from pykbroker.testing.timing.clock import MACHINE
 
 # A client looks again soon for topics that were not there, and for a broker that was away. Each library knows these
 # settings for all its clients.

@@ -11,7 +11,7 @@ from pykbroker.admin.fetches import Fetches
 from pykbroker.admin.groups import Backlog, Groups
 from pykbroker.admin.local.cluster import LocalCluster, operation
 from pykbroker.admin.topics import describe_topic, topics
-from pykbroker.testing.timing.clock import MACHINE
+from pykbroker.node.advanceable_clock import MACHINE
 
 _MOST_NAMED = 12  # in one sentence
 _MOST_LINES = 50  # of topics, of groups, of clients

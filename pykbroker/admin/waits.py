@@ -7,8 +7,8 @@ from pykbroker.admin.reader import TopicReader
 from pykbroker.admin.report import about_members, shortened
 from pykbroker.admin.topics import no_such_topic
 from pykbroker.metadata.topic_names import GROUP_METADATA_TOPIC
+from pykbroker.node.advanceable_clock import MACHINE
 from pykbroker.serde.record import Record
-from pykbroker.testing.timing.clock import MACHINE
 
 
 @operation

@@ -203,7 +203,7 @@ async def read_input(descriptor: int) -> bytes:
     if system.CAN_AWAIT_PIPES:
         await trio.lowlevel.wait_readable(descriptor)
         return os.read(descriptor, 4096)
-    own = trio.CapacityLimiter(1)  # winding the clock waits for all threads of the default limiter
+    own = trio.CapacityLimiter(1)  # advancing the clock waits for all threads of the default limiter
     return await trio.to_thread.run_sync(os.read, descriptor, 4096, abandon_on_cancel=True, limiter=own)
 
 

@@ -110,10 +110,10 @@ class LocalLog:
 
     def dated(self, offset: int, timestamp: int) -> int:
         """Returns the time from which a record ages: its timestamp, adjusted if a test had advanced the clock."""
-        winding = self.clock.winding
-        if winding is None or self.topic_id is None or timestamp < 0:
+        advancement = self.clock.advancement
+        if advancement is None or self.topic_id is None or timestamp < 0:
             return timestamp
-        return winding.dated(self.topic_id, self.topic_partition.partition, offset, timestamp)
+        return advancement.dated(self.topic_id, self.topic_partition.partition, offset, timestamp)
 
     def last_offset_of(self, segment: LogSegment) -> int:
         if segment is self.active:

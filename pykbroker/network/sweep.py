@@ -30,7 +30,7 @@ class Sweep:
         self._shared = shared
         self._max_idle = max_idle
         self._time_jumps = time_jumps
-        self._wound = 0.0 if shared.clock.winding is None else shared.clock.winding.wound
+        self._advanced_seconds = 0.0 if shared.clock.advancement is None else shared.clock.advancement.advanced_seconds
 
     async def run(self) -> None:
         clock = self._shared.clock
@@ -38,16 +38,16 @@ class Sweep:
             due = clock.monotonic() + INTERVAL
             await trio.sleep(INTERVAL)
             now = clock.monotonic()
-            if clock.winding is not None:
-                due += self._leave_out_winding(clock.winding.wound, now)
+            if clock.advancement is not None:
+                due += self._leave_out_advance(clock.advancement.advanced_seconds, now)
             is_explained = self._time_jumps.explain_delay()
             if now - due > STALL and not is_explained and self._shared.on_slow is not None:
                 self._shared.on_slow("work of its own", now - due)
             self.once(now)
 
-    def _leave_out_winding(self, wound: float, now: float) -> float:
-        """Returns the seconds that a test has wound on since the last sweep: no client was idle for those."""
-        jump, self._wound = wound - self._wound, wound
+    def _leave_out_advance(self, advanced_seconds: float, now: float) -> float:
+        """Returns the seconds that a test has advanced the clock since the last sweep, which are not idle time."""
+        jump, self._advanced_seconds = advanced_seconds - self._advanced_seconds, advanced_seconds
         for connection in self._connections:
             connection.last_active = min(connection.last_active + jump, now)
             connection.opened_at = min(connection.opened_at + jump, now)

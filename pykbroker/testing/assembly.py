@@ -5,13 +5,13 @@ import trio
 from pykbroker.admin.faults.requests import Requests
 from pykbroker.admin.local.cluster import LocalCluster
 from pykbroker.admin.local.nodes import Nodes
+from pykbroker.node.advanceable_clock import AdvanceableClock
 from pykbroker.testing.options import Options
-from pykbroker.testing.timing.clock import WoundClock
 from pykbroker.testing.timing.members import Members
 from pykbroker.testing.timing.peers import Peers
 
 
-def assemble(options: Options, nodes: Nodes, clock: WoundClock, nursery: trio.Nursery) -> LocalCluster:
+def assemble(options: Options, nodes: Nodes, clock: AdvanceableClock, nursery: trio.Nursery) -> LocalCluster:
     """With the parts that must see the first request; the others are made when they are used."""
     kit = LocalCluster(options, nodes, clock, nursery)
     if options.version is not None:

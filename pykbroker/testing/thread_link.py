@@ -5,6 +5,7 @@ import os
 from functools import partial
 
 from pykbroker.admin.local.nodes import Nodes
+from pykbroker.node.advanceable_clock import AdvanceableClock
 from pykbroker.testing import forks
 from pykbroker.testing.assembly import assemble
 from pykbroker.testing.link import Operation, P, T
@@ -12,13 +13,12 @@ from pykbroker.testing.loop_thread import LoopThread
 from pykbroker.testing.monkey_patching import patching_library
 from pykbroker.testing.options import Options
 from pykbroker.testing.setup.first_topics import create_first_topics
-from pykbroker.testing.timing.clock import WoundClock
 
 
 class ThreadLink:
     def __init__(self, options: Options) -> None:
         """Returns when the brokers serve. Raises ConfigError, StartError."""
-        clock = WoundClock()
+        clock = AdvanceableClock()
         self._thread = thread = LoopThread(clock)
         self._nodes = Nodes(options)
         self._pid = os.getpid()

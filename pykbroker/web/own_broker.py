@@ -127,9 +127,9 @@ class OwnBroker:
 
     def _attach(self) -> None:
         from pykbroker.admin.local.nodes import Nodes
+        from pykbroker.node.advanceable_clock import ProcessClock
         from pykbroker.testing.assembly import assemble
         from pykbroker.testing.options import Options
-        from pykbroker.testing.timing.clock import ProcessClock
 
         host, port = self._address
         options = Options(host=host, port=port)

@@ -58,7 +58,7 @@ class World:
 class NodeClock:
     """Of one process: its monotonic seconds begin anywhere, its wall clock jumps."""
 
-    winding = None
+    advancement = None
 
     def __init__(self, world: World, base: float = 1000.0) -> None:
         self._world = world

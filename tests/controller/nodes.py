@@ -39,7 +39,7 @@ FEATURES = tuple(
 class TrioClock:
     """Trio's time, also as wall time: a MockClock moves both."""
 
-    winding = None
+    advancement = None
 
     def monotonic(self) -> float:
         return trio.current_time()

@@ -32,7 +32,7 @@ TP = TopicPartition(TOPIC, 0)
 class TrioClock:
     """The clock of the test's nursery, so that autojump_clock moves it."""
 
-    winding = None
+    advancement = None
 
     def monotonic(self) -> float:
         return trio.current_time()

@@ -27,7 +27,7 @@ ALICE, BOB = b"\0alice\0a", b"\0bob\0b"
 class FakeClock:
     now = 100.0
 
-    winding = None
+    advancement = None
 
     def monotonic(self):
         return self.now

@@ -17,7 +17,7 @@ ASK = framed(header(ApiKey.API_VERSIONS, 0))
 
 
 class VirtualClock:
-    winding = None
+    advancement = None
 
     def __init__(self, loop: trio.testing.MockClock) -> None:
         self._loop = loop

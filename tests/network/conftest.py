@@ -25,7 +25,7 @@ class LoopClock:
 
     ahead = 0.0
 
-    winding = None
+    advancement = None
 
     def monotonic(self) -> float:
         return trio.current_time() + self.ahead

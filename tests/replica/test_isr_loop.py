@@ -20,7 +20,7 @@ IMAGE = partition_image(NODE_ID, 0)._replace(replicas=(NODE_ID, 2), isr=(NODE_ID
 class TrioTime:
     """The stand's clock follows trio's."""
 
-    winding = None
+    advancement = None
 
     def monotonic(self) -> float:
         return trio.current_time()

@@ -47,7 +47,7 @@ SETTINGS = {"group.initial.rebalance.delay.ms": "0", "log.cleaner.enable": "fals
 class VirtualClock:
     """The broker's time is the loop's; readable from any thread."""
 
-    winding = None
+    advancement = None
 
     def __init__(self, loop: trio.testing.MockClock) -> None:
         self._loop = loop

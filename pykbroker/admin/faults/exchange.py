@@ -8,12 +8,12 @@ from pykbroker.admin.local.node import Node
 from pykbroker.capture.redaction import redacted_json
 from pykbroker.dispatch.dispatcher import Answer, Session
 from pykbroker.errors import KafkaError, MalformedFrame
+from pykbroker.node.advanceable_clock import MACHINE
 from pykbroker.protocol.apis import API_TABLE, ApiKey
 from pykbroker.protocol.fast_fetch_request import decode_fetch_request
 from pykbroker.protocol.headers import RequestHeader, decode_response_header
 from pykbroker.protocol.message_classes import error_of, request_class, response_class
 from pykbroker.share.share_session import SessionKey
-from pykbroker.testing.timing.clock import MACHINE
 
 
 class Request(NamedTuple):

@@ -13,9 +13,9 @@ if TYPE_CHECKING:
     from pykbroker.metadata.delta import MetadataDelta
     from pykbroker.metadata.image import MetadataImage
     from pykbroker.metadata.publisher import Steps
+    from pykbroker.node.advanceable_clock import AdvanceableClock
     from pykbroker.replica.partition import Partition
     from pykbroker.replica.replica_manager import ReplicaManager
-    from pykbroker.testing.timing.clock import WoundClock
 
 T = TypeVar("T")
 
@@ -71,7 +71,9 @@ class Arrivals:
 class Watcher:
     """Waits at all partitions of one broker (replica.partition.Waiter), and follows the metadata to know them."""
 
-    def __init__(self, replicas: "ReplicaManager", arrivals: Arrivals, changes: Changes, clock: "WoundClock") -> None:
+    def __init__(
+        self, replicas: "ReplicaManager", arrivals: Arrivals, changes: Changes, clock: "AdvanceableClock"
+    ) -> None:
         self._replicas = replicas
         self._arrivals = arrivals
         self._changes = changes
@@ -81,7 +83,7 @@ class Watcher:
         for partition in self._replicas:
             partition.waiters.add(self)
             partition.end_waiters.add(self)
-            if not self._clock.wound and partition.is_leader:
+            if not self._clock.advanced_seconds and partition.is_leader:
                 self._note_end(partition)  # the log may be older than the kit
         self._changes.happened()
         return iter(())

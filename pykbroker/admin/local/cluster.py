@@ -7,9 +7,9 @@ import trio
 
 from pykbroker.admin.local.node import Node
 from pykbroker.admin.local.nodes import Nodes
+from pykbroker.node.advanceable_clock import MACHINE, AdvanceableClock
 from pykbroker.pending import NowOrLater, eventually
 from pykbroker.testing.options import Options
-from pykbroker.testing.timing.clock import MACHINE, WoundClock
 
 T = TypeVar("T")
 P = TypeVar("P", bound="Part")
@@ -43,7 +43,7 @@ class Part:
 class LocalCluster:
     """`nursery` owns the tasks that live as long as the kit."""
 
-    def __init__(self, options: Options, nodes: Nodes, clock: WoundClock, nursery: trio.Nursery) -> None:
+    def __init__(self, options: Options, nodes: Nodes, clock: AdvanceableClock, nursery: trio.Nursery) -> None:
         self.options = options
         self.nodes = nodes
         self.clock = clock
@@ -93,7 +93,7 @@ class LocalCluster:
         return sorted(dict.fromkeys(lines), key=lambda line: line.startswith("perhaps"))[:_MOST_REASONS]
 
     async def within(self, seconds: float, find: Callable[[], NowOrLater[T | None]]) -> T | None:
-        """Asks `find` after each change, for so many real seconds: winding the clock ends no wait."""
+        """Asks `find` after each change, for so many real seconds: advancing the clock ends no wait."""
         ends = MACHINE.monotonic() + seconds
         while (left := ends - MACHINE.monotonic()) > 0:
             with trio.move_on_after(left):

@@ -19,14 +19,14 @@ if TYPE_CHECKING:
     from pykbroker.config.broker_config import BrokerConfig
     from pykbroker.metadata.delta import MetadataDelta
     from pykbroker.metadata.image import MetadataImage
-    from pykbroker.testing.timing.clock import WoundClock
+    from pykbroker.node.advanceable_clock import AdvanceableClock
 
 
 class Cluster(Protocol):
     """What a node needs of Nodes."""
 
     nursery: trio.Nursery
-    clock: "WoundClock"
+    clock: "AdvanceableClock"
     arrivals: Arrivals
     changes: Changes
     has_test: bool

@@ -18,8 +18,8 @@ from pykbroker.testing.setup.node_settings import NodeSettings
 if TYPE_CHECKING:
     from pykbroker.config.broker_config import BrokerConfig
     from pykbroker.controller.controller import Controller
+    from pykbroker.node.advanceable_clock import AdvanceableClock
     from pykbroker.node.broker import Broker
-    from pykbroker.testing.timing.clock import WoundClock
 
 T = TypeVar("T")
 
@@ -58,7 +58,7 @@ class Nodes:
         self.on_broker: Callable[[Node], None]
         self.on_metadata: list[Callable[[Node], None]] = []  # called when a broker has acted on new metadata
         self.nursery: trio.Nursery
-        self.clock: WoundClock
+        self.clock: AdvanceableClock
         self._options = options
         self.folder: str | None = None
         self._controller_port = 0
@@ -66,7 +66,7 @@ class Nodes:
 
     # Start and end
 
-    async def start(self, nursery: trio.Nursery, clock: "WoundClock") -> None:
+    async def start(self, nursery: trio.Nursery, clock: "AdvanceableClock") -> None:
         """Returns when all brokers serve and know each other. Raises ConfigError, StartError."""
         self.nursery, self.clock = nursery, clock
         self.folder = make_scratch_folder("pykbroker-")
@@ -79,7 +79,7 @@ class Nodes:
     def adopt(
         self,
         nursery: trio.Nursery,
-        clock: "WoundClock",
+        clock: "AdvanceableClock",
         broker: "Broker",
         config: "BrokerConfig",
         host: str,

@@ -4,10 +4,10 @@ from collections.abc import Callable
 
 from pykbroker.admin import events, waits
 from pykbroker.diagnostics.event import Event
+from pykbroker.node.advanceable_clock import MACHINE
 from pykbroker.serde.record import Record
 from pykbroker.testing.aio import AsyncFace, awaitable
 from pykbroker.testing.link import Face
-from pykbroker.testing.timing.clock import MACHINE
 
 __tracebackhide__ = True
 

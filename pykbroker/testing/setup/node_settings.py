@@ -13,11 +13,11 @@ from pykbroker.config.parse import load
 from pykbroker.config.sources.setting import COMMAND_LINE
 from pykbroker.config.types import InvalidValue
 from pykbroker.ids import Endpoint
+from pykbroker.node.advanceable_clock import MACHINE
 from pykbroker.node.secured import Secured
 from pykbroker.supervisor.settings import CONTROLLER, MAX_BROKERS, OWN_SETTINGS, Plan
 from pykbroker.testing.options import Options
 from pykbroker.testing.setup.listener_security import ListenerSecurity, default_certificate_name
-from pykbroker.testing.timing.clock import MACHINE
 from pykbroker.testing.versions.formatting import as_release
 
 DEFAULTS = {
@@ -25,7 +25,7 @@ DEFAULTS = {
     "offsets.topic.num.partitions": "1",
     "transaction.state.log.num.partitions": "1",
     "share.coordinator.state.topic.num.partitions": "1",
-    # Time that a test winds on is no silence.
+    # An advance of the clock must not count as silence.
     "connections.max.idle.ms": "-1",
     "broker.session.timeout.ms": str(2**31 - 1),
     "replica.lag.time.max.ms": str(2**31 - 1),

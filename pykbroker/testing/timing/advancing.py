@@ -30,7 +30,7 @@ class Winder(Part):
             for _ in range(STRIDES):
                 kit.part(Members).spare(seconds / STRIDES)
                 kit.part(Peers).spare(seconds / STRIDES)
-                kit.clock.wind(seconds / STRIDES)
+                kit.clock.advance(seconds / STRIDES)
                 for node in kit.nodes.serving():
                     _check_now(node)
                 await settled()
@@ -45,7 +45,7 @@ async def advance_clock(kit: LocalCluster, seconds: float) -> None:
     """Winds the brokers' time on, and returns when all that has come due is done. Healthy clients notice nothing."""
     if seconds < 0:
         raise ValueError(f"time does not go back: {seconds:g} s")
-    if not kit.clock.wound + seconds <= LONGEST:
+    if not kit.clock.advanced_seconds + seconds <= LONGEST:
         raise ValueError(f"the clock advances by at most 100 years in all, not by {seconds:g} s more")
     with reporting_loss(kit, f"advance_clock ({words.duration(seconds)})"):
         await kit.part(Winder).advance(seconds)

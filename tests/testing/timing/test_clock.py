@@ -5,10 +5,10 @@ import re
 import pytest
 
 from pykbroker.clock import SystemClock
+from pykbroker.node.advanceable_clock import AdvanceableClock, ProcessClock
 from pykbroker.node.loop_clock import LoopClock
 from pykbroker.protocol.messages import alter_client_quotas as quotas
 from pykbroker.testing import KafkaBroker
-from pykbroker.testing.timing.clock import ProcessClock, WoundClock
 from tests.testing.timing.client import Client
 
 
@@ -34,9 +34,9 @@ def test_time_does_not_go_back() -> None:
 
 
 def test_it_runs_as_the_machine_does() -> None:
-    clock = WoundClock()
+    clock = AdvanceableClock()
     before = clock.monotonic(), clock.wall_ms()
-    clock.wound += 60
+    clock.advanced_seconds += 60
     assert clock.current_time() >= before[0] + 60
     assert clock.wall_ms() >= before[1] + 60_000
     assert clock.deadline_to_sleep_time(clock.current_time() + 5) <= 5
@@ -95,10 +95,10 @@ def test_a_cluster_notices_nothing(kafka, caplog):
 
 
 def test_the_clock_of_a_process_is_wound_with_its_loop(monkeypatch):
-    for name in ("monotonic", "left_out", "winding"):
+    for name in ("monotonic", "left_out", "advancement"):
         monkeypatch.setattr(SystemClock, name, vars(SystemClock)[name])
     loop = LoopClock()
     before = loop.current_time(), SystemClock().wall_ms()
-    ProcessClock(loop).wind(3600)
+    ProcessClock(loop).advance(3600)
     assert loop.current_time() >= before[0] + 3599
     assert SystemClock().wall_ms() >= before[1] + 3_599_000

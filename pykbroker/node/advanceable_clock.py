@@ -5,9 +5,9 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 import trio
 
-from pykbroker.clock import SystemClock, Winding
+from pykbroker.clock import Advancement, SystemClock
 from pykbroker.ids import Uuid
-from pykbroker.testing.timing.machine import Machine
+from pykbroker.node.machine_time import Machine
 
 if TYPE_CHECKING:
     from pykbroker.node.loop_clock import LoopClock
@@ -17,11 +17,11 @@ MACHINE: Final = Machine()
 
 class _Append(NamedTuple):
     end_offset: int
-    wound_ms: int
+    advanced_ms: int
     wall_ms: int
 
 
-class WoundClock(trio.abc.Clock):
+class AdvanceableClock(trio.abc.Clock):
     """Clock of the brokers and of their event loop.
 
     Clients stamp their records with the machine's time, so the clock remembers how far it was wound at each append.
@@ -29,30 +29,30 @@ class WoundClock(trio.abc.Clock):
 
     def __init__(self) -> None:
         MACHINE.synchronize()
-        self.wound = 0.0  # seconds
+        self.advanced_seconds = 0.0  # seconds
         self._appends: dict[tuple[Uuid, int], list[_Append]] = {}
 
     def monotonic(self) -> float:
-        return MACHINE.monotonic() + self.wound
+        return MACHINE.monotonic() + self.advanced_seconds
 
     def wall_ms(self) -> int:
-        return MACHINE.time_ns() // 1_000_000 + round(self.wound * 1000)
+        return MACHINE.time_ns() // 1_000_000 + round(self.advanced_seconds * 1000)
 
-    def wind(self, seconds: float) -> None:
-        self.wound += seconds
+    def advance(self, seconds: float) -> None:
+        self.advanced_seconds += seconds
 
     @property
-    def winding(self) -> Winding | None:
-        return self if self.wound else None
+    def advancement(self) -> Advancement | None:
+        return self if self.advanced_seconds else None
 
     # The age of records
 
     def note_append(self, topic_id: Uuid, partition: int, end_offset: int) -> None:
         appends = self._appends.setdefault((topic_id, partition), [])
         # One entry serves for all appends before the first winding; a log that was cut uses its offsets again.
-        while appends and (not self.wound or appends[-1].end_offset >= end_offset):
+        while appends and (not self.advanced_seconds or appends[-1].end_offset >= end_offset):
             appends.pop()
-        appends.append(_Append(end_offset, round(self.wound * 1000), self.wall_ms()))
+        appends.append(_Append(end_offset, round(self.advanced_seconds * 1000), self.wall_ms()))
 
     def dated(self, topic_id: Uuid, partition: int, offset: int, timestamp: int) -> int:
         appends = self._appends.get((topic_id, partition), [])
@@ -60,7 +60,7 @@ class WoundClock(trio.abc.Clock):
         if at == len(appends):
             return timestamp
         # Never moved beyond the arrival: timestamps that the broker gave are wound already.
-        return max(timestamp, min(timestamp + appends[at].wound_ms, appends[at].wall_ms))
+        return max(timestamp, min(timestamp + appends[at].advanced_ms, appends[at].wall_ms))
 
     # Trio's
 
@@ -74,7 +74,7 @@ class WoundClock(trio.abc.Clock):
         return deadline - self.monotonic()
 
 
-class ProcessClock(WoundClock):
+class ProcessClock(AdvanceableClock):
     """Winds SystemClock and the loop's clock: for a broker that gets its kit while it serves."""
 
     def __init__(self, loop: "LoopClock") -> None:
@@ -84,7 +84,7 @@ class ProcessClock(WoundClock):
     def monotonic(self) -> float:
         return SystemClock.monotonic()
 
-    def wind(self, seconds: float) -> None:
-        super().wind(seconds)
+    def advance(self, seconds: float) -> None:
+        super().advance(seconds)
         self._loop.expect_jump(seconds)
         SystemClock.follow(self)

@@ -4,7 +4,6 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from functools import cached_property
 from itertools import islice
-from typing import NamedTuple
 from weakref import WeakKeyDictionary
 
 from pykbroker.diagnostics.requests import Answered, Asked
@@ -18,21 +17,14 @@ from pykbroker.protocol.fast_produce import FLEXIBLE_FROM, TOPIC_IDS_FROM
 from pykbroker.protocol.headers import decode_request_header
 from pykbroker.record.batch import HEADER_SIZE, BatchHeader, unpack_header
 from pykbroker.record.compression import decompress
+from pykbroker.record.reader import RecordPrefix, iterate_prefixes
 
 _MAX_BATCHES = 12
-_MOST_RECORDS = 4
-_MOST_DECOMPRESSED = 32 * 1024
-_LARGEST_ANSWER = 4096  # bytes; about a hundred partitions
-_VALUE_START = 16  # bytes
+_MAX_RECORDS = 4
+_MAX_DECOMPRESSED_BYTES = 32 * 1024
+_MAX_RESPONSE_BYTES = 4096  # about a hundred partitions
+_VALUE_PREFIX_BYTES = 16
 _ACKS_AND_TIMEOUT = 6  # bytes
-
-
-class Glimpse(NamedTuple):
-    """Of one record. `value_start` is empty for a tombstone. `has_headers` is true too where they were cut off."""
-
-    key: bytes | None
-    value_start: bytes
-    has_headers: bool
 
 
 @dataclass
@@ -46,12 +38,16 @@ class Batch:
     payload: bytes
 
     @cached_property
-    def glimpses(self) -> list[Glimpse]:
+    def records(self) -> list[RecordPrefix]:
         """Returns the first records. Returns none for a large compressed batch."""
-        return self.first_records(_MOST_RECORDS)
+        return self.first_records(_MAX_RECORDS)
 
-    def first_records(self, limit: int) -> list[Glimpse]:
-        return _glimpses(self.header, self.payload, limit) if self.payload else []
+    def first_records(self, limit: int) -> list[RecordPrefix]:
+        try:
+            data = bytes(decompress(self.header.codec, self.payload, _MAX_DECOMPRESSED_BYTES)) if self.payload else b""
+        except (MalformedFrame, KafkaError):  # too large, or damaged
+            return []
+        return list(islice(iterate_prefixes(self.header, data, _VALUE_PREFIX_BYTES), limit))
 
 
 _ALREADY_READ: WeakKeyDictionary[Answered, list[Batch]] = WeakKeyDictionary()  # several rules read one response
@@ -70,18 +66,18 @@ def stored_batches(answered: Answered, view: View) -> list[Batch]:
 
 
 def _read(answered: Answered, topics: TopicsImage) -> list[Batch]:
-    if answered.size > _LARGEST_ANSWER:
+    if answered.size > _MAX_RESPONSE_BYTES:
         return []
     response = answered.response  # None for acks=0
     if response is not None and any(row.error_code for one in response.responses for row in one.partition_responses):
         return []
-    found: list[Batch] = []
+    batches: list[Batch] = []
     try:
         for batch in islice(_batches(answered.asked, topics), _MAX_BATCHES):
-            found.append(batch)
+            batches.append(batch)
     except (MalformedFrame, KafkaError):  # the head ends here
-        return found
-    return found
+        return batches
+    return batches
 
 
 def _batches(asked: Asked, topics: TopicsImage) -> Iterator[Batch]:
@@ -115,28 +111,3 @@ def _batches(asked: Asked, topics: TopicsImage) -> Iterator[Batch]:
 def _read_compact_count(head: bytes, position: int) -> tuple[int, int]:
     number, position = wire.read_uvarint(head, position)
     return number - 1, position
-
-
-def _glimpses(header: BatchHeader, payload: bytes, limit: int) -> list[Glimpse]:
-    found: list[Glimpse] = []
-    try:
-        data, position = bytes(decompress(header.codec, payload, _MOST_DECOMPRESSED)), 0
-        for _ in range(min(header.record_count, limit)):
-            size, position = wire.read_varint(data, position)
-            if size < 0:
-                break
-            found.append(_glimpse(data[position : position + size]))
-            position += size
-    except (MalformedFrame, KafkaError):  # too much to decompress, or the head ends here
-        return found
-    return found
-
-
-def _glimpse(record: bytes) -> Glimpse:
-    _, position = wire.read_varlong(record, 1)  # the timestamp, behind the attributes
-    _, position = wire.read_varint(record, position)  # the offset
-    size, position = wire.read_varint(record, position)
-    key = None if size < 0 else wire.take(record, position, size)
-    size, position = wire.read_varint(record, position + max(size, 0))
-    size = max(size, 0)
-    return Glimpse(key, wire.take(record, position, min(size, _VALUE_START)), record[position + size :] != b"\0")

@@ -48,10 +48,5 @@ def partition_for_id(text: str, partitions: int) -> int:
     return 0 if value == -_POSITIVE - 1 else abs(value) % partitions
 
 
-def partition_for_key(key: bytes, partitions: int) -> int:
-    """What a Java producer chooses for a key (Utils.toPositive)."""
-    return (murmur2(key) & _POSITIVE) % partitions
-
-
 def _signed(value: int) -> int:
     return value - (1 << 32) if value > _POSITIVE else value

@@ -39,6 +39,14 @@ class Record(NamedTuple):
     sequence: int
 
 
+class RecordPrefix(NamedTuple):
+    """The start of a record. `value_start` is empty for a tombstone. `has_headers` is also true if they are cut off."""
+
+    key: bytes | None
+    value_start: bytes
+    has_headers: bool
+
+
 def iterate_records(
     buf: Buffer, pos: int = 0, *, max_decompressed: int = DEFAULT_LIMIT, largest: int = MAX_RECORD_BYTES
 ) -> Iterator[Record]:
@@ -116,6 +124,29 @@ def iterate_payload(header: BatchHeader, payload: Buffer, largest: int = MAX_REC
         raise InvalidRecord(f"Invalid record: {error}") from None
     if pos != len(data):
         raise InvalidRecord("Incorrect declared batch size, records still remaining in file")
+
+
+def iterate_prefixes(header: BatchHeader, data: bytes, value_bytes: int) -> Iterator[RecordPrefix]:
+    """Yields each record's key and first `value_bytes` from a decompressed payload that may be cut off.
+
+    Skips the rest of each record. Stops at the first record whose prefix is incomplete or malformed.
+    """
+    end = 0
+    for _ in range(header.record_count):
+        try:
+            length, pos = read_varint(data, end)
+            end = pos + length
+            _, pos = read_varlong(data, pos + 1)  # the timestamp, after the attributes
+            _, pos = read_varint(data, pos)  # the offset
+            key, pos = _read_bytes(data, pos, min(end, len(data)))
+            size, pos = read_varint(data, pos)
+        except (InvalidRecord, MalformedFrame, IndexError):
+            return
+        size = max(size, 0)
+        prefix_end = pos + min(size, value_bytes)
+        if prefix_end > min(end, len(data)):
+            return
+        yield RecordPrefix(key, data[pos:prefix_end], data[pos + size : end] != b"\0")
 
 
 def _read_record(

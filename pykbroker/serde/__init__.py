@@ -1,10 +1,24 @@
-"""Reads users' data files without changing their content. The commands, the test kit and the HTTP API share it.
+"""Records as users see them, and their formats. The commands, the test kit, the HTTP API and the rules share this.
 
-options     ReadOptions: the user's choices for a file, and the callback that reports guesses
-text        bytes to lines: encodings, line ends, binary files, Markdown fences
-csv_cells   lines to rows of cells
-csv_layout  guesses the delimiter and the header
-csv_file    CSV rows as objects
-json_text   parses and writes JSON without changing a digit
-json_file   the values of JSON lines or of a JSON document
+Records
+  record        Record, as it is read, and NewRecord, as it is written
+  position      positions in a partition as users type them: start, -10, 5m, 14:00
+  partitioners  chooses the partition of a record; the key hashes of the client libraries
+  batches       encodes new records as batches
+
+Keys and values
+  framing       Confluent's framing: the schema id before the data
+  avro          decodes Avro to JSON text, with bounded time and memory
+  json_bytes    bytes as JSON: text, or {"base64": ...}
+  json_text     parses and writes JSON without changing a digit
+
+Files
+  saved_topic   the format of save and load
+  file_records  turns the rows of a JSON or CSV file into records
+  options       ReadOptions: the user's choices for a file, and the callback that reports guesses
+  text          bytes to lines: encodings, line ends, binary files, Markdown fences
+  json_file     the values of JSON lines or of a JSON document
+  csv_cells     lines to rows of cells
+  csv_layout    guesses the delimiter and the header
+  csv_file      CSV rows as objects
 """

@@ -1,4 +1,4 @@
-"""Records as tests see them, typed as the clients type them."""
+"""Records as they are read and written by the test kit, the HTTP API and the commands."""
 
 import json
 from collections.abc import Iterable, Sequence
@@ -8,7 +8,7 @@ from pykbroker.record.builder import BinaryName
 
 
 class Record(NamedTuple):
-    """`timestamp` in milliseconds since 1970."""
+    """A stored record. `timestamp` is in milliseconds since 1970."""
 
     topic: str
     partition: int
@@ -20,17 +20,17 @@ class Record(NamedTuple):
 
     @property
     def text(self) -> str:
-        """The value as UTF-8. Raises UnicodeDecodeError."""
+        """Returns the value decoded as UTF-8. Raises UnicodeDecodeError."""
         return (self.value or b"").decode()
 
     @property
     def json(self) -> Any:
-        """What the value says as JSON; None for a tombstone. Raises ValueError."""
+        """Returns the value parsed as JSON, or None for a tombstone. Raises ValueError."""
         return None if self.value is None else json.loads(self.value)
 
 
 class NewRecord(NamedTuple):
-    """A record to write; the kit chooses a partition and a timestamp that are None.
+    """A record to write. The writer chooses the partition and the timestamp if they are None.
 
     A header's name is bytes if it is not UTF-8. `line` is the record's line in its file, for error messages."""
 
@@ -65,7 +65,7 @@ def name_bytes(name: str | bytes) -> bytes:
 
 
 def as_bytes(value: Any) -> bytes | None:
-    """Bytes as they are, text as UTF-8, None a tombstone, all else as JSON. Raises TypeError."""
+    """Encodes text as UTF-8 and other objects as JSON. Returns bytes and None unchanged. Raises TypeError."""
     if value is None or isinstance(value, bytes):
         return value
     if isinstance(value, (bytearray, memoryview)):

@@ -4,12 +4,12 @@ import errno
 import json
 import os
 import shutil
-from base64 import b64decode, b64encode
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, NamedTuple, TextIO
 
+from pykbroker.serde.json_bytes import bytes_from_json, bytes_to_json
 from pykbroker.serde.record import NewRecord
 from pykbroker.serde.text import in_memory, text_lines
 
@@ -78,14 +78,7 @@ def json_line(fields: dict[str, Any]) -> str:
     return _encode(fields).replace("\x7f", r"\u007f") + "\n"
 
 
-def _text(data: bytes) -> str | dict[str, str]:
-    try:
-        return data.decode()
-    except UnicodeDecodeError:
-        return {"base64": b64encode(data).decode()}
-
-
-_encode = json.JSONEncoder(ensure_ascii=False, default=_text).encode
+_encode = json.JSONEncoder(ensure_ascii=False, default=bytes_to_json).encode
 
 
 # Reading
@@ -154,7 +147,7 @@ def _record(fields: Any, line: int) -> NewRecord:
         value, key, headers, partition, timestamp, _ = NewRecord(**fields, line=line)
         pairs = [(_name(name), _bytes(text)) for name, text in headers or ()]
         return NewRecord(_bytes(value), _bytes(key), pairs, _number(partition), _number(timestamp), line)
-    except (TypeError, KeyError, ValueError, AttributeError):
+    except (TypeError, ValueError):
         raise ValueError(f"line {line} is not a valid record") from None
 
 
@@ -165,14 +158,12 @@ def _number(value: Any) -> int | None:
 
 
 def _name(text: Any) -> str | bytes:
-    """Raises UnicodeError for half a surrogate pair."""
-    return text.encode().decode() if isinstance(text, str) else b64decode(text["base64"], validate=True)
+    data = bytes_from_json(text)  # also rejects half a surrogate pair
+    return text if isinstance(text, str) else data
 
 
 def _bytes(text: Any) -> bytes | None:
-    if text is None:
-        return None
-    return text.encode() if isinstance(text, str) else b64decode(text["base64"], validate=True)
+    return None if text is None else bytes_from_json(text)
 
 
 def accepted_settings(

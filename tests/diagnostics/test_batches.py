@@ -34,8 +34,8 @@ def test_a_longer_head_shows_more_records(version):
     whole = frame(version)
     found = [batch for end in range(len(whole) + 1) if (batch := read(whole[:end], version))]
     assert {batch.partition for batch in found} == {("orders", 2)}
-    assert found[0].glimpses == []
-    assert found[-1].glimpses == [(b"k", b"value", False), (None, b"", True)]
+    assert found[0].records == []
+    assert found[-1].records == [(b"k", b"value", False), (None, b"", True)]
 
 
 @pytest.mark.parametrize("version", [3, 9, 13])
@@ -45,14 +45,14 @@ def test_each_batch_of_a_request_is_read(version):
     body = bytes(ProduceRequest(topic_data=topics).encode(version))
     head = struct.pack(">hhih", 0, version, 1, -1) + bytes(version >= 9) + body
     batches = stored_batches(Answered(Asked(None, 0, version, head, len(head), 0.0, False), [], 0), VIEW)
-    assert [(one.partition.partition, one.glimpses[0].key) for one in batches] == [(n, b"%d" % n) for n in range(4)]
+    assert [(one.partition.partition, one.records[0].key) for one in batches] == [(n, b"%d" % n) for n in range(4)]
 
 
 @pytest.mark.parametrize("codec", range(5))
 @pytest.mark.parametrize("version", [8, 13])
 def test_damage_raises_nothing(version, codec):
     whole, dice = frame(version, codec), random.Random(1)
-    assert len(read(whole, version).glimpses) == 2
+    assert len(read(whole, version).records) == 2
     for position in range(4, len(whole)):
         for byte in (0, 1, 255, dice.randrange(256)):
             read(whole[:position] + bytes([byte]) + whole[position + 1 :], version)

@@ -2,7 +2,8 @@
 
 import crc32c
 
-from pykbroker.protocol.hashes import java_string_hash, murmur2, partition_for_id, partition_for_key
+from pykbroker.protocol.hashes import java_string_hash, murmur2, partition_for_id
+from pykbroker.serde.partitioners import MURMUR2
 from tests.golden_data import golden_lines
 
 # The recorder of these four took the lower 31 bits; Kafka 4.3.1 takes the absolute value (GroupCoordinatorService
@@ -28,7 +29,7 @@ def test_golden_lines() -> None:
         else:
             continue
         assert murmur2(data) == line["murmur2"]
-        assert partition_for_key(data, 12) == line["key_partition_of_12"]
+        assert MURMUR2.partition(data, 12) == line["key_partition_of_12"]
         assert crc32c.crc32c(data) == line["crc32c"]
     assert strings > 50
     assert blobs > 50

@@ -10,8 +10,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from pykbroker.serde import csv_cells, text
+from pykbroker.serde.file_records import records_of
 from pykbroker.serde.options import ReadOptions
-from pykbroker.serde.tables import records_of
 from pykbroker.serde.text import in_memory, plain_lines, text_lines
 
 ANNA = [{"id": "1", "name": "Anna"}]

@@ -4,7 +4,6 @@ import sys
 from argparse import Namespace
 from collections.abc import Callable
 from contextlib import closing
-from typing import Any
 
 from pykbroker.cli.client import topic_facts
 from pykbroker.cli.client.connection import Kafka
@@ -15,7 +14,7 @@ from pykbroker.cli.client.topic_facts import END
 from pykbroker.cli.output import goes_to_file
 from pykbroker.cli.progress import Progress
 from pykbroker.serde.position import Position
-from pykbroker.serde.record import exact_headers
+from pykbroker.serde.record import Record, exact_headers
 from pykbroker.serde.saved_topic import json_line
 from pykbroker.text import words
 from pykbroker.text.escaping import escape_json
@@ -56,7 +55,7 @@ def _print_all(reader: Reader, options: Namespace, bar: Progress) -> int:
     while count < most and not reader.is_done:
         # A group commits all that it has polled, so it must not poll more than it prints.
         records = reader.poll(most - count) if options.group else reader.poll()
-        records = [one for one in records if options.key is None or one.key == options.key][: most - count]
+        records = [record for record in records if options.key in (None, record.key)][: most - count]
         sys.stdout.buffer.writelines(map(shown, records))
         sys.stdout.buffer.flush()
         count += len(records)
@@ -66,13 +65,13 @@ def _print_all(reader: Reader, options: Namespace, bar: Progress) -> int:
     return count
 
 
-def _format(options: Namespace) -> Callable[[Any], bytes]:
+def _format(options: Namespace) -> Callable[[Record], bytes]:
     if options.json:
         return _as_json
     template: Template = options.format or Template(r"%v\n")
     return template.for_terminal if sys.stdout.isatty() else template.raw
 
 
-def _as_json(record: Any) -> bytes:
+def _as_json(record: Record) -> bytes:
     fields = {key: getattr(record, key) for key in _JSON_FIELDS} | {"headers": exact_headers(record.headers)}
     return escape_json(json_line(fields)).encode()

@@ -11,7 +11,7 @@ from pykbroker.cli.client import source, topic_facts
 from pykbroker.cli.client.connection import Kafka
 from pykbroker.cli.client.screen import Misuse, remark
 from pykbroker.cli.client.writer import Writer, before_writing
-from pykbroker.serde import saved_topic, tables
+from pykbroker.serde import file_records, saved_topic
 from pykbroker.serde.options import ReadOptions
 from pykbroker.serde.record import NewRecord
 from pykbroker.serde.text import plain_lines
@@ -32,7 +32,7 @@ def run(kafka: Kafka, options: Namespace) -> None:
             for value, key, _, _, _, line in _read(file, options, reading)
         )
     writer.report(options)
-    if options.key and options.file.lower().endswith(tables.SUFFIXES):
+    if options.key and options.file.lower().endswith(file_records.SUFFIXES):
         remark(f"All records have the key {os.fsdecode(options.key)!r}; --key FIELD takes each from a field.")
 
 
@@ -52,7 +52,7 @@ def _read(file: source.File, options: Namespace, reading: ReadOptions) -> Iterat
     if not options.input and head.startswith(f'{{"format": "{saved_topic.FORMAT}"'.encode()):
         raise ValueError("it is a saved topic, which `pykbroker load` brings back")
     suffix = f".{options.input}" if options.input else os.path.splitext(options.file)[1].lower()
-    if options.separator or not (options.field or reading.implies_csv or suffix in tables.SUFFIXES):
+    if options.separator or not (options.field or reading.implies_csv or suffix in file_records.SUFFIXES):
         yield from _lines(file, options, reading)
         return
     first_line = head.partition(b"\n")[0].strip()
@@ -60,9 +60,9 @@ def _read(file: source.File, options: Namespace, reading: ReadOptions) -> Iterat
     if options.file == "-" and is_object and not options.input and not reading.implies_csv:
         suffix = ".jsonl"  # the first line of a pipe must not wait for the second
     record = None
-    for record in tables.records_of(file, suffix, options.field, reading):
+    for record in file_records.records_of(file, suffix, options.field, reading):
         yield record
-    if record is None and options.field and suffix not in tables.SUFFIXES and head.strip():
+    if record is None and options.field and suffix not in file_records.SUFFIXES and head.strip():
         raise ValueError("--key names a field of JSON or CSV, and there is no row; -k gives the key itself")
 
 

@@ -1,5 +1,6 @@
-"""Records out of topics, up to a fixed end or without one."""
+"""Reads records from any Kafka cluster, up to fixed end offsets or without an end."""
 
+from math import inf
 from typing import Any
 
 from kafka import ConsumerRebalanceListener, KafkaConsumer, errors
@@ -8,8 +9,9 @@ from pykbroker.cli.client import kafka_python_patches
 from pykbroker.cli.client.connection import Kafka
 from pykbroker.cli.client.screen import Failure, remark
 from pykbroker.cli.client.topic_facts import Offsets
+from pykbroker.serde.record import Record
 
-_MOST_AT_ONCE = 2000
+_MAX_POLL_RECORDS = 2000
 _POLL_MS = 200
 _JOIN_MS = 330_000  # a rebalance may wait five minutes for a slow member
 _CLOSE_MS = 3000
@@ -17,7 +19,7 @@ _FETCH_BYTES = 8 << 20
 
 
 class _Joining(ConsumerRebalanceListener):  # type: ignore[misc]
-    """Tells a member that was given no partition from one that still waits."""
+    """Distinguishes a member that was assigned no partition from one that is still joining."""
 
     is_waiting = False
 
@@ -29,7 +31,7 @@ class _Joining(ConsumerRebalanceListener):  # type: ignore[misc]
 
 
 class Reader:
-    """Begin with assign() or subscribe(). `reset`: where to read on without a valid offset."""
+    """A consumer. Call assign() or subscribe() first. `reset` is its auto.offset.reset."""
 
     def __init__(
         self, kafka: Kafka, ends: Offsets | None, isolation: str, group: str | None = None, reset: str = "earliest"
@@ -66,13 +68,18 @@ class Reader:
         self._consumer.subscribe(topics, listener=self._joining)
         self._consumer.topics()  # a leader that joins without metadata would first assign no partitions
 
-    def poll(self, most: int = _MOST_AT_ONCE) -> list[Any]:
-        """Raises Failure if the end does not come nearer."""
+    def poll(self, limit: int = _MAX_POLL_RECORDS) -> list[Record]:
+        """Returns the next records. Raises Failure if reading makes no progress towards the end."""
         if not kafka_python_patches.join(self._consumer, _JOIN_MS):
             raise Failure("joining the group took too long: its coordinator is gone, or a rebalance does not end")
-        records: list[Any] = []
-        for partition, batch in self._consumer.poll(_POLL_MS, min(most, _MOST_AT_ONCE)).items():
-            kept = batch if self._ends is None else [one for one in batch if one.offset < self._ends.get(partition, 0)]
+        records: list[Record] = []
+        for partition, batch in self._consumer.poll(_POLL_MS, min(limit, _MAX_POLL_RECORDS)).items():
+            end = inf if self._ends is None else self._ends.get(partition, 0)
+            kept = [
+                Record(*partition, record.offset, record.key, record.value, record.headers, record.timestamp)
+                for record in batch
+                if record.offset < end
+            ]
             if len(kept) < len(batch):
                 self._consumer.seek(partition, batch[len(kept)].offset)  # a commit must not cover what was dropped
             records += kept
@@ -80,7 +87,7 @@ class Reader:
         return records
 
     def _note_positions(self) -> None:
-        """Positions show the end, since transactions and compaction leave offsets without a record."""
+        """Detects the end by position, because transactions and compaction leave offsets without a record."""
         before, assigned = self._positions, self._consumer.assignment()
         now = self._positions = kafka_python_patches.positions(self._consumer)
         self.passed = sum(offset - before.get(partition, offset) for partition, offset in now.items())
@@ -100,7 +107,7 @@ class Reader:
                 )
 
     def commit(self) -> None:
-        """Of all that poll() has returned."""
+        """Commits all records that poll() has returned."""
         if self._positions != self._committed and not self._joining.is_waiting:
             try:
                 self._consumer.commit(timeout_ms=self._patience * 1000)

@@ -5,9 +5,12 @@ import re
 from argparse import ArgumentTypeError
 from collections.abc import Callable
 from datetime import datetime
-from typing import Any
+from typing import TYPE_CHECKING
 
 from pykbroker.text.escaping import escape_text
+
+if TYPE_CHECKING:
+    from pykbroker.serde.record import Record
 
 LETTERS = """\
 %v value (or %s)   %k key   %h headers   %t topic   %p partition   %o offset
@@ -19,20 +22,20 @@ def _size(data: bytes | None) -> bytes:
     return b"%d" % (-1 if data is None else len(data))
 
 
-def _headers(record: Any) -> bytes:
+def _headers(record: "Record") -> bytes:
     from pykbroker.serde.record import name_bytes  # imported late, because --help and completion load this module
 
     return b",".join(name_bytes(name) + b"=" + (value or b"") for name, value in record.headers)
 
 
-def _date(record: Any) -> bytes:
+def _date(record: "Record") -> bytes:
     try:
         return datetime.fromtimestamp(record.timestamp / 1000).astimezone().isoformat("T", "milliseconds").encode()
     except (ValueError, OverflowError, OSError):  # a producer may give any number as the time
         return b"%d" % record.timestamp
 
 
-_FIELDS: dict[str, Callable[[Any], bytes]] = {
+_FIELDS: dict[str, Callable[["Record"], bytes]] = {
     "%v": lambda record: record.value or b"",
     "%k": lambda record: record.key or b"",
     "%h": _headers,
@@ -53,10 +56,10 @@ class Template:
     def __init__(self, text: str) -> None:
         self._parts = [_part(piece) for piece in re.split(r"(%.?|\\x[0-9a-fA-F]{2}|\\.)", text) if piece]
 
-    def raw(self, record: Any) -> bytes:
+    def raw(self, record: "Record") -> bytes:
         return b"".join([part if isinstance(part, bytes) else part(record) for part in self._parts])
 
-    def for_terminal(self, record: Any) -> bytes:
+    def for_terminal(self, record: "Record") -> bytes:
         return b"".join([part if isinstance(part, bytes) else _harmless(part(record)) for part in self._parts])
 
 
@@ -64,7 +67,7 @@ def _harmless(data: bytes) -> bytes:
     return escape_text(data.decode(errors="backslashreplace")).encode()
 
 
-def _part(piece: str) -> bytes | Callable[[Any], bytes]:
+def _part(piece: str) -> bytes | Callable[["Record"], bytes]:
     if piece in _ESCAPES:
         return _ESCAPES[piece]
     if piece in _FIELDS:

@@ -7,7 +7,7 @@ from contextlib import contextmanager, suppress
 from typing import Any
 
 from kafka import KafkaProducer, TopicPartition, errors
-from kafka.partitioner import StickyPartitioner, murmur2
+from kafka.partitioner import StickyPartitioner
 
 from pykbroker.cli.client import kafka_python_patches, topic_facts, topics
 from pykbroker.cli.client.connection import Kafka, check, told
@@ -15,6 +15,7 @@ from pykbroker.cli.client.screen import Failure, remark, result
 from pykbroker.cli.client.topic_facts import Topic
 from pykbroker.record.compression import CODEC_NAMES
 from pykbroker.serde.batches import batch_of, fitting_batch, size_of
+from pykbroker.serde.partitioners import MURMUR2
 from pykbroker.serde.record import NewRecord
 from pykbroker.serde.text import MAX_PIECE
 from pykbroker.text import words
@@ -106,7 +107,7 @@ class Writer:
         name, _, partitions = self.topic
         number, now = record.partition, time.time_ns() // 1_000_000
         if number is None:
-            number = (murmur2(record.key or b"") & 0x7FFFFFFF) % len(partitions)
+            number = MURMUR2.partition(record.key or b"", len(partitions))
         if self._compresses_if_needed:
             batch = fitting_batch([record], now, self._max_bytes)
         else:

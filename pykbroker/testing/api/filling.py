@@ -6,8 +6,8 @@ from pathlib import Path
 
 from pykbroker.admin import writer
 from pykbroker.serde import saved_topic
+from pykbroker.serde.file_records import read_table
 from pykbroker.serde.options import ReadOptions
-from pykbroker.serde.tables import read_table
 from pykbroker.testing.aio import AsyncFace, awaitable
 from pykbroker.testing.link import Face
 

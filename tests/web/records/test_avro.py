@@ -5,8 +5,7 @@ from io import BytesIO
 import fastavro
 import pytest
 
-from pykbroker.web.api.records.avro import AvroReader, parse_schema
-from pykbroker.web.api.records.walk import Content
+from pykbroker.serde.avro import AvroReader, parse_schema
 
 
 def record_type(name, /, **fields):
@@ -29,24 +28,25 @@ def container(schema, items, codec="null"):
     return out.getvalue()
 
 
-def explain(data, schema=None):
-    return AvroReader({}).explain(Content(data, len(data)), json.dumps(schema) if schema else "")
+def decode(data, schema=None):
+    return AvroReader({}).decode(data, json.dumps(schema) if schema else "")
 
 
 @pytest.mark.parametrize("codec", ["null", "deflate", "snappy", "bzip2", "xz"])
 def test_a_container_explains_itself_within_a_limit(codec):
-    assert explain(container(ORDER, [DATUM], codec)).avro == SHOWN
-    assert explain(container(ORDER, [DATUM] * 2, codec)).avro == f"[{SHOWN}, {SHOWN}]"
-    assert "000" in explain(container("bytes", [bytes(1_100_000)], codec)).problem
+    assert decode(container(ORDER, [DATUM], codec)) == SHOWN
+    assert decode(container(ORDER, [DATUM] * 2, codec)) == f"[{SHOWN}, {SHOWN}]"
+    with pytest.raises(ValueError, match="000"):
+        decode(container("bytes", [bytes(1_100_000)], codec))
 
 
 @pytest.mark.parametrize("frame", [b"", b"\0\0\0\0\7"])
 def test_a_given_schema_reads_raw_and_framed(frame):
-    assert explain(frame + encoded(ORDER, DATUM), ORDER).avro == SHOWN
+    assert decode(frame + encoded(ORDER, DATUM), ORDER) == SHOWN
 
 
 def test_raw_data_may_begin_like_a_frame():
-    assert json.loads(explain(encoded(ORDER, DATUM | {"id": 0}), ORDER).avro)["id"] == 0
+    assert json.loads(decode(encoded(ORDER, DATUM | {"id": 0}), ORDER))["id"] == 0
 
 
 def doubling(depth):
@@ -66,7 +66,8 @@ MISFITS = {
 
 @pytest.mark.parametrize(("schema", "data", "words"), MISFITS.values(), ids=MISFITS)
 def test_bytes_that_do_not_fit_end_with_a_reason(schema, data, words):
-    assert words in explain(data, schema).problem
+    with pytest.raises(ValueError, match=words):
+        decode(data, schema)
 
 
 @pytest.mark.parametrize("text", ["{", '{"type": "record"}', '"Nothing"', "7", "[" * 5000], ids=range(5))

@@ -2,16 +2,19 @@
 
 import re
 
-from pykbroker.diagnostics.batches import Glimpse, stored_batch
+from pykbroker.diagnostics.batches import stored_batch
 from pykbroker.diagnostics.recent import Recent
 from pykbroker.diagnostics.requests import Answered
 from pykbroker.diagnostics.rule import Rule, Said, Sentence
 from pykbroker.diagnostics.view import View
 from pykbroker.ids import Uuid
 from pykbroker.protocol.apis import ApiKey
+from pykbroker.record.reader import RecordPrefix
+from pykbroker.serde.framing import FRAME_BYTES, schema_id
 from pykbroker.text import words
 
-_LEAST_WITH_ID = 3
+_MIN_WITH_ID = 3
+_MAX_LIKELY_ID = 2**24 - 1
 _REMEMBERED = 3600.0  # seconds
 _TEXT = re.compile(rb"[\t\n\r -~]{4}")
 _JSON = re.compile(rb'\s*(\{\s*["}]|\[\s*[{"\d\]])')
@@ -28,14 +31,14 @@ class MixedFormats(Rule):
     def answered(self, answered: Answered, view: View) -> Said:
         if (batch := stored_batch(answered, view)) is None:
             return
-        values = [one for one in batch.glimpses if one.value_start]
-        with_id = sum(_has_schema_id(one.value_start) for one in values)
+        values = [record for record in batch.records if record.value_start]
+        with_id = sum(_has_schema_id(record.value_start) for record in values)
         seen_at, lead = self._topics.get(batch.topic_id, (view.now, 0))
         if view.now - seen_at > _REMEMBERED:
             lead = 0
         self._topics[batch.topic_id] = view.now if with_id else seen_at, lead + with_id - (len(values) - with_id)
         topic, peer = batch.partition.topic, answered.asked.peer
-        if with_id or lead < _LEAST_WITH_ID or _DEAD_LETTERS.search(topic):
+        if with_id or lead < _MIN_WITH_ID or _DEAD_LETTERS.search(topic):
             return
         if kind := next(filter(None, map(_plain_kind, values)), None):
             text = (
@@ -47,11 +50,11 @@ class MixedFormats(Rule):
 
 
 def _has_schema_id(value: bytes) -> bool:
-    """A zero, an id of four bytes, and more. A value of eight bytes is more likely a number."""
-    return len(value) > 5 and len(value) != 8 and 0 < int.from_bytes(value[:5]) < 1 << 24
+    """Returns whether the value is framed, and is not more likely a binary number, such as one of eight bytes."""
+    return 0 < (schema_id(value) or 0) <= _MAX_LIKELY_ID and len(value) not in (FRAME_BYTES, 8)
 
 
-def _plain_kind(record: Glimpse) -> str | None:
+def _plain_kind(record: RecordPrefix) -> str | None:
     if record.has_headers:  # a header can carry the schema id, or name the format
         return None
     return "JSON" if _JSON.match(record.value_start) else "text" if _TEXT.match(record.value_start) else None

@@ -39,14 +39,14 @@ class OnePartition(Rule):
 
     def answered(self, answered: Answered, view: View) -> Said:
         batch = stored_batch(answered, view)
-        if batch is None or not batch.glimpses:
+        if batch is None or not batch.records:
             return
         period = self._periods.get(batch.topic_id)
         if period is None:
-            if (key := batch.glimpses[0].key) is not None and len(ends := _ends(batch, view)) > 1:
+            if (key := batch.records[0].key) is not None and len(ends := _ends(batch, view)) > 1:
                 self._periods[batch.topic_id] = _Period(view.now, ends, hash(key))
             return
-        is_alike = all(hash(one.key) == period.key_hash for one in batch.glimpses)
+        is_alike = all(hash(one.key) == period.key_hash for one in batch.records)
         period.batches += 1
         period.alike += is_alike
         seconds = view.now - period.since

@@ -6,12 +6,12 @@ from typing import NamedTuple
 
 from pykbroker.diagnostics.batches import stored_batches
 from pykbroker.diagnostics.events.topics import PartitionsAdded, TopicsDeleted
-from pykbroker.diagnostics.partitioners import CRC32, PARTITIONERS, Partitioner, default_of
 from pykbroker.diagnostics.recent import Recent
 from pykbroker.diagnostics.requests import Answered, Asked, Closed, Peer
 from pykbroker.diagnostics.rule import Over, Rule, Said, Sentence
 from pykbroker.diagnostics.view import View
 from pykbroker.protocol.apis import ApiKey
+from pykbroker.serde.partitioners import CRC32, PARTITIONERS, Partitioner, default_of
 from pykbroker.text import words
 
 _MAX_RECORDS = 64  # that are read of one request
@@ -171,7 +171,7 @@ def _disagreeing(split: _Split, partitions: int) -> tuple[_Side, _Side] | None:
 
 def _side(producer: _Producer, key: bytes, partition: int, partitions: int) -> _Side:
     samples = dict(islice(producer.keys.items(), _MAX_HASHED_KEYS)) | {key: partition}
-    fitting = [one for one in PARTITIONERS if all(one.hash(key) % partitions == at for key, at in samples.items())]
+    fitting = [one for one in PARTITIONERS if all(one.partition(key, partitions) == at for key, at in samples.items())]
     if producer.default in fitting:
         return _Side(producer, partition, samples, producer.default)
     is_certain = len(fitting) == 1 and len(samples) > 1 and partitions ** len(samples) >= _MIN_ODDS

@@ -8,10 +8,11 @@ from pykbroker.admin.local_broker import BrokerUnavailable
 from pykbroker.config.sources.text_file import decode
 from pykbroker.pending import in_thread
 from pykbroker.serde import saved_topic
+from pykbroker.serde.avro import MAX_AVRO_BYTES, AvroReader, may_be_avro, parse_schema
+from pykbroker.serde.framing import schema_id
 from pykbroker.serde.position import OffsetChanges
 from pykbroker.serde.record import NewRecord
 from pykbroker.web.api.endpoint import Site, endpoint
-from pykbroker.web.api.records.avro import LARGEST, AvroReader, announces_avro, parse_schema, schema_id
 from pykbroker.web.api.records.registry import Registry
 from pykbroker.web.api.records.search import STEP, NoSuchTopic, Search, Step, step
 from pykbroker.web.api.records.walk import Content, FoundRecord
@@ -63,8 +64,8 @@ async def find_records(
 
     Keys, values and headers end after `cut` bytes. `schema` and `key_schema` are for Avro that names no known schema.
     """
-    if not (1 <= limit <= _MOST_RECORDS and 0 <= cut <= LARGEST):
-        raise ValueError(f"limit must be from 1 to {_MOST_RECORDS}, and cut from 0 to {LARGEST}")
+    if not (1 <= limit <= _MOST_RECORDS and 0 <= cut <= MAX_AVRO_BYTES):
+        raise ValueError(f"limit must be from 1 to {_MOST_RECORDS}, and cut from 0 to {MAX_AVRO_BYTES}")
     moment = _moment(at, utc_offset, utc_offset_changes)
     search = Search(topic, partition, key, text, moment, low, high, oldest_first, limit, cut)
     found = await step(site, search._replace(work=_QUICK_STEP if quick else STEP))
@@ -123,22 +124,34 @@ def _need_leaders(found: Step) -> None:
 
 
 async def _with_avro(site: Site, records: list[FoundRecord], key_schema: str, schema: str) -> list[FoundRecord]:
-    contents = [content for one in records for content in (one.key, one.value)]
-    if not records or not (schema or key_schema or any(map(announces_avro, contents))):
+    contents = [content.data for record in records for content in (record.key, record.value) if content]
+    if not records or not (schema or key_schema or any(map(may_be_avro, contents))):
         return records
-    ids = {number for one in contents if (number := schema_id(one)) is not None}
+    ids = {number for data in contents if (number := schema_id(data)) is not None}
     registered = await site.part(Registry).schemas(ids) if ids else {}
 
-    def explained() -> list[FoundRecord]:
+    def decode_all() -> list[FoundRecord]:
         reader = AvroReader(registered)
         for given in filter(None, (key_schema, schema)):
             reader.schema(given)
         return [
-            one._replace(key=reader.explain(one.key, key_schema), value=reader.explain(one.value, schema))
-            for one in records
+            record._replace(key=_decoded(reader, record.key, key_schema), value=_decoded(reader, record.value, schema))
+            for record in records
         ]
 
-    return await in_thread(explained)
+    return await in_thread(decode_all)
+
+
+def _decoded(reader: AvroReader, content: Content | None, schema: str) -> Content | None:
+    """Adds `avro` or `problem`, if the content looks like Avro or a schema is given."""
+    if content is None or not (schema or may_be_avro(content.data)):
+        return content
+    if len(content.data) < content.size:
+        return content._replace(problem="Only a whole value can be read as Avro, and this one is cut.")
+    try:
+        return content._replace(avro=reader.decode(content.data, schema))
+    except ValueError as error:
+        return content._replace(problem=str(error))
 
 
 async def _head(site: Site, name: str) -> str:

@@ -13,7 +13,7 @@ from pykbroker.admin.writer import partition_for, send_batch
 from pykbroker.errors import KafkaError
 from pykbroker.metadata.topic_names import is_internal
 from pykbroker.pending import in_thread
-from pykbroker.serde import saved_topic, tables
+from pykbroker.serde import file_records, saved_topic
 from pykbroker.serde.batches import batch_of, fitting_batch, size_of
 from pykbroker.serde.options import ReadOptions
 from pykbroker.serde.record import NewRecord
@@ -159,8 +159,8 @@ def _saved_records(content: bytes, target: _Target, options: ReadOptions) -> Ite
 
 def _records_in(name: str, content: bytes, key: str | None, options: ReadOptions) -> Iterator[NewRecord]:
     file, suffix = in_memory(content), PurePath(name).suffix.lower()
-    if key or options.implies_csv or suffix in tables.SUFFIXES:
-        return tables.records_of(file, suffix, key, options)
+    if key or options.implies_csv or suffix in file_records.SUFFIXES:
+        return file_records.records_of(file, suffix, key, options)
     return (NewRecord(line, line=number) for number, line in plain_lines(file, options, keeps_bytes=False))
 
 

@@ -1,15 +1,18 @@
-"""The hashes by which client libraries choose the partition of a key."""
+"""Chooses the partition of a record, with the key hashes of the client libraries."""
 
 import re
 import zlib
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
+from pykbroker.errors import KafkaError
+from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.hashes import murmur2
+from pykbroker.serde.record import NewRecord
 
 
 class Partitioner(NamedTuple):
-    """A key goes to partition `hash(key) % partitions`.
+    """A way to map keys to partitions.
 
     `libraries` matches the software name or the default client.id of the libraries that use it by default.
     `librdkafka_name` selects it in librdkafka's setting `partitioner`.
@@ -19,6 +22,10 @@ class Partitioner(NamedTuple):
     hash: Callable[[bytes], int]
     libraries: re.Pattern[str]
     librdkafka_name: str
+    hashes_empty_key: bool = True
+
+    def partition(self, key: bytes, partitions: int) -> int:
+        return self.hash(key) % partitions
 
 
 def _fnv1a(key: bytes) -> int:
@@ -41,10 +48,25 @@ CRC32 = Partitioner(
     zlib.crc32,
     re.compile(r"(lib|rust-|node-)?rdkafka|confluent-kafka"),
     "consistent_random",
+    hashes_empty_key=False,
 )
 # Of two producers that disagree, the one whose partitioner comes later is advised to change.
 PARTITIONERS = (MURMUR2, FNV1A, CRC32)
 
 
 def default_of(library: str) -> Partitioner | None:
-    return next((one for one in PARTITIONERS if one.libraries.match(library)), None)
+    return next((partitioner for partitioner in PARTITIONERS if partitioner.libraries.match(library)), None)
+
+
+def choose_partition(
+    topic: str, partitions: int, record: NewRecord, round_robin: Iterator[int], partitioner: Partitioner = MURMUR2
+) -> int:
+    """Returns the record's own partition, else that of its key, else the next of `round_robin`. Raises KafkaError."""
+    if record.partition is not None:
+        if not 0 <= record.partition < partitions:
+            problem = f"{topic} has no partition {record.partition}: its last is {partitions - 1}"
+            raise KafkaError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, record.explain(problem))
+        return record.partition
+    if record.key is None or not (record.key or partitioner.hashes_empty_key):
+        return next(round_robin) % partitions
+    return partitioner.partition(record.key, partitions)

@@ -1,4 +1,4 @@
-"""Avro as JSON text. For a worker thread; fastavro is imported with the first value that needs it.
+"""Decodes Avro to JSON text. Call it in a worker thread. fastavro is imported when a value first needs it.
 
 Bytes that do not fit their schema can announce billions of items or nest without end. fastavro's compiled reader
 cannot be stopped then, so this uses its reader in Python and counts that reader's calls.
@@ -16,32 +16,27 @@ from io import BytesIO
 from typing import Any
 
 from pykbroker.record.compression import Codec, decompress
-from pykbroker.web.api.records.walk import Content
+from pykbroker.serde.framing import FRAME_BYTES, schema_id
 
-LARGEST = 1_000_000  # bytes of a schema, of a decompressed container, and of the JSON
-_SECONDS = 1.0  # of CPU time for all values of one answer
+MAX_AVRO_BYTES = 1_000_000  # of a schema, of a decompressed container, and of the JSON
+_MAX_CPU_SECONDS = 1.0  # for all values of one AvroReader
 _CALLS, _CALLS_PER_BYTE = 5000, 200
-_LONGEST_DECIMAL = 500  # bytes
+_MAX_DECIMAL_BYTES = 500
 _CONTAINER = b"Obj\x01"
-_FRAME = 5  # Confluent's: a zero, and the schema's id
-_SYNC = 16
+_SYNC_BYTES = 16
 
 
-def schema_id(content: Content | None) -> int | None:
-    is_framed = content is not None and len(content.data) >= _FRAME and content.data[0] == 0
-    return int.from_bytes(content.data[1:_FRAME]) if content and is_framed else None
-
-
-def announces_avro(content: Content | None) -> bool:
-    return content is not None and (content.data.startswith(_CONTAINER) or schema_id(content) is not None)
+def may_be_avro(data: bytes) -> bool:
+    """Returns whether `data` starts like an Avro container or with a schema id."""
+    return data.startswith(_CONTAINER) or schema_id(data) is not None
 
 
 def parse_schema(*texts: str) -> Any:
-    """The last schema, which may use the types of the others. Raises ValueError."""
+    """Parses the last schema, which may use the types of the others. Raises ValueError."""
     import fastavro
 
-    if sum(map(len, texts)) > LARGEST:
-        raise ValueError(f"a schema may have at most {LARGEST:,} characters")
+    if sum(map(len, texts)) > MAX_AVRO_BYTES:
+        raise ValueError(f"a schema may have at most {MAX_AVRO_BYTES:,} characters")
     readers = fastavro.read.LOGICAL_READERS
     readers["bytes-short-decimal"] = readers["fixed-short-decimal"] = partial(_decimal, readers["bytes-decimal"])
     named: dict[str, Any] = {}
@@ -63,24 +58,24 @@ def _loaded(text: str) -> Any:
         return part | {"logicalType": "short-decimal"} if part.get("logicalType") == "decimal" else part
 
     schema = json.loads(text.lstrip("\ufeff").strip(), object_hook=guard)
-    is_registry_answer = isinstance(schema, dict) and "type" not in schema and "schema" in schema
-    return _loaded(schema["schema"]) if is_registry_answer else schema
+    is_registry_response = isinstance(schema, dict) and "type" not in schema and "schema" in schema
+    return _loaded(schema["schema"]) if is_registry_response else schema
 
 
 def _decimal(read: Any, data: bytes, *schemas: Any) -> Any:
-    """Converting a decimal takes quadratic time in a single call."""
-    if len(data) > _LONGEST_DECIMAL:
+    """Rejects a long decimal, because converting it takes quadratic time in a single call."""
+    if len(data) > _MAX_DECIMAL_BYTES:
         raise ValueError(f"a decimal has {len(data):,} bytes")
     return read(data, *schemas)
 
 
 class AvroReader:
-    """For the values of one answer. `registered`: by id, the arguments of parse_schema."""
+    """Decodes the values of one response. `registered` has the arguments of parse_schema() by schema id."""
 
     def __init__(self, registered: Mapping[int, tuple[str, ...]]) -> None:
         self._registered = registered
         self._parsed: dict[tuple[str, ...], Any] = {}
-        self._deadline = time.thread_time() + _SECONDS
+        self._deadline = time.thread_time() + _MAX_CPU_SECONDS
         self._calls = 0
 
     def schema(self, *texts: str) -> Any:
@@ -88,29 +83,28 @@ class AvroReader:
             self._parsed[texts] = parse_schema(*texts)
         return self._parsed[texts]
 
-    def explain(self, content: Content | None, given: str = "") -> Content | None:
-        """Adds `avro` or `problem`, if the content looks like Avro or a schema is given."""
-        if content is None or not (given or announces_avro(content)):
-            return content
-        if len(content.data) < content.size:
-            return content._replace(problem="Only a whole value can be read as Avro, and this one is cut.")
-        data, number = content.data, schema_id(content)
-        ways = [partial(self._container, data)] if data.startswith(_CONTAINER) else []
+    def decode(self, data: bytes, given: str = "") -> str:
+        """Returns `data` as JSON text. Tries the schema that `data` contains or names, then the `given` one.
+
+        Raises ValueError with a sentence for the user.
+        """
+        number = schema_id(data)
+        attempts = [partial(self._container, data)] if data.startswith(_CONTAINER) else []
         if number is not None and number in self._registered:
-            ways.append(partial(self._datum, data[_FRAME:], *self._registered[number]))
+            attempts.append(partial(self._datum, data[FRAME_BYTES:], *self._registered[number]))
         if given:
-            ways.append(partial(self._datum, data, given))
+            attempts.append(partial(self._datum, data, given))
         if given and number is not None:
-            ways.append(partial(self._datum, data[_FRAME:], given))
+            attempts.append(partial(self._datum, data[FRAME_BYTES:], given))
         problem = f"The topic _schemas has no Avro schema with the id {number}."
-        for way in ways:
+        for attempt in attempts:
             self._calls = _CALLS + _CALLS_PER_BYTE * len(data)
             try:
-                return content._replace(avro=_as_json(way()))
+                return _as_json(attempt())
             except Exception as error:  # fastavro raises whatever wrong bytes lead to
                 reason = "they end too early" if isinstance(error, EOFError) else f"{error!s:.200}"
                 problem = f"The bytes cannot be read as Avro: {reason}."
-        return content._replace(problem=problem)
+        raise ValueError(problem)
 
     def _datum(self, data: bytes, *texts: str) -> Any:
         stream = BytesIO(data)
@@ -120,18 +114,18 @@ class AvroReader:
         return datum
 
     def _container(self, data: bytes) -> Any:
-        """Block by block, because fastavro would decompress without a limit."""
+        """Reads a container block by block, because fastavro would decompress without a limit."""
         stream = BytesIO(data[len(_CONTAINER) :])
         meta = self._read(stream, {"type": "map", "values": "bytes"})
-        schema, sync = self.schema(meta["avro.schema"].decode()), stream.read(_SYNC)
+        schema, sync = self.schema(meta["avro.schema"].decode()), stream.read(_SYNC_BYTES)
         items: list[Any] = []
-        room = LARGEST
+        room = MAX_AVRO_BYTES
         while stream.tell() < len(data) - len(_CONTAINER):
             count = self._read(stream, "long")
             block = _decompressed(meta.get("avro.codec", b"null").decode(), self._read(stream, "bytes"))
             if (room := room - len(block)) < 0:
-                raise ValueError(f"the container holds more than {LARGEST:,} bytes")
-            if stream.read(_SYNC) != sync:
+                raise ValueError(f"the container holds more than {MAX_AVRO_BYTES:,} bytes")
+            if stream.read(_SYNC_BYTES) != sync:
                 raise ValueError("a block of the container is damaged")
             self._calls += _CALLS_PER_BYTE * len(block)
             inner = BytesIO(block)
@@ -159,24 +153,24 @@ class AvroReader:
 
 
 def _decompressed(codec: str, block: bytes) -> bytes:
-    most = LARGEST + 1
+    limit = MAX_AVRO_BYTES + 1
     match codec:
         case "null":
             return block
         case "deflate":
-            return zlib.decompressobj(-zlib.MAX_WBITS).decompress(block, most)
+            return zlib.decompressobj(-zlib.MAX_WBITS).decompress(block, limit)
         case "snappy":
-            return bytes(decompress(Codec.SNAPPY, block[:-4], most))  # a checksum follows the data
+            return bytes(decompress(Codec.SNAPPY, block[:-4], limit))  # a checksum follows the data
         case "zstandard":
-            return bytes(decompress(Codec.ZSTD, block, most))
+            return bytes(decompress(Codec.ZSTD, block, limit))
         case "bzip2":
             from bz2 import BZ2Decompressor  # some builds of Python lack these two
 
-            return BZ2Decompressor().decompress(block, most)
+            return BZ2Decompressor().decompress(block, limit)
         case "xz":
             from lzma import LZMADecompressor
 
-            return LZMADecompressor(memlimit=1 << 27).decompress(block, most)
+            return LZMADecompressor(memlimit=1 << 27).decompress(block, limit)
     raise ValueError(f"the codec {codec!r} is unknown")
 
 
@@ -184,9 +178,9 @@ def _as_json(datum: Any) -> str:
     def plain(value: Any) -> str:
         return value.decode("latin-1") if isinstance(value, bytes) else str(value)  # bytes as in Avro's own JSON
 
-    parts, room = [], LARGEST
+    parts, room = [], MAX_AVRO_BYTES
     for part in json.JSONEncoder(ensure_ascii=False, default=plain).iterencode(datum):
         if (room := room - len(part)) < 0:
-            raise ValueError(f"they make more than {LARGEST:,} characters")
+            raise ValueError(f"they make more than {MAX_AVRO_BYTES:,} characters")
         parts.append(part)
     return "".join(parts)

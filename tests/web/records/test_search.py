@@ -7,12 +7,12 @@ from types import SimpleNamespace as Stand
 import pytest
 import trio
 
+from pykbroker.admin.records import reader, scanner
 from pykbroker.ids import TopicPartition
 from pykbroker.log.follower_append import append_as_follower
 from pykbroker.record.builder import build_batch
 from pykbroker.record.control import end_transaction_batch
-from pykbroker.web.api.records import sieve, walk
-from pykbroker.web.api.records.search import STEP, Search, step
+from pykbroker.web.api.records.search import MAX_STEP_WORK, Search, step
 from tests.log.logs import NOW, append, batch, open_log
 from tests.log.test_legacy_logs import LINES, records_of, stored
 
@@ -81,14 +81,16 @@ def ragged(request, tmp_path_factory):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("oldest_first", [False, True])
-@pytest.mark.parametrize(("key", "limit", "work"), [(None, 17, STEP), (b"k1", 5, STEP), (b"k1", 50, 1)])
+@pytest.mark.parametrize(
+    ("key", "limit", "work"), [(None, 17, MAX_STEP_WORK), (b"k1", 5, MAX_STEP_WORK), (b"k1", 50, 1)]
+)
 def test_steps_give_every_record_once(ragged, oldest_first, key, limit, work):
     logs, rows = ragged
     records = find_all(logs, key=key, limit=limit, work=work, oldest_first=oldest_first)
     found = [(one.timestamp, one.partition, one.offset, one.key.data) for one in records]
     expected = [row for row in rows if key in (None, row[3])]
     assert sorted(found) == expected
-    if work == STEP:
+    if work == MAX_STEP_WORK:
         assert found == (expected if oldest_first else expected[::-1])
 
 
@@ -135,9 +137,9 @@ def test_only_what_is_shown_is_read_and_decoded(log, monkeypatch):
     hay, decoded, read = batch([NOW] * 1000), [], []
     for one in (*[hay] * 100, batch(value=b"needle"), *[hay] * 100):
         append(log, one)
-    decode, read_region = sieve.iterate_payload, walk.read_region
-    monkeypatch.setattr(sieve, "iterate_payload", lambda *given: decoded.append(given) or decode(*given))
-    monkeypatch.setattr(walk, "read_region", lambda region: read.append(region.length) or read_region(region))
+    decode, read_region = scanner.iterate_payload, reader.read_region
+    monkeypatch.setattr(scanner, "iterate_payload", lambda *given: decoded.append(given) or decode(*given))
+    monkeypatch.setattr(reader, "read_region", lambda region: read.append(region.length) or read_region(region))
     assert len(trio.run(step, site_of([log]), Search("t")).records) == len(decoded) == 50
     assert read == [len(hay)]
     assert [one.offset for one in find_all([log], text="needle")] == [100_000]

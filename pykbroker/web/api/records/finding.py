@@ -5,6 +5,8 @@ from functools import partial
 from typing import NamedTuple
 
 from pykbroker.admin.local_broker import BrokerUnavailable
+from pykbroker.admin.records.found import Content, FoundRecord
+from pykbroker.admin.records.reader import COMMITTED
 from pykbroker.config.sources.text_file import decode
 from pykbroker.pending import in_thread
 from pykbroker.serde import saved_topic
@@ -14,13 +16,12 @@ from pykbroker.serde.position import OffsetChanges
 from pykbroker.serde.record import NewRecord
 from pykbroker.web.api.endpoint import Site, endpoint
 from pykbroker.web.api.records.registry import Registry
-from pykbroker.web.api.records.search import STEP, NoSuchTopic, Search, Step, step
-from pykbroker.web.api.records.walk import Content, FoundRecord
+from pykbroker.web.api.records.search import MAX_STEP_WORK, NoSuchTopic, Search, Step, step
 from pykbroker.web.api.topics.describing import metadata_of
 from pykbroker.web.messages import Response
 
-_MOST_RECORDS = 500
-_QUICK_STEP = 6 << 20
+_MAX_RECORDS = 500
+_QUICK_STEP_WORK = 6 << 20
 
 
 class SavedPart(NamedTuple):
@@ -64,11 +65,11 @@ async def find_records(
 
     Keys, values and headers end after `cut` bytes. `schema` and `key_schema` are for Avro that names no known schema.
     """
-    if not (1 <= limit <= _MOST_RECORDS and 0 <= cut <= MAX_AVRO_BYTES):
-        raise ValueError(f"limit must be from 1 to {_MOST_RECORDS}, and cut from 0 to {MAX_AVRO_BYTES}")
+    if not (1 <= limit <= _MAX_RECORDS and 0 <= cut <= MAX_AVRO_BYTES):
+        raise ValueError(f"limit must be from 1 to {_MAX_RECORDS}, and cut from 0 to {MAX_AVRO_BYTES}")
     moment = _moment(at, utc_offset, utc_offset_changes)
     search = Search(topic, partition, key, text, moment, low, high, oldest_first, limit, cut)
-    found = await step(site, search._replace(work=_QUICK_STEP if quick else STEP))
+    found = await step(site, search._replace(work=_QUICK_STEP_WORK if quick else MAX_STEP_WORK))
     return found._replace(records=await _with_avro(site, found.records, key_schema, schema))
 
 
@@ -97,9 +98,9 @@ async def save_records(
 ) -> SavedPart:
     """A part of a file for `pykbroker load`, with the committed records that /api/records/find would find."""
     search = Search(topic, partition, key, text, _moment(at, utc_offset, utc_offset_changes), low, high)
-    found = await step(site, search._replace(oldest_first=True, limit=_MOST_RECORDS))
+    found = await step(site, search._replace(oldest_first=True, limit=_MAX_RECORDS))
     _need_leaders(found)
-    records = [one for one in found.records if one.transaction in (None, "committed")]
+    records = [record for record in found.records if record.transaction in (None, COMMITTED)]
     head = await _head(site, topic) if low is None else ""
     lines = await in_thread(lambda: "".join(map(_line, records)))
     end = "" if found.left else saved_topic.END_LINE

@@ -6,10 +6,10 @@ from typing import NamedTuple
 
 import trio
 
+from pykbroker.admin.records.found import FoundRecord
 from pykbroker.pending import in_thread
 from pykbroker.web.api.endpoint import Site
 from pykbroker.web.api.records.search import NoSuchTopic, Search, step
-from pykbroker.web.api.records.walk import FoundRecord
 
 _ROOM = 32_000_000  # bytes of records that are remembered
 _STEPS = 40  # for one question; the next one reads on

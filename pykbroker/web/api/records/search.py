@@ -1,19 +1,22 @@
-"""One bounded step of a search. Partitions take turns by timestamp, first in each broker and then among the brokers."""
+"""One bounded step of a search. Merges partitions by timestamp, first in each broker and then across brokers."""
 
 import heapq
+from collections import deque
 from collections.abc import Iterator
+from operator import attrgetter
 from typing import NamedTuple
 
 from pykbroker.admin.local_broker import BrokerUnavailable, LocalBroker, probe
+from pykbroker.admin.records.found import UNCUT, FoundRecord, found_record
+from pykbroker.admin.records.reader import PartitionReader, reading
+from pykbroker.admin.records.scanner import Hit, Query, RecordFilter, Scanner
 from pykbroker.log.unified_log import UnifiedLog
 from pykbroker.pending import Turn
 from pykbroker.serde.position import OffsetChanges, Position, parse
 from pykbroker.web.api.endpoint import Site
-from pykbroker.web.api.records.sieve import Sieve, Wanted
-from pykbroker.web.api.records.walk import WHOLE, FoundRecord, Mark, Walk
 
-STEP = 64 << 20  # in the sieve's measure of work
-_ANSWER = 1 << 20  # bytes of records after which a step ends
+MAX_STEP_WORK = 64 << 20  # in the scanner's unit
+_MAX_STEP_BYTES = 1 << 20  # of records; the last record may exceed it
 
 
 class NoSuchTopic(LookupError):
@@ -22,7 +25,7 @@ class NoSuchTopic(LookupError):
 
 
 class Search(NamedTuple):
-    """`at`: the arguments of moments.parse()."""
+    """The arguments of one step. `at` has the arguments of position.parse()."""
 
     topic: str
     partition: int | None = None
@@ -33,12 +36,12 @@ class Search(NamedTuple):
     high: dict[int, int] | None = None
     oldest_first: bool = False
     limit: int = 50
-    cut: int = WHOLE
-    work: int = STEP
+    cut: int = UNCUT
+    work: int = MAX_STEP_WORK
 
 
 class Bounds(NamedTuple):
-    """Of a partition's log, and of the part of it that is to be searched."""
+    """The start and end of a partition's log, and the range from `low` to before `high` that is searched."""
 
     start: int
     low: int
@@ -46,8 +49,17 @@ class Bounds(NamedTuple):
     end: int
 
 
-class Share(NamedTuple):
-    """What one broker found in the partitions that it leads."""
+class Mark(NamedTuple):
+    """Says that the search of a partition has reached an offset, with or without a record."""
+
+    timestamp: int
+    partition: int
+    reached: int
+    record: FoundRecord | None
+
+
+class BrokerResult(NamedTuple):
+    """The result of one broker, for the partitions that it leads."""
 
     topic_id: str
     partitions: int
@@ -59,8 +71,8 @@ class Share(NamedTuple):
 class Step(NamedTuple):
     """This step has searched from `low` to before `high`, by partition. `start` and `end` are those of the logs.
 
-    `left`: offsets that the search still has before it. `older`: offsets below `low`.
-    `absent`: partitions whose leader could not be asked.
+    `left` counts the offsets that are still to be searched, and `older` those below `low`.
+    `absent` lists the partitions whose leader did not respond.
     """
 
     topic_id: str
@@ -76,15 +88,15 @@ class Step(NamedTuple):
 
 
 async def step(site: Site, search: Search) -> Step:
-    """Raises LookupError, ValueError, KafkaError."""
-    answers = await site.brokers.ask_all(search_here, search)
-    shares = [one for one in answers.values() if one is not None]
-    if not shares:
-        raise NoSuchTopic(search.topic) if answers else BrokerUnavailable("no broker serves at the moment")
-    bounds = {number: one for share in shares for number, one in share.bounds.items()}
-    begun = {number: one.low if search.oldest_first else one.high for number, one in bounds.items()}
+    """Runs one step of the search on all brokers. Raises LookupError, ValueError, KafkaError."""
+    responses = await site.brokers.ask_all(search_led_partitions, search)
+    results = [result for result in responses.values() if result is not None]
+    if not results:
+        raise NoSuchTopic(search.topic) if responses else BrokerUnavailable("no broker serves at the moment")
+    bounds = {number: span for result in results for number, span in result.bounds.items()}
+    begun = {number: span.low if search.oldest_first else span.high for number, span in bounds.items()}
     reached, records = dict(begun), []
-    for mark in _merged(shares, search):
+    for mark in _merged(results, search):
         reached[mark.partition] = mark.reached
         if mark.record is not None:
             records.append(mark.record)
@@ -93,52 +105,51 @@ async def step(site: Site, search: Search) -> Step:
     low, high = (begun, reached) if search.oldest_first else (reached, begun)
     searched = sum(high.values()) - sum(low.values())
     return Step(
-        shares[0].topic_id,
+        results[0].topic_id,
         records,
         low,
         high,
-        {number: one.start for number, one in bounds.items()},
-        {number: one.end for number, one in bounds.items()},
+        {number: span.start for number, span in bounds.items()},
+        {number: span.end for number, span in bounds.items()},
         searched,
-        left=sum(one.high - one.low for one in bounds.values()) - searched,
-        older=sum(low[number] - one.start for number, one in bounds.items()),
-        absent=[number for number in _numbers(search, shares[0].partitions) if number not in bounds],
+        left=sum(span.high - span.low for span in bounds.values()) - searched,
+        older=sum(low[number] - span.start for number, span in bounds.items()),
+        absent=[number for number in _numbers(search, results[0].partitions) if number not in bounds],
     )
 
 
-def _merged(shares: list[Share], search: Search) -> Iterator[Mark]:
+def _merged(results: list[BrokerResult], search: Search) -> Iterator[Mark]:
     """Ends where one broker has stopped, because its next record may come before those of the others."""
-    # During an election two brokers may both answer for a partition.
-    leaders = {number: share for share in shares for number in share.bounds}
-    lists = [[mark for mark in share.marks if leaders[mark.partition] is share] for share in shares]
-    stops = [marks[-1] for marks, share in zip(lists, shares, strict=True) if marks and not share.is_complete]
-    for mark in heapq.merge(*lists, key=lambda one: (one.timestamp, one.partition), reverse=not search.oldest_first):
+    # During an election two brokers may both respond for a partition.
+    leaders = {number: result for result in results for number in result.bounds}
+    lists = [[mark for mark in result.marks if leaders[mark.partition] is result] for result in results]
+    stops = [marks[-1] for marks, result in zip(lists, results, strict=True) if marks and not result.is_complete]
+    for mark in heapq.merge(*lists, key=attrgetter("timestamp", "partition"), reverse=not search.oldest_first):
         yield mark
         if mark in stops:
             return
 
 
 @probe
-async def search_here(inside: LocalBroker, search: Search) -> Share | None:
+async def search_led_partitions(inside: LocalBroker, search: Search) -> BrokerResult | None:
     topic = inside.broker.image.topics.get(search.topic)
     if topic is None:
         return None
-    wanted, position = Wanted(search.key, search.text), parse(*search.at) if search.at else Position("start")
-    turn, bounds, walks = Turn(inside.broker.clock.monotonic), {}, {}
-    try:
+    position = parse(*search.at) if search.at else Position("start")
+    turn, bounds, cursors = Turn(inside.broker.clock.monotonic), {}, {}
+    with reading(search.topic):
         for number in _numbers(search, len(topic.partitions)):
             partition = inside.broker.replicas.find(search.topic, number)
             if partition is not None and partition.is_leader:
                 _, low, high, _ = bounds[number] = _bounds(partition.log, search, position)
                 if low < high:
-                    sieve = Sieve(wanted, low, high, oldest_first=search.oldest_first)
-                    walks[number] = Walk(partition.log, sieve, search.cut)
+                    reader = PartitionReader(partition.log, Scanner(low, high, oldest_first=search.oldest_first))
+                    cursors[number] = _Cursor(number, reader, search.cut)
             if turn.is_over:
                 await turn.pass_on()
-        marks = await _take_turns(walks, search, turn)
-    except OSError as error:  # as when the topic is deleted meanwhile
-        raise LookupError(f"{search.topic} cannot be read: {error.strerror or error}") from error
-    return Share(str(topic.id), len(topic.partitions), bounds, marks, all(one.is_over for one in walks.values()))
+        marks = await _merge_partitions(cursors, search, turn)
+    is_complete = all(cursor.is_done for cursor in cursors.values())
+    return BrokerResult(str(topic.id), len(topic.partitions), bounds, marks, is_complete)
 
 
 def _numbers(search: Search, partitions: int) -> range:
@@ -154,45 +165,78 @@ def _bounds(log: UnifiedLog, search: Search, position: Position) -> Bounds:
     if search.low and number in search.low:
         low = search.low[number]
     elif position.kind == "time":
-        found = log.offset_for_timestamp(position.number)
-        low = end if found is None else found.offset
+        first = log.offset_for_timestamp(position.number)
+        low = end if first is None else first.offset
     else:
         low = position.within(start, end)
     high = max(start, min((search.high or {}).get(number, end), end))
     return Bounds(start, max(start, min(low, high)), high, end)
 
 
-async def _take_turns(walks: dict[int, Walk], search: Search, turn: Turn) -> list[Mark]:
-    sign = 1 if search.oldest_first else -1
+class _Cursor:
+    """Returns the records of one partition one at a time."""
+
+    def __init__(self, partition: int, reader: PartitionReader, cut: int) -> None:
+        self.scanner = reader.scanner
+        self.hits: deque[Hit] = deque()
+        self._partition = partition
+        self._reader = reader
+        self._cut = cut
+        self._transactions: dict[int, str] = {}
+
+    @property
+    def is_done(self) -> bool:
+        return not self.hits and self.scanner.is_done
+
+    def next_timestamp(self) -> int:
+        return self.hits[0].record.timestamp if self.hits else self._reader.next_timestamp()
+
+    async def advance(self, query: Query) -> Mark | None:
+        """Returns the next mark, or None after reading records, whose turn next_timestamp() then decides."""
+        scanner = self.scanner
+        if not self.hits:
+            timestamp = self.next_timestamp()
+            hits, self._transactions = await self._reader.read(query)
+            self.hits += hits
+            return None if hits else Mark(timestamp, self._partition, scanner.position, None)
+        hit = self.hits.popleft()
+        reached = hit.record.offset + int(scanner.oldest_first) if self.hits else scanner.position
+        record = found_record(self._partition, hit, self._transactions.get(hit.record.offset), self._cut)
+        return Mark(record.timestamp, self._partition, reached, record)
+
+
+async def _merge_partitions(cursors: dict[int, _Cursor], search: Search, turn: Turn) -> list[Mark]:
+    sign, record_filter = 1 if search.oldest_first else -1, RecordFilter(search.key, search.text)
     queue: list[tuple[int, int]] = []
 
-    async def line_up(number: int) -> None:
-        if not walks[number].is_over:
-            heapq.heappush(queue, (sign * walks[number].next_timestamp(), sign * number))
+    async def enqueue(number: int) -> None:
+        if not cursors[number].is_done:
+            heapq.heappush(queue, (sign * cursors[number].next_timestamp(), sign * number))
         if turn.is_over:
             await turn.pass_on()
 
-    for number in walks:
-        await line_up(number)
+    for number in cursors:
+        await enqueue(number)
     marks: list[Mark] = []
-    missing, work, room = search.limit, search.work, _ANSWER
+    missing, work, room = search.limit, search.work, _MAX_STEP_BYTES
     while queue and missing and room > 0:
         number = abs(heapq.heappop(queue)[1])
-        walk = walks[number]
-        if work <= 0 and not walk.has_records:
+        cursor = cursors[number]
+        if work <= 0 and not cursor.hits:
             if marks:
                 break
-            continue  # a step must get on, even if that is by a record out of its turn
-        before = walk.sieve.work
-        mark = await walk.advance(missing)
-        work -= walk.sieve.work - before
+            continue  # a step must make progress, even with a record that is out of order
+        before = cursor.scanner.work
+        mark = await cursor.advance(Query(record_filter, missing))
+        work -= cursor.scanner.work - before
         if mark is not None:
             marks.append(mark)
             if mark.record is not None:
                 missing, room = missing - 1, room - _size(mark.record)
-        await line_up(number)
+        await enqueue(number)
     return marks
 
 
 def _size(record: FoundRecord) -> int:
-    return sum(len(one.data) for one in (record.key, record.value, *(value for _, value in record.headers)) if one)
+    contents = (record.key, record.value, *(value for _, value in record.headers))
+    return sum(len(content.data) for content in contents if content)

@@ -1,0 +1,10 @@
+"""Reads and writes records inside the brokers, for the test kit, the HTTP API and the page.
+
+scanner   decodes the matching records of a piece of a log; sans-I/O
+reader    reads one partition piece by piece, and knows the outcome of each record's transaction
+found     a record as a search returns it
+search    one bounded step of a search through all partitions, by timestamp
+read      whole topics in order of arrival: records and the waits for records
+write     the write path: produce and fill
+transfer  save, load, copy and clear
+"""

@@ -1,0 +1,120 @@
+"""Reads one partition piece by piece, forwards or backwards."""
+
+from bisect import bisect_left, bisect_right
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import NamedTuple
+
+from pykbroker.admin.records.scanner import Hit, Query, Scanner
+from pykbroker.log.index.transaction_index import AbortedTransaction
+from pykbroker.log.local_log import LogRead
+from pykbroker.log.segment import FIND_CHUNK, BatchAt, LogSegment
+from pykbroker.log.unified_log import UnifiedLog
+from pykbroker.network.file_region import read_region
+from pykbroker.pending import in_thread
+from pykbroker.replica.fetch_read import POSITION
+
+COMMITTED, ABORTED, OPEN = "committed", "aborted", "open"
+_FIRST_PIECE_BYTES, _MAX_PIECE_BYTES = 16 << 10, 1 << 20
+_READ_WORK = 100_000  # in the scanner's unit
+
+
+class Piece(NamedTuple):
+    """Records of one read. `transactions` has COMMITTED, ABORTED or OPEN by offset, for transactional records."""
+
+    hits: list[Hit]
+    transactions: dict[int, str]
+
+
+class PartitionReader:
+    """Reads the range of `scanner` from `log`."""
+
+    def __init__(self, log: UnifiedLog, scanner: Scanner) -> None:
+        self.scanner = scanner
+        self._log = log
+        self._piece_bytes = _FIRST_PIECE_BYTES
+
+    async def read(self, query: Query | None = None) -> Piece:
+        """Reads the next piece, which may have no record. Raises KafkaError, OSError."""
+        log, scanner = self._log, self.scanner
+        scanner.work += _READ_WORK
+        # Retention or truncation may have changed the log since the last piece.
+        low, high = max(scanner.low, log.log_start_offset), min(scanner.high, log.high_watermark)
+        if low >= high:
+            scanner.skip(scanner.low, scanner.high)
+            return Piece([], {})
+        if scanner.oldest_first:
+            read = log.read(low, self._piece_bytes, upper_bound=self._batch_end(high), min_one=True)
+        else:
+            read = self._piece_before(low, high)
+        self._piece_bytes = min(4 * self._piece_bytes, _MAX_PIECE_BYTES)
+
+        def scan() -> list[Hit]:
+            return scanner.scan(b"".join(map(read_region, read.segments)), query)
+
+        before = scanner.position
+        # A wait reads the few newest records after every append, for which a thread would cost more than it saves.
+        hits = scan() if query is None and read.size <= _FIRST_PIECE_BYTES else await in_thread(scan)
+        if scanner.position == before:  # compaction has left nothing there
+            scanner.skip(read.offset, high - 1)
+        return Piece(hits, self._transactions_of(hits))
+
+    def next_timestamp(self) -> int:
+        """Estimates the timestamp of the next record from the header of its batch, without reading the batch."""
+        scanner = self.scanner
+        batch = self._batch_at(scanner.low if scanner.oldest_first else scanner.high - 1)
+        if batch is None or batch.header is None or (scanner.oldest_first and batch.header.has_delete_horizon):
+            return -1 if scanner.oldest_first else 2**62  # unknown, so this partition is read first
+        return batch.header.base_timestamp if scanner.oldest_first else batch.header.max_timestamp
+
+    def _piece_before(self, low: int, high: int) -> LogRead:
+        """Reads a piece that ends at `high`. The index gives its start, because a log can only be read forwards."""
+        segment, last = self._log.segments[self._log.segment_for(high - 1)], self._batch_at(high - 1)
+        end = segment.size if last is None else last.position
+        if last is not None and last.header is not None and last.header.base_offset < high:
+            end += last.size
+        first = _offset_at(segment, end - self._piece_bytes) if segment.base_offset < high else low
+        return self._log.read(max(low, min(first, high - 1)), segment.size, upper_bound=self._batch_end(high))
+
+    def _batch_end(self, high: int) -> int:
+        """Rounds `high` up to the end of a batch."""
+        batch = None if high == self._log.log_end_offset else self._batch_at(high - 1)
+        return high if batch is None else batch.last_offset + 1
+
+    def _batch_at(self, offset: int) -> BatchAt | None:
+        return self._log.segments[self._log.segment_for(offset)].find(offset)
+
+    def _transactions_of(self, hits: list[Hit]) -> dict[int, str]:
+        producers = {record.offset: batch.producer_id for record, batch in hits if batch and batch.is_transactional}
+        aborted: dict[int, list[AbortedTransaction]] = {}  # by producer, in order of offsets
+        for transaction in self._log.aborted_transactions(min(producers), max(producers) + 1) if producers else ():
+            aborted.setdefault(transaction.producer_id, []).append(transaction)
+
+        def state(offset: int, producer: int) -> str:
+            own = aborted.get(producer, ())
+            index = bisect_left(own, offset, key=lambda transaction: transaction.last_offset)
+            if index < len(own) and own[index].first_offset <= offset:
+                return ABORTED
+            entry = self._log.producer_state.producers.get(producer)
+            return OPEN if entry is not None and 0 <= entry.first_offset <= offset else COMMITTED
+
+        return {offset: state(offset, producer) for offset, producer in producers.items()}
+
+
+@contextmanager
+def reading(topic: str) -> Iterator[None]:
+    """Turns an OSError, as when the topic is deleted during a read, into a LookupError."""
+    try:
+        yield
+    except OSError as error:
+        raise LookupError(f"{topic} cannot be read: {error.strerror or error}") from error
+
+
+def _offset_at(segment: LogSegment, position: int) -> int:
+    """Returns an offset of the batch that contains the byte at `position`."""
+    if position <= 0:
+        return segment.base_offset
+    index = segment.offset_index
+    entries = bisect_right(range(len(index)), position, key=lambda at: index.entry(at)[POSITION])
+    batches = segment.batches(index.entry(entries - 1)[POSITION] if entries else 0, chunk_size=FIND_CHUNK)
+    return next((batch.last_offset for batch in batches if batch.position + batch.size > position), segment.base_offset)

@@ -1,0 +1,161 @@
+"""Decodes the matching records of a piece of a log, and as few others as possible."""
+
+import json
+import re
+from bisect import bisect_left
+from collections.abc import Iterator
+from itertools import count
+from typing import NamedTuple
+
+from pykbroker.protocol.primitives import write_varint
+from pykbroker.record.batch import CURRENT_MAGIC, HEADER_SIZE, MAGIC_OFFSET, BatchHeader, iterate_frames, unpack_header
+from pykbroker.record.compression import decompress
+from pykbroker.record.reader import Record, iterate_payload, iterate_records
+from pykbroker.record.varints import read_varint
+
+# The unit of work is the time that searching one byte takes.
+_BATCH_WORK, _RECORD_WORK, _DECODING_WORK = 1000, 200, 2000
+MAX_PIECE_WORK = 4 << 20
+_MAX_DECODED_RECORDS = 2000  # of one piece
+
+
+class RecordFilter:
+    """Matches records by their whole `key`, and by `text` in the key, the value or a header, ignoring case."""
+
+    def __init__(self, key: bytes | None, text: str) -> None:
+        self._key = key
+        self._stored_key = bytearray()
+        if key is not None:
+            write_varint(self._stored_key, len(key))
+            self._stored_key += key
+        self._text = text.casefold()
+        self._is_ascii = text.isascii()
+        # Many JSON encoders escape what is not ASCII.
+        escaped = [] if self._is_ascii else [json.dumps(case)[1:-1] for case in (text, text.lower(), text.title())]
+        # Text that was copied from the page's JSON has spaces that the record may lack.
+        compact = re.sub(r'(?<=":) |(?<=,) (?=")', "", text)
+        self._spellings = {spelling.encode().lower() for spelling in (text, compact, *escaped)}
+        self._in_all_spellings = max(re.split(rb"[^a-z0-9]", text.encode().lower()), key=len)
+
+    def may_match(self, data: bytes) -> bool:
+        """Returns False if no record that is encoded in `data` can match."""
+        return self._stored_key in data and (not self._text or self._has_text(data))
+
+    def matches(self, record: Record) -> bool:
+        if self._key is not None and record.key != self._key:
+            return False
+        headers = (part for name, value in record.headers for part in (name.encode(), value))
+        return not self._text or any(part and self._has_text(part) for part in (record.key, record.value, *headers))
+
+    def _has_text(self, data: bytes) -> bool:
+        lowered = data.lower()
+        if len(self._spellings) > 1 and self._in_all_spellings not in lowered:
+            return False
+        if any(map(lowered.__contains__, self._spellings)):
+            return True
+        return not self._is_ascii and self._text in data.decode(errors="replace").casefold()
+
+
+class Hit(NamedTuple):
+    """A record with the header of its batch, which is None in the formats before Kafka 0.11."""
+
+    record: Record
+    batch: BatchHeader | None
+
+
+class Query(NamedTuple):
+    """Selects at most `limit` records that match `filter`."""
+
+    filter: RecordFilter
+    limit: int
+
+
+class Scanner:
+    """Scans the offsets from `low` to before `high`. The range shrinks to the part that is not scanned yet."""
+
+    def __init__(self, low: int, high: int, *, oldest_first: bool = True) -> None:
+        self.low, self.high = low, high
+        self.oldest_first = oldest_first
+        self.work = 0
+        self._direction = 1 if oldest_first else -1
+
+    @property
+    def position(self) -> int:
+        return self.low if self.oldest_first else self.high
+
+    @property
+    def is_done(self) -> bool:
+        return self.low >= self.high
+
+    def skip(self, first: int, last: int) -> None:
+        """Moves the position past the offsets from `first` to `last`."""
+        if self.oldest_first:
+            self.low = min(self.high, max(self.low, last + 1))
+        else:
+            self.high = max(self.low, min(self.high, first))
+
+    def scan(self, piece: bytes, query: Query | None) -> list[Hit]:
+        """Returns the records that `query` selects, or all for None, without control records.
+
+        Stops before the end of the piece at the query's limit, or after much work. Raises KafkaError for damage.
+        """
+        hits: list[Hit] = []
+        max_work, decoded = self.work + MAX_PIECE_WORK, count()
+        frames = iterate_frames(piece)
+        for position, size in frames if self.oldest_first else reversed(list(frames)):
+            batch = piece[position : position + size]
+            header = unpack_header(batch) if batch[MAGIC_OFFSET] == CURRENT_MAGIC else None
+            self.work += _BATCH_WORK
+            for record in self._candidates(header, batch, query):
+                self.skip(record.offset, record.offset)
+                if query is None or query.filter.matches(record):
+                    hits.append(Hit(record, header))
+                if query is not None and (len(hits) == query.limit or next(decoded) == _MAX_DECODED_RECORDS):
+                    return hits
+            if header is not None:
+                self.skip(header.base_offset, header.last_offset)
+            if self.work > max_work:
+                break
+        return hits
+
+    def _candidates(self, header: BatchHeader | None, batch: bytes, query: Query | None) -> Iterator[Record]:
+        if header is not None and (header.is_control or not header.record_count):
+            return iter(())
+        if header is None or query is None:
+            return self._decode_all(batch)
+        payload = bytes(decompress(header.codec, batch[HEADER_SIZE:]))
+        self.work += len(payload)
+        return self._decode_some(header, payload, query.filter) if query.filter.may_match(payload) else iter(())
+
+    def _decode_all(self, batch: bytes) -> Iterator[Record]:
+        for record in list(iterate_records(batch))[:: self._direction]:
+            self.work += _DECODING_WORK + len(record.value or b"")
+            if self.low <= record.offset < self.high:
+                yield record
+
+    def _decode_some(self, header: BatchHeader, payload: bytes, record_filter: RecordFilter) -> Iterator[Record]:
+        starts, single = _starts(payload), header._replace(record_count=1)
+        self.work += _RECORD_WORK * len(starts)
+
+        def decode(index: int) -> Record:
+            self.work += _DECODING_WORK
+            return next(iterate_payload(single, payload[starts[index] : starts[index + 1]]))
+
+        indexes = range(len(starts) - 1)
+        if header.base_offset < self.low:
+            indexes = indexes[bisect_left(indexes, self.low, key=lambda index: decode(index).offset) :]
+        if header.last_offset >= self.high:
+            indexes = indexes[: bisect_left(indexes, self.high, key=lambda index: decode(index).offset)]
+        for index in indexes[:: self._direction]:
+            if record_filter.may_match(payload[starts[index] : starts[index + 1]]):
+                yield decode(index)
+
+
+def _starts(payload: bytes) -> list[int]:
+    """Returns the position of each record, and the end of the last."""
+    starts, position = [0], 0
+    while position < len(payload):
+        size, position = read_varint(payload, position)
+        position += max(0, size)
+        starts.append(position)
+    return starts

@@ -126,7 +126,7 @@ def test_the_brokers_find_the_new_leader(here: Here) -> None:
     written = read_numbers(here.bootstrap, "replicated")
     assert sorted(number for each in written for number in each) == sorted(load.acknowledged)
     for broker in here.brokers.values():
-        assert "registering anew" not in broker.errors.read_text()
+        assert "registering again" not in broker.errors.read_text()
     print(f"controllers before and after: {seen}")
 
 

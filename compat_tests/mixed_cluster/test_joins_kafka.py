@@ -281,7 +281,7 @@ def test_the_controller_restarts_and_nobody_registers_again(pair: Pair, topic: s
     entry = ConfigEntry("retention.ms", "777", incremental_operation=AlterConfigOpType.SET)
     done(pair.admin.incremental_alter_configs([ConfigResource(ResourceType.TOPIC, topic, incremental_configs=[entry])]))
     assert read(pair, topic, 1) == ["without a controller"]
-    assert "registering anew" not in pair.ours.errors.read_text()[said:]
+    assert "registering again" not in pair.ours.errors.read_text()[said:]
 
 
 @pytest.mark.java
@@ -290,7 +290,7 @@ def test_it_leaves_a_controller_that_is_gone(pair: Pair, topic: str) -> None:
     pair.create(topic, OURS)
     pair.kafka.kill()
     assert pair.ours.stop() == 0
-    assert "Stopping without the controller's leave" in pair.ours.errors.read_text()
+    assert "Stopping without controlled shutdown" in pair.ours.errors.read_text()
 
 
 def test_without_any_controller_it_says_so(tmp_path: Path) -> None:
@@ -307,7 +307,7 @@ def test_without_any_controller_it_says_so(tmp_path: Path) -> None:
     assert broker.process.wait(10) != 0
     assert broker.process.stdout is not None
     broker.process.stdout.close()
-    assert "no controller has told the cluster.id within 1 s; the last attempt: 127.0.0.1:1: Connection refused" in str(
+    assert "no controller returned the cluster.id within 1 s; the last attempt: 127.0.0.1:1: Connection refused" in str(
         caught.value
     )
     assert "Traceback" not in str(caught.value)

@@ -59,7 +59,7 @@ def delete_acls(image: MetadataImage, filters: Iterable[AclFilter]) -> Controlle
         results.append(by_filter[wanted])
         matches += len(results[-1])
         if matches > _MAX_MATCHES:
-            told = f"One answer tells of {_MAX_MATCHES} acls at most, counted for each filter: send fewer filters"
+            told = f"The filters match more than {_MAX_MATCHES} ACLs, counted per filter. Send fewer filters."
             raise KafkaError(ErrorCode.POLICY_VIOLATION, told)
     records: list[Message] = [RemoveAccessControlEntryRecord(id=acl_id) for acl_id in sorted(ids)]
     _check_count(records)

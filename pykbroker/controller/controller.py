@@ -367,7 +367,7 @@ class Controller:
     def on_deadline(self, now: float) -> None:
         """Fences brokers that were not heard, one at a time, so that each sees the effect of the one before. Elects."""
         for broker_id in self.heartbeats.expired(self._watched(), now):
-            logger.info("Fencing broker %d: it was not heard for its whole session", broker_id)
+            logger.info("Fencing broker %d: its session expired without a heartbeat", broker_id)
             self.submit(partial(self._fence, broker_id))
             self.heartbeats.remove(broker_id)
         for decide in self._elections.due(now):

@@ -126,7 +126,7 @@ class _Elections:
         """Nothing where nobody better can lead."""
         record = self._change(topic, index, partition)
         if record is not None:
-            LOG.info("%s-%d is led by %d now, no longer by %d", topic.name, index, record.leader, partition.leader)
+            LOG.info("%s-%d has new leader %d (was %d)", topic.name, index, record.leader, partition.leader)
             self.records.append(record)
 
     def _is_as_wanted(self, partition: PartitionImage) -> bool:

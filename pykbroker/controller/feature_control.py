@@ -98,7 +98,7 @@ class FeatureControl:
             return []
         if not self._has_listener:
             # Dynamic voters are known by their endpoints, and the embedded controller has none.
-            reason = "The controller of this node has no listener to be known by as a voter."
+            reason = "A dynamic quorum needs a controller listener, and this node has none."
             raise _invalid(KRAFT_VERSION, level, reason)
         from pykbroker.protocol.persisted.metadata.no_op_record import NoOpRecord
 

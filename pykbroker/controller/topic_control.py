@@ -169,7 +169,7 @@ class _Creation:
             raise KafkaError(
                 ErrorCode.INVALID_TOPIC_EXCEPTION,
                 f"Topic '{name}' collides with existing topic: {neighbour}. The file system of the data directory "
-                "takes upper and lower case for the same, and the records of both would lie in the same files",
+                "is case-insensitive, so both topics would be stored in the same files",
             )
 
     def _neighbour(self, name: str) -> str | None:

@@ -28,7 +28,7 @@ async def cluster_id_of(
     controllers: Sequence[tuple[str, int]], connect: "Connect", client_id: str, timeout: float
 ) -> str:
     """What the first that answers says. `timeout` in seconds. Raises KafkaError REQUEST_TIMED_OUT."""
-    reason = "nobody was asked"
+    reason = "no controller was contacted"
     silent_until = trio.current_time() + SILENCE
     with trio.move_on_after(timeout):
         while True:
@@ -39,11 +39,11 @@ async def cluster_id_of(
                     reason = str(error)
             if trio.current_time() >= silent_until:
                 silent_until = inf
-                LOG.warning("Waiting up to %g s for a controller; so far: %s", timeout, reason)
+                LOG.warning("Waiting up to %g s for a controller; last error: %s", timeout, reason)
             await trio.sleep(RETRY_PAUSE)
     raise KafkaError(
         ErrorCode.REQUEST_TIMED_OUT,
-        f"no controller has told the cluster.id within {timeout:g} s; the last attempt: {reason}. Is it running, and "
+        f"no controller returned the cluster.id within {timeout:g} s; the last attempt: {reason}. Is it running, and "
         "do controller.quorum.bootstrap.servers or controller.quorum.voters name its controller listener?",
     )
 
@@ -54,14 +54,14 @@ async def _ask(where: tuple[str, int], connect: "Connect", client_id: str) -> st
         versions = await channel.api_versions(timeout=REQUEST_TIMEOUT)
         highest = versions.get(ApiKey.DESCRIBE_CLUSTER, (0, -1))[1]
         if highest < 1:
-            raise NodeUnreachable(f"{where[0]}:{where[1]} cannot tell the cluster.id: format this node's directories")
+            raise NodeUnreachable(f"{where[0]}:{where[1]} cannot return the cluster.id: format this node's directories")
         request = DescribeClusterRequest(endpoint_type=_CONTROLLERS)
         answer = await channel.send(ApiKey.DESCRIBE_CLUSTER, min(highest, 2), request, timeout=REQUEST_TIMEOUT)
         response = cast(DescribeClusterResponse, answer)
         if response.error_code or not response.cluster_id:
             said = response.error_message or error_of(response.error_code).name
-            raise NodeUnreachable(f"{where[0]}:{where[1]} does not tell the cluster.id: {said}")
-        LOG.info("Joining cluster %s, as the controller at %s:%d says", response.cluster_id, *where)
+            raise NodeUnreachable(f"{where[0]}:{where[1]} did not return the cluster.id: {said}")
+        LOG.info("Joining cluster %s, as reported by the controller at %s:%d", response.cluster_id, *where)
         return response.cluster_id
     finally:
         channel.close()

@@ -26,7 +26,9 @@ async def create_first_topics(broker: Services) -> None:
         if isinstance(entry, FirstTopic):
             wanted[entry.name] = entry
         else:
-            LOG.warning("%s: %r is no topic: write NAME:PARTITIONS:COPIES, with commas between them", _VARIABLE, entry)
+            LOG.warning(
+                "%s: invalid entry %r: expected NAME:PARTITIONS:REPLICAS, separated by commas", _VARIABLE, entry
+            )
     missing = [topic for name, topic in wanted.items() if name not in broker.image.topics]
     if not missing:
         return
@@ -56,7 +58,7 @@ def _report(response: "CreateTopicsResponse", *, may_wait: bool) -> None:
         if row.error_code == ErrorCode.NONE:
             created.append(row.name)
         elif may_wait and row.error_code == ErrorCode.INVALID_REPLICATION_FACTOR:
-            LOG.info("%s: %s waits for as many brokers as it has copies", _VARIABLE, row.name)
+            LOG.info("%s: %s will be created once there are enough brokers for its replicas", _VARIABLE, row.name)
         elif row.error_code != ErrorCode.TOPIC_ALREADY_EXISTS:
             reason = KafkaError(ErrorCode(row.error_code), row.error_message)
             LOG.warning("%s: %s not created: %s", _VARIABLE, row.name, reason)

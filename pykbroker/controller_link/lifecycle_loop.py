@@ -241,7 +241,7 @@ class LifecycleLoop:
                 await self._changed.wait()
             late = [directory for directory, deadline in self._untold.items() if deadline <= trio.current_time()]
             if late:
-                LOG.error("Log directory %s has failed, and no controller could be told in time", late[0])
+                LOG.error("Log directory %s has failed, and the controller could not be notified in time", late[0])
                 self._on_untold_failure()
                 return
 
@@ -257,7 +257,7 @@ class LifecycleLoop:
         try:
             await self._leave()
         except KafkaError as error:
-            LOG.warning("Stopping without the controller's leave: %s", error.message or error)
+            LOG.warning("Stopping without controlled shutdown: %s", error.message or error)
 
     async def _leave(self) -> None:
         answered_before = False
@@ -270,7 +270,7 @@ class LifecycleLoop:
             if self._may_go:
                 return
             if trio.current_time() >= deadline:
-                LOG.warning("Stopping without the controller's leave: it has not answered for %g s", patience)
+                LOG.warning("Stopping without controlled shutdown: no response from the controller for %g s", patience)
                 return
             if answered_before or self._is_silent:
                 await trio.sleep(RETRY_PAUSE)
@@ -299,7 +299,7 @@ class LifecycleLoop:
             self._under_way = None
         if self._is_silent:
             self._is_silent = False
-            LOG.info("The controller answers heartbeats again")
+            LOG.info("The controller responds to heartbeats again")
         self._may_go = response.should_shut_down
         for directory in request.offline_log_dirs:
             self._untold.pop(directory, None)
@@ -319,6 +319,6 @@ class LifecycleLoop:
                 f"another process has registered with node.id={self._node_id}: each broker needs one of its own",
             ) from error
         if known is None:  # else the image is behind the controller, and the next heartbeat will tell
-            LOG.warning("The controller does not know this broker any more: registering anew")
+            LOG.warning("The controller does not know this broker any more: registering again")
             await self.register()
         return BrokerHeartbeatResponse(is_fenced=True)

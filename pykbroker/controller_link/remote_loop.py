@@ -146,21 +146,23 @@ class RemoteControllerLink:
         ask: "Callable[[NodeChannel, float], Awaitable[Message | None]]",
     ) -> "Message":
         """What ask(channel, seconds left) gives at whoever is the controller; None: that node is not, or no more."""
-        reason = "none is known at the moment"
+        reason = "the active controller is unknown"
         with trio.move_on_after(timeout) as scope:
             while True:
                 channel = await self._reach(name)
-                reason = f"{channel} has not answered"
+                reason = f"{channel} has not responded"
                 try:
                     answer = await ask(channel, max(scope.deadline - trio.current_time(), 0.001))
                     if answer is not None:
                         return answer
-                    reason = "the node asked is not the controller"
+                    reason = "the node is not the active controller"
                 except NodeUnreachable as error:
                     reason = str(error)
                 await trio.sleep(RETRY_PAUSE)
         api = API_TABLE[api_key].name
-        raise KafkaError(ErrorCode.REQUEST_TIMED_OUT, f"No controller answered {api} within {timeout:g} s: {reason}")
+        raise KafkaError(
+            ErrorCode.REQUEST_TIMED_OUT, f"No controller responded to {api} within {timeout:g} s: {reason}"
+        )
 
     async def _reach(self, name: str) -> NodeChannel:
         """A channel to the active controller, once one is known."""
@@ -181,7 +183,7 @@ async def _version(channel: NodeChannel, api_key: int, wanted: int, timeout: flo
     try:
         versions = await channel.api_versions(timeout=timeout)
     except MalformedFrame as error:
-        raise NodeUnreachable(f"its answer is damaged: {error}") from error
+        raise NodeUnreachable(f"malformed response: {error}") from error
     return min(wanted, versions.get(api_key, (0, wanted))[1])
 
 
@@ -191,7 +193,7 @@ async def _send(channel: NodeChannel, api_key: int, request: "Message", timeout:
     try:
         return await channel.send(api_key, version, request, timeout=timeout)
     except MalformedFrame as error:
-        raise NodeUnreachable(f"its answer is damaged: {error}") from error
+        raise NodeUnreachable(f"malformed response: {error}") from error
 
 
 def _envelope(ctx: RequestContext, request: "Message", version: int) -> "EnvelopeRequest":
@@ -208,14 +210,14 @@ def _inner_response(ctx: RequestContext, version: int, response: "EnvelopeRespon
     if response.error_code == ErrorCode.NOT_CONTROLLER:
         return None
     if response.error_code == ErrorCode.UNSUPPORTED_VERSION:
-        raise MalformedFrame(f"the controller does not have {API_TABLE[ctx.api_key].name} version {version}")
+        raise MalformedFrame(f"the controller does not support {API_TABLE[ctx.api_key].name} version {version}")
     if response.error_code or response.response_data is None:
-        refusal = f"the controller refused the forwarded request: {error_of(response.error_code).name}"
+        refusal = f"the controller rejected the forwarded request: {error_of(response.error_code).name}"
         raise KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, refusal)
     frame = bytes(response.response_data)
     correlation_id, position = decode_response_header(frame, ctx.api_key, version)
     if correlation_id != ctx.correlation_id:
-        raise MalformedFrame(f"the controller answers request {correlation_id} when {ctx.correlation_id} was forwarded")
+        raise MalformedFrame(f"the controller's response has correlation id {correlation_id}, not {ctx.correlation_id}")
     return response_class(ctx.api_key).decode(frame, version, position)[0]
 
 

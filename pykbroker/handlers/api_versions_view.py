@@ -27,11 +27,11 @@ _INNER: Final = _OUTER | frozenset("-.")
 def check_request(request: ApiVersionsRequest, version: int) -> None:
     """Raises KafkaError(INVALID_REQUEST)."""
     if (request.cluster_id is None) != (request.node_id == ANY_NODE):
-        raise KafkaError(ErrorCode.INVALID_REQUEST, "cluster id and node id are told both or not at all")
+        raise KafkaError(ErrorCode.INVALID_REQUEST, "cluster id and node id must both be set or both be unset")
     if version >= 3 and not (
         is_software_name(request.client_software_name) and is_software_name(request.client_software_version)
     ):
-        raise KafkaError(ErrorCode.INVALID_REQUEST, "client software name or version has characters that Kafka refuses")
+        raise KafkaError(ErrorCode.INVALID_REQUEST, "client software name or version contains invalid characters")
 
 
 def api_versions(

@@ -100,7 +100,7 @@ def _too_much(resource: DescribeConfigsResource) -> DescribeConfigsResult:
         resource_type=resource.resource_type,
         resource_name=resource.resource_name,
         error_code=ErrorCode.INVALID_REQUEST,
-        error_message=f"One answer holds {MAX_ROWS} configs at most, those of topics aside: ask for fewer resources",
+        error_message=f"A response holds at most {MAX_ROWS} configs, not counting topics. Request fewer resources.",
     )
 
 

@@ -19,7 +19,7 @@ def error_response(response_class: "type[Message]", request: Any, error: KafkaEr
     """
     response: Any = response_class()
     if not hasattr(response, "error_code"):
-        raise MalformedFrame(f"{response_class.__name__} v{version} cannot say {error}")
+        raise MalformedFrame(f"{response_class.__name__} v{version} has no error_code field for {error}")
     response.error_code = error.code
     if hasattr(response, "error_message"):
         response.error_message = error.message

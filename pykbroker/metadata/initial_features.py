@@ -33,7 +33,7 @@ def metadata_version_of(release: str, *, unstable: bool) -> int:
         if wanted == row.version or (wanted == row.short and row.is_production):
             return row.level
     names = ", ".join(row.version for row in known)
-    raise InvalidFeature(f"{release} is no release whose metadata.version is known here; choose one of {names}")
+    raise InvalidFeature(f"{release} is not a known release; choose one of {names}")
 
 
 def parse_levels(texts: Iterable[str]) -> dict[str, int]:
@@ -57,7 +57,7 @@ def initial_levels(
     """
     for name in chosen:
         if name not in FEATURES and name != METADATA_VERSION:
-            raise InvalidFeature(f"{name} is no feature of Kafka 4.4; there are {', '.join(sorted(FEATURES))}")
+            raise InvalidFeature(f"{name} is not a feature of Kafka 4.4; choose from {', '.join(sorted(FEATURES))}")
     levels = default_levels(_metadata_version(release, chosen.get(METADATA_VERSION), unstable=unstable))
     levels[KRAFT_VERSION] = int(has_dynamic_quorum)
     levels |= chosen

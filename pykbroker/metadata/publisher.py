@@ -142,5 +142,5 @@ def _tell(subscriber: Subscriber, delta: MetadataDelta, image: MetadataImage) ->
         if steps is not None:
             yield from steps
     except Exception:  # of whatever part: it is our bug, and the log has the traceback
-        verify.report_unforeseen(logger, "%r has not taken over the metadata up to %d", subscriber, image.offset)
+        verify.report_unforeseen(logger, "%r could not apply the metadata up to offset %d", subscriber, image.offset)
     yield None

@@ -69,5 +69,5 @@ def _names(folder: str, record_type: int) -> tuple[str, str]:
 
 def _whole(message: Message, data: Buffer, pos: int) -> Message:
     if pos != len(data):
-        raise MalformedFrame(f"{len(data) - pos} bytes left over behind {type(message).__name__}", pos)
+        raise MalformedFrame(f"{len(data) - pos} bytes left over after {type(message).__name__}", pos)
     return message

@@ -35,7 +35,7 @@ def parse_record(value: Buffer, folder: str = "metadata") -> tuple[Message, int]
     except KafkaError as error:
         raise MalformedFrame(error.message or str(error), pos) from None
     if pos != len(value):
-        raise MalformedFrame(f"{len(value) - pos} bytes left over behind {record_class.__name__} v{version}", pos)
+        raise MalformedFrame(f"{len(value) - pos} bytes left over after {record_class.__name__} v{version}", pos)
     return message, version
 
 

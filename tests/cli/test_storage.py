@@ -124,8 +124,8 @@ def test_a_controller_that_joins_later(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("lines", "options", "message"),
     [
-        ([COMBINED, STATIC], ["-r", "9.9"], "9.9 is no release whose metadata.version is known here"),
-        ([COMBINED, STATIC], ["-f", "foo=1"], "foo is no feature of Kafka 4.4"),
+        ([COMBINED, STATIC], ["-r", "9.9"], "9.9 is not a known release"),
+        ([COMBINED, STATIC], ["-f", "foo=1"], "foo is not a feature of Kafka 4.4"),
         ([COMBINED, STATIC], ["-f", "share.version"], "share.version must be NAME=LEVEL"),
         ([COMBINED, STATIC], ["-S", "SCRAM-SHA-256=[name=a]"], "the credential of a needs a password"),
         ([COMBINED, STATIC], ["-r", "3.4", "-S", "SCRAM-SHA-256=[name=a,password=b]"], "3.4-IV0 has no SCRAM"),

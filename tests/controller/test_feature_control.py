@@ -113,7 +113,7 @@ def test_the_quorums_own_version() -> None:
     assert [type(record).__name__ for record in control(state).update(up).records] == ["NoOpRecord"]
     assert [control(state, level).raises_quorum(up) for level in (0, 1)] == [True, False]
     # The embedded controller has no endpoint that could be written down for a voter.
-    with pytest.raises(KafkaError, match="has no listener to be known by as a voter"):
+    with pytest.raises(KafkaError, match="needs a controller listener, and this node has none"):
         control(state, has_listener=False).update(up)
 
 

@@ -42,7 +42,7 @@ async def test_a_broker_without_its_controller_says_what_it_waits_for(
     with pytest.raises(KafkaError):
         await cluster_id_of([A], controllers.connect, "2", 60)
     assert [record.getMessage() for record in caplog.records] == [
-        "Waiting up to 60 s for a controller; so far: a:1: Connection refused"
+        "Waiting up to 60 s for a controller; last error: a:1: Connection refused"
     ]
 
 
@@ -53,10 +53,10 @@ async def test_a_broker_without_its_controller_says_what_it_waits_for(
         (
             DescribeClusterResponse(error_code=115, error_message="not here"),
             2,
-            "does not tell the cluster.id: not here",
+            "did not return the cluster.id: not here",
         ),
-        (DescribeClusterResponse(error_code=41), 2, "does not tell the cluster.id: NOT_CONTROLLER"),
-        (TOLD, 0, "a:1 cannot tell the cluster.id: format this node's directories"),
+        (DescribeClusterResponse(error_code=41), 2, "did not return the cluster.id: NOT_CONTROLLER"),
+        (TOLD, 0, "a:1 cannot return the cluster.id: format this node's directories"),
     ],
 )
 async def test_nobody_tells(answer: Any, highest: int, reason: str, autojump_clock: trio.testing.MockClock) -> None:
@@ -65,7 +65,7 @@ async def test_nobody_tells(answer: Any, highest: int, reason: str, autojump_clo
 
     controllers = Controllers(answered)
     controllers.versions = {ApiKey.DESCRIBE_CLUSTER: (0, highest)}
-    with pytest.raises(KafkaError, match=r"no controller has told the cluster\.id within 3 s") as caught:
+    with pytest.raises(KafkaError, match=r"no controller returned the cluster\.id within 3 s") as caught:
         await cluster_id_of([A], controllers.connect, "2", 3)
     assert reason in str(caught.value)
     assert "controller.quorum.bootstrap.servers" in str(caught.value)

@@ -78,7 +78,7 @@ async def lines(
 def test_what_cannot_be_made_is_named(caplog: pytest.LogCaptureFixture) -> None:
     controller = Controller(b=ErrorCode.INVALID_REPLICATION_FACTOR, c=ErrorCode.TOPIC_ALREADY_EXISTS)
     assert trio.run(lines, caplog, "a:1:1,b:1:1,c:1:1,d:e", controller) == [
-        "KAFKA_CREATE_TOPICS: 'd:e' is no topic: write NAME:PARTITIONS:COPIES, with commas between them",
+        "KAFKA_CREATE_TOPICS: invalid entry 'd:e': expected NAME:PARTITIONS:REPLICAS, separated by commas",
         f"KAFKA_CREATE_TOPICS: b not created: {KafkaError(ErrorCode.INVALID_REPLICATION_FACTOR)}",
         "Topics created: a",
     ]
@@ -87,7 +87,7 @@ def test_what_cannot_be_made_is_named(caplog: pytest.LogCaptureFixture) -> None:
 def test_the_last_of_several_brokers_can_make_what_the_first_could_not(caplog: pytest.LogCaptureFixture) -> None:
     controller = Controller(b=ErrorCode.INVALID_REPLICATION_FACTOR)
     assert trio.run(lines, caplog, "b:1:3", controller, "broker") == [
-        "KAFKA_CREATE_TOPICS: b waits for as many brokers as it has copies"
+        "KAFKA_CREATE_TOPICS: b will be created once there are enough brokers for its replicas"
     ]
 
 

@@ -201,7 +201,7 @@ async def test_a_broker_that_is_unregistered_while_it_lives_comes_back(node, nur
     broker = node.image.brokers[1]
     assert (broker.fenced, broker.epoch) == (False, life.broker_epoch)
     assert broker.epoch > first
-    assert "registering anew" in caplog.text
+    assert "registering again" in caplog.text
 
 
 async def test_an_unregistered_broker_can_go_in_order(node, autojump_clock):
@@ -332,7 +332,7 @@ async def test_a_controller_that_cannot_be_told_of_a_failed_directory(node, nurs
     life.directory_failed(uuid(2))
     await trio.sleep(60)
     assert given_up == [start + 5]
-    assert f"Log directory {uuid(2)} has failed, and no controller could be told in time" in caplog.text
+    assert f"Log directory {uuid(2)} has failed, and the controller could not be notified in time" in caplog.text
     nursery.cancel_scope.cancel()
 
 

@@ -119,7 +119,7 @@ async def test_heartbeats_go_on_while_nobody_answers(
     assert controller.times == [2, 4, 15, 26, 28]
     assert [record.message for record in caplog.records] == [
         "No heartbeat reaches the controller: No controller answered within 9 s: a:1: refused. Trying again.",
-        "The controller answers heartbeats again",
+        "The controller responds to heartbeats again",
     ]
     nursery.cancel_scope.cancel()
 
@@ -174,7 +174,7 @@ async def test_leaving_does_not_wait_for_a_controller_that_is_gone(
     life, controller = lifecycle(lambda *_: GONE)
     await life.controlled_shutdown()
     assert (controller.times, trio.current_time()) == ([0], 9)
-    assert "Stopping without the controller's leave: it has not answered for 9 s" in caplog.text
+    assert "Stopping without controlled shutdown: no response from the controller for 9 s" in caplog.text
 
 
 async def test_leaving_does_not_wait_for_a_controller_that_goes_meanwhile(
@@ -191,4 +191,4 @@ async def test_who_was_replaced_just_goes(
 ) -> None:
     life, _ = lifecycle(lambda *_: KafkaError(ErrorCode.STALE_BROKER_EPOCH), brokers={2: broker(2, epoch=34)})
     await life.controlled_shutdown()
-    assert "Stopping without the controller's leave: another process has registered with node.id=2" in caplog.text
+    assert "Stopping without controlled shutdown: another process has registered with node.id=2" in caplog.text

@@ -109,7 +109,7 @@ async def test_a_request_of_our_own_goes_in_a_version_that_the_controller_has() 
 
 async def test_a_version_that_the_controller_lost_drops_the_clients_connection() -> None:
     stand = Stand(lambda *_: EnvelopeResponse(error_code=ErrorCode.UNSUPPORTED_VERSION))
-    with pytest.raises(MalformedFrame, match="the controller does not have DeleteTopics version 6"):
+    with pytest.raises(MalformedFrame, match="the controller does not support DeleteTopics version 6"):
         await stand.link.forward(DELETE, DeleteTopicsRequest())
 
 
@@ -123,7 +123,7 @@ async def test_another_refusal_of_the_envelope_is_an_unknown_error() -> None:
 async def test_an_answer_to_another_request_is_not_passed_on() -> None:
     other = RequestContext(ApiKey.DELETE_TOPICS, 6, 78)
     stand = Stand(lambda *_: inner(DeleteTopicsResponse(), other))
-    with pytest.raises(MalformedFrame, match="answers request 78 when 77 was forwarded"):
+    with pytest.raises(MalformedFrame, match="has correlation id 78, not 77"):
         await stand.link.forward(DELETE, DeleteTopicsRequest())
 
 
@@ -187,17 +187,17 @@ async def test_without_a_controller_a_request_waits_for_one(
 @pytest.mark.parametrize(
     ("leader", "answer", "reason"),
     [
-        (None, None, "none is known at the moment"),
-        (A, None, "a:1 has not answered"),
+        (None, None, "the active controller is unknown"),
+        (A, None, "a:1 has not responded"),
         (A, NodeUnreachable("a:1: refused"), "a:1: refused"),
-        (A, EnvelopeResponse(error_code=41), "the node asked is not the controller"),
+        (A, EnvelopeResponse(error_code=41), "the node is not the active controller"),
     ],
 )
 async def test_nobody_answers_in_time(
     leader: Address | None, answer: Any, reason: str, autojump_clock: trio.testing.MockClock
 ) -> None:
     stand = Stand(lambda *_: answer, leader)
-    with pytest.raises(KafkaError, match="No controller answered DeleteTopics within 30 s: ") as caught:
+    with pytest.raises(KafkaError, match="No controller responded to DeleteTopics within 30 s: ") as caught:
         await stand.link.forward(DELETE, DeleteTopicsRequest())
     assert (caught.value.code, trio.current_time()) == (ErrorCode.REQUEST_TIMED_OUT, pytest.approx(30))
     assert reason in str(caught.value)
@@ -212,7 +212,7 @@ async def test_a_heartbeat_hangs_for_an_interval_a_registration_for_a_session(
 ) -> None:
     """So that there is another heartbeat within the session."""
     stand = Stand(lambda *_: None)
-    with pytest.raises(KafkaError, match=f"No controller answered {name} within {seconds} s"):
+    with pytest.raises(KafkaError, match=f"No controller responded to {name} within {seconds} s"):
         await stand.link.call(request_.API_KEY, request_)
     assert trio.current_time() == pytest.approx(seconds)
 

@@ -367,7 +367,7 @@ def test_an_api_without_room_for_an_error_closes_the_connection() -> None:
     session = open_session(
         ApiKey.DELETE_RECORDS, handle=handler(error=KafkaError(ErrorCode.NOT_CONTROLLER)), error_response=None
     )
-    with pytest.raises(MalformedFrame, match="DeleteRecordsResponse v2 cannot say NOT_CONTROLLER"):
+    with pytest.raises(MalformedFrame, match="DeleteRecordsResponse v2 has no error_code field for NOT_CONTROLLER"):
         session.begin(memoryview(raw), 0)
 
 

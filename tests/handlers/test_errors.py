@@ -28,7 +28,7 @@ def test_a_code_alone(response_class: type) -> None:
 
 
 def test_nothing_that_looks_like_success() -> None:
-    with pytest.raises(MalformedFrame, match="cannot say INVALID_REQUEST: no"):
+    with pytest.raises(MalformedFrame, match="has no error_code field for INVALID_REQUEST: no"):
         error_response(OffsetForLeaderEpochResponse, None, ERROR, 4)
 
 

@@ -32,7 +32,7 @@ def test_a_release_has_a_metadata_version(release: str, level: int) -> None:
 
 @pytest.mark.parametrize("release", ["9.9", "4.5", "4.5-IV0", "4", "", "4.3-IV1"])
 def test_an_unknown_release_is_told_the_known_ones(release: str) -> None:
-    with pytest.raises(InvalidFeature, match=r"is no release .* 3.3-IV3, .* 4.4-IV2$"):
+    with pytest.raises(InvalidFeature, match=r"is not a known release; .* 3.3-IV3, .* 4.4-IV2$"):
         metadata_version_of(release, unstable=False)
 
 
@@ -75,7 +75,11 @@ def test_the_quorum_decides_about_kraft_version() -> None:
 @pytest.mark.parametrize(
     ("release", "chosen", "message"),
     [
-        (None, {"foo": 1}, "foo is no feature of Kafka 4.4; there are eligible.leader.replicas.version, group.version"),
+        (
+            None,
+            {"foo": 1},
+            "foo is not a feature of Kafka 4.4; choose from eligible.leader.replicas.version, group.version",
+        ),
         (None, {"share_version": 7}, "share.version has no level 7, only 0 to 2"),
         (30, {"metadata_version": 29}, "metadata.version=29 and a release are both given"),
         (None, {"metadata_version": 99}, "metadata.version=99 does not exist: levels are 7 to 33"),

@@ -15,7 +15,7 @@ from pykbroker.protocol.messages.delete_topics import DeleteTopicsRequest, Delet
 from pykbroker.protocol.messages.metadata import MetadataRequest, MetadataRequestTopic
 from tests.node.test_broker import Client, create, fetched, produce, running
 
-REASON = "takes upper and lower case for the same"
+REASON = "is case-insensitive"
 
 
 def fold_names(folder: Path) -> None:

@@ -206,7 +206,7 @@ async def test_nobody_tells_the_cluster(tmp_path: Path) -> None:
     said = await refused(
         tmp_path, answers({60: NodeUnreachable("refused")}), initial_broker_registration_timeout_ms="50"
     )
-    assert said.startswith("REQUEST_TIMED_OUT: no controller has told the cluster.id within 0.05 s")
+    assert said.startswith("REQUEST_TIMED_OUT: no controller returned the cluster.id within 0.05 s")
     assert not (tmp_path / "broker").exists(), "nothing is formatted for a cluster that nobody knows"
 
 

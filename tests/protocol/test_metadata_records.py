@@ -24,7 +24,7 @@ def test_round_trip() -> None:
         ("010600", "unknown metadata record type 6"),
         ("01020101", "TopicRecord has no version 1"),
         ("010200", "TopicRecord v0"),
-        ("01020001" + "00" * 17 + "ff", "1 bytes left over behind TopicRecord v0"),
+        ("01020001" + "00" * 17 + "ff", "1 bytes left over after TopicRecord v0"),
     ],
 )
 def test_nothing_is_skipped_that_we_do_not_understand(value: str, says: str) -> None:

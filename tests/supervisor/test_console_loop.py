@@ -190,7 +190,7 @@ def test_after_a_killed_console_nobody_waits_for_sessions(tmp_path: Path) -> Non
             told = again.told()
     assert told.count("its process has ended") == 2
     assert "cannot register" not in told
-    assert "whole session" not in told
+    assert "session expired" not in told
 
 
 def refused(directory: Path, *arguments: str) -> list[str]:

@@ -16,10 +16,10 @@ LOG = logging.getLogger("pykbroker.network")
 
 def handle(broker: Services, ctx: RequestContext, request: SaslHandshakeRequest) -> SaslHandshakeResponse:
     if not ctx.security_protocol.startswith("SASL_"):
-        reason = f"it wants to log in, which nobody does there: set its security.protocol to {ctx.security_protocol}"
+        reason = f"this listener has no SASL: set the client's security.protocol to {ctx.security_protocol}"
         who = f"connection from {ctx.client_host}:{ctx.client_port} on {ctx.listener_name}"
         caller = Caller((ctx.client_id or "")[:LONGEST_NAME], ctx.client_host, ctx.local_port, ctx.security_protocol)
         note(LoginMismatch(caller, request.mechanism[:LONGEST_NAME], ()))
         level = logging.WARNING if JOURNAL.get() is None else logging.DEBUG  # a controller has no rules that tell it
-        LOG.log(level, "Refused the login of a %s: %s", who, reason, extra=once(ctx.client_host, reason))
+        LOG.log(level, "Rejected SASL authentication of a %s: %s", who, reason, extra=once(ctx.client_host, reason))
     raise KafkaError(ErrorCode.ILLEGAL_SASL_STATE)

@@ -15,8 +15,8 @@ from pykbroker.request import RequestContext
         (
             "SSL",
             [
-                "Refused the login of a connection from h1:7 on OUTSIDE: it wants to log in, which nobody does there: "
-                "set its security.protocol to SSL"
+                "Rejected SASL authentication of a connection from h1:7 on OUTSIDE: this listener has no SASL: "
+                "set the client's security.protocol to SSL"
             ],
         ),
         ("SASL_SSL", []),  # it has logged in, and asks again too early

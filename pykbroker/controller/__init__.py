@@ -1,33 +1,33 @@
-"""The cluster's decisions: (image, request, now) → records and response; the image is replayed from the records.
+"""The KRaft controller: turns (image, request, now) into metadata records and a response.
 
-controller           Controller: replay → append → publish → answer, serialised; handlers/controller/ talk to it
-controller_loop      makes appends durable and completes them; fences on deadline; periodic snapshots
+controller           Controller: replay → append → publish → respond, serialised; used by handlers/controller/
+controller_loop      fsyncs appends and completes them; fences expired brokers; periodic snapshots
 result               ControllerResult
 cluster_control      registration, fencing, controlled shutdown                (ClusterControlManager)
-broker_heartbeats    who was heard when: soft state, sessions, next_deadline() (BrokerHeartbeatManager)
+broker_heartbeats    broker sessions, in memory only; next_deadline()          (BrokerHeartbeatManager)
 topic_control        create and delete topics                                  (ReplicationControlManager, split)
 partition_control    add partitions
-new_partitions       their replicas, leader and ISR, placed by hand or by
-replica_placement    where new partitions go                                   (StripedReplicaPlacer)
+new_partitions       replicas, leader and ISR of new partitions
+replica_placement    assigns replicas to brokers                                (StripedReplicaPlacer)
 leader_election      leader, ISR and ELR after a change                        (PartitionChangeBuilder, KIP-966)
-election_rules       by which rules a topic elects
-elections            elections that an operator asks for                       (KIP-460)
-periodic_elections   and those that nobody asks for                            (PeriodicTaskControlManager)
-isr_control          ISR changes that leaders ask for                          (KIP-497)
-reassignment         other replicas for a partition                            (KIP-455)
+election_rules       the topic settings that govern leader elections
+elections            elections requested by an operator                        (KIP-460)
+periodic_elections   automatic periodic elections                              (PeriodicTaskControlManager)
+isr_control          ISR changes requested by leaders                          (KIP-497)
+reassignment         partition reassignments                                   (KIP-455)
 feature_control      feature levels                                            (FeatureControlManager)
-directory_control    which log directory a replica lies in                    (KIP-858)
+directory_control    assignment of replicas to directories                     (KIP-858)
 configuration_control  dynamic configs                                         (ConfigurationControlManager)
 producer_id_control  blocks of producer ids                                    (ProducerIdControlManager)
 acl_control          ACLs                                                      (AclControlManager)
 scram_control        SCRAM users                                               (ScramControlManager)
 delegation_token_control  delegation tokens                                    (DelegationTokenControlManager)
 client_quota_control  quotas of users, clients and addresses                   (ClientQuotaControlManager)
-activation           what a new leader writes first                            (ActivationRecordsGenerator)
+activation           first records of a new leader                             (ActivationRecordsGenerator)
 
-apis                 what is served on the controller's listener                (ControllerApis)
+apis                 the APIs served on the controller's listener               (ControllerApis)
 
-May import layers 0–2, raft, request and pending; trio only in controller_loop. apis stands above that: it dispatches.
+May import layers 0–2, raft, request and pending; trio only in controller_loop. apis may also import dispatch.
 
 How shared_server.py, controller_server.py and broker.py compose it:
     logs.open(node_id=…, …)                       # LogManager: directories made, formatted, locked
@@ -43,12 +43,12 @@ How shared_server.py, controller_server.py and broker.py compose it:
                               rack=…, previous_epoch=logs.previous_broker_epoch())
     …load logs…
     broker_epoch = await lifecycle.register()     # the broker is registered, fenced
-    await lifecycle.catch_up()                    # the image knows that
+    await lifecycle.catch_up()                    # the image contains the registration
     publisher.subscribe(replicas); …subscribe(coordinators); …subscribe(dynamic_config)
     await lifecycle.unfence()                     # partitions get their leaders; serve
     nursery.start_soon(lifecycle.run)             # heartbeats
     …
-    await lifecycle.controlled_shutdown()         # nothing is led here any more, the broker is fenced
+    await lifecycle.controlled_shutdown()         # the broker leads nothing and is fenced
     logs.shutdown(broker_epoch); cancel the loops; controller.close()          # log.close() where start() failed
 
 A controller handler (handlers/controller/<api>.py):
@@ -56,5 +56,5 @@ A controller handler (handlers/controller/<api>.py):
         return await controller.execute(lambda image: decide(image, request, …))       # decide returns ControllerResult
 
 `image` there is the newest one, including what is not yet durable; records are plain messages, their versions follow
-metadata.version. A decision that raises KafkaError leaves nothing behind.
+metadata.version. A decision that raises KafkaError has no effect.
 """

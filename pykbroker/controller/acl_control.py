@@ -1,4 +1,4 @@
-"""ACLs that are added and removed: what to write, or why not. Kafka: AclControlManager."""
+"""Validates ACL creations and deletions and builds their records. Kafka: AclControlManager."""
 
 import ipaddress
 from collections.abc import Iterable, Mapping, Sequence
@@ -18,15 +18,15 @@ from pykbroker.security.acl_filter import AclFilter
 if TYPE_CHECKING:
     from pykbroker.protocol.message import Message
 
-ACLS_A_TURN: Final = 100  # existing ones that cost a decision as much as one of its own
-# Those that one answer tells of: each of many filters may match all that there are.
+ACLS_A_TURN: Final = 100  # scanning this many existing ACLs costs as much as handling one requested ACL
+# Limit on the ACLs listed in one DeleteAcls response. Each of many filters may match all ACLs.
 _MAX_MATCHES: Final = 200_000
-# Numbers that stand for none or for several.
+# The enum values UNKNOWN and ANY, which are not valid in a stored ACL.
 _NO_VALUE = (0, 1)
 
 
 def create_acls(image: MetadataImage, acls: Sequence[AclImage]) -> ControllerResult[list[KafkaError | None]]:
-    """An error for each ACL, None where it is there now. Raises KafkaError for too many at once."""
+    """Returns an error for each ACL, or None if it was created or already exists. Raises KafkaError for too many."""
     existing = set(image.acls.values())
     records: list[Message] = []
     results: list[KafkaError | None] = []
@@ -45,7 +45,7 @@ def create_acls(image: MetadataImage, acls: Sequence[AclImage]) -> ControllerRes
 
 
 def delete_acls(image: MetadataImage, filters: Iterable[AclFilter]) -> ControllerResult[list[list[AclImage]]]:
-    """What each filter has removed. Raises KafkaError for too many at once."""
+    """Returns the ACLs that each filter removed. Raises KafkaError if there are too many."""
     index = _Index(image.acls)
     by_filter: dict[AclFilter, list[AclImage]] = {}
     results: list[list[AclImage]] = []
@@ -67,14 +67,14 @@ def delete_acls(image: MetadataImage, filters: Iterable[AclFilter]) -> Controlle
 
 
 class _Index:
-    """Where to look for what a filter matches: there may be as many filters as ACLs."""
+    """Index of ACLs by name, principal and host. Avoids a full scan for each of many filters."""
 
     def __init__(self, acls: Mapping[Uuid, AclImage]) -> None:
         self._acls = acls
         self._by_part: dict[str, dict[str, list[tuple[Uuid, AclImage]]]] = {}
 
     def candidates(self, wanted: AclFilter) -> Iterable[tuple[Uuid, AclImage]]:
-        """All that match, and others."""
+        """Returns a superset of the ACLs that match the filter."""
         if wanted.resource_name is not None and wanted.pattern_type != PatternType.MATCH:
             return self._with("resource_name", wanted.resource_name)
         if wanted.principal is not None:
@@ -99,7 +99,7 @@ def _check_count(records: "list[Message]") -> None:
 
 
 def _check(acl: AclImage, *, has_ranges: bool) -> None:
-    """Raises KafkaError."""
+    """Raises KafkaError if the ACL is invalid."""
     if acl.resource_type == ResourceType.CLUSTER and acl.resource_name != CLUSTER_NAME:
         raise _invalid(f"The only valid name for the CLUSTER resource is {CLUSTER_NAME}")
     if not acl.resource_name:

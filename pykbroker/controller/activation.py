@@ -1,4 +1,4 @@
-"""What a new leader writes before anything else (ActivationRecordsGenerator, KIP-868)."""
+"""The records that a newly elected controller writes first (ActivationRecordsGenerator, KIP-868)."""
 
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING
@@ -13,10 +13,10 @@ if TYPE_CHECKING:
 
 
 def bootstrap_records(formatted: "Sequence[Message] | None", min_insync_replicas: int) -> "list[Message]":
-    """For an empty log, as one transaction: what the formatter has left, else the latest metadata.version alone.
+    """Returns the first records of an empty log: `formatted`, or else only the latest metadata.version.
 
-    With ELR finalized min.insync.replicas becomes a dynamic default of the cluster: it changes everywhere at once
-    (KIP-966).
+    They form one transaction. If ELR is enabled, min.insync.replicas becomes a dynamic cluster default, so that it
+    changes on all brokers together (KIP-966).
     """
     from pykbroker.protocol.persisted.metadata.begin_transaction_record import BeginTransactionRecord
     from pykbroker.protocol.persisted.metadata.config_record import ConfigRecord
@@ -41,7 +41,7 @@ def bootstrap_records(formatted: "Sequence[Message] | None", min_insync_replicas
 
 
 def abort_transaction() -> "Message":
-    """Ends a transaction that the leader before did not finish."""
+    """Returns the record that aborts a metadata transaction left open by the previous leader."""
     from pykbroker.protocol.persisted.metadata.abort_transaction_record import AbortTransactionRecord
 
     return AbortTransactionRecord(reason="Controller failover")
@@ -50,7 +50,7 @@ def abort_transaction() -> "Message":
 def controller_registration(
     node_id: int, incarnation_id: Uuid, endpoints: Sequence[Endpoint], features: Mapping[str, tuple[int, int]]
 ) -> "Message":
-    """KIP-919: which controller runs, with what it supports."""
+    """Returns the record that registers this controller and its supported features (KIP-919)."""
     from pykbroker.protocol.persisted.metadata.register_controller_record import (
         ControllerEndpoint,
         ControllerFeature,

@@ -1,7 +1,6 @@
-"""What is served on the controller's listener, to brokers, to other controllers and to tools (ControllerApis, KIP-919).
+"""The APIs served on the controller's listener (ControllerApis, KIP-919).
 
-Handlers are those of handlers/controller/, whether a request comes over the wire, in an Envelope or from the broker of
-this process.
+The handlers in handlers/controller/ serve direct requests, Envelopes and calls from the broker in this process.
 """
 
 from collections.abc import Mapping
@@ -66,18 +65,18 @@ SERVED_BY_CONTROLLER: Mapping[ApiKey, str] = {
 
 
 class ControllerDispatcher(Dispatcher):
-    """Its handlers are given the Controller where those of a broker get Services."""
+    """A Dispatcher that passes the Controller to its handlers instead of the broker's Services."""
 
     def __init__(self, controller: "Controller", *, unstable: bool = False) -> None:
         super().__init__(cast(Services, controller), SERVED_BY_CONTROLLER, unstable, package="controller")
         self._controller = controller
-        self.has_detour = True  # nobody tells this dispatcher of new quotas, so each request asks
+        self.has_detour = True  # this dispatcher is not notified of quota changes, so each request checks for quotas
 
     @property
     def quotas(self) -> "QuotaManagers | None":
         return self._controller.quotas
 
     def open_forwarded(self, ctx: RequestContext, client_host: str, principal: str) -> Session:
-        """For a request in an Envelope, which was not sent by who sent `ctx`."""
+        """Returns a session for the original client of a request that arrived in the Envelope `ctx`."""
         local = ctx.local_host, ctx.local_port
         return Session(self, ctx.listener_name, FORWARDED, (client_host, 0), local, principal)

@@ -1,4 +1,4 @@
-"""Who was heard when: sessions of brokers with the controller. Soft state, not in the log (BrokerHeartbeatManager)."""
+"""Tracks broker sessions and their deadlines, in memory only (BrokerHeartbeatManager)."""
 
 from collections.abc import Iterable
 
@@ -21,7 +21,7 @@ class BrokerHeartbeats:
         self._sessions: dict[int, _Session] = {}
 
     def touch(self, broker_id: int, epoch: int, metadata_offset: int, now: float) -> None:
-        """A heartbeat came."""
+        """Starts or extends the broker's session after a heartbeat."""
         session = self._sessions.get(broker_id)
         if session is None or session.epoch != epoch:
             session = self._sessions[broker_id] = _Session(epoch)
@@ -29,16 +29,16 @@ class BrokerHeartbeats:
         session.metadata_offset = metadata_offset
 
     def adopt(self, broker_id: int, epoch: int, now: float) -> None:
-        """A broker that was unfenced when this controller took over gets one session to be heard in."""
+        """Starts a session for a broker that was already unfenced when this controller became active."""
         self.touch(broker_id, epoch, -1, now)
 
     def postpone(self, seconds: float) -> None:
-        """Every session lasts so much longer."""
+        """Extends every session by `seconds`."""
         for session in self._sessions.values():
             session.deadline += seconds
 
     def remove(self, broker_id: int) -> None:
-        """The session ends at once: an orderly release, or a new incarnation."""
+        """Ends the broker's session immediately, for example after a controlled shutdown."""
         self._sessions.pop(broker_id, None)
 
     def has_valid_session(self, broker_id: int, epoch: int, now: float) -> bool:
@@ -46,22 +46,25 @@ class BrokerHeartbeats:
         return session is not None and session.epoch == epoch and now < session.deadline
 
     def expired(self, unfenced: Iterable[int], now: float) -> list[int]:
-        """The brokers among `unfenced` whose session is over."""
+        """Returns the brokers in `unfenced` whose session has expired."""
         return [b for b in unfenced if (session := self._sessions.get(b)) is None or session.deadline <= now]
 
     def next_deadline(self, unfenced: Iterable[int]) -> float:
-        """When the first session of an unfenced broker ends; infinity without any."""
+        """Returns the earliest session deadline of the `unfenced` brokers, or infinity if there is none."""
         deadlines = [session.deadline for b in unfenced if (session := self._sessions.get(b)) is not None]
         return min(deadlines, default=float("inf"))
 
     def begin_shutdown(self, broker_id: int, offset: int) -> None:
-        """`offset`: of the last record that moves its leaderships; the others must know it before the broker may go."""
+        """Stores the offset of the last record that moves leadership off the broker.
+
+        The other brokers must replay it before this broker may shut down.
+        """
         session = self._sessions.get(broker_id)
         if session is not None:
             session.shutdown_offset = offset
 
     def may_shut_down(self, broker_id: int, active: Iterable[int]) -> bool:
-        """Whether all `active` brokers know that this one no longer leads anything."""
+        """Returns whether all other `active` brokers have replayed the leadership changes of this broker."""
         session = self._sessions.get(broker_id)
         offset = session.shutdown_offset if session is not None else -1
         others = [other for b in active if b != broker_id and (other := self._sessions.get(b)) is not None]

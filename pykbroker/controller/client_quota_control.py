@@ -1,4 +1,4 @@
-"""Quotas of users, clients and addresses that change: what to write, or why not. Kafka: ClientQuotaControlManager."""
+"""Validates changes to user, client and IP quotas and builds their records. Kafka: ClientQuotaControlManager."""
 
 import socket
 from collections import Counter
@@ -19,11 +19,11 @@ if TYPE_CHECKING:
 USER, CLIENT_ID, IP = "user", "client-id", "ip"
 _TYPES: Final = (USER, CLIENT_ID, IP)
 _MAX_VALUES: Final = {SHORT: 2**15 - 1, INT: 2**31 - 1, LONG: 2**63 - 1}
-_FRACTION: Final = 1e-6  # of a whole number, by which it may miss
+_FRACTION: Final = 1e-6  # largest fractional part tolerated in an integer quota
 
 
 class Alteration(NamedTuple):
-    """`quotas`: (name, value), None where it is to go."""
+    """The changes for one entity. `quotas` holds (name, value) pairs; a value of None removes the quota."""
 
     entity: QuotaEntity
     quotas: Sequence[tuple[str, float | None]]
@@ -32,7 +32,7 @@ class Alteration(NamedTuple):
 def alter_client_quotas(
     image: MetadataImage, alterations: Sequence[Alteration], reachable: Collection[str] = ()
 ) -> ControllerResult[dict[QuotaEntity, KafkaError | None]]:
-    """An error by entity, None where it has changed. `reachable`: the hosts in it that there are."""
+    """Returns an error for each entity, or None on success. `reachable` holds the host names that resolve."""
     records: list[Message] = []
     results: dict[QuotaEntity, KafkaError | None] = {}
     for entity, quotas in alterations:
@@ -93,7 +93,7 @@ def _why_wrong(name: str, value: float, definitions: Mapping[str, Row]) -> Kafka
 
 
 def resolvable(hosts: Iterable[str]) -> frozenset[str]:
-    """Those that are addresses or names of some. Names are asked for: in a thread."""
+    """Returns the hosts that are IP addresses or resolve to one. Blocks on DNS, so call it in a thread."""
     return frozenset(host for host in hosts if _is_resolvable(host))
 
 
@@ -108,7 +108,7 @@ def _is_resolvable(host: str) -> bool:
 def _records(
     entity: QuotaEntity, quotas: Sequence[tuple[str, float | None]], current: Mapping[str, float]
 ) -> "list[Message]":
-    """Of what is another value than before."""
+    """Returns a record for each quota whose value differs from `current`."""
     rows = [EntityData(*part) for part in entity]
     return [
         ClientQuotaRecord(entity=rows, key=name, value=0.0 if value is None else value, remove=value is None)

@@ -28,7 +28,10 @@ MANY_PARTITIONS = 1000
 
 
 def check_broker_epoch(image: MetadataImage, broker_id: int, epoch: int) -> BrokerRegistration:
-    """The registration. Raises KafkaError(STALE_BROKER_EPOCH) when the broker is unknown or registered anew."""
+    """Returns the broker's registration.
+
+    Raises KafkaError(STALE_BROKER_EPOCH) if it is missing or has another epoch.
+    """
     broker = image.brokers.get(broker_id)
     if broker is None:
         raise KafkaError(ErrorCode.STALE_BROKER_EPOCH, f"No broker registration found for broker id {broker_id}")
@@ -40,7 +43,7 @@ def check_broker_epoch(image: MetadataImage, broker_id: int, epoch: int) -> Brok
 
 
 class ClusterControl:
-    """Decisions about brokers on one image; returns records, changes nothing."""
+    """Builds the records for broker state changes from one image. Has no side effects."""
 
     def __init__(self, image: MetadataImage, config: "BrokerConfig") -> None:
         self._image = image
@@ -52,10 +55,10 @@ class ClusterControl:
     def register(
         self, request: "BrokerRegistrationRequest", new_epoch: int, *, has_session: bool
     ) -> "tuple[list[Message], int]":
-        """(records, broker epoch). `new_epoch` is the offset that the first record will get; `has_session`: the present
-        incarnation is alive.
+        """Returns (records, broker epoch) for a registration.
 
-        Raises KafkaError: INCONSISTENT_CLUSTER_ID, DUPLICATE_BROKER_REGISTRATION, INVALID_REGISTRATION,
+        `new_epoch` is the offset that the first record will get. `has_session` means that the registered incarnation is
+        still alive. Raises KafkaError: INCONSISTENT_CLUSTER_ID, DUPLICATE_BROKER_REGISTRATION, INVALID_REGISTRATION,
         UNSUPPORTED_VERSION.
         """
         existing = self._image.brokers.get(request.broker_id)
@@ -134,11 +137,10 @@ class ClusterControl:
             record.log_dirs = list(request.log_dirs)
         return record
 
-    # Changes of state
+    # Broker state changes
 
     def fence(self, broker: BrokerRegistration) -> "list[Message]":
-        """No heartbeats any more, or the broker asked for it: it leaves all ISRs and leads nothing, if others are there
-        to hear of it."""
+        """Returns the records that fence the broker and, unless _is_all_there_is(), remove it from ISRs and leadership."""
         from pykbroker.protocol.persisted.metadata.broker_registration_change_record import (
             BrokerRegistrationChangeRecord,
         )
@@ -148,7 +150,7 @@ class ClusterControl:
         return records
 
     def unfence(self, broker: BrokerRegistration) -> "list[Message]":
-        """The broker may lead again: partitions without a leader get one where it is eligible."""
+        """Returns the records that unfence the broker and elect it for leaderless partitions where it is eligible."""
         from pykbroker.protocol.persisted.metadata.broker_registration_change_record import (
             BrokerRegistrationChangeRecord,
         )
@@ -162,7 +164,7 @@ class ClusterControl:
         return records
 
     def unregister(self, broker_id: int) -> "list[Message]":
-        """An operator says that the broker will not come back. Raises KafkaError(BROKER_ID_NOT_REGISTERED)."""
+        """Returns the records that remove a broker permanently. Raises KafkaError(BROKER_ID_NOT_REGISTERED)."""
         from pykbroker.protocol.persisted.metadata.unregister_broker_record import UnregisterBrokerRecord
 
         broker = self._image.brokers.get(broker_id)
@@ -171,7 +173,7 @@ class ClusterControl:
         return [*self._without(broker_id), UnregisterBrokerRecord(broker_id=broker_id, broker_epoch=broker.epoch)]
 
     def unregister_controller(self, controller_id: int) -> "list[Message]":
-        """An operator says that the controller will not come back. Raises KafkaError."""
+        """Returns the record that removes a controller permanently. Raises KafkaError."""
         from pykbroker.protocol.persisted.metadata.unregister_controller_record import UnregisterControllerRecord
 
         if not allows_controller_unregistration(self._image.features.metadata_version):
@@ -186,7 +188,7 @@ class ClusterControl:
         return [UnregisterControllerRecord(controller_id=controller_id)]
 
     def begin_controlled_shutdown(self, broker: BrokerRegistration) -> "list[Message]":
-        """Its leaderships move to others before it goes (KIP-841)."""
+        """Returns the records that start a controlled shutdown and move leadership to other brokers (KIP-841)."""
         from pykbroker.protocol.persisted.metadata.broker_registration_change_record import (
             BrokerRegistrationChangeRecord,
         )
@@ -199,7 +201,7 @@ class ClusterControl:
         return [*records, *self._without(broker.id)]
 
     def cordon(self, broker: BrokerRegistration, directories: list[Uuid] | None) -> "list[Message]":
-        """Which log directories take no new partitions (KIP-1066); None: the broker says nothing about it."""
+        """Returns the record that sets the broker's cordoned directories (KIP-1066). None means no change."""
         from pykbroker.protocol.persisted.metadata.broker_registration_change_record import (
             BrokerRegistrationChangeRecord,
         )
@@ -213,7 +215,7 @@ class ClusterControl:
         ]
 
     def directories_offline(self, broker: BrokerRegistration, offline: Iterable[Uuid]) -> "list[Message]":
-        """Log directories of a broker failed: it is out of sync for what lies in them, and leads none of it."""
+        """Returns the records for failed log directories. Their replicas leave the ISR and lose leadership."""
         from pykbroker.protocol.persisted.metadata.broker_registration_change_record import (
             BrokerRegistrationChangeRecord,
         )
@@ -230,16 +232,18 @@ class ClusterControl:
         return [*records, change]
 
     def leads_anything(self, broker_id: int) -> bool:
-        """That others could lead, or should know of."""
+        """Returns whether the broker leads a partition that it must give up before shutting down."""
         broker = self._image.brokers[broker_id]
         if self._is_all_there_is(broker, broker.directories):
             return False
         return any(partition.leader == broker_id for _, _, partition in self._partitions())
 
     def _is_all_there_is(self, broker: BrokerRegistration, directories: Iterable[Uuid]) -> bool:
-        """The only broker, in one process with the only controller. While it is away nobody could lead instead, nor ask
-        who does: after a clean stop it goes on as the leader that it was, unless it comes without one of its
-        `directories`. Of few partitions it writes what Kafka writes; of many that is most of a stop and a start."""
+        """Returns whether this is the only broker, embeds the controller and has at least MANY_PARTITIONS partitions.
+
+        Such a broker keeps its leadership across a clean restart, because rewriting all partitions would dominate the
+        restart time and no other node could lead. Returns False if a registered directory is not in `directories`.
+        """
         config, image = self._config, self._image
         is_ours = broker.id == config.node_id and {"broker", "controller"} <= set(config.process_roles)
         if not is_ours or len(image.brokers) > 1 or not set(broker.directories) <= set(directories):
@@ -254,7 +258,10 @@ class ClusterControl:
         return records
 
     def _after_shutdown(self, broker_id: int, *, clean: bool) -> "list[Message]":
-        """After an unclean shutdown the broker may have lost what it acknowledged: it leaves every ISR and ELR."""
+        """Returns the records that remove a restarted broker from all ISRs.
+
+        After an unclean shutdown it also leaves all ELRs, because it may have lost acknowledged records.
+        """
         if clean or not elr_enabled(self._image):
             return self._without(broker_id)
         records: list[Message] = []

@@ -1,4 +1,4 @@
-"""Changes of dynamic configs: what to write, or why not (ConfigurationControlManager, KIP-339)."""
+"""Validates changes to dynamic configs and builds their records (ConfigurationControlManager, KIP-339)."""
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, NamedTuple
@@ -30,8 +30,8 @@ if TYPE_CHECKING:
 MAX_VALUE_LENGTH = 32767
 _SPLITTABLE = {TOPIC_RESOURCE: TOPIC, BROKER_RESOURCE: BROKER}
 
-Resource = tuple[int, str]  # type, name
-Changes = Mapping[str, str | None]  # config → new value, None: removed
+Resource = tuple[int, str]  # (resource type, resource name)
+Changes = Mapping[str, str | None]  # config name → new value, or None to remove it
 Decide = Callable[[Resource], Changes]
 
 
@@ -44,7 +44,10 @@ class Operation(NamedTuple):
 
 
 class ConfigurationControl:
-    """Decisions on one image; `config` is static. Results are errors by resource, None where it was changed."""
+    """Validates config changes against one image.
+
+    `config` is the static broker config. Results map each resource to its error, or to None on success.
+    """
 
     def __init__(self, image: MetadataImage, config: "BrokerConfig", node_id: int) -> None:
         self._image = image
@@ -53,13 +56,13 @@ class ConfigurationControl:
     def incremental_alter(
         self, changes: Mapping[Resource, Sequence[Operation]]
     ) -> ControllerResult[dict[Resource, KafkaError | None]]:
-        """Raises KafkaError when the whole request cannot be understood."""
+        """Applies SET, DELETE, APPEND and SUBTRACT operations. Raises KafkaError if the whole request is invalid."""
         return self._alter(changes, lambda resource: self._apply(resource, changes[resource]))
 
     def legacy_alter(
         self, configs: Mapping[Resource, Mapping[str, str]]
     ) -> ControllerResult[dict[Resource, KafkaError | None]]:
-        """Each resource gets exactly these configs."""
+        """Replaces all dynamic configs of each resource with the given ones."""
         return self._alter(configs, lambda resource: self._replace(resource, configs[resource]))
 
     def _alter(
@@ -89,7 +92,7 @@ class ConfigurationControl:
         for name, operation, value in operations:
             old = stored.get(name)
             new = _changed(resource, name, operation, old, value)
-            # The value that a broker has already is written all the same: it reloads then (KAFKA-14136).
+            # A broker config is written even if unchanged, which makes the broker reload it (KAFKA-14136).
             if new != old or resource[0] == BROKER_RESOURCE:
                 changes[name] = new
         return changes
@@ -104,7 +107,7 @@ class ConfigurationControl:
     # Checks
 
     def _check(self, resource: Resource, changes: Changes) -> None:
-        """Raises KafkaError unless the resource may be as it is after the changes."""
+        """Raises KafkaError if the resource's configs would be invalid after the changes."""
         configs = dict(self._image.configs.overrides(*resource))
         for name, value in changes.items():
             self._check_min_insync_replicas(resource, name, value)
@@ -121,7 +124,7 @@ class ConfigurationControl:
         self._check_configs(resource, configs)
 
     def _check_min_insync_replicas(self, resource: Resource, name: str, value: str | None) -> None:
-        """With ELR it is one value for the cluster, or the topic's (KIP-966)."""
+        """With ELR, rejects a per-broker min.insync.replicas and the removal of the cluster default (KIP-966)."""
         if name != MIN_INSYNC_REPLICAS or resource[0] != BROKER_RESOURCE or not self._elr_enabled:
             return
         if resource[1] != CLUSTER_DEFAULT:
@@ -174,13 +177,13 @@ class ConfigurationControl:
 
 
 def _changed(resource: Resource, name: str, operation: int, old: str | None, value: str | None) -> str | None:
-    """The value after one operation. Raises KafkaError."""
+    """Returns the config's value after one operation. Raises KafkaError."""
     if operation == AlterConfigOp.SET:
         return value
     if operation == AlterConfigOp.DELETE:
         return None
     if operation not in (AlterConfigOp.APPEND, AlterConfigOp.SUBTRACT):
-        raise KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR)  # as Kafka: it stumbles over a number that is no operation
+        raise KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR)  # Kafka also returns this for an unknown operation
     row = _SPLITTABLE.get(resource[0], {}).get(name)
     if row is None or row[0] != LIST:
         raise KafkaError(
@@ -199,7 +202,7 @@ def _changed(resource: Resource, name: str, operation: int, old: str | None, val
 
 
 def _java_split(text: str) -> list[str]:
-    """String.split(","): without the empty parts at the end, but for an empty text."""
+    """Splits like Java's String.split(","): drops trailing empty parts, but returns [""] for an empty text."""
     return text.rstrip(",").split(",") if text.strip(",") or not text else []
 
 
@@ -211,7 +214,7 @@ def _records(resource: Resource, changes: Changes) -> "list[Message]":
 
 
 def _clear_elr(records: "Iterable[Message]") -> "list[Message]":
-    """Another min.insync.replicas takes the meaning from the replicas that were remembered under the old one."""
+    """Returns a ClearElrRecord for each change to min.insync.replicas, because the change invalidates the ELR."""
     from pykbroker.protocol.persisted.metadata.clear_elr_record import ClearElrRecord
     from pykbroker.protocol.persisted.metadata.config_record import ConfigRecord
 

@@ -1,4 +1,4 @@
-"""Controller: one request at a time is decided, replayed, appended, made durable, published, answered.
+"""The controller. Each request is decided, replayed, appended, made durable, published and then responded to.
 
 Kafka: QuorumController.
 """
@@ -43,15 +43,15 @@ if TYPE_CHECKING:
     from pykbroker.request import RequestContext
     from pykbroker.security.authorizer import StandardAuthorizer
 
-# How often a decision that others interrupt is begun before it is made at one go.
+# How often a large operation is started, if the metadata keeps changing, before it runs without yielding.
 MAX_ATTEMPTS = 3
-MANY_RECORDS = 500  # that are replayed and written in some milliseconds
+MANY_RECORDS = 500  # replaying and writing this many takes a few milliseconds
 T = TypeVar("T")
 logger = getLogger(__name__)
 
 
 class _Write(NamedTuple):
-    """Decided, appended and replayed, but not yet known to be durable. `delta` None: a decision without records."""
+    """A write that is appended and replayed but not yet durable. `delta` is None if it has no records."""
 
     end_offset: int
     delta: MetadataDelta | None
@@ -61,7 +61,7 @@ class _Write(NamedTuple):
 
 
 class QuorumStatus(NamedTuple):
-    """What DescribeQuorum tells. `directory_id`: of the only voter, zero where voters are static."""
+    """The data for DescribeQuorum. `directory_id` is that of the only voter, or zero in a static quorum."""
 
     leader_id: int
     leader_epoch: int
@@ -73,11 +73,13 @@ class QuorumStatus(NamedTuple):
 
 
 class Controller:
-    """The embedded controller: leader of a quorum of one. Knows files through MetadataLog, no sockets and no trio.
+    """The embedded controller, leader of a single-voter quorum. Uses files only through MetadataLog; no sockets or
+    trio.
 
-    image: the newest one, with what is not yet durable; the publisher follows it. heartbeats: sessions of brokers.
-    on_write: called when something waits to be made durable; ControllerLoop sets it. Without it everything is made
-    durable at once. leader_state: what other nodes see of it; open_forwarded: a session for what they forward.
+    image: the newest image, including writes that are not yet durable.
+    on_write: set by ControllerLoop and called when a write needs an fsync. If it is None, writes are synced inline.
+    leader_state: the Raft state served to other nodes.
+    open_forwarded: opens a session for a forwarded request.
     """
 
     def __init__(
@@ -98,9 +100,11 @@ class Controller:
         authorizer: "StandardAuthorizer | None" = None,
         quotas: "Callable[[], QuotaManagers | None]" = lambda: None,
     ) -> None:
-        """`directory_id`: of the metadata log directory. `endpoints`: of the controller's listeners, if any;
-        `advertised`: host and port by listener, where they are configured. `folds_names`: whether the disks of this
-        node take `Orders` and `orders` for one name."""
+        """`directory_id` identifies the metadata log directory. `endpoints` are the controller's listeners, if any.
+
+        `advertised` maps a listener to its configured host and port. `folds_names` returns whether this node's file
+        system is case-insensitive.
+        """
         self.node_id = node_id
         self.config = config
         self.clock = clock
@@ -130,7 +134,7 @@ class Controller:
     # Start and stop
 
     def start(self) -> None:
-        """Loads the log, leads a new epoch, writes what a new leader has to, publishes the image. Synchronous.
+        """Loads the log, becomes leader in a new epoch, writes the activation records and publishes the image.
 
         Raises NotTheOnlyVoter, QuorumStateError, ReplayError, MalformedFrame, KafkaError, OSError.
         """
@@ -170,9 +174,10 @@ class Controller:
         return offset, epoch
 
     def close(self) -> None:
-        """Makes everything durable, answers who waits, closes the log; who followed the image is closed already.
+        """Syncs the log, completes waiting requests and closes the log. The subscribers must already be closed.
 
-        Raises OSError: then nobody was answered."""
+        Raises OSError, in which case no request was completed.
+        """
         try:
             self._log.sync()
             self.leader_state.close()
@@ -186,12 +191,14 @@ class Controller:
     # Requests
 
     async def execute(self, decide: Callable[[MetadataImage], ControllerResult[T]]) -> T:
-        """The response of decide(newest image), once its records are durable and published. Raises as decide does."""
+        """Runs `decide` on the newest image and returns its response once the records are durable and published."""
         return await self.submit(decide).wait()
 
     async def execute_in_turns(self, decide: Callable[[MetadataImage], Deciding[T]]) -> T:
-        """As execute(), for a decision about very many things: others have their turn where it yields. It is made anew
-        when the cluster has changed by then, and at last at one go."""
+        """Like execute(), but lets other tasks run whenever `decide` yields.
+
+        Starts over if the metadata changed meanwhile. After MAX_ATTEMPTS it runs without yielding.
+        """
         for _ in range(MAX_ATTEMPTS):
             image, deciding = self.image, decide(self.image)
             while self.image is image:
@@ -206,8 +213,10 @@ class Controller:
         return await self.execute(lambda image: at_one_go(decide(image)))
 
     async def execute_many(self, decide: Callable[[MetadataImage], ControllerResult[T]], count: int) -> T:
-        """As execute(), for a decision about `count` things that looks at nothing but its image and what never changes:
-        a thread decides about many."""
+        """Like execute(), but runs `decide` in a thread if `count`, the number of items, is large.
+
+        `decide` must read only its image and immutable data.
+        """
         if count > TURN:
             for _ in range(MAX_ATTEMPTS):
                 image = self.image
@@ -217,7 +226,10 @@ class Controller:
         return await self.execute(decide)
 
     async def _submit_many(self, result: ControllerResult[T], image: MetadataImage) -> Pending[T] | None:
-        """As submit(), of what was decided on `image`; a thread prepares many records. None: the cluster changed."""
+        """Submits a result computed from `image`, or returns None if the metadata has changed since.
+
+        Large batches are prepared in a thread.
+        """
         if not MANY_RECORDS < len(result.records) <= MAX_RECORDS_PER_USER_OP:
             return self.submit(partial(_decided, result)) if self.image is image else None
         end = self._log.end_offset
@@ -234,7 +246,7 @@ class Controller:
     def _prepare(
         self, records: "list[Message]", image: MetadataImage, end: int
     ) -> tuple[bytearray, MetadataDelta, MetadataImage]:
-        """What _write() makes of them at the log end `end`."""
+        """Returns the batch, delta and image that _write() would produce for `records` at log end offset `end`."""
         delta = MetadataDelta(image)
         for record in records:
             delta.replay(record)
@@ -242,14 +254,14 @@ class Controller:
         return batch, delta, delta.apply(end + len(records) - 1, self._log.epoch)
 
     def submit(self, decide: Callable[[MetadataImage], ControllerResult[T]]) -> Pending[T]:
-        """As execute(), for a caller that awaits later. A decision that raises has no effect."""
+        """Like execute(), but returns a Pending to await later. If `decide` raises, nothing changes."""
         result = decide(self.image)
         pending: Pending[T] = Pending()
         if result.records:
             self._write(result.records, pending, result.response)
             self._changed()
         elif self._writes:
-            # It was decided on an image that may still be lost, so it waits too.
+            # The response is based on writes that are not yet durable, so it must wait for them.
             self._writes.append(_Write(self._log.end_offset, None, self.image, pending, result.response))
         else:
             pending.complete(result.response)
@@ -257,27 +269,27 @@ class Controller:
 
     @property
     def quotas(self) -> "QuotaManagers | None":
-        """None: no client has a quota."""
+        """The quota managers, or None if no client has a quota."""
         return self._quotas()
 
     @property
     def next_offset(self) -> int:
-        """The offset that the next record will get: the epoch of a broker registered by it."""
+        """The offset of the next record. A registering broker gets it as its epoch."""
         return self._log.end_offset
 
     @property
     def published_image(self) -> MetadataImage:
-        """The newest one of which all is durable."""
+        """The newest image whose records are all durable."""
         return self._publisher.newest
 
     @property
     def cluster(self) -> ClusterControl:
-        """Decisions about brokers on the newest image."""
+        """A ClusterControl for the newest image."""
         return ClusterControl(self.image, self.config)
 
     @property
     def quorum(self) -> QuorumStatus:
-        """The quorum of one that this controller leads."""
+        """The status of the single-voter quorum that this controller leads."""
         log, endpoints = self._log, tuple(self._endpoints)
         directory_id = self._directory_id if log.quorum.kraft_version else ZERO_UUID
         return QuorumStatus(
@@ -291,22 +303,27 @@ class Controller:
         )
 
     def upgrade_quorum(self, kraft_version: int) -> None:
-        """To a dynamic one, whose only voter is known by its endpoints. Records must follow in the same decision: who
-        asked for it waits for them."""
+        """Upgrades the static quorum to a dynamic one.
+
+        The caller must write records next, so that its response waits until the upgrade is durable.
+        """
         self._log.upgrade_quorum(kraft_version, first_voters(self.node_id, self._directory_id, self._endpoints))
 
     def registered(self, broker_id: int, offset: int) -> None:
-        """`offset` is that of its RegisterBrokerRecord."""
+        """Stores the offset of the broker's RegisterBrokerRecord."""
         self._registered_at[broker_id] = offset
 
     def registration_offset(self, broker_id: int) -> int:
-        """How far a broker must have replayed to be unfenced: its registration, or what was there at our start."""
+        """Returns the offset that a broker must replay before it is unfenced.
+
+        That is its registration, or the end of the log when this controller started.
+        """
         return self._registered_at.get(broker_id, self._loaded_offset)
 
     def _write(
         self, records: "Sequence[Message]", pending: Pending[Any] | None = None, response: object = None
     ) -> None:
-        """Replays before it appends: a record that does not fit must never reach the log."""
+        """Replays and appends the records. Replay comes first so that an invalid record never reaches the log."""
         for start in range(0, len(records), MAX_RECORDS_PER_USER_OP):
             part = records[start : start + MAX_RECORDS_PER_USER_OP]
             is_last = start + len(part) == len(records)
@@ -337,15 +354,15 @@ class Controller:
 
     @property
     def has_writes(self) -> bool:
-        """Whether something waits to be made durable."""
+        """Whether any write is waiting for an fsync."""
         return bool(self._writes)
 
     def sync_job(self) -> Callable[[], int]:
-        """A function for a thread: makes durable what was appended until now and returns the offset for commit()."""
+        """Returns a function, to run in a thread, that syncs all appends so far and returns the offset for commit()."""
         return self._log.sync_job()
 
     def commit(self, offset: int) -> None:
-        """Everything below `offset` is durable: publishes and answers it, in order."""
+        """Publishes and completes, in order, the writes below `offset`, which are now durable."""
         self._log.advance_high_watermark(offset)
         while self._writes and self._writes[0].end_offset <= offset:
             write = self._writes.popleft()
@@ -355,17 +372,20 @@ class Controller:
                 write.pending.try_complete(write.response)
         self.leader_state.committed()
 
-    # Time
+    # Deadlines
 
     def next_deadline(self) -> float:
-        """When on_deadline() has something to do, in clock.monotonic seconds; infinity when nothing is due."""
+        """Returns when on_deadline() is next due, in clock.monotonic seconds, or infinity if nothing is scheduled."""
         deadline = self.heartbeats.next_deadline(self._watched())
-        if len(self.image.brokers) > 1:  # alone a broker leads what it can, and the node sleeps
+        if len(self.image.brokers) > 1:  # a single broker needs no periodic elections, so the node can stay idle
             deadline = min(deadline, self._elections.next_deadline())
         return min(deadline, self._snapshot_deadline(), self._token_deadline())
 
     def on_deadline(self, now: float) -> None:
-        """Fences brokers that were not heard, one at a time, so that each sees the effect of the one before. Elects."""
+        """Fences brokers whose session expired, runs due elections and removes expired delegation tokens.
+
+        Brokers are fenced one at a time, so each change sees the previous one.
+        """
         for broker_id in self.heartbeats.expired(self._watched(), now):
             logger.info("Fencing broker %d: its session expired without a heartbeat", broker_id)
             self.submit(partial(self._fence, broker_id))
@@ -384,7 +404,7 @@ class Controller:
         return self._tokens_checked_at + self.config.delegation_token_expiry_check_interval_ms / 1000
 
     def broker_died(self, broker_id: int) -> None:
-        """Whoever has seen its process end need not wait for the end of its session, and nor need its successor."""
+        """Fences a broker whose process has exited, so that its restart need not wait for the session timeout."""
         self.heartbeats.remove(broker_id)
         if broker_id in self._watched():
             logger.info("Fencing broker %d: its process has ended", broker_id)
@@ -394,7 +414,10 @@ class Controller:
         return ControllerResult(self.cluster.fence(image.brokers[broker_id]), None)
 
     def _watched(self) -> list[int]:
-        """Unfenced brokers; not our own: it shares our event loop, so its silence would be ours."""
+        """Returns the unfenced brokers whose sessions can expire.
+
+        Excludes this node's broker, which shares our event loop.
+        """
         return [b.id for b in self.image.brokers.values() if not b.fenced and b.id != self._own_broker]
 
     # Snapshots
@@ -406,19 +429,22 @@ class Controller:
         return self._changed_at + interval / 1000
 
     def is_snapshot_due(self, now: float) -> bool:
-        """By time since the first change after the last one, or by bytes written (SnapshotGenerator)."""
+        """Returns whether enough time has passed, or enough bytes were written, for a snapshot (SnapshotGenerator)."""
         if self._publisher.newest.offset <= self._snapshot_offset:
             return False
         limit = self.config.metadata_log_max_record_bytes_between_snapshots
         return self._log.bytes_since_snapshot >= limit or now >= self._snapshot_deadline()
 
     def snapshot_job(self) -> Callable[[], SnapshotId]:
-        """A function for a thread: writes a snapshot of the published image. Then call snapshot_done()."""
+        """Returns a function, to run in a thread, that snapshots the published image.
+
+        Call snapshot_done() afterwards.
+        """
         self._changed_at = None
         return snapshot_job(self._publisher.newest, self._log, self.clock.wall_ms())
 
     def snapshot_done(self, snapshot_id: SnapshotId) -> None:
-        """Drops what the retention settings no longer keep."""
+        """Registers the new snapshot and trims the log according to the retention settings."""
         self._snapshot_offset = snapshot_id.end_offset - 1
         self._log.snapshot_written(snapshot_id)
         self._log.trim(

@@ -1,4 +1,4 @@
-"""The controller's clockwork: fsync in a thread, then publish and answer; fence on deadline; snapshots.
+"""The controller's background task: fsyncs and completes writes, fences expired brokers and writes snapshots.
 
 Kafka: the event queue of QuorumController, SnapshotGenerator.
 """
@@ -7,18 +7,19 @@ import trio
 
 from pykbroker.controller.controller import Controller
 
-# At least this long between two looks at the deadlines: a deadline is never missed by more, and nothing spins.
+# Minimum seconds between two deadline checks, to avoid a busy loop.
 MINIMUM_PAUSE = 0.01
-# Who looks at a deadline so much later was held up, and whoever reads heartbeats too: they get so many turns to do so.
+# A deadline check that is LATE seconds overdue means that the event loop was stalled. It then yields TURNS times, so
+# that queued heartbeats are read before any broker is fenced.
 LATE = 0.2
 TURNS = 20
 
 
 class ControllerLoop:
-    """Requests are decided and appended by their callers at once; this loop makes them count.
+    """Commits the writes that request handlers have already appended.
 
-    While an fsync runs, later requests gather; the next fsync serves them all. A snapshot holds up nobody.
-    There are no NoOpRecords every metadata.max.idle.interval.ms: they move the watermark of voters that are not here.
+    Writes that arrive during an fsync share the next one. Snapshots do not block requests. Unlike Kafka, it writes no
+    NoOpRecord every metadata.max.idle.interval.ms, because there are no other voters.
     """
 
     def __init__(self, controller: Controller, *, waits_for_disk: bool = True) -> None:
@@ -28,7 +29,7 @@ class ControllerLoop:
         self._is_snapshotting = False
 
     async def run(self, task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED) -> None:
-        """Runs until cancelled. An OSError of the metadata log ends it: the node must stop."""
+        """Runs until cancelled. An OSError from the metadata log propagates, and the node must then stop."""
         self._controller.on_write = self._on_write
         task_status.started()
         try:
@@ -52,7 +53,7 @@ class ControllerLoop:
             with trio.move_on_after(max(pause, MINIMUM_PAUSE)):
                 await self._wake.wait()
         elif not self._waits_for_disk:
-            await trio.lowlevel.checkpoint()  # such a commit gives no other task a turn
+            await trio.lowlevel.checkpoint()  # a commit without fsync never yields to other tasks
 
     async def _commit(self) -> None:
         job = self._controller.sync_job()

@@ -1,4 +1,4 @@
-"""Delegation tokens that are created, renewed and removed: what to write, or why not (DelegationTokenControlManager).
+"""Creates, renews and expires delegation tokens (DelegationTokenControlManager).
 
 Times are milliseconds since 1970.
 """
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from pykbroker.config.broker_config import BrokerConfig
     from pykbroker.protocol.message import Message
 
-# So many HMACs are made in a fraction of a millisecond; among more a thread searches.
+# Computing this many HMACs takes under a millisecond. Sizes the token search that moves to a thread.
 HMACS_A_TURN: Final = 100
 _LATEST: Final = 2**63 - 1
 
@@ -37,7 +37,7 @@ def create_token(
     renewers: "Sequence[str]",
     max_lifetime: int,
 ) -> ControllerResult[DelegationTokenImage]:
-    """`max_lifetime`: 0 and less for the longest. Raises KafkaError."""
+    """Creates a token. A `max_lifetime` of 0 or less means the configured maximum. Raises KafkaError."""
     _secret_key(image, config)
     longest = config.delegation_token_max_lifetime_ms
     end = min(now + (min(longest, max_lifetime) if max_lifetime > 0 else longest), _LATEST)
@@ -56,7 +56,10 @@ def create_token(
 def renew_token(
     image: MetadataImage, config: "BrokerConfig", now: int, *, principal: str, secret: bytes, period: int
 ) -> ControllerResult[int]:
-    """When it expires. `secret`: its HMAC; `period`: 0 and less for the usual one. Raises KafkaError."""
+    """Renews the token whose HMAC is `secret` and returns its new expiry time.
+
+    A `period` of 0 or less means the configured default. Raises KafkaError.
+    """
     token = _find(image, _secret_key(image, config), secret)
     if _has_expired(token, now):
         raise KafkaError(ErrorCode.DELEGATION_TOKEN_EXPIRED)
@@ -68,7 +71,7 @@ def renew_token(
 def expire_token(
     image: MetadataImage, config: "BrokerConfig", now: int, *, principal: str, secret: bytes, period: int
 ) -> ControllerResult[int]:
-    """When it expires; at once where `period` is less than 0. Raises KafkaError."""
+    """Sets and returns the token's expiry time. A negative `period` removes it immediately. Raises KafkaError."""
     token = _find(image, _secret_key(image, config), secret)
     _check_renewer(token, principal)
     if period < 0:
@@ -79,7 +82,7 @@ def expire_token(
 
 
 def remove_expired(image: MetadataImage, now: int) -> ControllerResult[None]:
-    """Those that nobody has renewed in time."""
+    """Removes all expired tokens."""
     expired = [token for token in image.delegation_tokens.values() if _has_expired(token, now)]
     return ControllerResult([RemoveDelegationTokenRecord(token_id=token.token_id) for token in expired], None)
 

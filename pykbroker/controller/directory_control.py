@@ -1,4 +1,4 @@
-"""Which log directory a replica lies in, as its broker tells (ReplicationControlManager, KIP-858)."""
+"""Records the log directory of each replica, as reported by its broker (ReplicationControlManager, KIP-858)."""
 
 from collections.abc import Iterable
 from functools import partial
@@ -26,7 +26,7 @@ Wanted = Iterable[tuple[Uuid, Uuid, int]]  # directory, topic, partition
 def assign_replicas(
     image: MetadataImage, config: "BrokerConfig", broker_id: int, broker_epoch: int, wanted: Wanted
 ) -> ControllerResult[list[int]]:
-    """An error code for each. Raises KafkaError: UNSUPPORTED_VERSION, STALE_BROKER_EPOCH."""
+    """Returns an error code for each assignment. Raises KafkaError: UNSUPPORTED_VERSION, STALE_BROKER_EPOCH."""
     if not allows_directories(image.features.metadata_version):
         raise KafkaError(ErrorCode.UNSUPPORTED_VERSION, "Directory assignment is not supported yet.")
     online = check_broker_epoch(image, broker_id, broker_epoch).directories
@@ -60,8 +60,11 @@ def _change(
     *,
     is_online: bool,
 ) -> "list[Message]":
-    """A replica in a directory that its broker has lost is out of sync, and leads nothing: another does, uncleanly
-    where the topic allows it."""
+    """Returns the record that assigns the replica to `directory`.
+
+    If the directory is offline, the replica leaves the ISR and another leader is elected, uncleanly if the topic allows
+    it.
+    """
     partition = topic.partitions[index]
     may_lead_now = may_lead(image, partition)
     record = partition_change(

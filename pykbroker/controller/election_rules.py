@@ -1,4 +1,4 @@
-"""By which rules a topic's partitions elect their leaders: min.insync.replicas, unclean elections, ELR (KIP-966)."""
+"""The topic settings that govern leader elections: min.insync.replicas, unclean elections and ELR (KIP-966)."""
 
 from collections.abc import Callable
 from typing import TYPE_CHECKING
@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 
 def rules_of(image: MetadataImage, config: "BrokerConfig", topic: TopicImage, election: str | None = None) -> Rules:
-    """`election` None: as the topic's unclean.leader.election.enable says."""
+    """Returns the topic's election rules. If `election` is None, unclean.leader.election.enable determines it."""
     factor = len(topic.partitions[0].replicas) if 0 in topic.partitions else 1
     if election is None:
         election = UNCLEAN if allows_unclean(image, config, topic.name) else ONLINE
@@ -27,7 +27,7 @@ def rules_of(image: MetadataImage, config: "BrokerConfig", topic: TopicImage, el
 
 
 def may_lead(image: MetadataImage, partition: PartitionImage) -> Callable[[int], bool]:
-    """Which brokers may lead it: alive, and with its log directory (LeaderAcceptor)."""
+    """Returns a predicate for brokers that may lead the partition: active, with an online directory (LeaderAcceptor)."""
 
     def acceptable(broker_id: int) -> bool:
         broker = image.brokers.get(broker_id)
@@ -46,7 +46,7 @@ def elr_enabled(image: MetadataImage) -> bool:
 
 
 def _topic_config(image: MetadataImage, config: "BrokerConfig", topic: str, name: str) -> object:
-    """The effective value of a topic config whose broker synonym has the same name."""
+    """Returns the effective value of a topic config whose broker synonym has the same name."""
     configs = image.configs
     for level in (configs.topic(topic), configs.broker(config.node_id), configs.broker("")):
         if name in level:

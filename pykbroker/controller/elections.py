@@ -1,4 +1,4 @@
-"""Elections that an operator asks for: back to the preferred leader, or any leader at all (KIP-460).
+"""Preferred and unclean leader elections (KIP-460).
 
 Kafka: ReplicationControlManager.electLeaders.
 """
@@ -51,7 +51,7 @@ Outcome = list[tuple[str, list[Elected]]]
 def elect_leaders(
     image: MetadataImage, config: "BrokerConfig", election: ElectionType, wanted: Wanted | None
 ) -> Deciding[Outcome]:
-    """`wanted` None: every partition; of those only the ones that needed an election are told."""
+    """Runs the requested elections. If `wanted` is None, tries all partitions and omits those that needed none."""
     elections = _Elections(image, config, election)
     outcome: Outcome = []
     count = 0
@@ -70,8 +70,10 @@ def elect_leaders(
 
 
 def balance_leaders(image: MetadataImage, config: "BrokerConfig", limit: int) -> ControllerResult[bool]:
-    """Leaders go back to the preferred replicas that are in sync again; True: the limit was reached
-    (ReplicationControlManager.maybeBalancePartitionLeaders)."""
+    """Moves leadership back to preferred replicas that are in sync. The response is True if `limit` was reached.
+
+    Kafka: ReplicationControlManager.maybeBalancePartitionLeaders.
+    """
     elections = _Elections(image, config, ElectionType.PREFERRED)
     for topic, index, partition in image.topics.partitions():
         if len(elections.records) >= limit:
@@ -82,8 +84,10 @@ def balance_leaders(image: MetadataImage, config: "BrokerConfig", limit: int) ->
 
 
 def elect_uncleanly(image: MetadataImage, config: "BrokerConfig", limit: int) -> ControllerResult[bool]:
-    """Partitions without a leader get one, with loss of data where the topic allows it; True: the limit was reached
-    (ReplicationControlManager.maybeElectUncleanLeaders)."""
+    """Elects leaders for leaderless partitions whose topic allows unclean elections.
+
+    The response is True if `limit` was reached. Kafka: ReplicationControlManager.maybeElectUncleanLeaders.
+    """
     elections = _Elections(image, config, ElectionType.UNCLEAN)
     for topic, index, partition in image.topics.partitions():
         if len(elections.records) >= limit:
@@ -123,7 +127,7 @@ class _Elections:
         self.records.append(record)
 
     def try_to_elect(self, topic: TopicImage, index: int, partition: PartitionImage) -> None:
-        """Nothing where nobody better can lead."""
+        """Adds the record of an election, or does nothing if no better leader is available."""
         record = self._change(topic, index, partition)
         if record is not None:
             LOG.info("%s-%d has new leader %d (was %d)", topic.name, index, record.leader, partition.leader)

@@ -1,4 +1,4 @@
-"""Feature levels: which may be raised and lowered, and what that writes (FeatureControlManager, KIP-584, KIP-778)."""
+"""Validates feature upgrades and downgrades and builds their records (FeatureControlManager, KIP-584, KIP-778)."""
 
 from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING, NamedTuple
@@ -21,16 +21,17 @@ _UPGRADE_TYPES = (UpgradeType.UPGRADE, UpgradeType.SAFE_DOWNGRADE, UpgradeType.U
 
 
 class Update(NamedTuple):
-    """`upgrade_type` as in UpgradeType, or any other number that a client sent."""
+    """A requested feature level. `upgrade_type` is the client's raw value and may not be a valid UpgradeType."""
 
     level: int
     upgrade_type: int
 
 
 class FeatureControl:
-    """Decisions on one image; `kraft_version` is that of the quorum, which no image tells.
+    """Validates feature updates against one image.
 
-    `has_listener`: other nodes can reach the controller.
+    `kraft_version` is passed separately because the image lacks it. `has_listener` means that other nodes can reach the
+    controller.
     """
 
     def __init__(
@@ -49,9 +50,9 @@ class FeatureControl:
         self._has_listener = has_listener
 
     def update(self, updates: Mapping[str, Update]) -> ControllerResult[None]:
-        """All of them or none. Raises KafkaError(INVALID_UPDATE_VERSION) for the first that cannot be.
+        """Returns the records for all updates. Raises KafkaError(INVALID_UPDATE_VERSION) if any update is invalid.
 
-        What raises_quorum() is not in the records: the quorum's own version stands in control records.
+        A kraft.version upgrade is not among the records, because it is stored in control records. See raises_quorum().
         """
         proposed = {**self._image.features.finalized, **{name: update.level for name, update in updates.items()}}
         records: list[Message] = []
@@ -62,7 +63,7 @@ class FeatureControl:
         return ControllerResult(records, None)
 
     def raises_quorum(self, updates: Mapping[str, Update]) -> bool:
-        """Whether the quorum becomes a dynamic one."""
+        """Returns whether the updates raise kraft.version, which makes the quorum dynamic."""
         return KRAFT_VERSION in updates and updates[KRAFT_VERSION].level > self._kraft_version
 
     def _update(self, name: str, update: Update, proposed: Mapping[str, int]) -> "list[Message]":
@@ -97,12 +98,12 @@ class FeatureControl:
         if level == current:
             return []
         if not self._has_listener:
-            # Dynamic voters are known by their endpoints, and the embedded controller has none.
+            # A dynamic voter needs an endpoint, and this embedded controller has none.
             reason = "A dynamic quorum needs a controller listener, and this node has none."
             raise _invalid(KRAFT_VERSION, level, reason)
         from pykbroker.protocol.persisted.metadata.no_op_record import NoOpRecord
 
-        return [NoOpRecord()]  # behind the control records, to be waited for
+        return [NoOpRecord()]  # follows the control records, so the response waits until they are durable
 
     def _reasons_not_supported(self, name: str, level: int) -> Iterator[str]:
         own = supported_features(unstable=self._config.unstable_feature_versions_enable)
@@ -116,8 +117,11 @@ class FeatureControl:
                 yield from _reason(f"Controller {controller.id}", controller.features.get(name, _DISABLED), level)
 
     def _elr_records(self) -> "list[Message]":
-        """With ELR the default of min.insync.replicas must change everywhere at once: it is the cluster's, and no
-        single broker's (ConfigurationControlManager.maybeGenerateElrSafetyRecords)."""
+        """Returns the records that set a cluster-wide min.insync.replicas and remove per-broker values, as ELR
+        requires.
+
+        Kafka: ConfigurationControlManager.maybeGenerateElrSafetyRecords.
+        """
         records = []
         configs = self._image.configs
         if MIN_INSYNC_REPLICAS not in configs.broker(""):

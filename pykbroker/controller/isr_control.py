@@ -1,4 +1,4 @@
-"""ISR changes that leaders ask for, and the reassignments which they complete (KIP-497, KIP-841, KIP-903).
+"""ISR changes requested by partition leaders, which may also complete reassignments (KIP-497, KIP-841, KIP-903).
 
 Kafka: ReplicationControlManager.alterPartition.
 """
@@ -24,12 +24,12 @@ if TYPE_CHECKING:
     from pykbroker.protocol.message import Message
 
 LOG = logging.getLogger(__name__)
-# Instead of a broker epoch: not to be checked (AlterPartition before v3).
+# Placeholder that skips the broker epoch check (AlterPartition before v3).
 ANY_EPOCH = -1
 
 
 class Wanted(NamedTuple):
-    """`isr`: (broker id, broker epoch), as the leader knows them."""
+    """A requested ISR change. `isr` holds (broker id, broker epoch) pairs as the leader knows them."""
 
     topic_id: Uuid
     partition: int
@@ -40,7 +40,7 @@ class Wanted(NamedTuple):
 
 
 class Altered(NamedTuple):
-    """`state`: the partition as it is from now on; None with an error."""
+    """The result of an ISR change. `state` is the new partition state, or None on error."""
 
     code: int
     state: PartitionImage | None = None
@@ -49,7 +49,7 @@ class Altered(NamedTuple):
 def alter_partitions(
     image: MetadataImage, config: "BrokerConfig", broker_id: int, broker_epoch: int, wanted: Iterable[Wanted]
 ) -> ControllerResult[list[Altered]]:
-    """The outcome of each of `wanted`, in order. Raises KafkaError(STALE_BROKER_EPOCH)."""
+    """Returns the result of each change in `wanted`, in order. Raises KafkaError(STALE_BROKER_EPOCH)."""
     check_broker_epoch(image, broker_id, broker_epoch)
     records: list[Message] = []
     outcome = []
@@ -87,7 +87,7 @@ def _alter(
         return Altered(ErrorCode.NONE, partition)
     records.append(record)
     if record.leader not in (broker_id, NO_LEADER_CHANGE):
-        # The change completes a reassignment that takes the leadership away: it must look at the metadata first.
+        # The change completed a reassignment that moved leadership. The old leader must wait for new metadata.
         return Altered(ErrorCode.NEW_LEADER_ELECTED)
     return Altered(ErrorCode.NONE, merge(partition, record))
 
@@ -99,7 +99,7 @@ def _error(image: MetadataImage, topic: TopicImage | None, wanted: Wanted, broke
     if partition is None:
         return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
     if wanted.leader_epoch > partition.leader_epoch or wanted.partition_epoch > partition.partition_epoch:
-        return ErrorCode.NOT_CONTROLLER  # it has heard of decisions that are not ours
+        return ErrorCode.NOT_CONTROLLER  # the broker has seen newer epochs than this controller
     if wanted.leader_epoch < partition.leader_epoch:
         return ErrorCode.FENCED_LEADER_EPOCH
     if broker_id != partition.leader:
@@ -118,7 +118,7 @@ def _is_possible(partition: PartitionImage, wanted: Wanted) -> bool:
     if len(set(isr)) < len(isr) or not set(isr) <= set(partition.replicas) or partition.leader not in isr:
         return False
     if wanted.recovery_state == RECOVERING:
-        # Who recovers after an unclean election is alone, and who has recovered has.
+        # A recovering leader must be alone in the ISR, and a recovered partition cannot go back to recovering.
         return len(isr) == 1 and partition.leader_recovery_state != RECOVERED
     return wanted.recovery_state == RECOVERED
 

@@ -1,4 +1,4 @@
-"""Leader, ISR and ELR of a partition after something happened to its replicas (PartitionChangeBuilder, KIP-966)."""
+"""Computes a partition's leader, ISR and ELR after a change to its replicas (PartitionChangeBuilder, KIP-966)."""
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, NamedTuple
@@ -17,7 +17,10 @@ UNCLEAN = "unclean"
 
 
 class Rules(NamedTuple):
-    """What holds for a partition's topic. `election`: ONLINE, PREFERRED or UNCLEAN; `min_isr`: at most all replicas."""
+    """A topic's election settings.
+
+    `election` is ONLINE, PREFERRED or UNCLEAN. `min_isr` is at most the replica count.
+    """
 
     metadata_version: int
     elr_enabled: bool
@@ -26,7 +29,7 @@ class Rules(NamedTuple):
 
 
 class Assignment(NamedTuple):
-    """Which replicas there are, and which of them come or go by a reassignment (KIP-455)."""
+    """A partition's replicas, and those that a reassignment is removing or adding (KIP-455)."""
 
     replicas: tuple[int, ...]
     removing: tuple[int, ...] = ()
@@ -58,11 +61,11 @@ def partition_change(
     directories: Mapping[int, Uuid] | None = None,
     recovery_state: int | None = None,
 ) -> "PartitionChangeRecord | None":
-    """The record that takes the partition to the target `isr` and the leader that follows; None when nothing changes.
+    """Returns the record that sets the partition's ISR to `isr` and elects a leader, or None if nothing changes.
 
-    `is_acceptable` says which brokers may lead; `unclean_shutdown` are brokers that may have lost their data;
-    `assignment`: the replicas it gets, without one those it has. `directory_of`: the log directory of a new replica;
-    `directories`: replicas whose log directory changes; `recovery_state`: what its leader says of itself.
+    `is_acceptable`: returns whether a broker may lead. `unclean_shutdown`: brokers that may have lost data.
+    `assignment`: the new replicas (default: unchanged). `directory_of`: returns the log directory of a new replica.
+    `directories`: replicas whose log directory changes. `recovery_state`: the state reported by the leader.
     """
     from pykbroker.protocol.persisted.metadata.partition_change_record import PartitionChangeRecord
 
@@ -87,9 +90,10 @@ def partition_change(
 
 
 def completed(assignment: Assignment, isr: tuple[int, ...]) -> tuple[Assignment, tuple[int, ...]]:
-    """A reassignment ends once those that came are in sync, one that shrinks once all that stay are.
+    """Returns the assignment and ISR, with the reassignment completed if it is ready.
 
-    Kafka: PartitionReassignmentReplicas.
+    It is ready when the added replicas are in sync. If the replica count shrinks, all remaining replicas must be in
+    sync. Kafka: PartitionReassignmentReplicas.
     """
     replicas, removing, adding = assignment
     staying = tuple(replica for replica in replicas if replica not in removing)
@@ -104,12 +108,14 @@ def completed(assignment: Assignment, isr: tuple[int, ...]) -> tuple[Assignment,
 def _target(
     partition: PartitionImage, assignment: Assignment, isr: tuple[int, ...], rules: Rules, unclean: frozenset[int]
 ) -> _Target:
-    """The ELR takes in who leaves an ISR that is too small, and gives up who may have lost data."""
+    """Returns the target ISR and ELR. While the ISR is below min ISR, replicas that leave it join the ELR, unless they
+    shut down uncleanly.
+    """
     if not rules.elr_enabled:
         return _Target(isr, partition.elr, assignment)
     if len(isr) >= rules.min_isr:
         return _Target(isr, (), assignment)
-    # In ascending order, as the real controller's set of small numbers iterates.
+    # Sorted, to match the order in which Kafka's HashSet iterates over small integers.
     candidates = {*partition.elr, *partition.isr}.difference(isr, unclean)
     return _Target(isr, tuple(sorted(candidates)), assignment)
 
@@ -126,7 +132,7 @@ def _elect(
         return target
     record.leader = election.leader
     if election.unclean:
-        # Data may be lost: whoever leads now is alone in the ISR and says so.
+        # After an unclean election the new leader is alone in the ISR and marked as recovering.
         record.isr = [election.leader]
         if partition.leader_recovery_state != RECOVERING:
             record.leader_recovery_state = RECOVERING
@@ -162,7 +168,7 @@ def _election(
 
 
 def _may_elect_last_known(partition: PartitionImage, target: _Target, rules: Rules) -> bool:
-    """Balanced recovery: nobody is eligible any more, and one replica is known to have led last."""
+    """Returns whether ISR and ELR are both empty and the last leader is known (Kafka's balanced recovery)."""
     return rules.elr_enabled and not target.isr and not target.elr and len(partition.last_known_elr) == 1
 
 

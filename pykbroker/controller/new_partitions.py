@@ -1,4 +1,4 @@
-"""New partitions, placed by hand or by the placer, with their first leader and ISR (ReplicationControlManager)."""
+"""Chooses the replicas, first leader and ISR of new partitions (ReplicationControlManager)."""
 
 import random
 from collections.abc import Callable, Mapping, Sequence
@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 
 def is_active(image: MetadataImage) -> Callable[[int], bool]:
-    """Which brokers may be in an ISR now."""
+    """Returns a predicate for brokers that may currently be in an ISR."""
     brokers: Mapping[int, BrokerRegistration] = image.brokers
 
     def active(broker_id: int) -> bool:
@@ -27,9 +27,9 @@ def is_active(image: MetadataImage) -> Callable[[int], bool]:
 
 
 def manual_assignment(image: MetadataImage, index: int, replicas: Sequence[int], factor: int | None) -> list[int]:
-    """The ISR of a partition that the client placed itself. Raises KafkaError(INVALID_REPLICA_ASSIGNMENT).
+    """Validates a manual replica assignment and returns its ISR. Raises KafkaError(INVALID_REPLICA_ASSIGNMENT).
 
-    `factor` is the number of replicas of the partitions before it, None for the first.
+    `factor` is the replica count of the preceding partitions, or None for the first partition.
     """
     check_replicas(image, replicas, factor)
     isr = [replica for replica in replicas if is_active(image)(replica)]
@@ -43,8 +43,10 @@ def manual_assignment(image: MetadataImage, index: int, replicas: Sequence[int],
 
 
 def check_replicas(image: MetadataImage, replicas: Sequence[int], factor: int | None) -> None:
-    """Raises KafkaError(INVALID_REPLICA_ASSIGNMENT): no, unknown, cordoned or repeated brokers, or not as many as
-    before."""
+    """Raises KafkaError(INVALID_REPLICA_ASSIGNMENT) if `replicas` is invalid.
+
+    It must not be empty or name unknown, cordoned or duplicate brokers. Its length must equal `factor`, if given.
+    """
     if not replicas:
         raise _bad_assignment("includes an empty replica list.")
     previous = None
@@ -66,7 +68,7 @@ def check_replicas(image: MetadataImage, replicas: Sequence[int], factor: int | 
 def placed(
     image: MetadataImage, count: int, factor: int, rng: random.Random
 ) -> list[tuple[Sequence[int], Sequence[int]]]:
-    """(replicas, ISR) of `count` new partitions. Raises KafkaError(INVALID_REPLICATION_FACTOR)."""
+    """Returns (replicas, ISR) for each of `count` new partitions. Raises KafkaError(INVALID_REPLICATION_FACTOR)."""
     active = is_active(image)
     result: list[tuple[Sequence[int], Sequence[int]]] = []
     for replicas in place(usable_brokers(image.brokers.values()), count, factor, rng):
@@ -84,7 +86,7 @@ def placed(
 def partition_record(
     image: MetadataImage, topic_id: Uuid, index: int, replicas: Sequence[int], isr: Sequence[int]
 ) -> "PartitionRecord":
-    """The record of a new partition, led by the first of its ISR."""
+    """Returns the record of a new partition. The first ISR member becomes its leader."""
     from pykbroker.protocol.persisted.metadata.partition_record import PartitionRecord
 
     record = PartitionRecord(
@@ -102,12 +104,12 @@ def partition_record(
 
 
 def default_directory(image: MetadataImage, broker_id: int) -> Uuid:
-    """The only log directory of a broker; unassigned when it has several, for then the broker chooses (KIP-858)."""
+    """Returns the broker's only log directory, or UNASSIGNED if it has several and chooses one itself (KIP-858)."""
     if not allows_directories(image.features.metadata_version):
         return DIRECTORY_MIGRATING
     broker = image.brokers.get(broker_id)
     if broker is None:
-        return DIRECTORY_UNASSIGNED  # who is not registered is refused elsewhere, with a better message
+        return DIRECTORY_UNASSIGNED  # unregistered brokers are rejected elsewhere, with a better message
     if not broker.directories:
         return DIRECTORY_MIGRATING
     return broker.directories[0] if len(broker.directories) == 1 else DIRECTORY_UNASSIGNED

@@ -26,9 +26,9 @@ def create_partitions(
     *,
     validate_only: bool,
 ) -> ControllerResult[list[CreatePartitionsTopicResult]]:
-    """One batch for all topics that can grow; the others get their error. No topic comes twice.
+    """Adds partitions to the valid topics in one batch and returns errors for the rest. `topics` has no duplicates.
 
-    Raises KafkaError(POLICY_VIOLATION) for more partitions than one batch holds.
+    Raises KafkaError(POLICY_VIOLATION) if the partitions do not fit in one batch.
     """
     if sum(max(_growth(image, topic), 0) for topic in topics) > MAX_PARTITIONS_PER_REQUEST:
         raise KafkaError(ErrorCode.POLICY_VIOLATION, "Excessively large number of additional partitions per request.")

@@ -1,4 +1,4 @@
-"""Elections that nobody asks for: back to preferred leaders, and any leader at all where a topic allows it.
+"""Schedules the automatic preferred and unclean leader elections.
 
 Kafka: PeriodicTaskControlManager with its tasks electPreferred and electUnclean.
 """
@@ -12,14 +12,14 @@ from pykbroker.metadata.image import MetadataImage
 if TYPE_CHECKING:
     from pykbroker.config.broker_config import BrokerConfig
 
-# In one batch; the others come right after (ReplicationControlManager.MAX_ELECTIONS_PER_IMBALANCE).
+# Limit per batch. Remaining elections follow immediately (ReplicationControlManager.MAX_ELECTIONS_PER_IMBALANCE).
 MAX_ELECTIONS = 1000
 
 Decide = Callable[[MetadataImage], ControllerResult[bool]]
 
 
 class _Task:
-    """`decide` answers whether there is more to do at once. Times are clock.monotonic seconds."""
+    """A periodic task. It runs again immediately if `decide` responds with True. Times are clock.monotonic seconds."""
 
     def __init__(self, decide: Decide, interval: float, now: float) -> None:
         self.decide = decide
@@ -28,7 +28,7 @@ class _Task:
 
 
 class PeriodicElections:
-    """When which of them is due, and what is decided then."""
+    """Tracks when each periodic election is due."""
 
     def __init__(self, config: "BrokerConfig", now: float) -> None:
         self._config = config
@@ -40,7 +40,7 @@ class PeriodicElections:
         return min(task.deadline for task in self._tasks)
 
     def due(self, now: float) -> Iterator[Decide]:
-        """Decisions to submit, one after the other."""
+        """Yields the elections that are due. The caller submits them one at a time."""
         for task in self._tasks:
             if task.deadline <= now:
                 yield self._rescheduling(task, now)

@@ -11,7 +11,7 @@ from pykbroker.protocol.error_codes import ErrorCode
 
 BLOCK_SIZE = 1000
 MAX_PRODUCER_ID = 2**63 - 1
-# A fresh cluster begins at any of so many blocks: their ids are exact in a double too, which some clients keep them in.
+# A new cluster starts at a random one of this many blocks. The ids stay exact in a double, which some clients use.
 FIRST_BLOCKS = 2**40
 
 
@@ -23,10 +23,11 @@ class ProducerIdsBlock(NamedTuple):
 def allocate_producer_ids(
     image: MetadataImage, broker_id: int, broker_epoch: int, rng: random.Random
 ) -> ControllerResult[ProducerIdsBlock]:
-    """The next block; the first one is a random one: a producer may live on from before the data were emptied, and
-    what two producers write under one id is taken for duplicates.
+    """Allocates the next block of producer ids.
 
-    Raises KafkaError: STALE_BROKER_EPOCH, UNKNOWN_SERVER_ERROR when ids run out.
+    The first block is random because a producer may outlive a wipe of the data. If a new producer got the same id, its
+    batches would be treated as duplicates. Raises KafkaError: STALE_BROKER_EPOCH, or UNKNOWN_SERVER_ERROR when ids run
+    out.
     """
     from pykbroker.protocol.persisted.metadata.producer_ids_record import ProducerIdsRecord
 

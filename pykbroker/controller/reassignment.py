@@ -1,6 +1,6 @@
-"""Other replicas for a partition: begun, cancelled, listed (KIP-455, KIP-860).
+"""Starts, cancels and lists partition reassignments (KIP-455, KIP-860).
 
-A reassignment goes on by itself: leader_election completes it with the change that brings the last replica in sync.
+leader_election completes a reassignment with the ISR change that brings its last replica in sync.
 Kafka: ReplicationControlManager, PartitionReassignmentReplicas, PartitionReassignmentRevert.
 """
 
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
 
 class Wanted(NamedTuple):
-    """`replicas` None: the reassignment that goes on is cancelled."""
+    """A requested reassignment. If `replicas` is None, the ongoing reassignment is cancelled."""
 
     topic: str
     partition: int
@@ -51,7 +51,10 @@ Errors = list[KafkaError | None]
 def alter_reassignments(
     image: MetadataImage, config: "BrokerConfig", wanted: Iterable[Wanted], *, may_change_factor: bool
 ) -> Deciding[Errors]:
-    """The error of each of `wanted`, None where it is on its way. Raises KafkaError for more than one batch holds."""
+    """Returns an error for each reassignment, or None if it was accepted.
+
+    Raises KafkaError if they exceed one batch.
+    """
     records: list[Message] = []
     errors: Errors = []
     for each in wanted:
@@ -59,7 +62,7 @@ def alter_reassignments(
             record = _change(image, config, each, may_change_factor=may_change_factor)
             errors.append(None)
         except KafkaError as error:
-            errors.append(error.with_traceback(None))  # which would hold this list
+            errors.append(error.with_traceback(None))  # the traceback would form a reference cycle with this list
             record = None
         if record is not None:
             records.append(record)
@@ -72,7 +75,7 @@ def alter_reassignments(
 def ongoing(
     image: MetadataImage, topics: Iterable[tuple[str, Iterable[int]]] | None
 ) -> list[tuple[str, list[Ongoing]]]:
-    """The reassignments that go on, by topic, of the partitions that are asked for; None: of all."""
+    """Returns the ongoing reassignments of the given partitions, by topic. If `topics` is None, returns all."""
     if topics is None:
         topics = [(topic.name, topic.partitions) for topic in image.topics]
     rows = [(name, [row for index in indexes for row in _ongoing(image, name, index)]) for name, indexes in topics]
@@ -108,7 +111,7 @@ def _change(
         wanted.partition,
         isr=partition.isr,
         is_acceptable=may_lead(image, partition),
-        # Whatever the topic allows, nobody is elected uncleanly because replicas move.
+        # A reassignment never causes an unclean election, even if the topic allows one.
         rules=rules_of(image, config, topic, ONLINE),
         assignment=target(partition, wanted.replicas),
         directory_of=partial(default_directory, image),
@@ -116,9 +119,9 @@ def _change(
 
 
 def target(partition: PartitionImage, replicas: Sequence[int]) -> Assignment:
-    """What the partition has from now on: the replicas that are wanted first, those that go last.
+    """Returns the assignment during the reassignment: the target replicas first, then those being removed.
 
-    The rest of a reassignment that goes on already is forgotten unless it says otherwise.
+    The adding and removing lists of an ongoing reassignment are kept only where the new list is empty.
     """
     removing = tuple(sorted(set(partition.replicas) - set(replicas)))
     adding = tuple(sorted(set(replicas) - set(partition.replicas)))
@@ -130,7 +133,7 @@ def target(partition: PartitionImage, replicas: Sequence[int]) -> Assignment:
 
 
 def _check_factor(partition: PartitionImage, replicas: Sequence[int]) -> None:
-    """Without the replicas that go, and with those that come, the number must stay as it is (KIP-860)."""
+    """Raises KafkaError if the reassignment would change the replication factor (KIP-860)."""
     factor = len(partition.replicas)
     if partition.is_reassigning:
         present = {*partition.replicas, *partition.adding_replicas}
@@ -166,9 +169,10 @@ def _cancel(
 
 
 def revert(partition: PartitionImage) -> Revert:
-    """Without the replicas that were to come. Where they alone are in sync, the first of the others has to do.
+    """Returns the replicas and ISR without the replicas being added.
 
-    Raises KafkaError(INVALID_REPLICA_ASSIGNMENT) when there are no others.
+    If that empties the ISR, the first remaining replica becomes the ISR, which is unclean. Raises
+    KafkaError(INVALID_REPLICA_ASSIGNMENT) if no replica remains.
     """
     adding = partition.adding_replicas
     replicas = tuple(replica for replica in partition.replicas if replica not in adding)

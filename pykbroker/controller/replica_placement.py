@@ -1,4 +1,4 @@
-"""Where replicas of new partitions go: striped over racks and brokers, unfenced ones first (StripedReplicaPlacer)."""
+"""Places the replicas of new partitions across racks and brokers, unfenced brokers first (StripedReplicaPlacer)."""
 
 import random
 from collections.abc import Iterable
@@ -16,9 +16,9 @@ class UsableBroker(NamedTuple):
 
 
 def usable_brokers(brokers: Iterable[BrokerRegistration]) -> list[UsableBroker]:
-    """Those that may get replicas: not shutting down, with a directory that is not cordoned (KIP-1066).
+    """Returns the brokers that may get replicas: not shutting down, and with an uncordoned directory (KIP-1066).
 
-    One that has shut down is fenced, and may (BrokerHeartbeatManager.touch): it comes back.
+    A broker that finished shutting down is fenced and counts as usable again (BrokerHeartbeatManager.touch).
     """
     return [
         UsableBroker(b.id, b.rack, b.fenced)
@@ -36,7 +36,7 @@ def has_uncordoned_directory(broker: BrokerRegistration) -> bool:
 def place(
     brokers: Iterable[UsableBroker], partitions: int, replication_factor: int, rng: random.Random
 ) -> list[list[int]]:
-    """Broker ids per partition, the preferred leader first. Raises KafkaError(INVALID_REPLICATION_FACTOR)."""
+    """Returns each partition's broker ids, preferred leader first. Raises KafkaError(INVALID_REPLICATION_FACTOR)."""
     racks = _Racks(brokers, rng)
     _check(racks, replication_factor)
     return [racks.place(replication_factor) for _ in range(partitions)]
@@ -59,7 +59,7 @@ def _refused(message: str) -> KafkaError:
 
 
 class _Brokers:
-    """Brokers of one rack in a ring; each round starts one further on."""
+    """Iterates over one rack's brokers in a ring. Each round starts one broker later."""
 
     def __init__(self, ids: list[int], rng: random.Random) -> None:
         self.ids = sorted(ids)
@@ -96,7 +96,7 @@ class _Racks:
         self._offset = rng.randrange(len(names)) if names else 0
 
     def place(self, replication_factor: int) -> list[int]:
-        # A new round for every set of leaders; with one broker there is nothing to vary.
+        # Reshuffle after every unfenced broker has been leader once. A single broker needs no shuffle.
         if self._round == self.unfenced and self.unfenced > 1:
             self._shuffle()
             self._round = 0
@@ -107,7 +107,7 @@ class _Racks:
         while len(replicas) < replication_factor:
             broker = None
             if rack == first_rack:
-                first_rack = -1  # the leader's rack is passed over once
+                first_rack = -1  # skip the leader's rack once
             else:
                 broker = self._next(rack)
             rack = (rack + 1) % len(self._racks)

@@ -1,4 +1,4 @@
-"""What a decision of the controller consists of (ControllerResult)."""
+"""The result of a controller operation: records and a response (ControllerResult)."""
 
 from collections.abc import Generator
 from typing import TYPE_CHECKING, Generic, NamedTuple, TypeAlias, TypeVar
@@ -8,25 +8,25 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 
-# More records in one batch are refused with POLICY_VIOLATION (QuorumController.MAX_RECORDS_PER_USER_OP).
+# Larger batches are rejected with POLICY_VIOLATION (QuorumController.MAX_RECORDS_PER_USER_OP).
 MAX_RECORDS_PER_USER_OP = 10_000
-TURN = 30  # topics or partitions, some milliseconds, that are decided about before others have their turn
-LOOKS = 300  # partitions of which most need no change, as long
+TURN = 30  # topics or partitions handled before yielding to other tasks; takes a few milliseconds
+LOOKS = 300  # like TURN, for partitions that mostly need no change
 
 
 class ControllerResult(NamedTuple, Generic[T]):
-    """`records` go into the log as one atomic batch, none for a decision without effect; `response` waits for them."""
+    """`records` are appended as one atomic batch and may be empty. `response` is returned once they are durable."""
 
     records: "list[Message]"
     response: T
 
 
-# A decision about many things: it yields now and then, and returns its result (Controller.execute_in_turns).
+# A large operation: a generator that yields periodically and returns its result (Controller.execute_in_turns).
 Deciding: TypeAlias = Generator[None, None, ControllerResult[T]]
 
 
 def at_one_go(deciding: Deciding[T]) -> ControllerResult[T]:
-    """Raises as the decision does."""
+    """Runs the generator to its end without yielding to other tasks, and returns its result."""
     while True:
         try:
             next(deciding)

@@ -1,4 +1,4 @@
-"""SCRAM users that are added, changed and removed: what to write, or why not. Kafka: ScramControlManager."""
+"""Validates changes to SCRAM credentials and builds their records. Kafka: ScramControlManager."""
 
 from typing import TYPE_CHECKING
 
@@ -26,7 +26,7 @@ _Change = ScramCredentialDeletion | ScramCredentialUpsertion
 def alter_credentials(
     image: MetadataImage, request: AlterUserScramCredentialsRequest
 ) -> ControllerResult[dict[str, KafkaError | None]]:
-    """An error by user, None where the credential has changed."""
+    """Returns an error for each user, or None if the credential was changed."""
     changes: dict[str, _Change] = {}
     results: dict[str, KafkaError | None] = {}
     asked: list[_Change] = [*request.deletions, *request.upsertions]

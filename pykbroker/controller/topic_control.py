@@ -1,4 +1,4 @@
-"""Create and delete topics: what to write, or why not (ReplicationControlManager, KIP-464, KIP-525)."""
+"""Validates topic creations and deletions and builds their records (ReplicationControlManager, KIP-464, KIP-525)."""
 
 import random
 from collections.abc import Callable, Iterable, Mapping
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
 MIN_INSYNC_REPLICAS = "min.insync.replicas"
 MAX_PARTITIONS_PER_REQUEST = MAX_RECORDS_PER_USER_OP
-_COUNTED = 5000  # topics whose partitions are counted in some milliseconds
+_COUNTED = 5000  # topics whose partitions are counted before yielding; takes a few milliseconds
 
 
 # Called before partitions are created or deleted; raises KafkaError(THROTTLING_QUOTA_EXCEEDED).
@@ -33,14 +33,14 @@ Charge: TypeAlias = Callable[[int], None]
 
 
 def free(partitions: int) -> None:
-    """There is no quota."""
+    """Charges nothing. Used when no mutation quota applies."""
 
 
 class Defaults(NamedTuple):
-    """What CreateTopics takes where the client says -1, and how it deals with configs.
+    """The defaults that CreateTopics uses where the client sends -1, and its callbacks.
 
-    `check_configs` raises KafkaError(INVALID_CONFIG); `describe_configs` gives the rows of the answer; `folds_names`
-    says whether `Orders` and `orders` would share a directory; `charge` is told the partitions of each topic.
+    `check_configs` raises KafkaError(INVALID_CONFIG). `describe_configs` returns the configs for the response.
+    `folds_names` returns whether the file system is case-insensitive. `charge` gets each topic's partition count.
     """
 
     num_partitions: int
@@ -55,9 +55,9 @@ class Defaults(NamedTuple):
 def create_topics(
     image: MetadataImage, request: CreateTopicsRequest, defaults: Defaults
 ) -> Deciding[CreateTopicsResponse]:
-    """One batch for all topics that can be created; the others get their error. The request has no duplicates any more.
+    """Creates the valid topics in one batch and returns errors for the rest. `request` has no duplicates.
 
-    Raises KafkaError(POLICY_VIOLATION) for more partitions than one batch holds.
+    Raises KafkaError(POLICY_VIOLATION) if the partitions do not fit in one batch.
     """
     partitions = 0
     for number, topic in enumerate(request.topics, 1):
@@ -79,7 +79,7 @@ def create_topics(
 def delete_topics(
     image: MetadataImage, ids: Iterable[Uuid], charge: Charge = free
 ) -> ControllerResult[dict[Uuid, KafkaError | None]]:
-    """The error by topic id, None where it goes."""
+    """Returns an error for each topic id, or None if the topic is deleted."""
     from pykbroker.protocol.persisted.metadata.remove_topic_record import RemoveTopicRecord
 
     errors: dict[Uuid, KafkaError | None] = {}
@@ -113,14 +113,14 @@ def _count(topic: CreatableTopic, defaults: Defaults) -> int:
 
 
 class _Creation:
-    """One CreateTopics request on its way into records."""
+    """Builds the records for one CreateTopics request."""
 
     def __init__(self, image: MetadataImage, defaults: Defaults) -> None:
         self.records: list[Message] = []
         self._image = image
         self._defaults = defaults
         self._unified: dict[str, str] | None = None
-        # Names in lower case, where directories know no other; with those of this request.
+        # Lower-case name → topic name, including this request's topics. Used on case-insensitive file systems.
         self._folded: dict[str, str] | None = None
 
     def topic(self, topic: CreatableTopic) -> CreatableTopicResult:
@@ -173,7 +173,7 @@ class _Creation:
             )
 
     def _neighbour(self, name: str) -> str | None:
-        """Whose directory this topic would share."""
+        """Returns the existing topic whose name differs from `name` only in case, if any."""
         if self._folded is None:
             self._folded = {known.lower(): known for known in self._image.topics.names()}
         return self._folded.get(name.lower())

@@ -1,10 +1,11 @@
-"""What a broker says to its controller; the same interface near and far.
+"""The broker's requests to its controller. Embedded and remote controllers have the same interface.
 
 local            the embedded controller: a function call
-remote_loop      a controller elsewhere: envelopes, own requests, again when it moves (NodeToControllerChannelManager)
-cluster_id_loop  which cluster a node with empty directories joins                 (KIP-919)
-auto_topic_creation  topics that clients or coordinators need                      (AutoTopicCreationManager)
-streams_topics_loop  internal topics of streams groups, while their members go on (AutoTopicCreationManager)
+remote_loop      a remote controller: envelopes, retries after a leader change (NodeToControllerChannelManager)
+cluster_id_loop  fetches the cluster id for a node with empty directories           (KIP-919)
+auto_topic_creation  creates topics that clients or coordinators need               (AutoTopicCreationManager)
+streams_topics_loop  creates streams groups' internal topics in the background     (AutoTopicCreationManager)
+first_topics     creates the topics listed in create.topics at startup
 lifecycle_loop   registration, unfencing, heartbeats, controlled shutdown          (BrokerLifecycleManager)
 
 May import layers 0–3, and handlers/controller by name, when a request is forwarded.

@@ -1,4 +1,4 @@
-"""Creates topics that clients ask for or coordinators need, each once at a time (DefaultAutoTopicCreationManager)."""
+"""Auto-creates topics for clients and coordinators, one request per topic at a time (DefaultAutoTopicCreationManager)."""
 
 from collections.abc import Awaitable, Callable, Collection, Iterable
 from logging import getLogger
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 LOG = getLogger(__name__)
 
 _NAMES_IN_A_LINE = 5
-_MIN_SEGMENT_BYTES = 1 << 20  # that a topic may have
+_MIN_SEGMENT_BYTES = 1 << 20  # the smallest valid segment.bytes of a topic
 _CREATED = (ErrorCode.NONE, ErrorCode.TOPIC_ALREADY_EXISTS)
 _COORDINATED = frozenset((GROUP_METADATA_TOPIC, SHARE_GROUP_STATE_TOPIC, TRANSACTION_STATE_TOPIC))
 
@@ -38,19 +38,18 @@ class AutoTopicCreation:
     def __init__(
         self, link: ControllerLink, config: "BrokerConfig", settled: Callable[[], Awaitable[None]] = at_once
     ) -> None:
-        """`settled` returns when all parts of the broker know the newest metadata."""
+        """`settled` returns when all broker components have applied the newest metadata."""
         self._link = link
         self._config = config
         self._settled = settled
-        # Completed when the controller has answered, whatever it said.
+        # Topic name → Pending that completes when the controller responds, with or without an error.
         self._in_flight: dict[str, Pending[Collection[str]]] = {}
 
     async def create(self, ctx: RequestContext, names: Iterable[str]) -> Collection[str]:
-        """Returns when they exist or the controller refused them: the image tells. Illegal names are passed over.
-        The names that it called invalid.
+        """Creates the topics and returns the names that the controller rejected as invalid. Skips illegal names.
 
-        Of a topic with coordinators those that are here have been elected: a client that came before would be refused,
-        and pauses for a tenth of a second.
+        Check the image to see which topics now exist. For a coordinator's topic, also waits until the local
+        coordinators are elected. Otherwise the client would get an error and back off for 100 ms.
         """
         legal = [name for name, why in await in_turns((name, why_invalid(name)) for name in names) if why is None]
         others = [self._in_flight[name] for name in legal if name in self._in_flight]
@@ -88,7 +87,7 @@ class AutoTopicCreation:
 
 
 class InternalTopic:
-    """One of Kafka's own topics, for a part of this broker that needs it."""
+    """An internal Kafka topic that a broker component creates on demand."""
 
     def __init__(self, name: str, broker: Services) -> None:
         self._name = name
@@ -99,7 +98,7 @@ class InternalTopic:
         return self._name in self._broker.image.topics
 
     async def create(self) -> None:
-        """Returns when it exists or the controller refused it."""
+        """Creates the topic. Returns when it exists or the controller has rejected it."""
         own = RequestContext(ApiKey.CREATE_TOPICS, API_TABLE[ApiKey.CREATE_TOPICS].max_version, principal=NODE)
         await self._broker.topic_creation.create(own, [self._name])
 
@@ -119,13 +118,13 @@ def _report(response: "CreateTopicsResponse") -> None:
 
 
 def _complain(names: list[str], error: KafkaError) -> None:
-    """One line, however many there are: clients ask again and again."""
+    """Logs one warning for all the topics, because clients retry often."""
     shown = ", ".join(names[:_NAMES_IN_A_LINE]) + (" …" if len(names) > _NAMES_IN_A_LINE else "")
     LOG.warning("Topics not created: %s: %s", shown, error)
 
 
 def create_topics_context(ctx: RequestContext) -> RequestContext:
-    """The client's request becomes a CreateTopics: who asks stays the same."""
+    """Returns a CreateTopics context with the same client and principal as `ctx`."""
     return RequestContext(
         ApiKey.CREATE_TOPICS,
         API_TABLE[ApiKey.CREATE_TOPICS].max_version,
@@ -143,7 +142,7 @@ def create_topics_context(ctx: RequestContext) -> RequestContext:
 
 
 def creatable_topic(name: str, config: "BrokerConfig") -> "CreatableTopic":
-    """A topic with the broker's defaults; Kafka's own topics have their own."""
+    """Returns a CreatableTopic with the broker's defaults, or with the special settings of an internal topic."""
     from pykbroker.protocol.messages.create_topics import CreatableTopic, CreatableTopicConfig
 
     partitions, factor, configs = _settings(name, config)
@@ -152,7 +151,7 @@ def creatable_topic(name: str, config: "BrokerConfig") -> "CreatableTopic":
 
 
 def _settings(name: str, config: "BrokerConfig") -> tuple[int, int, dict[str, str]]:
-    """(partitions, replication factor, configs)."""
+    """Returns (partitions, replication factor, configs) for the topic."""
     if name == GROUP_METADATA_TOPIC:
         configs = {
             "cleanup.policy": "compact",
@@ -183,5 +182,8 @@ def _settings(name: str, config: "BrokerConfig") -> tuple[int, int, dict[str, st
 
 
 def _segment_bytes(size: int) -> str:
-    """Kafkas before 4.0 took less, and files for them do; a topic that is refused would leave all groups waiting."""
+    """Raises `size` to the minimum.
+
+    Configs for Kafka before 4.0 may set less, and a rejected topic blocks all groups.
+    """
     return str(max(size, _MIN_SEGMENT_BYTES))

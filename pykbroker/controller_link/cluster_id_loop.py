@@ -1,4 +1,4 @@
-"""Asks the controllers which cluster this is, for a node with empty directories (DescribeCluster, KIP-919)."""
+"""Fetches the cluster id from the controllers, for a node with empty directories (DescribeCluster, KIP-919)."""
 
 from collections.abc import Sequence
 from logging import getLogger
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 LOG = getLogger("pykbroker.broker")
 RETRY_PAUSE: Final = 0.2
 REQUEST_TIMEOUT: Final = 2.0
-# Seconds until somebody who looks on is told what is waited for.
+# Seconds without a response before a warning is logged.
 SILENCE: Final = 2.0
 _CONTROLLERS: Final = 2  # DescribeClusterRequest.EndpointType
 
@@ -27,7 +27,10 @@ _CONTROLLERS: Final = 2  # DescribeClusterRequest.EndpointType
 async def cluster_id_of(
     controllers: Sequence[tuple[str, int]], connect: "Connect", client_id: str, timeout: float
 ) -> str:
-    """What the first that answers says. `timeout` in seconds. Raises KafkaError REQUEST_TIMED_OUT."""
+    """Returns the cluster id from the first controller that responds.
+
+    Raises KafkaError(REQUEST_TIMED_OUT) after `timeout` seconds.
+    """
     reason = "no controller was contacted"
     silent_until = trio.current_time() + SILENCE
     with trio.move_on_after(timeout):

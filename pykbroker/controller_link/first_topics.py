@@ -1,4 +1,4 @@
-"""Makes the topics that create.topics names when a broker starts; those that are there stay as they are."""
+"""Creates the topics listed in create.topics at broker startup. Existing topics are left unchanged."""
 
 from logging import getLogger
 from typing import TYPE_CHECKING, cast
@@ -20,7 +20,7 @@ _VARIABLE = "KAFKA_CREATE_TOPICS"
 
 
 async def create_first_topics(broker: Services) -> None:
-    """Returns when the controller has answered: a warning for each that it refuses, or that is no topic."""
+    """Creates the missing topics. Logs a warning for each entry that is invalid or that the controller rejects."""
     wanted = {}
     for entry in parse(broker.config.texts[CREATE_TOPICS]):
         if isinstance(entry, FirstTopic):
@@ -32,7 +32,7 @@ async def create_first_topics(broker: Services) -> None:
     missing = [topic for name, topic in wanted.items() if name not in broker.image.topics]
     if not missing:
         return
-    # A controller in the same process: there is no other broker that could hold a copy yet.
+    # With an embedded controller no other broker has joined yet, so cap the replication factor.
     most = len(broker.image.brokers) if "controller" in broker.config.process_roles else None
     request = CreateTopicsRequest(
         topics=[_creatable(topic, most) for topic in missing], timeout_ms=broker.config.request_timeout_ms
@@ -52,7 +52,7 @@ def _creatable(topic: FirstTopic, most: int | None) -> CreatableTopic:
 
 
 def _report(response: "CreateTopicsResponse", *, may_wait: bool) -> None:
-    """`may_wait`: brokers that start later ask for the same topics."""
+    """Logs the results. `may_wait` means that too few brokers is no error, because later brokers retry the creation."""
     created = []
     for row in response.topics:
         if row.error_code == ErrorCode.NONE:

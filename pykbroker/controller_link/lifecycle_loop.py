@@ -1,4 +1,4 @@
-"""The broker's own life in the cluster: register, unfence, heartbeat, go in order (KIP-631, KIP-841, KIP-966).
+"""The broker's lifecycle: registration, unfencing, heartbeats and controlled shutdown (KIP-631, KIP-841, KIP-966).
 
 Kafka: BrokerLifecycleManager.
 """
@@ -29,30 +29,30 @@ if TYPE_CHECKING:
     from pykbroker.protocol.message import Message
 
 LOG = logging.getLogger("pykbroker.lifecycle")
-# Seconds between two requests while the controller has not yet granted what we want.
+# Seconds between heartbeats while waiting for the controller to grant a state change.
 RETRY_PAUSE = 0.05
-# The same for metadata, which are on their way.
+# Seconds between heartbeats while catching up with the metadata log.
 CATCH_UP_PAUSE = 0.01
-# Seconds between two registrations, as real brokers have them after a refusal.
+# Seconds before a rejected registration is retried, as in Kafka.
 REGISTRATION_PAUSE = 2.0
-# Refusals that waiting does not change.
+# Registration errors that are not retried.
 _FINAL = (ErrorCode.INCONSISTENT_CLUSTER_ID, ErrorCode.INVALID_REGISTRATION, ErrorCode.UNSUPPORTED_VERSION)
 
 
 class Link(Protocol):
-    """What this loop needs of a ControllerLink."""
+    """The part of ControllerLink that LifecycleLoop uses."""
 
     async def call(self, api_key: int, request: "Message") -> "Message":
-        """Raises KafkaError."""
+        """Sends a request to the controller and returns its response. Raises KafkaError."""
 
 
 class LifecycleLoop:
-    """In this order: register(), catch_up(), then become what the metadata say, unfence(), run() as a task,
+    """Call in this order: register(), catch_up(), apply the metadata, unfence(), run() as a task,
     controlled_shutdown().
 
-    `image` gives the newest image that the broker knows; `applied_offset` up to where all of its parts have taken the
-    metadata over, by default the same. `previous_epoch` is the broker epoch in the clean-shutdown
-    files, -1 without: equal to the registered one, it says that nothing was lost and the broker may lead again.
+    `image` returns the broker's newest image. `applied_offset` returns the offset that all broker components have
+    applied (default: the image's). `previous_epoch` is the broker epoch from the clean-shutdown files, or -1. If it
+    equals the registered epoch, no data was lost and the broker may lead again.
     """
 
     def __init__(
@@ -75,9 +75,9 @@ class LifecycleLoop:
     ) -> None:
         self.broker_epoch = -1
         self._is_shutting_down = False
-        self._is_silent = False  # the last heartbeat was not answered
+        self._is_silent = False  # the last heartbeat got no response
         self._may_go = False
-        # What waits for the controller's answer, and is sent again when it moves.
+        # The heartbeat in flight. The link resends it if the active controller changes.
         self._under_way: BrokerHeartbeatRequest | None = None
         self._link = link
         self._config = config
@@ -93,15 +93,15 @@ class LifecycleLoop:
         self._offline_directory_ids = offline_directory_ids
         self._cordoned_directory_ids = cordoned_directory_ids
         self._on_untold_failure = on_untold_failure
-        # Failed directories that the controller has not heard of yet, and until when it may (trio's seconds).
+        # Failed directories not yet reported to the controller → deadline for reporting them (trio time).
         self._untold: dict[Uuid, float] = {}
         self._changed = trio.Event()
 
     async def register(self) -> int:
-        """The new broker epoch, which later goes into the clean-shutdown files.
+        """Registers the broker and returns its new epoch.
 
-        Asks again until initial.broker.registration.timeout.ms while the session of an earlier life of this broker is
-        not over, or no controller answers. Raises KafkaError, whose message says what to do.
+        Retries until initial.broker.registration.timeout.ms if the previous incarnation's session is still active or no
+        controller responds. Raises KafkaError with a message for the operator.
         """
         deadline = trio.current_time() + self._config.initial_broker_registration_timeout_ms / 1000
         said = -1
@@ -118,7 +118,7 @@ class LifecycleLoop:
             await trio.sleep(REGISTRATION_PAUSE)
 
     def _refusal(self, error: KafkaError) -> str:
-        """For people."""
+        """Returns a message for the operator that explains the registration error."""
         who = f"Broker {self._node_id} cannot register with the controller"
         if error.code == ErrorCode.DUPLICATE_BROKER_REGISTRATION:
             seconds = self._config.broker_session_timeout_ms / 1000
@@ -177,22 +177,25 @@ class LifecycleLoop:
         ]
 
     async def catch_up(self) -> None:
-        """Returns once what this broker knows holds its registration, and all that this led to: metadata from before
-        may still say that it leads (BrokerLifecycleManager.initialCatchUpFuture). Raises KafkaError as run()."""
-        # The controller answers, it does not call: there is no event to wait for.
+        """Waits until the broker has replayed its own registration. Raises KafkaError like run().
+
+        Older metadata may still name it as a leader (BrokerLifecycleManager.initialCatchUpFuture).
+        """
+        # Poll, because the controller only responds to heartbeats and sends no notification.
         while (response := await self._heartbeat(want_fence=True)) is None or not response.is_caught_up:  # noqa: ASYNC110
             await trio.sleep(CATCH_UP_PAUSE)
 
     async def unfence(self) -> None:
-        """Returns once the broker may lead partitions. Raises KafkaError as run()."""
-        while (response := await self._heartbeat()) is None or response.is_fenced:  # noqa: ASYNC110  # as above
+        """Waits until the controller has unfenced the broker. Raises KafkaError like run()."""
+        # polls, like catch_up()
+        while (response := await self._heartbeat()) is None or response.is_fenced:  # noqa: ASYNC110
             await trio.sleep(RETRY_PAUSE)
 
     async def run(self, task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED) -> None:
-        """Heartbeats until controlled_shutdown(), which sends its own: one that does not ask to go would unfence again.
+        """Sends heartbeats until controlled_shutdown() starts. A normal heartbeat after that would unfence the broker.
 
-        Who is unregistered although it lives (any client may, where nothing forbids it) registers anew. A controller
-        that does not answer is asked again. Raises KafkaError when the controller knows a newer incarnation.
+        Registers again if the broker was unregistered while running. Retries if the controller does not respond. Raises
+        KafkaError if a newer incarnation has registered.
         """
         task_status.started()
         while not self._is_shutting_down:
@@ -202,8 +205,10 @@ class LifecycleLoop:
                 await self._heartbeat()
 
     async def _tell_directories(self) -> None:
-        """A registration of a metadata.version that knew of none is made anew when the next one does: what lies in
-        directories that the controller has not heard of counts as offline (BrokerRegistrationTracker)."""
+        """Registers again, with log directories, once metadata.version supports them (BrokerRegistrationTracker).
+
+        The controller treats replicas in unregistered directories as offline.
+        """
         image = self._image()
         own = image.brokers.get(self._node_id)
         is_up_to_date = own is None or own.directories or not allows_directories(image.features.metadata_version)
@@ -216,7 +221,7 @@ class LifecycleLoop:
             LOG.warning("%s Trying again.", self._refusal(error))
 
     async def _pause(self, seconds: float) -> None:
-        """Short when a directory has failed or is cordoned."""
+        """Waits until the next heartbeat is due. Returns early if a directory has failed or was cordoned."""
         with trio.move_on_after(seconds):
             if not self._untold:
                 await self._changed.wait()
@@ -224,18 +229,20 @@ class LifecycleLoop:
             await trio.sleep(RETRY_PAUSE)
 
     def directory_failed(self, directory: Uuid) -> None:
-        """The controller shall hear of it at once: it must not take this broker for the leader of what lay there."""
+        """Reports a failed directory immediately, so that the controller moves leadership off its replicas."""
         self._untold[directory] = trio.current_time() + self._config.log_dir_failure_timeout_ms / 1000
         self.directories_changed()
 
     def directories_changed(self) -> None:
-        """The next heartbeat, which tells of them, comes at once."""
+        """Triggers an immediate heartbeat, which reports the state of the directories."""
         self._changed.set()
         self._changed = trio.Event()
 
     async def watch_failures(self) -> None:
-        """A task beside run(): gives up when the controller cannot be told of a directory that has failed
-        (BrokerLifecycleManager.OfflineDirBrokerFailureEvent)."""
+        """Calls `on_untold_failure` if a failed directory cannot be reported to the controller in time.
+
+        Runs as a task alongside run(). Kafka: BrokerLifecycleManager.OfflineDirBrokerFailureEvent.
+        """
         while True:
             with trio.move_on_at(min(self._untold.values(), default=float("inf"))):
                 await self._changed.wait()
@@ -246,13 +253,13 @@ class LifecycleLoop:
                 return
 
     async def controlled_shutdown(self) -> None:
-        """Returns once this broker leads nothing and is fenced; then the logs may be closed.
+        """Waits until this broker leads nothing and is fenced. The logs may then be closed.
 
-        Also when no controller has answered for a whole session: by then it has fenced this broker, if there is one.
+        Also returns if no controller responds for a whole session timeout, which fences the broker anyway.
         """
         self._is_shutting_down = True
         if self._under_way is not None:
-            # Sent once more it may come after the leave to go, and would unfence this broker.
+            # If resent unchanged, it could arrive after the shutdown is granted and unfence this broker.
             self._under_way.want_shut_down = True
         try:
             await self._leave()
@@ -279,7 +286,7 @@ class LifecycleLoop:
     async def _heartbeat(
         self, *, want_fence: bool = False, want_shut_down: bool = False
     ) -> BrokerHeartbeatResponse | None:
-        """None: no controller answered."""
+        """Sends one heartbeat and returns the response, or None if no controller responded."""
         can_cordon = allows_cordoned_directories(self._image().features.metadata_version)
         request = BrokerHeartbeatRequest(
             broker_id=self._node_id,
@@ -306,7 +313,7 @@ class LifecycleLoop:
         return response
 
     async def _refused(self, error: KafkaError) -> BrokerHeartbeatResponse | None:
-        """Raises KafkaError when this broker must stop."""
+        """Handles a failed heartbeat. Raises KafkaError if this broker must stop."""
         if error.code != ErrorCode.STALE_BROKER_EPOCH:
             if not self._is_silent:
                 self._is_silent = True
@@ -318,7 +325,7 @@ class LifecycleLoop:
                 error.code,
                 f"another process has registered with node.id={self._node_id}: each broker needs one of its own",
             ) from error
-        if known is None:  # else the image is behind the controller, and the next heartbeat will tell
+        if known is None:  # otherwise the image lags behind the controller, and the next heartbeat checks again
             LOG.warning("The controller does not know this broker any more: registering again")
             await self.register()
         return BrokerHeartbeatResponse(is_fenced=True)

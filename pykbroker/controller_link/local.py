@@ -1,4 +1,4 @@
-"""The embedded controller: forwarding is a function call (ForwardingManager, NodeToControllerChannelManager)."""
+"""The link to the embedded controller. Forwarding is a function call (ForwardingManager)."""
 
 from collections.abc import Awaitable, Callable
 from importlib import import_module
@@ -21,7 +21,7 @@ HANDLERS = "pykbroker.handlers.controller"
 
 
 class LocalControllerLink:
-    """request.ControllerLink, and what LifecycleLoop needs. Handlers are imported when their API first comes."""
+    """Implements request.ControllerLink and lifecycle_loop.Link. Handlers are imported on first use."""
 
     controller_versions = None
 
@@ -36,8 +36,10 @@ class LocalControllerLink:
         return self._controller.quorum.kraft_version
 
     async def forward(self, ctx: RequestContext, request: "Message") -> "Message":
-        """The controller's response, once this broker knows what came of it. Raises KafkaError: INVALID_REQUEST for an
-        API that is not a controller's."""
+        """Returns the controller's response once this broker has applied the resulting metadata.
+
+        Raises KafkaError, with INVALID_REQUEST for an API that the controller does not serve.
+        """
         response = await self._execute(ctx, request)
         await self.known()
         return response
@@ -47,7 +49,7 @@ class LocalControllerLink:
         return cast("Message", await answer if isinstance(answer, CoroutineType) else answer)
 
     def handler(self, api_key: int) -> Any:
-        """The module of handlers/controller/ for the API, for its handle() and error_response(). Raises KafkaError."""
+        """Returns the API's module in handlers/controller/. Raises KafkaError if there is none."""
         module = self._modules.get(api_key)
         if module is None:
             info = API_TABLE.get(api_key)
@@ -57,7 +59,7 @@ class LocalControllerLink:
         return module
 
     async def allocate_producer_ids(self) -> tuple[int, int]:
-        """(first producer id, number of ids) of a fresh block. Raises KafkaError."""
+        """Returns (first producer id, number of ids) of a new block. Raises KafkaError."""
         broker = self._controller.image.brokers.get(self._node_id)
         epoch = -1 if broker is None else broker.epoch
         rng = self._controller.rng
@@ -65,7 +67,7 @@ class LocalControllerLink:
         return block.first, block.size
 
     async def call(self, api_key: int, request: "Message") -> "Message":
-        """A request of the broker itself, not of a client: registration, heartbeat. Raises KafkaError."""
+        """Executes one of the broker's own requests, such as a registration or heartbeat. Raises KafkaError."""
         version = API_TABLE[api_key].max_version
         return await self._execute(
             RequestContext(api_key, version, client_id=str(self._node_id), principal=NODE), request

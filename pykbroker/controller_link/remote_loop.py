@@ -1,5 +1,7 @@
-"""A controller elsewhere: requests of clients go to it in Envelopes, a broker's own as they are; both are asked again
-when it moves (ForwardingManager, NodeToControllerChannelManager; KIP-590)."""
+"""The link to a remote controller (ForwardingManager, NodeToControllerChannelManager; KIP-590).
+
+Client requests are wrapped in Envelopes; the broker's own are not. Both are retried if the active controller changes.
+"""
 
 import socket
 from collections.abc import Awaitable, Callable, Mapping
@@ -25,9 +27,9 @@ if TYPE_CHECKING:
     from pykbroker.protocol.messages.envelope import EnvelopeRequest, EnvelopeResponse
 
 Address = tuple[str, int]
-# Seconds before the controller is looked for again (NodeToControllerRequestThread).
+# Seconds before a request to the controller is retried (NodeToControllerRequestThread).
 RETRY_PAUSE: Final = 0.05
-# Requests that others must not hold up have a connection of their own, as in Kafka.
+# As in Kafka, each kind of request has its own connection, so that one kind cannot delay another.
 _HEARTBEAT = "heartbeat"
 _FORWARDING = "forwarding"
 _ALTER_PARTITION = "alter-partition"
@@ -41,9 +43,9 @@ _CHANNELS: Final = {
 
 
 class RemoteControllerLink:
-    """Implements request.ControllerLink, and what LifecycleLoop needs.
+    """Implements request.ControllerLink and lifecycle_loop.Link.
 
-    `leader` gives the active controller's address, None while nobody knows it; leader_changed() is to be called then.
+    `leader` returns the active controller's address, or None if it is unknown. Call leader_changed() when it changes.
     """
 
     def __init__(
@@ -70,7 +72,7 @@ class RemoteControllerLink:
 
     @property
     def controller_versions(self) -> Mapping[int, tuple[int, int]] | None:
-        """Of each API of the controller (lowest, highest); None while it was not asked."""
+        """The controller's (lowest, highest) version of each API, or None until they have been fetched."""
         return self._versions()
 
     @property
@@ -78,7 +80,7 @@ class RemoteControllerLink:
         return self._kraft_version()
 
     def leader_changed(self) -> None:
-        """Requests under way at the old one are asked again at the new one."""
+        """Closes the connections to the old controller, so that requests in flight are retried at the new one."""
         self._moved.set()
         self._moved = trio.Event()
         where = self._leader()
@@ -90,18 +92,21 @@ class RemoteControllerLink:
         for _, channel in self._channels.values():
             channel.close()
 
-    # What others call (request.ControllerLink)
+    # request.ControllerLink
 
     async def forward(self, ctx: RequestContext, request: "Message") -> "Message":
-        """The controller's response. Raises KafkaError: REQUEST_TIMED_OUT when no controller answers in time;
-        MalformedFrame when the controller does not have the version: the client must ask for the versions again."""
+        """Forwards a request and returns the controller's response.
+
+        Raises KafkaError(REQUEST_TIMED_OUT) if no controller responds in time. Raises MalformedFrame if the controller
+        lacks the API version, so that the client reconnects and fetches the versions again.
+        """
 
         async def ask(channel: NodeChannel, left: float) -> "Message | None":
             version = await _version(channel, ctx.api_key, ctx.api_version, left)
             answer = await _send(channel, ApiKey.ENVELOPE, _envelope(ctx, request, version), left)
             return _inner_response(ctx, version, cast("EnvelopeResponse", answer))
 
-        if ctx.principal == NODE:  # its login says who asks
+        if ctx.principal == NODE:  # no Envelope needed: the connection is authenticated as this broker
             answer = await self.call(ctx.api_key, request)
             await self.known()
             return answer
@@ -120,7 +125,7 @@ class RemoteControllerLink:
         return response.producer_id_start, response.producer_id_len
 
     async def call(self, api_key: int, request: "Message") -> "Message":
-        """Raises KafkaError: the response's top-level error, REQUEST_TIMED_OUT."""
+        """Sends one of the broker's own requests. Raises KafkaError with the top-level error or REQUEST_TIMED_OUT."""
 
         async def ask(channel: NodeChannel, left: float) -> "Message | None":
             response = await _send(channel, api_key, request, left)
@@ -132,7 +137,7 @@ class RemoteControllerLink:
         timeout = self._config.request_timeout_ms / 1000
         name = _CHANNELS.get(ApiKey(api_key), _FORWARDING)
         if api_key == ApiKey.BROKER_HEARTBEAT:
-            # As in Kafka: one that hangs, its packets lost, leaves time in the session for others on a new connection.
+            # As in Kafka, a lost heartbeat times out early enough to retry on a new connection within the session.
             timeout = min(timeout, self._config.broker_heartbeat_interval_ms / 1000)
         elif name == _HEARTBEAT:
             timeout = min(timeout, self._config.broker_session_timeout_ms / 1000)
@@ -145,7 +150,7 @@ class RemoteControllerLink:
         timeout: float,
         ask: "Callable[[NodeChannel, float], Awaitable[Message | None]]",
     ) -> "Message":
-        """What ask(channel, seconds left) gives at whoever is the controller; None: that node is not, or no more."""
+        """Calls ask(channel, seconds left) until it returns a response. None from `ask` means NOT_CONTROLLER."""
         reason = "the active controller is unknown"
         with trio.move_on_after(timeout) as scope:
             while True:
@@ -165,7 +170,7 @@ class RemoteControllerLink:
         )
 
     async def _reach(self, name: str) -> NodeChannel:
-        """A channel to the active controller, once one is known."""
+        """Returns a channel to the active controller, waiting until one is known."""
         while (where := self._leader()) is None:
             await self._moved.wait()
         known = self._channels.get(name)
@@ -179,7 +184,7 @@ class RemoteControllerLink:
 
 
 async def _version(channel: NodeChannel, api_key: int, wanted: int, timeout: float) -> int:
-    """The highest that both have, up to `wanted`. Raises NodeUnreachable."""
+    """Returns the highest version, up to `wanted`, that the controller supports. Raises NodeUnreachable."""
     try:
         versions = await channel.api_versions(timeout=timeout)
     except MalformedFrame as error:
@@ -188,7 +193,7 @@ async def _version(channel: NodeChannel, api_key: int, wanted: int, timeout: flo
 
 
 async def _send(channel: NodeChannel, api_key: int, request: "Message", timeout: float) -> "Message":
-    """Raises NodeUnreachable."""
+    """Sends the request in the highest common version. Raises NodeUnreachable."""
     version = await _version(channel, api_key, API_TABLE[api_key].max_version, timeout)
     try:
         return await channel.send(api_key, version, request, timeout=timeout)
@@ -206,7 +211,7 @@ def _envelope(ctx: RequestContext, request: "Message", version: int) -> "Envelop
 
 
 def _inner_response(ctx: RequestContext, version: int, response: "EnvelopeResponse") -> "Message | None":
-    """None when the node is not the controller. Raises KafkaError, MalformedFrame."""
+    """Unwraps the response. Returns None if the node is not the controller. Raises KafkaError, MalformedFrame."""
     if response.error_code == ErrorCode.NOT_CONTROLLER:
         return None
     if response.error_code == ErrorCode.UNSUPPORTED_VERSION:
@@ -222,7 +227,7 @@ def _inner_response(ctx: RequestContext, version: int, response: "EnvelopeRespon
 
 
 def _principal(principal: str) -> bytes:
-    """As Kafka's DefaultKafkaPrincipalBuilder serializes it."""
+    """Serializes the principal like Kafka's DefaultKafkaPrincipalBuilder."""
     from pykbroker.protocol.embedded.default_principal import DefaultPrincipalData
 
     kind, _, name = principal.partition(":")
@@ -231,6 +236,6 @@ def _principal(principal: str) -> bytes:
 
 
 def _raw_address(host: str) -> bytes:
-    """4 or 16 bytes."""
+    """Returns the IP address as 4 or 16 bytes."""
     host = host.partition("%")[0]
     return socket.inet_pton(socket.AF_INET6 if ":" in host else socket.AF_INET, host)

@@ -1,4 +1,4 @@
-"""Creates the internal topics of streams groups while their members go on, and remembers what went wrong.
+"""Creates the internal topics of streams groups in the background and caches the errors.
 
 Kafka: DefaultAutoTopicCreationManager.createStreamsInternalTopics, ExpiringErrorCache. KIP-1071.
 """
@@ -34,18 +34,19 @@ class _Wish(NamedTuple):
 
 
 class StreamsTopicCreation:
-    """Implements request.StreamsTopics. `run()` must run in a nursery; what was asked for before is done then."""
+    """Implements request.StreamsTopics. Creations are queued until `run()` is started in a nursery."""
 
     def __init__(self, link: ControllerLink, clock: "Clock", timeout_ms: int) -> None:
         self._link = link
         self._clock = clock
         self._timeout_ms = timeout_ms
         self._in_flight: set[str] = set()
-        self._errors: dict[str, tuple[float, str]] = {}  # topic → until when to remember, what was said
-        self._send, self._wishes = trio.open_memory_channel[_Wish](inf)  # as many as topics are in flight
+        self._errors: dict[str, tuple[float, str]] = {}  # topic → (expiry time, error message)
+        # bounded in practice by the number of topics in flight
+        self._send, self._wishes = trio.open_memory_channel[_Wish](inf)
 
     def create(self, ctx: RequestContext, topics: "Mapping[str, ConfiguredInternalTopic]", remember_ms: int) -> None:
-        """Asks the controller soon; not for topics under way, nor for those that failed `remember_ms` ago or less."""
+        """Queues the topics for creation. Skips those in flight and those that failed in the last `remember_ms`."""
         failed = self.errors(topics)
         names = [name for name in topics if name not in self._in_flight and name not in failed]
         if names:
@@ -53,13 +54,13 @@ class StreamsTopicCreation:
             self._send.send_nowait(_Wish(ctx, [_creatable(topics[name]) for name in names], remember_ms))
 
     def errors(self, names: Iterable[str]) -> dict[str, str]:
-        """What the controller said lately of those it would not create."""
+        """Returns the recent creation error of each of `names` that has one."""
         now = self._clock.monotonic()
         known = ((name, self._errors.get(name)) for name in names)
         return {name: row[1] for name, row in known if row is not None and row[0] > now}
 
     async def run(self) -> None:
-        """One request per wish, none waits for another."""
+        """Sends one CreateTopics request per queued entry, concurrently."""
         async with trio.open_nursery() as nursery:
             async for wish in self._wishes:
                 nursery.start_soon(self._create, wish, name="internal topics of a streams group")

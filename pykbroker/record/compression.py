@@ -11,7 +11,6 @@ from enum import IntEnum
 from struct import Struct
 
 from pykbroker.record.damage import TooLargeDecompressed, Undecompressable
-from pykbroker.record.xxhash32 import xxh32
 
 Buffer = bytes | bytearray | memoryview
 
@@ -261,6 +260,13 @@ def _unlz4(data: Buffer, limit: int) -> bytes:
         out += piece
 
 
+def lz4_header_checksum(descriptor: bytes) -> int:
+    """Returns the checksum byte that ends an LZ4 frame header."""
+    from xxhash import xxh32_intdigest
+
+    return xxh32_intdigest(descriptor) >> 8 & 0xFF
+
+
 def _lz4_header(view: memoryview) -> tuple[int, int, int]:
     """Returns (position after the frame header, flags, maximum block size). Raises Undecompressable."""
     if len(view) < 7 or view[:4] != _LZ4_MAGIC:
@@ -269,7 +275,7 @@ def _lz4_header(view: memoryview) -> tuple[int, int, int]:
     end = 14 if flags & _LZ4_CONTENT_SIZE else 6
     if flags >> 6 != 1 or flags & 0x03 or not flags & _LZ4_INDEPENDENT or block & 0x8F or not 4 <= block >> 4 <= 7:
         raise Undecompressable("lz4: unsupported frame flags")
-    if len(view) <= end or view[end] != xxh32(bytes(view[4:end])) >> 8 & 0xFF:
+    if len(view) <= end or view[end] != lz4_header_checksum(bytes(view[4:end])):
         raise Undecompressable("lz4: wrong frame header checksum")
     return end + 1, flags, 1 << 2 * (block >> 4) + 8
 

@@ -10,9 +10,8 @@ from struct import Struct
 from typing import NamedTuple
 
 from pykbroker.record.batch import CODEC_MASK, LOG_APPEND_TIME_BIT, Buffer, batch_length_at
-from pykbroker.record.compression import Codec, decompress
+from pykbroker.record.compression import Codec, decompress, lz4_header_checksum
 from pykbroker.record.damage import CorruptBatch, InvalidRecord
-from pykbroker.record.xxhash32 import xxh32
 
 _HEADER = Struct(">qiIBb")
 _INT32 = Struct(">i")
@@ -94,7 +93,7 @@ def repair_lz4_header(frame: bytes) -> bytes:
     """Fixes the LZ4 header checksum, which magic 0 wrongly computed over the magic number too (KAFKA-3160)."""
     if len(frame) < 7 or frame[4] & 0x08:
         return frame
-    checksum = xxh32(frame[4:6]) >> 8 & 0xFF
+    checksum = lz4_header_checksum(frame[4:6])
     return frame[:6] + bytes([checksum]) + frame[7:]
 
 

@@ -5,9 +5,8 @@ from collections.abc import Sequence
 from struct import Struct
 
 from pykbroker.record.batch import CODEC_MASK, LOG_APPEND_TIME_BIT
-from pykbroker.record.compression import Codec, compress
+from pykbroker.record.compression import Codec, compress, lz4_header_checksum
 from pykbroker.record.reader import Record
-from pykbroker.record.xxhash32 import xxh32
 
 _OVERHEAD = Struct(">qi")
 _CRC = Struct(">I")
@@ -51,4 +50,4 @@ def compressed_set(magic: int, attributes: int, records: Sequence[Record], appen
 
 def _with_old_checksum(frame: bytes) -> bytes:
     """Sets the incorrect LZ4 header checksum of magic 0, which also covers the frame's magic number (KAFKA-3160)."""
-    return frame[:6] + bytes([xxh32(frame[:6]) >> 8 & 0xFF]) + frame[7:]
+    return frame[:6] + bytes([lz4_header_checksum(frame[:6])]) + frame[7:]

@@ -15,8 +15,7 @@ import zstandard
 from cramjam import lz4, snappy
 
 from pykbroker.errors import KafkaError
-from pykbroker.record.compression import Codec, decompress
-from pykbroker.record.xxhash32 import xxh32
+from pykbroker.record.compression import Codec, decompress, lz4_header_checksum
 
 MIB = 1 << 20
 GIB = 1 << 30
@@ -70,7 +69,7 @@ def xerial_blocks() -> bytes:
 def lz4_frame(flags: int, size: bytes, checksum: bytes) -> bytes:
     descriptor = bytes([flags, 0x70]) + size  # blocks of 4 MiB
     piece = bytes(lz4.compress_block(bytes(4 * MIB), store_size=False))
-    header = (0x184D2204).to_bytes(4, "little") + descriptor + bytes([xxh32(descriptor) >> 8 & 0xFF])
+    header = (0x184D2204).to_bytes(4, "little") + descriptor + bytes([lz4_header_checksum(descriptor)])
     return header + (len(piece).to_bytes(4, "little") + piece + checksum) * 256
 
 

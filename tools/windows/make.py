@@ -119,7 +119,8 @@ def forward(library: str, targets: dict[str, str], scratch: Path) -> None:
 
 
 def try_out() -> None:
-    command = wine.python("-c", "import cramjam, cryptography.x509, jwt, ssl, trio; trio.run(trio.lowlevel.checkpoint)")
+    modules = "cramjam, cryptography.x509, jwt, ssl, trio, xxhash"
+    command = wine.python("-c", f"import {modules}; trio.run(trio.lowlevel.checkpoint)")
     done = subprocess.run(command, env=wine.environment(), input=b"", capture_output=True, timeout=wine.SECONDS)
     if done.returncode:
         raise BedError(f"Windows' Python fails with code {done.returncode}:\n{done.stderr.decode(errors='replace')}")

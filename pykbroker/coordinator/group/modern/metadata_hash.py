@@ -4,7 +4,6 @@ from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING
 
 from pykbroker.coordinator.group.modern.member import MANY_TOPICS
-from pykbroker.coordinator.group.modern.xxh3 import int32, int64, string, xxh3_64
 
 if TYPE_CHECKING:
     from pykbroker.metadata.image import MetadataImage
@@ -79,3 +78,23 @@ def _racks(image: "MetadataImage", topic: "TopicImage", index: int) -> list[str]
     replicas = partition.replicas if partition is not None else ()
     racks = (image.brokers[replica].rack for replica in replicas if replica in image.brokers)
     return [rack for rack in racks if rack]
+
+
+def xxh3_64(data: bytes) -> int:
+    """Returns the unseeded XXH3 hash as a signed long. The functions below encode input as Kafka's hash4j does."""
+    from xxhash import xxh3_64_digest
+
+    return int.from_bytes(xxh3_64_digest(data), "big", signed=True)
+
+
+def int32(value: int) -> bytes:
+    return value.to_bytes(4, "little", signed=True)
+
+
+def int64(value: int) -> bytes:
+    return value.to_bytes(8, "little", signed=True)
+
+
+def string(text: str) -> bytes:
+    encoded = text.encode("utf-16-le", "surrogatepass")
+    return encoded + int32(len(encoded) // 2)

@@ -2,7 +2,7 @@
 
 import pytest
 
-from pykbroker.coordinator.group.modern.xxh3 import int32, int64, string, xxh3_64
+from pykbroker.coordinator.group.modern.metadata_hash import int32, int64, string, xxh3_64
 
 # Hashes of the bytes 7 i + 3, by length: hash4j 0.22.0.
 VECTORS = {

@@ -245,7 +245,7 @@ class GroupShard:
                 continue
             budget -= 1 + len(self.offsets.offsets.of_group(group.group_id) or ())
             if self._writer.expire(group, out.records) and group.is_empty:
-                out.records.extend(group_tombstones(group))
+                out.records.extend(self._remove_group(group))
         self._schedule_expiration(_EXPIRATION_PAUSE if self._expiring else self._check_interval)
         return out
 
@@ -283,7 +283,13 @@ class GroupShard:
         group = self.groups.require(group_id)
         if not group.is_empty:
             raise KafkaError(ErrorCode.NON_EMPTY_GROUP)
-        return [*self._writer.delete_all(group_id), *group_tombstones(group)]
+        return [*self._writer.delete_all(group_id), *self._remove_group(group)]
+
+    def _remove_group(self, group: "Group") -> list[CoordinatorRecord]:
+        """Returns the group's tombstones, and cancels the timer that would affect a new group with the same id."""
+        if group.group_type == STREAMS:
+            self.streams.timers.forget_group(group.group_id)
+        return group_tombstones(group)
 
     def describe_consumer_groups(self, group_ids: Iterable[str]) -> list["DescribedConsumerGroup"]:
         from pykbroker.coordinator.group.consumer.describe import described_consumer

@@ -57,6 +57,16 @@ def test_the_first_assignment_waits_for_more_members() -> None:
     assert [(row.member_epoch, len(row.active_tasks[0].partitions)) for row in told] == [(3, 2), (3, 2)]
 
 
+def test_a_group_that_is_deleted_and_created_again_gets_the_whole_initial_delay() -> None:
+    play = StreamsPlay(group_streams_initial_rebalance_delay_ms=3000)
+    play << joins("a") >> hears("a", 1, {}, None, DELAYED) << after(2)
+    play << beat("a", -1) >> hears("a", -1) << delete_groups("x")
+    play.take("x")
+    play << joins("b") >> hears("b", 1, {}, None, DELAYED) << after(2)
+    play << beat("b", 1) >> hears("b", 1, None, None, DELAYED)
+    play << after(1.1) >> in_state("Reconciling")
+
+
 def test_a_member_alone_is_assigned_by_its_next_heartbeat() -> None:
     """What its topology needs is known to the group only from its second heartbeat on, as in Kafka."""
     play = StreamsPlay(group_streams_initial_rebalance_delay_ms=3000)

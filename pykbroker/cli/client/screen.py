@@ -6,7 +6,6 @@ from argparse import Namespace
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from difflib import get_close_matches
-from itertools import zip_longest
 from typing import Any
 
 from pykbroker.capture.redaction import redact_text
@@ -14,6 +13,7 @@ from pykbroker.cli.output import as_json
 from pykbroker.observability.log_setup import one_line
 from pykbroker.system import terminal
 from pykbroker.text import words
+from pykbroker.text.table import align
 
 
 class Failure(Exception):
@@ -50,22 +50,12 @@ def figure(number: int | None) -> str:
 
 
 def table(rows: Iterable[Sequence[str]], *, figures: Sequence[int] = ()) -> None:
-    """Aligned on a terminal, with tabs in a pipe. `figures`: the columns whose cells begin with a number."""
+    """Prints aligned columns on a terminal, else tab-separated ones. `figures` are the numeric columns."""
     cells = [[one_line(cell) for cell in row] for row in rows]
     if not sys.stdout.isatty():
         sys.stdout.writelines("\t".join(row) + "\n" for row in cells)
         return
-    columns = [_aligned(column, at in figures) for at, column in enumerate(zip_longest(*cells, fillvalue=""))]
-    sys.stdout.writelines("   ".join(row).rstrip() + "\n" for row in zip(*columns, strict=True))
-
-
-def _aligned(column: Sequence[str], has_figures: bool) -> list[str]:
-    if has_figures:
-        firsts = [len(cell.partition(" ")[0]) for cell in column]
-        widest = max(firsts)
-        column = [" " * (widest - first) + cell for first, cell in zip(firsts, column, strict=True)]
-    width = max(map(len, column))
-    return [cell.ljust(width) for cell in column]
+    sys.stdout.writelines(line + "\n" for line in align(cells, gap=3, numeric=figures))
 
 
 def confirm(options: Namespace, question: str) -> None:

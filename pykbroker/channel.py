@@ -27,6 +27,9 @@ class NodeChannel(Protocol):
         """(lowest, highest) version of each API of the node; asked once per connection. Raises NodeUnreachable,
         MalformedFrame."""
 
+    def postpone(self, seconds: float) -> None:
+        """Extends the timeout of the request in progress, if there is one."""
+
     def close(self) -> None:
         """Drops the connection; who waits gets NodeUnreachable. A later request opens a new one."""
 

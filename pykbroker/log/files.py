@@ -3,6 +3,7 @@
 import errno
 import os
 import shutil
+from collections.abc import Callable
 from contextlib import suppress
 
 from pykbroker import system
@@ -17,6 +18,9 @@ PENDING = ".pending"
 
 class Files:
     """The real file system. Methods raise only OSError, or its subclass FileHeld if another program locks the file."""
+
+    # Called before each write, in the writing thread. It may raise OSError to simulate a full disk.
+    before_write: Callable[[], None] | None = None
 
     def open(self, path: str, flags: int = os.O_RDWR | os.O_CREAT) -> int:
         return _open(path, flags)
@@ -34,6 +38,8 @@ class Files:
         return system.read_at(fd, length, position)
 
     def pwrite(self, fd: int, data: Buffer, position: int) -> int:
+        if self.before_write is not None:
+            self.before_write()
         return system.write_at(fd, data, position)
 
     def truncate(self, fd: int, length: int) -> None:

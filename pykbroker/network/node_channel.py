@@ -105,6 +105,9 @@ class SocketChannel:
                 self._versions = await self._ask_versions(timeout)
             return self._versions
 
+    def postpone(self, seconds: float) -> None:
+        self._scope.deadline += seconds
+
     def close(self) -> None:
         self._is_closing = True
         self._scope.cancel()

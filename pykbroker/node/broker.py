@@ -114,6 +114,7 @@ class Broker:
         self._shared = SharedServer(config, self.clock, self.logs, connect)
         self._shared.fail = self._fail
         self.authorizer = self._shared.authorizer
+        self.postpone_requests = self._shared.postpone_requests
         self.dispatcher = Dispatcher(self, {**SERVED, **TELEMETRY}, config.unstable_api_versions_enable)
         self.why = Why(self, self._endpoint_of, lambda *whom: self.connect(*whom))
         self.dispatcher.sampler = self.why.sampler

@@ -2,7 +2,9 @@
 
 import logging
 from contextlib import ExitStack
+from functools import partial
 from typing import TYPE_CHECKING
+from weakref import WeakSet
 
 from pykbroker.clock import Clock
 from pykbroker.config.errors import ConfigError
@@ -24,8 +26,9 @@ from pykbroker.raft.single_voter import NotTheOnlyVoter
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping
 
-    from pykbroker.channel import Connect
+    from pykbroker.channel import Connect, NodeChannel
     from pykbroker.config.broker_config import BrokerConfig
+    from pykbroker.ids import Endpoint
     from pykbroker.metadata.image import MetadataImage, QuotaEntity
     from pykbroker.network.node_security import NodeSecurity
     from pykbroker.quota.quota_managers import QuotaManagers
@@ -100,6 +103,7 @@ class SharedServer:
         # Called with one clear line when the node has to stop itself.
         self.fail: Callable[[str], None] = _fail
         self._connect = connect
+        self._channels: WeakSet[NodeChannel] = WeakSet()
         self._security: NodeSecurity | None = None
         self._authorizer: StandardAuthorizer | None = None
         self._known_quotas: Mapping[QuotaEntity, Mapping[str, float]] | None = None
@@ -141,14 +145,24 @@ class SharedServer:
 
     @property
     def connect(self) -> "Connect":
-        """How other nodes are reached."""
+        """The function that creates channels to other nodes."""
         if self._connect is None:
             from pykbroker.network.node_channel import connector
             from pykbroker.network.node_security import NodeSecurity
 
             self._security = NodeSecurity(self.config)
             self._connect = connector(self.config, self._security)
-        return self._connect
+        return partial(self._track_channel, self._connect)
+
+    def _track_channel(self, connect: "Connect", where: "Endpoint | tuple[str, int]", client_id: str) -> "NodeChannel":
+        channel = connect(where, client_id)
+        self._channels.add(channel)
+        return channel
+
+    def postpone_requests(self, seconds: float) -> None:
+        """Extends the timeouts of this node's pending requests to other nodes."""
+        for channel in self._channels:
+            channel.postpone(seconds)
 
     def reconfigure_security(self, config: "BrokerConfig") -> None:
         """By which this node proves itself to others."""

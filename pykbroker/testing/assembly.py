@@ -8,7 +8,6 @@ from pykbroker.admin.local.nodes import Nodes
 from pykbroker.node.advanceable_clock import AdvanceableClock
 from pykbroker.testing.options import Options
 from pykbroker.testing.timing.members import Members
-from pykbroker.testing.timing.peers import Peers
 
 
 def assemble(options: Options, nodes: Nodes, clock: AdvanceableClock, nursery: trio.Nursery) -> LocalCluster:
@@ -20,5 +19,4 @@ def assemble(options: Options, nodes: Nodes, clock: AdvanceableClock, nursery: t
         kit.part(Versions)
     kit.part(Requests)
     kit.part(Members)
-    kit.part(Peers)
     return kit

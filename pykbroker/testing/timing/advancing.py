@@ -8,7 +8,7 @@ from pykbroker.admin.local.node import Node
 from pykbroker.log.housekeeping_loop import Housekeeping
 from pykbroker.log.unified_log import UnifiedLog
 from pykbroker.testing.timing.members import Members
-from pykbroker.testing.timing.peers import Peers
+from pykbroker.testing.timing.peers import postpone_peer_timeouts
 from pykbroker.text import words
 
 # Time passes in so many strides, so that a time-out which another one starts can end too, at most one stride late.
@@ -29,7 +29,7 @@ class Winder(Part):
             await settled()
             for _ in range(STRIDES):
                 kit.part(Members).spare(seconds / STRIDES)
-                kit.part(Peers).spare(seconds / STRIDES)
+                postpone_peer_timeouts(kit.nodes, seconds / STRIDES)
                 kit.clock.advance(seconds / STRIDES)
                 for node in kit.nodes.serving():
                     _check_now(node)

@@ -18,8 +18,7 @@ from pykbroker.admin.faults.transport import CutOff, Delay, Disconnect
 from pykbroker.admin.local.cluster import LocalCluster, Part
 from pykbroker.admin.local.node import Node
 from pykbroker.coordinator.group.classic.group import ClassicGroup
-from pykbroker.coordinator.group.classic.member import heartbeat_timer
-from pykbroker.coordinator.group.classic.rebalance import join_timer, sync_timer
+from pykbroker.coordinator.group.member_timers import rebalance_timers, session_timer
 from pykbroker.coordinator.timers import Timers
 from pykbroker.dispatch.dispatcher import Session
 from pykbroker.protocol.apis import ApiKey
@@ -34,12 +33,6 @@ HEARTBEATS = {
     "streams": ApiKey.STREAMS_GROUP_HEARTBEAT,
 }
 _SIGNS_OF_LIFE = frozenset((*HEARTBEATS.values(), ApiKey.JOIN_GROUP, ApiKey.SYNC_GROUP))
-
-
-def session_timer(group: "Group", member_id: str) -> tuple[str, str, str]:
-    if isinstance(group, ClassicGroup):
-        return heartbeat_timer(group.group_id, member_id)
-    return f"{group.group_type} session", group.group_id, member_id
 
 
 @dataclass
@@ -107,7 +100,7 @@ class Members(Part):
             if (heard and self._is_mute(heard)) or self._is_blocked(node, heartbeat, group_id, member.client_id):
                 continue
             yield session_timer(group, member_id)
-            for timer, api, timeout_ms in _awaited(group, member_id):
+            for timer, api, timeout_ms in rebalance_timers(group, member_id):
                 if (deadline := timers.deadline(timer)) is None:
                     continue
                 # One heartbeat only tells a member of the rebalance; with a second one the member is dawdling.
@@ -143,20 +136,6 @@ def _holds(rule: Rule) -> bool:
 def _stops_all(rule: Rule) -> bool:
     refuses = isinstance(rule, Fail | Disconnect) and not rule.is_after
     return (refuses or _holds(rule)) and rule.match.times is None and rule.match.probability == 1
-
-
-def _awaited(group: "Group", member_id: str) -> Iterator[tuple[tuple[str, ...], int, int]]:
-    """The rebalance timers that may wait for the member: key, the API that satisfies it, its length in ms."""
-    group_id, kind = group.group_id, group.group_type
-    if isinstance(group, ClassicGroup):
-        if group.members[member_id].awaiting_join is None:
-            yield join_timer(group_id), ApiKey.JOIN_GROUP, group.rebalance_timeout_ms
-        if member_id in group.pending_sync:
-            yield sync_timer(group_id), ApiKey.SYNC_GROUP, group.rebalance_timeout_ms
-        return
-    timeout_ms = getattr(group.members[member_id], "rebalance_timeout_ms", 0)  # share groups have no rebalances
-    for name, api in (("rebalance", HEARTBEATS[kind]), ("join", ApiKey.JOIN_GROUP), ("sync", ApiKey.SYNC_GROUP)):
-        yield (f"{kind} {name}", group_id, member_id), api, timeout_ms
 
 
 def _is_member(node: Node, group_id: str, member_id: str) -> bool:

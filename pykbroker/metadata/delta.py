@@ -1,7 +1,7 @@
 """MetadataDelta: records on their way into the next image (MetadataDelta, MetadataBatchLoader, KIP-868)."""
 
 from collections.abc import Callable, Mapping
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple
 
 from pykbroker.ids import Uuid
 from pykbroker.metadata import partition_change, registration
@@ -78,7 +78,7 @@ class MetadataDelta:
 
     def replay(self, record: "Message") -> None:
         """Takes one record in. Raises ReplayError."""
-        method = _REPLAY.get(type(record).__name__)
+        method = self._REPLAY.get(type(record).__name__)
         if method is None:
             raise ReplayError(f"unknown metadata record {type(record).__name__}")
         try:
@@ -334,13 +334,46 @@ class MetadataDelta:
         self.changed_parts.add(part)
         return self._parts[part].write()
 
+    def mark_all_parts_changed(self) -> None:
+        self.changed_parts.update((*self._parts, "producer_ids"))
+
+    _REPLAY: ClassVar[dict[str, Callable[["MetadataDelta", Any], None]]] = {
+        "RegisterBrokerRecord": _register_broker,
+        "UnregisterBrokerRecord": _unregister_broker,
+        "TopicRecord": _topic,
+        "PartitionRecord": _partition,
+        "ConfigRecord": _config,
+        "PartitionChangeRecord": _change_partition,
+        "FenceBrokerRecord": _fence_broker,
+        "UnfenceBrokerRecord": _unfence_broker,
+        "RemoveTopicRecord": _remove_topic,
+        "DelegationTokenRecord": _delegation_token,
+        "UserScramCredentialRecord": _scram,
+        "FeatureLevelRecord": _feature_level,
+        "ClientQuotaRecord": _client_quota,
+        "ProducerIdsRecord": _producer_ids_record,
+        "BrokerRegistrationChangeRecord": _change_broker,
+        "AccessControlEntryRecord": _acl,
+        "RemoveAccessControlEntryRecord": _remove_acl,
+        "NoOpRecord": _nothing,
+        "ZkMigrationStateRecord": _nothing,
+        "RemoveUserScramCredentialRecord": _remove_scram,
+        "BeginTransactionRecord": _begin_transaction,
+        "EndTransactionRecord": _end_transaction,
+        "AbortTransactionRecord": _abort_transaction,
+        "RemoveDelegationTokenRecord": _remove_delegation_token,
+        "RegisterControllerRecord": _register_controller,
+        "ClearElrRecord": _clear_elr,
+        "UnregisterControllerRecord": _unregister_controller,
+    }
+
 
 def full_delta(image: MetadataImage) -> MetadataDelta:
     """The delta from the empty image to `image`, for a subscriber that starts now. Not for replaying."""
     delta = MetadataDelta(MetadataImage.empty(image.cluster_id))
     delta.changed_topics.update(image.topics.ids)
     delta.changed_configs.update(image.configs.resources)
-    delta.changed_parts.update((*delta._parts, "producer_ids"))
+    delta.mark_all_parts_changed()
     return delta
 
 
@@ -352,36 +385,5 @@ def replacement_delta(before: MetadataImage, image: MetadataImage) -> MetadataDe
     delta.deleted_topics.update((topic_id, topic) for topic_id, topic in old.items() if topic_id not in new)
     configs, others = image.configs.resources, before.configs.resources
     delta.changed_configs.update(key for key in {*configs, *others} if configs.get(key) != others.get(key))
-    delta.changed_parts.update((*delta._parts, "producer_ids"))
+    delta.mark_all_parts_changed()
     return delta
-
-
-_REPLAY: dict[str, Callable[[MetadataDelta, Any], None]] = {
-    "RegisterBrokerRecord": MetadataDelta._register_broker,
-    "UnregisterBrokerRecord": MetadataDelta._unregister_broker,
-    "TopicRecord": MetadataDelta._topic,
-    "PartitionRecord": MetadataDelta._partition,
-    "ConfigRecord": MetadataDelta._config,
-    "PartitionChangeRecord": MetadataDelta._change_partition,
-    "FenceBrokerRecord": MetadataDelta._fence_broker,
-    "UnfenceBrokerRecord": MetadataDelta._unfence_broker,
-    "RemoveTopicRecord": MetadataDelta._remove_topic,
-    "DelegationTokenRecord": MetadataDelta._delegation_token,
-    "UserScramCredentialRecord": MetadataDelta._scram,
-    "FeatureLevelRecord": MetadataDelta._feature_level,
-    "ClientQuotaRecord": MetadataDelta._client_quota,
-    "ProducerIdsRecord": MetadataDelta._producer_ids_record,
-    "BrokerRegistrationChangeRecord": MetadataDelta._change_broker,
-    "AccessControlEntryRecord": MetadataDelta._acl,
-    "RemoveAccessControlEntryRecord": MetadataDelta._remove_acl,
-    "NoOpRecord": MetadataDelta._nothing,
-    "ZkMigrationStateRecord": MetadataDelta._nothing,
-    "RemoveUserScramCredentialRecord": MetadataDelta._remove_scram,
-    "BeginTransactionRecord": MetadataDelta._begin_transaction,
-    "EndTransactionRecord": MetadataDelta._end_transaction,
-    "AbortTransactionRecord": MetadataDelta._abort_transaction,
-    "RemoveDelegationTokenRecord": MetadataDelta._remove_delegation_token,
-    "RegisterControllerRecord": MetadataDelta._register_controller,
-    "ClearElrRecord": MetadataDelta._clear_elr,
-    "UnregisterControllerRecord": MetadataDelta._unregister_controller,
-}

@@ -136,9 +136,13 @@ class InFlightState:
         """Replaces this batch state with one state per offset. `parts` inherit any pending transition."""
         if self._before is not None:
             for part in parts:
-                part._before = self._before
+                part.inherit_transition(self._before)
         self._parts = parts
         self.unlock()
+
+    def inherit_transition(self, before: _Before) -> None:
+        """Takes over the pending transition of the batch that this state was split from."""
+        self._before = before
 
     def pieces(self, first: int, last: int) -> "list[tuple[InFlightState, int, int]]":
         """Returns (state, first, last) for this state, or for each of its parts if it was split."""

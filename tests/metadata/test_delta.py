@@ -4,7 +4,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from pykbroker.metadata.delta import _REPLAY, MetadataDelta, ReplayError, full_delta
+from pykbroker.metadata.delta import MetadataDelta, ReplayError, full_delta
 from pykbroker.metadata.image import MetadataImage
 from pykbroker.protocol.persisted.metadata.abort_transaction_record import AbortTransactionRecord
 from pykbroker.protocol.persisted.metadata.begin_transaction_record import BeginTransactionRecord
@@ -113,7 +113,7 @@ def test_a_delta_names_everything_that_differs(first, second):
 
 
 def test_every_record_of_kafka_is_known():
-    assert sorted(_REPLAY) == sorted(names[1] for names in RECORD_TYPES["metadata"].values())
+    assert sorted(MetadataDelta._REPLAY) == sorted(names[1] for names in RECORD_TYPES["metadata"].values())
 
 
 def test_an_unknown_record_is_an_error():

@@ -72,7 +72,7 @@ class Certificate:
         constraints = values[BASIC_CONSTRAINTS].children() if BASIC_CONSTRAINTS in values else []
         self.is_ca = any(field.tag == der.BOOLEAN and any(field.content) for field in constraints)
         self._key_usage = int.from_bytes(values[KEY_USAGE].content[1:2]) if KEY_USAGE in values else None
-        self._key_id = values[SUBJECT_KEY_ID].content if SUBJECT_KEY_ID in values else None
+        self.key_id = values[SUBJECT_KEY_ID].content if SUBJECT_KEY_ID in values else None
         authority = values[_AUTHORITY_KEY_ID].children() if _AUTHORITY_KEY_ID in values else []
         self._issuer_key_id = next((field.content for field in authority if field.tag == 0x80), None)
         self._fields, self._signature = fields, signed_with.encoded + signature.encoded
@@ -92,7 +92,7 @@ class Certificate:
         """Returns whether the issuer's name and key identifier fit `other`. Does not check the signature."""
         if self.issuer.lower() != other.subject.lower():
             return False
-        return None in (self._issuer_key_id, other._key_id) or self._issuer_key_id == other._key_id
+        return None in (self._issuer_key_id, other.key_id) or self._issuer_key_id == other.key_id
 
     def as_unrestricted_ca(self) -> bytes:
         """Returns DER with the same names and key, as a CA without constraints or expiry. Its signature is invalid."""

@@ -1,6 +1,5 @@
-"""Regular expressions of clients, read as Kafka's re2j reads them and matched in time linear to the text.
+"""Parses clients' regular expressions as Kafka's re2j does, and matches them in linear time.
 
-syntax      a pattern → a tree, or the words in which it is refused
-characters  classes of characters; scripts: which code points each has
-matcher     the tree → an automaton, and names against it
+syntax.py parses a pattern into a tree, and matcher.py compiles the tree into an automaton. characters.py and scripts.py
+define the character classes. google-re2 is not used because it has no wheels for musl or for macOS before 15.
 """

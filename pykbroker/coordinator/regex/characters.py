@@ -1,6 +1,6 @@
-"""Classes of characters as regular expressions name them: \\d, [:alpha:], \\p{Lu}, \\p{Greek}. Letters' cases.
+r"""Defines character classes such as \\d, [:alpha:], \\p{Lu} and \\p{Greek}, and case-insensitive matching.
 
-Kafka: re2j's CharGroup, CharClass, Unicode. Those of ASCII stay within ASCII, whatever Unicode has.
+The Perl and POSIX classes match only ASCII. Kafka: re2j's CharGroup, CharClass, Unicode.
 """
 
 from collections.abc import Callable
@@ -38,7 +38,7 @@ POSIX_CLASSES: Final[dict[str, Predicate]] = {
     "word": is_word,
     "xdigit": lambda c: c in "0123456789abcdefABCDEF",
 }
-# Whole categories, by their first letter, hold these; what is not assigned is in none.
+# The subcategories of each one-letter Unicode category. Unassigned code points belong to none.
 _CATEGORIES: Final = {
     "C": "cfos",
     "L": "lmotu",
@@ -55,7 +55,7 @@ def negated(positive: Predicate) -> Predicate:
 
 
 def in_any_case(predicate: Predicate) -> Predicate:
-    """Of a character, or of the same letter in another case."""
+    """Returns a predicate that also accepts the other cases of the letters that `predicate` accepts."""
 
     def matches(char: str) -> bool:
         others = (char.lower(), char.upper(), char.casefold(), char.lower().upper())
@@ -65,12 +65,12 @@ def in_any_case(predicate: Predicate) -> Predicate:
 
 
 def unicode_class(name: str, *, any_case: bool) -> Predicate | None:
-    """A category or a script by its name; None: there is none."""
+    """Returns the predicate of a Unicode category or script, or None if the name is unknown."""
     found = _unicode_class(name)
     if found is None or not any_case:
         return found
     if name == "Ll":
-        # re2j's table of capitals that belong to small letters lacks all others of ASCII.
+        # re2j's case folding table for Ll contains no ASCII capitals except K and S.
         return lambda char: found(char) or char in ("K", "S")
     return in_any_case(found)
 

@@ -1,8 +1,8 @@
-"""Regular expressions of clients, matched in time linear to the text.
+"""Matches clients' regular expressions in time linear in the length of the text.
 
-Python's `re` would let one client stop the broker by backtracking. Here a pattern becomes a small automaton whose
-states are walked all at once (Thompson). What a character makes of a set of states is remembered, as many names begin
-alike, until that has grown too large.
+With Python's `re`, one client could stall the broker through backtracking. This module compiles a pattern into a
+Thompson automaton and follows all of its states at the same time. Transitions between sets of states are cached,
+because many names share a prefix. The cache is cleared when it grows too large.
 """
 
 from collections.abc import Callable
@@ -11,13 +11,13 @@ from typing import Final, NamedTuple
 from pykbroker.coordinator.regex.characters import Predicate, is_word
 from pykbroker.coordinator.regex.syntax import InvalidPattern, Node, parse
 
-# States of all repetitions together: all of them may be walked at once. There are no more others than characters.
+# Limits the states of all repetitions together, since all can be active at once. The pattern's length limits the rest.
 MAX_REPEATED: Final = 2000
-# States in all remembered sets together.
+# Limits the total number of states in all cached sets.
 _MAX_REMEMBERED: Final = 20_000
 _FAILED: Final = -1
 
-# What stands on one side of a position: the edge of the text, or a character of a kind.
+# What can be on either side of a position: the start or end of the text, or one kind of character.
 _EDGE: Final = "edge"
 _NEWLINE: Final = "newline"
 _WORD: Final = "word"
@@ -25,7 +25,7 @@ _OTHER: Final = "other"
 
 
 class _State(NamedTuple):
-    """Reads a character, asks for a position, or goes on to others at once."""
+    """A state that consumes a character, asserts a position, or leads to other states without consuming input."""
 
     predicate: Predicate | None
     what: str
@@ -33,7 +33,7 @@ class _State(NamedTuple):
 
 
 class _Situation(NamedTuple):
-    """Where the automaton is behind a character, before it goes on to states that read the next one."""
+    """The active states after a character, before following the transitions that consume no input."""
 
     states: frozenset[int]
     before: str
@@ -69,7 +69,7 @@ class _Automaton:
         return len(self._states) - 1
 
     def _build(self, node: Node, then: int) -> int:
-        """The state to enter it by, leaving to `then`."""
+        """Adds the states for `node`, which continue at `then`. Returns the entry state."""
         if node.kind == "chars":
             return self._add(node.predicate, "", [then])
         if node.kind == "position":
@@ -101,7 +101,7 @@ class _Automaton:
     # -- matching
 
     def matches(self, text: str) -> bool:
-        """Whether it matches the whole text."""
+        """Returns whether the pattern matches the whole text."""
         at = 0
         steps = self._steps
         for char in text:
@@ -113,7 +113,7 @@ class _Automaton:
         return self._end in self._closure(situation, _EDGE)
 
     def _step(self, at: int, char: str) -> int:
-        """The number of the situation behind the next character."""
+        """Returns the number of the situation that follows `at` after `char`."""
         kind = self._kind(char)
         nexts = frozenset(
             state.nexts[0]
@@ -137,13 +137,13 @@ class _Automaton:
         return number
 
     def _kind(self, char: str) -> str:
-        """Only positions ask for it."""
+        """Classifies a character for position assertions. If the pattern has none, all characters are alike."""
         if not self._asks_for_positions:
             return _OTHER
         return _NEWLINE if char == "\n" else _WORD if is_word(char) else _OTHER
 
     def _closure(self, situation: _Situation, after: str) -> set[int]:
-        """All that is reached without reading."""
+        """Returns all states that are reachable without consuming a character."""
         found: set[int] = set()
         todo = list(situation.states)
         while todo:
@@ -171,5 +171,5 @@ def _holds(what: str, before: str, after: str) -> bool:
 
 
 def compile_pattern(pattern: str) -> Callable[[str], bool]:
-    """Tells whether the pattern matches a whole text. Raises InvalidPattern."""
+    """Returns a function that tests whether the pattern matches a whole text. Raises InvalidPattern."""
     return _Automaton(parse(pattern)).matches

@@ -1,6 +1,6 @@
-"""Scripts that \\p{...} knows, with the code points of each, in hexadecimal.
+r"""Lists the scripts that \\p{...} accepts, with their code points in hexadecimal.
 
-Those of Unicode 6, which re2j has: a newer script is refused by Kafka too.
+These are the scripts of Unicode 6, as in re2j. Kafka rejects newer scripts too.
 """
 
 from typing import Final
@@ -133,7 +133,7 @@ Yi a000-a48c a490-a4c6
 
 
 def ranges_of(name: str) -> list[tuple[int, int]] | None:
-    """First and last code points; None: no such script."""
+    """Returns the script's ranges as (first, last) code points, or None if the script is unknown."""
     for row in _SCRIPTS.replace("\n  ", " ").splitlines():
         script, _, ranges = row.partition(" ")
         if script == name:

@@ -1,6 +1,6 @@
-"""The syntax of RE2, as Kafka has it from re2j: a pattern becomes a tree of nodes, or is refused as there.
+"""Parses RE2 syntax into a tree of nodes, and rejects the patterns that Kafka rejects. Kafka: re2j's Parser.
 
-Groups are for grouping only and lazy means greedy, since nobody asks what a group matched. Kafka: re2j's Parser.
+Groups do not capture, and lazy repetitions are treated as greedy, because callers only test for a whole match.
 """
 
 from collections.abc import Callable
@@ -17,7 +17,7 @@ from pykbroker.coordinator.regex.characters import (
 
 MAX_REPEAT: Final = 1000
 MAX_DEPTH: Final = 100
-# Of what is written out. Topic names have 249 characters at most.
+# Limits the characters in a pattern. For comparison, a topic name has at most 249.
 MAX_LENGTH: Final = 10_000
 
 _MAX_CODE: Final = 0x10FFFF
@@ -28,11 +28,14 @@ _REPEATS: Final[dict[str, tuple[int, int | None]]] = {"*": (0, None), "+": (1, N
 
 
 class InvalidPattern(ValueError):
-    """Not a regular expression, or one that is too large."""
+    """The pattern is not a valid regular expression, or is too large."""
 
 
 class Node(NamedTuple):
-    """kind: "chars" (predicate), "position" (what), "concat", "branch", "repeat" (low, high)."""
+    """A node of the tree.
+
+    `kind` is "chars" (predicate), "position" (what), "concat", "branch" or "repeat" (low, high).
+    """
 
     kind: str
     children: "tuple[Node, ...]" = ()
@@ -43,7 +46,7 @@ class Node(NamedTuple):
 
 
 def parse(pattern: str) -> Node:
-    """Raises InvalidPattern."""
+    """Returns the pattern's tree. Raises InvalidPattern."""
     if len(pattern) > MAX_LENGTH:
         raise InvalidPattern("expression too large")
     return _Parser(pattern).whole()
@@ -75,7 +78,7 @@ class _Parser:
     def whole(self) -> Node:
         node = self.branch()
         if self.at < len(self.text):
-            raise InvalidPattern("regexp/syntax: internal error")  # re2j's word for an unexpected )
+            raise InvalidPattern("regexp/syntax: internal error")  # re2j's message for an unmatched )
         return node
 
     def branch(self) -> Node:
@@ -103,14 +106,14 @@ class _Parser:
                 raise InvalidPattern("missing argument to repetition operator")
             else:
                 children[-1] = Node("repeat", (children[-1],), low=bounds[0], high=bounds[1])
-            # re2j takes a brace that opens nothing for an operator too.
+            # re2j also counts a literal opening brace as a repetition operator.
             was_repeated = bounds is not None or char == "{"
         return Node("concat", tuple(children))
 
     # -- repetitions
 
     def repetition(self) -> tuple[int, int | None] | None:
-        """Lowest and highest count; None: no operator comes here."""
+        """Parses a repetition operator. Returns its minimum and maximum count, or None if no operator is next."""
         bounds = _REPEATS.get(self.peek())
         if bounds is not None:
             self.at += 1
@@ -121,7 +124,7 @@ class _Parser:
         return bounds
 
     def bounds(self) -> tuple[int, int | None] | None:
-        """{n}, {n,}, {n,m}; None: the brace is a literal."""
+        """Parses {n}, {n,} or {n,m}. Returns None if the brace is a literal."""
         end = self.text.find("}", self.at)
         first, comma, second = self.text[self.at + 1 : max(end, self.at + 1)].partition(",")
         if not _is_count(first) or not (_is_count(second) or not second):
@@ -135,10 +138,13 @@ class _Parser:
         self.at = end + 1
         return low, high
 
-    # -- one thing
+    # -- atoms
 
     def atom(self, children: list[Node]) -> None:
-        """Adds what comes next; flags add nothing, a quotation many characters."""
+        """Appends the next atom to `children`.
+
+        Flags append nothing, and a quoted text appends one node per character.
+        """
         char = self.take()
         if char == "(":
             node = self.group()
@@ -176,7 +182,7 @@ class _Parser:
             children.append(self.literal(self.escaped()) if found is None else _chars(found))
 
     def escaped_class(self) -> Predicate | None:
-        """What a backslash and the next character mean, if that is a class of characters."""
+        """Parses the character class after a backslash. Returns None if the escape is not a class."""
         char = self.peek()
         if char.lower() in PERL_CLASSES:
             self.at += 1
@@ -199,7 +205,7 @@ class _Parser:
         return negated(positive) if is_negated != name.startswith("^") else positive
 
     def escaped(self) -> str:
-        """The character that a backslash and what follows it mean."""
+        """Parses the escape after a backslash, and returns the character that it denotes."""
         char = self.take()
         if char in _ESCAPES:
             return _ESCAPES[char]
@@ -238,7 +244,7 @@ class _Parser:
             if self.accept("P<") or self.accept("<"):
                 self.name()
             elif self.set_flags():
-                return None  # (?i): for the rest of the group around it
+                return None  # flags such as (?i) apply to the rest of the enclosing group
         node = self.branch()
         self.flags = outer
         if not self.accept(")"):
@@ -256,9 +262,9 @@ class _Parser:
         self.at = end + 1
 
     def set_flags(self) -> bool:
-        """True for flags without a group of their own."""
+        """Parses and applies flags. Returns True for the form (?i), and False for (?i:...)."""
         on = True
-        is_complete = True  # a minus needs a flag behind it
+        is_complete = True  # a minus must be followed by a flag
         while (char := self.take("missing closing )")) not in ":)":
             if char == "-" and on:
                 on = is_complete = False
@@ -271,7 +277,7 @@ class _Parser:
             raise InvalidPattern("invalid or unsupported Perl syntax")
         return char == ")"
 
-    # -- [...]
+    # -- bracket expressions
 
     def char_class(self) -> Predicate:
         is_negated = self.accept("^")
@@ -312,7 +318,7 @@ class _Parser:
 
 
 def _is_count(text: str) -> bool:
-    """Kafka takes a brace with leading zeros for a literal."""
+    """Returns whether `text` is a repetition count. With leading zeros, Kafka treats the braces as literals."""
     return text.isascii() and text.isdigit() and (len(text) == 1 or text[0] != "0")
 
 

@@ -1,4 +1,4 @@
-r"""Defines character classes such as \\d, [:alpha:], \\p{Lu} and \\p{Greek}, and case-insensitive matching.
+r"""Defines character classes such as \d, [:alpha:], \p{Lu} and \p{Greek}, and case-insensitive matching.
 
 The Perl and POSIX classes match only ASCII. Kafka: re2j's CharGroup, CharClass, Unicode.
 """

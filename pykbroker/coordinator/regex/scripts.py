@@ -1,4 +1,4 @@
-r"""Lists the scripts that \\p{...} accepts, with their code points in hexadecimal.
+r"""Lists the scripts that \p{...} accepts, with their code points in hexadecimal.
 
 These are the scripts of Unicode 6, as in re2j. Kafka rejects newer scripts too.
 """

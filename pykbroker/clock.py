@@ -1,4 +1,4 @@
-"""Time, passed in: monotonic seconds for deadlines, wall milliseconds for timestamps."""
+"""Defines the clocks that are passed to the broker: monotonic seconds for deadlines, wall time for timestamps."""
 
 import time
 from collections.abc import Callable
@@ -10,34 +10,34 @@ if TYPE_CHECKING:
 
 
 class Advancement(Protocol):
-    """How a clock that a test has wound on differs from the clocks of the clients."""
+    """Describes how far a test has advanced the broker's clock beyond the clients' clocks."""
 
     advanced_seconds: float
 
     def dated(self, topic_id: "Uuid", partition: int, offset: int, timestamp: int) -> int:
-        """The timestamp of a record as the wound clock would have given it."""
+        """Returns the timestamp that a record would have if its producer had used the advanced clock."""
 
 
 class Clock(Protocol):
     @property
     def advancement(self) -> Advancement | None:
-        """None until a test winds the clock on."""
+        """How far a test has advanced the clock, or None if it has not."""
 
     def monotonic(self) -> float:
-        """Seconds since an arbitrary moment; never goes back."""
+        """Returns the seconds since an arbitrary moment. The value never decreases."""
 
     def wall_ms(self) -> int:
-        """Milliseconds since 1970-01-01 UTC, what Kafka calls a timestamp."""
+        """Returns a Kafka timestamp: milliseconds since 1970-01-01 UTC."""
 
 
 class SystemClock:
-    """The time of this process, one for all instances.
+    """The time of this process. All instances share it.
 
-    While the process is stopped its monotonic time stands still, as it does on most systems while the machine sleeps:
-    nobody loses a session for a time in which nobody could be heard.
+    Monotonic time does not pass while the process is suspended, as on most systems while the machine sleeps. Sessions
+    therefore do not expire during a time in which the broker could not receive heartbeats.
     """
 
-    # Without a frame of our own: it is asked several times per request.
+    # Not a method, to save a Python call: each request reads the time several times.
     monotonic: ClassVar[Callable[[], float]] = staticmethod(time.monotonic)
     left_out: ClassVar[float] = 0.0
     advancement: ClassVar[Advancement | None] = None
@@ -49,31 +49,31 @@ class SystemClock:
 
     @classmethod
     def leave_out(cls, seconds: float) -> None:
-        """Monotonic time goes back by so much: by what has passed since the process was stopped."""
+        """Sets monotonic time back by `seconds`, the time for which the process was suspended."""
         cls.left_out += seconds
         cls.follow(cls.advancement)
 
     @classmethod
     def follow(cls, advancement: Advancement | None) -> None:
-        """Runs as far ahead of the machine as `advancement` says now."""
+        """Makes the clock run ahead of the machine by the current value of `advancement`."""
         cls.advancement = advancement
         ahead = (0.0 if advancement is None else advancement.advanced_seconds) - cls.left_out
         cls.monotonic = staticmethod(lambda: time.monotonic() + ahead)
 
 
 def clients_wall_ms(clock: Clock) -> int:
-    """The time by the clocks of the clients, which no test can wind."""
+    """Returns the wall time as the clients see it, without any advance by a test."""
     advancement = clock.advancement
     return clock.wall_ms() - (0 if advancement is None else round(advancement.advanced_seconds * 1000))
 
 
 def age_ms(timestamp: int, now_ms: int) -> float:
-    """What has passed since a timestamp; infinity for one of the future: the clock was set back, and nobody knows."""
+    """Returns the age of a timestamp. A future timestamp means that the clock was set back, so its age is infinite."""
     return now_ms - timestamp if now_ms >= timestamp else inf
 
 
 class ManualClock:
-    """A clock that a test moves by hand."""
+    """A clock that moves only when a test advances it."""
 
     advancement = None
 
@@ -92,5 +92,5 @@ class ManualClock:
         self._wall_ms += round(seconds * 1000)
 
     def set_wall(self, wall_ms: int) -> None:
-        """As a person does, or a time server."""
+        """Sets only the wall time, as an administrator or a time server does."""
         self._wall_ms = wall_ms

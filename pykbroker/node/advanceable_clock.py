@@ -1,4 +1,4 @@
-"""The time of one KafkaBroker: it runs as the machine's does, and a test may wind it on."""
+"""Provides clocks that follow the machine's time, and that a test can advance."""
 
 from bisect import bisect_right
 from typing import TYPE_CHECKING, Final, NamedTuple
@@ -22,14 +22,15 @@ class _Append(NamedTuple):
 
 
 class AdvanceableClock(trio.abc.Clock):
-    """Clock of the brokers and of their event loop.
+    """The clock of a kit's brokers and of their event loop.
 
-    Clients stamp their records with the machine's time, so the clock remembers how far it was wound at each append.
+    Clients give their records the machine's time. To compute a record's age, the clock remembers how far it had been
+    advanced at each append.
     """
 
     def __init__(self) -> None:
         MACHINE.synchronize()
-        self.advanced_seconds = 0.0  # seconds
+        self.advanced_seconds = 0.0
         self._appends: dict[tuple[Uuid, int], list[_Append]] = {}
 
     def monotonic(self) -> float:
@@ -49,7 +50,7 @@ class AdvanceableClock(trio.abc.Clock):
 
     def note_append(self, topic_id: Uuid, partition: int, end_offset: int) -> None:
         appends = self._appends.setdefault((topic_id, partition), [])
-        # One entry serves for all appends before the first winding; a log that was cut uses its offsets again.
+        # One entry covers all appends before the first advance. A truncated log reuses its offsets.
         while appends and (not self.advanced_seconds or appends[-1].end_offset >= end_offset):
             appends.pop()
         appends.append(_Append(end_offset, round(self.advanced_seconds * 1000), self.wall_ms()))
@@ -59,10 +60,10 @@ class AdvanceableClock(trio.abc.Clock):
         at = bisect_right(appends, offset, key=lambda append: append.end_offset)
         if at == len(appends):
             return timestamp
-        # Never moved beyond the arrival: timestamps that the broker gave are wound already.
+        # The arrival time is the limit, because timestamps that the broker assigned already include the advance.
         return max(timestamp, min(timestamp + appends[at].advanced_ms, appends[at].wall_ms))
 
-    # Trio's
+    # trio.abc.Clock
 
     def start_clock(self) -> None:
         return
@@ -75,7 +76,7 @@ class AdvanceableClock(trio.abc.Clock):
 
 
 class ProcessClock(AdvanceableClock):
-    """Winds SystemClock and the loop's clock: for a broker that gets its kit while it serves."""
+    """Advances SystemClock and the loop's clock. Used for a broker that was started without a kit."""
 
     def __init__(self, loop: "LoopClock") -> None:
         super().__init__()

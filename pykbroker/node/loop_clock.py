@@ -31,7 +31,7 @@ class LoopClock(trio.abc.Clock):
         return now
 
     def expect_jump(self, seconds: float) -> None:
-        """A test winds the time on by so much, which is no pause to leave out."""
+        """Announces that a test advances the clock by `seconds`, so that this is not taken for a suspension."""
         self._asked_at += seconds
 
     def _after_a_pause(self, now: float) -> float:

@@ -1,4 +1,4 @@
-"""The machine's true time, also while a test fakes the time with freezegun or time-machine."""
+"""Reads the machine's real time, even while a test fakes the time with freezegun or time-machine."""
 
 import datetime
 import sys
@@ -9,29 +9,29 @@ from contextlib import contextmanager
 
 class Machine:
     def __init__(self) -> None:
-        # freezegun replaces the functions that it finds in modules, and does not look into instances.
+        # freezegun replaces the functions that it finds in modules, but not those in instances.
         freezegun = sys.modules.get("freezegun.api")
         self.monotonic: Callable[[], float] = freezegun.real_monotonic if freezegun else time.monotonic
         self._time_ns: Callable[[], int] = freezegun.real_time_ns if freezegun else time.time_ns
         self.synchronize()
 
     def synchronize(self) -> None:
-        """Notes how wall time and monotonic time differ, which changes when the machine sleeps."""
+        """Records the difference between wall time and monotonic time, which changes when the machine sleeps."""
         hatch = getattr(sys.modules.get("time_machine"), "escape_hatch", None)
         now: int = hatch.time.time_ns() if hatch and hatch.is_travelling() else self._time_ns()
         self._origin_ns = now - round(self.monotonic() * 1e9)
 
     def time_ns(self) -> int:
-        # time-machine changes the built-in function itself, at any moment and from another thread.
+        # time-machine patches the built-in function itself, at any moment and from another thread.
         if "time_machine" in sys.modules:
             return self._origin_ns + round(self.monotonic() * 1e9)
         return self._time_ns()
 
     @contextmanager
     def for_certificates(self) -> Iterator[int]:
-        """Gives the true time in milliseconds, and puts the true datetime class back meanwhile.
+        """Yields the real time in milliseconds, and undoes freezegun's patch of datetime.datetime within the block.
 
-        cryptography keeps the class that it sees first: with freezegun's it would fail in every later test.
+        cryptography caches the first datetime class that it sees. With freezegun's class, every later test would fail.
         """
         found = datetime.datetime
         vars(datetime)["datetime"] = getattr(sys.modules.get("freezegun.api"), "real_datetime", found)

@@ -10,7 +10,6 @@ import trio
 
 from pykbroker.channel import NodeChannel
 from pykbroker.diagnostics.starts import Identified, Start
-from pykbroker.diagnostics.view import of_classic
 from pykbroker.errors import KafkaError, MalformedFrame, NodeUnreachable
 from pykbroker.ids import TopicPartition
 from pykbroker.protocol.apis import ApiKey
@@ -19,6 +18,7 @@ from pykbroker.protocol.messages.consumer_group_describe import ConsumerGroupDes
 from pykbroker.protocol.messages.describe_groups import DescribeGroupsRequest
 from pykbroker.protocol.messages.list_groups import ListGroupsRequest
 from pykbroker.protocol.messages.offset_fetch import OffsetFetchRequest
+from pykbroker.state.groups import parse_classic
 
 LOG = logging.getLogger("pykbroker.why")
 _TIMEOUT = 15.0  # seconds
@@ -78,7 +78,7 @@ def _holdings(group: Any, clients: set[str]) -> Iterator[_Holding]:
         if member.client_id not in clients:
             continue
         if hasattr(member, "member_assignment"):
-            _, partitions = of_classic(member.member_metadata, member.member_assignment)
+            _, partitions = parse_classic(member.member_metadata, member.member_assignment)
         else:
             rows = member.assignment.topic_partitions
             partitions = [TopicPartition(row.topic_name, number) for row in rows for number in row.partitions]

@@ -7,9 +7,10 @@ from weakref import WeakKeyDictionary
 
 import trio
 
-from pykbroker.diagnostics.view import GroupView, View
+from pykbroker.diagnostics.view import View
 from pykbroker.ids import TopicPartition
 from pykbroker.pending import in_thread
+from pykbroker.state.groups import GroupView
 from pykbroker.text.near_names import closest
 from pykbroker.web.diagnostics.tail import Tail
 

@@ -7,9 +7,13 @@ from pykbroker.diagnostics.fetch_positions import MOST_PARTITIONS, positions
 from pykbroker.diagnostics.recent import Recent
 from pykbroker.diagnostics.requests import Asked
 from pykbroker.diagnostics.rule import Over, Rule, Said, Sentence
-from pykbroker.diagnostics.view import GroupView, Member, View
+from pykbroker.diagnostics.view import View
 from pykbroker.ids import TopicPartition
 from pykbroker.protocol.apis import ApiKey
+from pykbroker.state.groups import GroupView
+from pykbroker.state.lag import partition_lag
+from pykbroker.state.model import Member
+from pykbroker.state.topics import offsets_of
 from pykbroker.text import words
 
 CERTAIN_AFTER = 30.0
@@ -60,7 +64,7 @@ class StalledMember(Rule):
             key = asked.request.group_id, asked.request.member_id
             is_due = key not in self._members or view.now - self._members[key][0] >= CHECK_INTERVAL
             if is_due and (group := view.groups.get(key[0])) is not None:
-                return [self._check(group, one, view) for one in group.members if one.member_id == key[1]]
+                return [self._check(group, one, view) for one in group.members if one.id == key[1]]
         return ()
 
     def _note_fetch(self, asked: Asked, view: View) -> None:
@@ -73,7 +77,7 @@ class StalledMember(Rule):
             self._fetched[client, partition] = until, offset
 
     def _check(self, group: GroupView, member: Member, view: View) -> Sentence | Over:
-        key = group.name, member.member_id
+        key = group.name, member.id
         checked_at, before = self._members.get(key, (view.now, {}))
         held: dict[TopicPartition, _Progress] = {}
         self._members[key] = view.now, held
@@ -94,11 +98,14 @@ class StalledMember(Rule):
             own.overdue = own.overdue + step if end - committed > 2 * own.largest_commit else 0.0
             own.note_commit(committed)
             if own.unfetched >= own.patience:
-                stalled.append((unread, partition, f"fetched nothing from it for {words.duration(own.unfetched)}"))
+                sign = f"fetched nothing from it for {words.duration(own.unfetched)}"
             elif own.commits >= LEAST_COMMITS and own.overdue >= own.patience:  # librdkafka goes on reading ahead
-                stalled.append(
-                    (end - committed, partition, f"committed no progress for {words.duration(own.uncommitted)}")
-                )
+                sign = f"committed no progress for {words.duration(own.uncommitted)}"
+            else:
+                continue
+            # Without a commit, the member's fetch position shows where it is.
+            if lag := partition_lag(committed if committed >= 0 else fetched[1], offsets_of(found.log)):
+                stalled.append((lag, partition, sign))
         if not stalled:
             return Over(key)
         lag, (topic, number), sign = max(stalled)

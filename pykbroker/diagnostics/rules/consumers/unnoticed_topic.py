@@ -8,9 +8,10 @@ from typing import TYPE_CHECKING
 
 from pykbroker.diagnostics.recent import Recent
 from pykbroker.diagnostics.rule import Over, Rule, Said, Sentence
-from pykbroker.diagnostics.view import GroupView, View
+from pykbroker.diagnostics.view import View
 from pykbroker.errors import MalformedFrame
 from pykbroker.ids import TopicPartition
+from pykbroker.state.groups import GroupView
 from pykbroker.text import words
 
 if TYPE_CHECKING:

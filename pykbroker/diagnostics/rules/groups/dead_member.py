@@ -6,8 +6,9 @@ from pykbroker.diagnostics.events.group_members import MemberJoined, MemberLeft,
 from pykbroker.diagnostics.recent import Recent
 from pykbroker.diagnostics.requests import Asked, Closed
 from pykbroker.diagnostics.rule import Rule, Said, Sentence
-from pykbroker.diagnostics.view import GroupView, View
+from pykbroker.diagnostics.view import View
 from pykbroker.protocol.apis import ApiKey
+from pykbroker.state.groups import GroupView
 from pykbroker.text import words
 
 _RECONNECT = 5.0  # seconds within which a living client is back

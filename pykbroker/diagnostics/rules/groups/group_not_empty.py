@@ -7,9 +7,10 @@ from pykbroker.diagnostics.error_rows import error_rows
 from pykbroker.diagnostics.recent import Recent
 from pykbroker.diagnostics.requests import Answered, Asked, Closed, Peer
 from pykbroker.diagnostics.rule import Over, Rule, Said, Sentence
-from pykbroker.diagnostics.view import Member, View
+from pykbroker.diagnostics.view import View
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.error_codes import ErrorCode
+from pykbroker.state.model import Member
 from pykbroker.text import words
 
 _LASTS = 120.0  # seconds

@@ -6,8 +6,9 @@ from typing import NamedTuple
 from pykbroker.coordinator.group.classic.group import ClassicGroup
 from pykbroker.diagnostics.rule import Rule, Said, Sentence
 from pykbroker.diagnostics.rules.groups.stable_groups import StableGroups
-from pykbroker.diagnostics.view import GroupView, View
+from pykbroker.diagnostics.view import View
 from pykbroker.ids import TopicPartition
+from pykbroker.state.groups import GroupView
 from pykbroker.text import words
 
 _AFTER = 5.0

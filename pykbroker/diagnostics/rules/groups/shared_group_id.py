@@ -5,7 +5,8 @@ from itertools import combinations, islice
 
 from pykbroker.diagnostics.rule import Rule, Said, Sentence
 from pykbroker.diagnostics.rules.groups.stable_groups import StableGroups
-from pykbroker.diagnostics.view import GroupView, View
+from pykbroker.diagnostics.view import View
+from pykbroker.state.groups import GroupView
 from pykbroker.text import words
 
 _AFTER = 10.0

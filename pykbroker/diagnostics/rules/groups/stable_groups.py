@@ -5,7 +5,8 @@ from typing import Generic, TypeVar
 
 from pykbroker.coordinator.group.classic.group import ClassicGroup
 from pykbroker.coordinator.group.consumer.group import ConsumerGroup
-from pykbroker.diagnostics.view import GroupView, View
+from pykbroker.diagnostics.view import View
+from pykbroker.state.groups import GroupView
 
 T = TypeVar("T")
 _MOST_BYTES = 32 * 1024  # of subscriptions and assignments per sweep; a larger group is never judged

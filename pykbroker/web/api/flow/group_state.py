@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from pykbroker.coordinator.group.classic.group import ClassicGroup
 from pykbroker.coordinator.group.consumer.group import ConsumerGroup
 from pykbroker.coordinator.group.group_types import STREAMS
-from pykbroker.diagnostics.view import GroupView
+from pykbroker.state.groups import GroupView
 
 if TYPE_CHECKING:
     from pykbroker.coordinator.group.streams.group import StreamsGroup
@@ -52,7 +52,7 @@ def state_of(view: GroupView) -> GroupState:
     """Without the offsets of a share group, which other coordinators keep."""
     group = view.group
     subscribed = {topic for one in view.members for topic in one.topics}
-    members = [Member(one.member_id, one.client, one.host, _by_topic(one.partitions), {}) for one in view.members]
+    members = [Member(one.id, one.client, one.host, _by_topic(one.partitions), {}) for one in view.members]
     protocol, assignor, topology = "consumer", None, []
     if isinstance(group, ClassicGroup):
         protocol, assignor = group.protocol_type or protocol, group.protocol_name

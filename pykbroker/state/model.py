@@ -1,0 +1,116 @@
+"""Topics and groups as plain values, which have a JSON form and import nothing of the broker."""
+
+from collections.abc import Mapping
+from types import MappingProxyType
+from typing import Any, NamedTuple
+
+from pykbroker.ids import TopicPartition
+
+ByPartition = Mapping[str, Mapping[int, int]]  # by topic name, then by partition number
+_EMPTY: Mapping[str, Any] = MappingProxyType({})
+
+
+class Offsets(NamedTuple):
+    """The offsets of a partition on its leader.
+
+    `end` is the high watermark. `records_end` is the offset after the last record that consumers receive: see
+    lag.EndSearch. `size` is in bytes. The commands fill only the first three fields.
+    """
+
+    start: int
+    end: int
+    records_end: int
+    log_end: int = -1
+    size: int = 0
+    is_cut_by_retention: bool = False
+
+
+class Partition(NamedTuple):
+    """`leader` is -1 if there is none. `offsets` is None unless the leader has reported them."""
+
+    leader: int
+    replicas: list[int]
+    in_sync: list[int]
+    offsets: Offsets | None = None
+
+
+class Topic(NamedTuple):
+    """`partitions` is sorted by number. `settings` has the configs that are set for this topic itself."""
+
+    name: str
+    id: str
+    is_internal: bool
+    partitions: dict[int, Partition]
+    settings: Mapping[str, str] = _EMPTY
+
+    @property
+    def offsets(self) -> dict[int, Offsets]:
+        """Returns the offsets that leaders have reported, by partition."""
+        return {number: partition.offsets for number, partition in self.partitions.items() if partition.offsets}
+
+
+class Member(NamedTuple):
+    """`topics` are subscribed by name. In a streams group, `tasks` lists the active, standby and warmup tasks."""
+
+    id: str
+    client: str
+    host: str
+    topics: frozenset[str]
+    partitions: frozenset[TopicPartition]
+    tasks: Mapping[str, list[str]] = _EMPTY
+
+
+class Subtopology(NamedTuple):
+    """The topics of one part of a Kafka Streams application. Clients do not name their output topics."""
+
+    id: str
+    sources: list[str]
+    repartition_sinks: list[str]
+    changelogs: list[str]
+
+
+class Group(NamedTuple):
+    """A group of any type: classic, consumer, share or streams.
+
+    `subscribed` has the topics that the members subscribe to or are assigned. `offsets` are the committed offsets, or
+    the start offsets of a share group. Only a share group has `share_lags`, as its coordinator counts them.
+    `protocol` is "consumer", or another protocol of a classic group, such as "connect".
+    """
+
+    name: str
+    type: str
+    state: str
+    members: list[Member]
+    subscribed: list[str]
+    offsets: ByPartition
+    share_lags: ByPartition = _EMPTY
+    protocol: str = "consumer"
+    epoch: int = -1
+    assignor: str | None = None
+    topology: tuple[Subtopology, ...] = ()
+
+    @property
+    def topics(self) -> list[str]:
+        """Returns the topics that count for the group's lag: those that it subscribes to or has offsets for."""
+        return sorted({*self.subscribed, *self.offsets})
+
+    def offset(self, topic: str, partition: int) -> int | None:
+        return self.offsets.get(topic, {}).get(partition)
+
+    def with_share_offsets(self, described: Any) -> "Group":
+        """Returns a copy with the offsets of a group in a DescribeShareGroupOffsets response."""
+        offsets, lags = {}, {}
+        for topic in described.topics:
+            if rows := [row for row in topic.partitions if not row.error_code and row.start_offset >= 0]:
+                offsets[topic.topic_name] = {row.partition_index: row.start_offset for row in rows}
+                lags[topic.topic_name] = {row.partition_index: row.lag for row in rows if row.lag >= 0}
+        return self._replace(offsets=offsets, share_lags=lags)
+
+
+def by_topic(offsets: Mapping[TopicPartition, int]) -> dict[str, dict[int, int]]:
+    """Groups committed offsets by topic. Leaves out negative offsets, which mean that there is no commit."""
+    grouped: dict[str, dict[int, int]] = {}
+    for (topic, number), offset in offsets.items():
+        if offset >= 0:
+            grouped.setdefault(topic, {})[number] = offset
+    return grouped

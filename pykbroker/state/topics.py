@@ -1,0 +1,58 @@
+"""Reads topics and their offsets from one broker."""
+
+from collections.abc import Iterator
+from math import inf
+from typing import TYPE_CHECKING
+
+from pykbroker.errors import KafkaError
+from pykbroker.metadata.topic_names import is_internal
+from pykbroker.network.file_region import read_region
+from pykbroker.state.lag import MAX_MARKER_BYTES, EndSearch
+from pykbroker.state.model import Offsets, Partition, Topic
+
+if TYPE_CHECKING:
+    from pykbroker.log.unified_log import UnifiedLog
+    from pykbroker.services import Services
+
+
+def read_topic(broker: "Services", name: str) -> Topic | None:
+    """Returns the topic as the metadata describes it, without offsets."""
+    if (topic := broker.image.topics.get(name)) is None:
+        return None
+    partitions = {
+        number: Partition(partition.leader, list(partition.replicas), list(partition.isr))
+        for number, partition in sorted(topic.partitions.items())
+    }
+    return Topic(name, str(topic.id), is_internal(name), partitions, dict(broker.image.configs.topic(name)))
+
+
+def led_logs(broker: "Services", name: str) -> Iterator[tuple[int, "UnifiedLog"]]:
+    """Yields the number and the log of each partition of the topic that this broker leads."""
+    topic = broker.image.topics.get(name)
+    for number in () if topic is None else topic.partitions:
+        if (partition := broker.replicas.find(name, number)) is not None and partition.is_leader:
+            yield number, partition.log
+
+
+def offsets_of(log: "UnifiedLog", earlier: Offsets | None = None, *, read_committed: bool = False) -> Offsets:
+    """Returns the log's offsets. Reads the log's last batches, unless it has not changed since `earlier`.
+
+    With `read_committed`, `records_end` is exact for such a consumer, however many batches that has to skip.
+    """
+    start, end, removed = log.log_start_offset, log.high_watermark, log.removed_by_retention
+    if earlier is not None and (earlier.start, earlier.end) == (start, end):
+        records_end = earlier.records_end
+    else:
+        search = EndSearch(start, end, log.last_stable_offset, inf) if read_committed else EndSearch(start, end)
+        while not search.is_done:
+            search.take(_start_of_batch(log, search.end - 1))
+        records_end = search.end
+    return Offsets(start, end, records_end, log.log_end_offset, log.size, removed is not None and removed.end == start)
+
+
+def _start_of_batch(log: "UnifiedLog", offset: int) -> bytes:
+    try:
+        regions = log.read(offset, 1, upper_bound=log.high_watermark, min_one=True).regions
+        return read_region(regions[0]._replace(length=min(regions[0].length, MAX_MARKER_BYTES))) if regions else b""
+    except (KafkaError, OSError):  # a batch that cannot be read counts as records; fetches report the error
+        return b""

@@ -105,7 +105,7 @@ def _check_cleaner_threads(old: int, new: int) -> None:
 def _check_fixed(current: "BrokerConfig", proposed: "BrokerConfig") -> None:
     for name in _FIXED:
         if proposed.get(name) != current.get(name):
-            _refuse_update(f"{name} cannot change while this broker runs; change it at start")
+            _refuse_update(f"{name} cannot be changed dynamically; set it at startup")
     if not set(proposed.metric_reporters) <= set(current.metric_reporters):
         _refuse_update(
             "Validation of dynamic config update of Set(metric.reporters) failed with class "

@@ -105,7 +105,7 @@ def cluster_id(environ: Mapping[str, str], directories: Sequence[str] = ()) -> s
     try:
         check_cluster_id(other, environ[other])
     except ConfigError as error:
-        LOG.warning("%s; this cluster gets an id of its own", error)
+        LOG.warning("%s; generating a cluster id instead", error)
         return None
     return environ[other]
 
@@ -114,6 +114,6 @@ def check_cluster_id(source: str, value: str) -> None:
     """Like Kafka this takes other words than its own uuids too. Raises ConfigError."""
     if not re.fullmatch(r"[a-zA-Z0-9._-]+", value):
         raise ConfigError(
-            f"{source}={value if value.isprintable() else repr(value)}: a cluster id is one word of letters, digits, "
-            "dots, dashes and underscores; pykbroker random-uuid makes one"
+            f"{source}={value if value.isprintable() else repr(value)}: a cluster id may contain only letters, digits, "
+            "dots, dashes and underscores; generate one with pykbroker random-uuid"
         )

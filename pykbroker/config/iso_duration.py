@@ -17,11 +17,11 @@ def parse_duration(text: str) -> int:
     """Nanoseconds; each part may have a sign, and the whole. Raises ValueError."""
     match = re.fullmatch(_PATTERN, text)
     if match is None:
-        raise ValueError(f"no duration: {text!r}")
+        raise ValueError(f"invalid duration: {text!r}")
     days, hours, minutes, seconds = (int(match[unit] or 0) for unit in ("days", "hours", "minutes", "seconds"))
     whole = ((days * 24 + hours) * 60 + minutes) * 60 + seconds
     if abs(whole) > _MAX_SECONDS:
-        raise ValueError(f"too long a duration: {text!r}")
+        raise ValueError(f"duration is too long: {text!r}")
     fraction = int((match["fraction"] or "").ljust(9, "0"))
     if (match["seconds"] or "").startswith("-"):
         fraction = -fraction

@@ -126,7 +126,7 @@ def _endpoint(name: str, text: str, protocols: dict[str, str]) -> Endpoint:
         raise ConfigError(f"{name}={text}: must be LISTENER://HOST:PORT, e.g. PLAINTEXT://localhost:9092")
     listener, host, port = match[1].upper(), match[2], match[3]
     if len(port) > 6 or not 0 <= int(port) <= 65535:
-        raise ConfigError(f"{name}={text}: the port must lie between 0 and 65535")
+        raise ConfigError(f"{name}={text}: the port must be between 0 and 65535")
     if listener not in protocols:
         raise ConfigError(
             f"{name}={text}: listener.security.protocol.map has no entry for {listener}; add {listener}:PLAINTEXT"

@@ -225,7 +225,7 @@ def _tell_what_has_no_effect(config: BrokerConfig, merged: Mapping[str, Setting]
     names = sorted(name for name in merged if name in config.texts and _has_no_effect(config, name))
     old = [name for name in names if is_of_zookeeper(name)]
     if old:
-        LOG.info("there is no ZooKeeper and no need for one: %s", ", ".join(old))
+        LOG.info("ignoring ZooKeeper settings, because ZooKeeper is not needed: %s", ", ".join(old))
     if others := [name for name in names if name not in old]:
         from pykbroker.config.sources.without_effect import without_effect
 

@@ -48,7 +48,7 @@ def check_coordinator_at_start(config: "BrokerConfig") -> None:
     protocols = config.group_coordinator_rebalance_protocols
     require(
         "classic" in protocols,
-        f"group.coordinator.rebalance.protocols={','.join(protocols)}: classic must be among them",
+        f"group.coordinator.rebalance.protocols={','.join(protocols)}: must include classic",
     )
     for name in _CODECS:
         codec = config.get(name)
@@ -73,7 +73,7 @@ def _check_known(config_name: str, names: list[str], known: Mapping[str, str]) -
     for name in names:
         is_foreign = "." in name and not name.startswith("org.apache.kafka.")
         there_are = " and ".join(dict.fromkeys(known.values()))
-        require(name in known or is_foreign, f"{config_name}={name}: there is no such assignor, only {there_are}")
+        require(name in known or is_foreign, f"{config_name}={name}: unknown assignor; available: {there_are}")
 
 
 def check_coordinator(config: "BrokerConfig") -> None:
@@ -146,6 +146,6 @@ def clamp_intervals(config: "BrokerConfig") -> "BrokerConfig":
         effective = max(config.get(low), min(value, config.get(high)))
         if effective != value:
             if name in config.texts:
-                LOG.warning("%s=%d is beyond %s or %s: %d counts instead", name, value, low, high, effective)
+                LOG.warning("%s=%d is not between %s and %s; using %d instead", name, value, low, high, effective)
             capped[name] = str(effective)
     return config.with_overrides(capped) if capped else config

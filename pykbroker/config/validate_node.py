@@ -39,9 +39,7 @@ def check_node(config: "BrokerConfig") -> None:
         require(value >= least, f"{name}={value}: must be at least {least}")
     for name in _BUFFERS:
         size = config.get(name)
-        require(
-            size == -1 or size > 0, f"{name}={size}: must be a number of bytes, or -1 for what the system finds best"
-        )
+        require(size == -1 or size > 0, f"{name}={size}: must be a number of bytes, or -1 for the OS default")
     _check_what_there_is_not(config)
     _check_listeners(config)
     if "broker" in config.process_roles:
@@ -65,19 +63,19 @@ def _check_what_there_is_not(config: "BrokerConfig") -> None:
     )
     require(
         config.authorizer_class_name in ("", STANDARD_AUTHORIZER, *OLD_AUTHORIZERS),
-        f"authorizer.class.name={config.authorizer_class_name}: pykbroker loads no Java classes; it has "
-        f"{STANDARD_AUTHORIZER}, and without any everyone may do all",
+        f"authorizer.class.name={config.authorizer_class_name}: pykbroker loads no Java classes; use "
+        f"{STANDARD_AUTHORIZER}, or leave it out to allow all operations",
     )
     require(
         config.replica_selector_class in (None, "", RACK_AWARE),
-        f"replica.selector.class={config.replica_selector_class}: pykbroker loads no Java classes; it has "
-        f"{RACK_AWARE}, and without any consumers read from leaders",
+        f"replica.selector.class={config.replica_selector_class}: pykbroker loads no Java classes; use "
+        f"{RACK_AWARE}, or leave it out to fetch from leaders only",
     )
     plugin = config.group_streams_topology_description_plugin_class
     require(
         not plugin,
-        f"group.streams.topology.description.plugin.class={plugin}: pykbroker loads no Java classes; leave it out, and "
-        "topologies are not described",
+        f"group.streams.topology.description.plugin.class={plugin}: pykbroker loads no Java classes; leave it out "
+        "(topologies are then not described)",
     )
 
 
@@ -89,11 +87,11 @@ def _check_listeners(config: "BrokerConfig") -> None:
     if roles == {"controller"}:
         require(
             not clients and bool(controllers),
-            f"{told}: with process.roles=controller there are the controller's alone, and at least one; "
-            f"controller.listener.names={','.join(config.controller_listener_names)} says which",
+            f"{told}: with process.roles=controller there must be at least one listener, and all must be in "
+            f"controller.listener.names={','.join(config.controller_listener_names)}",
         )
     else:
-        require(bool(clients), f"{told}: all of them appear in controller.listener.names")
+        require(bool(clients), f"{told}: a broker needs a listener that is not in controller.listener.names")
     if roles == {"broker"}:
         require(
             not controllers,
@@ -112,7 +110,7 @@ def _check_clients(config: "BrokerConfig") -> None:
     names = {endpoint.listener for endpoint in listeners(config)}
     advertised = advertised_names(config)
     told = ",".join(config.advertised_listeners or ())
-    require(bool(advertised), f"advertised.listeners={told}: there must be one that is not the controller's")
+    require(bool(advertised), f"advertised.listeners={told}: must include a listener that is not a controller listener")
     unknown = [name for name in advertised if name not in names]
     require(
         not unknown,
@@ -136,7 +134,7 @@ def _check_inter_broker_listener(config: "BrokerConfig", advertised: list[str]) 
         return
     require(
         "security.inter.broker.protocol" not in config.texts,
-        "inter.broker.listener.name and security.inter.broker.protocol are both set: only one of them may be",
+        "inter.broker.listener.name and security.inter.broker.protocol are both set: remove one of them",
     )
     require(
         name.upper() in advertised,
@@ -156,20 +154,20 @@ def _check_quorum(config: "BrokerConfig") -> None:
         )
         require(
             len(ids) < 2,
-            f"{told}: pykbroker's controller is a quorum of one: name no other node, or start them all on this machine "
-            f"by --brokers {len(ids)}",
+            f"{told}: pykbroker's controller is a quorum of one: list only this node, or start all nodes on this "
+            f"machine with --brokers {len(ids)}",
         )
         return
     require(
         bool(ids or servers),
         "process.roles=broker: set controller.quorum.bootstrap.servers, or controller.quorum.voters, "
-        "to say where the controller is",
+        "to the address of the controller",
     )
     require(
         config.node_id not in ids,
-        f"{told}: node.id={config.node_id} is that of a controller; with process.roles=broker it must be another",
+        f"{told}: node.id={config.node_id} belongs to a controller; with process.roles=broker, use a different id",
     )
     require(
         bool(controller_listener_names(config)),
-        "controller.listener.names: must name the listener of the controller to which this broker speaks",
+        "controller.listener.names: must name the controller listener that this broker connects to",
     )

@@ -49,7 +49,7 @@ class LineWriter:
             return
         with self._changed:
             if self._size + len(line) > MOST_BYTES:
-                self._lose("nobody read it")
+                self._lose("the output was not being read")
                 return
             self._size += len(line)
             self._waiting.append(line)

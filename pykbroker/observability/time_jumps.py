@@ -47,12 +47,14 @@ class TimeJumps:
         stopped = now.left_out - seen.left_out
         corrected = (now.wall - seen.wall) - (now.since_boot - seen.since_boot)
         if slept >= SHORTEST_SLEEP:
-            LOG.warning("This machine slept for %s. Sessions and timeouts go on from where they were", spell(slept))
+            LOG.warning(
+                "This machine slept for %s. That time does not count towards sessions and timeouts", spell(slept)
+            )
         if stopped >= SHORTEST_STOP and _is_idle(seen, now, stopped):
             self._stood_still_at = now.awake
             LOG.warning(
-                "This process stood still for about %s: it was stopped, or the machine had no time for it. "
-                "Sessions and timeouts go on from where they were",
+                "This process was suspended for about %s: it was stopped, or it got no CPU time. "
+                "That time does not count towards sessions and timeouts",
                 spell(stopped),
             )
         if abs(corrected) >= SMALLEST_CORRECTION:

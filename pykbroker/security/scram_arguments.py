@@ -45,12 +45,12 @@ def _split(text: str) -> tuple[Mechanism, dict[str, str]]:
             f"a SCRAM credential begins with one of {', '.join(f'{each}=[' for each in MECHANISMS)}, not {named!r}"
         )
     if not (rest.startswith("[") and rest.endswith("]") and len(rest) > 1):
-        raise InvalidCredential(f"what follows {named}= must stand in brackets: {named}=[name=USER,password=SECRET]")
+        raise InvalidCredential(f"what follows {named}= must be in brackets: {named}=[name=USER,password=SECRET]")
     fields = {}
     for part in rest[1:-1].rstrip(",").split(","):
         name, equals, value = part.partition("=")
         if not equals or name not in KNOWN:
-            raise InvalidCredential(f"{name!r} is no part of a SCRAM credential; there are {', '.join(KNOWN)}")
+            raise InvalidCredential(f"{name!r} is not a field of a SCRAM credential; the fields are {', '.join(KNOWN)}")
         is_quoted = len(value) >= 2 and value.startswith('"') and value.endswith('"')
         fields[name] = value[1:-1] if is_quoted else value
     return mechanism, fields

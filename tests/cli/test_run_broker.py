@@ -219,7 +219,7 @@ def test_cluster_id_is_that_of_the_environment(monkeypatch: pytest.MonkeyPatch, 
     ("value", "message"),
     [
         ("other", f"CLUSTER_ID=other: {{}} belongs to cluster {CLUSTER}, not other: give that cluster's id, or name"),
-        ("two words", "CLUSTER_ID=two words: a cluster id is one word of letters"),
+        ("two words", "CLUSTER_ID=two words: a cluster id may contain only letters"),
     ],
 )
 def test_another_cluster_id_is_refused(

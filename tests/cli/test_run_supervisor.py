@@ -57,7 +57,7 @@ def test_a_cluster_id_that_is_none(
 ) -> None:
     monkeypatch.setenv("CLUSTER_ID", "two words")
     assert serve(tmp_path, "--brokers", "2") == 2
-    assert "CLUSTER_ID=two words: a cluster id is one word" in capsys.readouterr().err
+    assert "CLUSTER_ID=two words: a cluster id may contain only" in capsys.readouterr().err
 
 
 def test_one_line_tells_all_addresses(capsys: pytest.CaptureFixture[str]) -> None:

@@ -85,7 +85,7 @@ def test_sockets_stay_as_they_were_bound() -> None:
     configs = node(listeners="PLAINTEXT://:9092")
     validate_update(configs, {"listeners": "PLAINTEXT://:9092"}, per_broker=True)
     told = refusal(configs, {"listeners": "PLAINTEXT://:9093"})
-    assert told == wrapped("listeners cannot change while this broker runs; change it at start")
+    assert told == wrapped("listeners cannot be changed dynamically; set it at startup")
 
 
 def test_foreign_classes() -> None:

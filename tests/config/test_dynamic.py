@@ -129,7 +129,7 @@ def test_what_is_stored_but_cannot_be_is_ignored(
     [
         ("num.io.threads", "one event loop, no pools of threads"),
         ("nope", "Kafka 4 has no such setting either"),
-        ("listener.name.plaintext.connections.max.idle.ms", "not for a single listener"),
+        ("listener.name.plaintext.connections.max.idle.ms", "cannot be set per listener"),
     ],
 )
 def test_what_has_no_effect_is_told(name: str, reason: str, caplog: pytest.LogCaptureFixture) -> None:
@@ -175,6 +175,6 @@ def test_intervals_beyond_bounds_that_have_changed_are_capped(caplog: pytest.Log
     node = Follower(**{"group.consumer.max.assignment.interval.ms": "2000"})
     node.set(name, "5000")
     assert node.dynamic.current.group_consumer_assignment_interval_ms == 2000
-    assert f"{name}=5000 is beyond" in caplog.text
+    assert f"{name}=5000 is not between" in caplog.text
     node.set(name, "500")
     assert node.dynamic.current.group_consumer_assignment_interval_ms == 500

@@ -95,10 +95,10 @@ def test_the_names_of_bitnamis_image_count_for_fresh_directories_alone(name: str
 
 def test_a_program_s_idea_of_a_cluster_id_stops_nothing(caplog: pytest.LogCaptureFixture) -> None:
     assert cluster_id({"KAFKA_CLUSTER_ID": "my cluster"}) is None
-    assert "KAFKA_CLUSTER_ID=my cluster: a cluster id is one word" in caplog.text
+    assert "KAFKA_CLUSTER_ID=my cluster: a cluster id may contain only" in caplog.text
 
 
 @pytest.mark.parametrize("value", ["two words", "a=b", "ü", "a\n"])
 def test_a_cluster_id_that_is_no_word_is_refused(value: str) -> None:
-    with pytest.raises(ConfigError, match=r"^CLUSTER_ID=.*: a cluster id is one word"):
+    with pytest.raises(ConfigError, match=r"^CLUSTER_ID=.*: a cluster id may contain only"):
         cluster_id({"CLUSTER_ID": value})

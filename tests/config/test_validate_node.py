@@ -19,18 +19,21 @@ CONTROLLER = {"process.roles": "controller", "listeners": "CONTROLLER://:9093"}
             "remote.log.storage.system.enable=true: pykbroker has no tiered",
         ),
         ({"replica.selector.class": "a.B"}, "replica.selector.class=a.B: pykbroker loads no Java classes"),
-        ({"authorizer.class.name": "a.B"}, "authorizer.class.name=a.B: pykbroker loads no Java classes; it has org"),
+        ({"authorizer.class.name": "a.B"}, "authorizer.class.name=a.B: pykbroker loads no Java classes; use org"),
         (
             {"group.streams.topology.description.plugin.class": "a.B"},
-            "group.streams.topology.description.plugin.class=a.B: pykbroker loads no Java classes; leave it out, and "
-            "topologies are not described",
+            "group.streams.topology.description.plugin.class=a.B: pykbroker loads no Java classes; leave it out "
+            "(topologies are then not described)",
         ),
         (
             {"listeners": "CONTROLLER://:9093"},
-            "listeners=CONTROLLER://:9093: all of them appear in controller.listener",
+            "listeners=CONTROLLER://:9093: a broker needs a listener that is not in controller.listener",
         ),
         ({"advertised.listeners": "SSL://a:1"}, "advertised.listeners=SSL://a:1: SSL is not among listeners="),
-        ({"advertised.listeners": "CONTROLLER://a:1"}, "advertised.listeners=CONTROLLER://a:1: there must be one that"),
+        (
+            {"advertised.listeners": "CONTROLLER://a:1"},
+            "advertised.listeners=CONTROLLER://a:1: must include a listener",
+        ),
         (
             {"advertised.listeners": "PLAINTEXT://0.0.0.0:1"},
             "advertised.listeners=PLAINTEXT://0.0.0.0:1: no client can",
@@ -48,13 +51,13 @@ CONTROLLER = {"process.roles": "controller", "listeners": "CONTROLLER://:9093"}
         ({"controller.quorum.voters": "h:1"}, "controller.quorum.voters=h:1: must be ID@HOST:PORT"),
         (
             {**CONTROLLER, "listeners": "PLAINTEXT://:9092,CONTROLLER://:9093"},
-            "listeners=PLAINTEXT://:9092,CONTROLLER://:9093: with process.roles=controller there are the controller's",
+            "listeners=PLAINTEXT://:9092,CONTROLLER://:9093: with process.roles=controller there must be at least",
         ),
         ({"process.roles": "controller"}, "listeners=PLAINTEXT://localhost:9092: with process.roles"),
         ({"process.roles": "broker"}, "process.roles=broker: set controller.quorum.bootstrap.servers, or"),
         (
             {**BROKER, "controller.quorum.voters": "2@h:1"},
-            "controller.quorum.voters=2@h:1: node.id=2 is that of a controller",
+            "controller.quorum.voters=2@h:1: node.id=2 belongs to a controller",
         ),
         (
             {**BROKER, "listeners": "PLAINTEXT://:9092,CONTROLLER://:9093"},

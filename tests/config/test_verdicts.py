@@ -44,12 +44,12 @@ def test_every_setting_was_asked_for() -> None:
         ),
         (
             {"group.consumer.assignors": "sticky"},
-            "group.consumer.assignors=sticky: there is no such assignor, only uniform and range",
+            "group.consumer.assignors=sticky: unknown assignor; available: uniform and range",
         ),
-        ({"group.share.assignors": "a,b"}, "group.share.assignors=a: there is no such assignor, only simple"),
+        ({"group.share.assignors": "a,b"}, "group.share.assignors=a: unknown assignor; available: simple"),
         (
             {"group.coordinator.rebalance.protocols": "consumer,streams"},
-            "group.coordinator.rebalance.protocols=consumer,streams: classic must be among them",
+            "group.coordinator.rebalance.protocols=consumer,streams: must include classic",
         ),
         (
             {"group.share.record.lock.duration.ms": "90000"},
@@ -82,8 +82,8 @@ def test_the_reason_names_what_was_set(settings: dict[str, str], reason: str) ->
         ("request.timeout.ms", "-1", "must be at least 0"),
         ("socket.connection.setup.timeout.max.ms", "-1", "must be at least 0"),
         ("socket.connection.setup.timeout.ms", "-1", "must be at least 0"),
-        ("socket.receive.buffer.bytes", "0", "must be a number of bytes, or -1 for what the system finds best"),
-        ("socket.send.buffer.bytes", "-2", "must be a number of bytes, or -1 for what the system finds best"),
+        ("socket.receive.buffer.bytes", "0", "must be a number of bytes, or -1 for the OS default"),
+        ("socket.send.buffer.bytes", "-2", "must be a number of bytes, or -1 for the OS default"),
     ],
 )
 def test_with_what_kafka_begins_and_fails(name: str, value: str, reason: str) -> None:

@@ -140,7 +140,7 @@ def test_who_does_not_log_in():
 
 def test_a_mechanism_that_there_is_not():
     reason, answer = Client().refused(ApiKey.SASL_HANDSHAKE, SaslHandshakeRequest("plain"), 1)
-    assert reason == "it offers plain to listener SECURE, which takes PLAIN, LASTING"
+    assert reason == "it requested plain, but listener SECURE supports only PLAIN, LASTING"
     assert (answer.error_code, answer.mechanisms) == (ErrorCode.UNSUPPORTED_SASL_MECHANISM, ["PLAIN", "LASTING"])
 
 
@@ -240,7 +240,7 @@ def test_another_mechanism_is_refused_late():
     client.clock.now += 5
     assert client.send(ApiKey.SASL_HANDSHAKE, SaslHandshakeRequest("LASTING"), 1).error_code == 0
     assert client.refused(ApiKey.SASL_AUTHENTICATE, SaslAuthenticateRequest(ALICE), 2) == (
-        "it logs in again by LASTING, before by PLAIN",
+        "it re-authenticates with LASTING instead of PLAIN",
         None,
     )
 

@@ -43,11 +43,11 @@ def test_whoever_reads_again_gets_whole_lines_in_order_and_the_count_of_the_othe
     lines = [b"x" * 200_000 + b"\n", *(b"%d\n" % number for number in range(100_000))]
     for line in lines:
         writer.put(line)
-    told = read_until(pipe[0], b"nobody read it\n").splitlines(keepends=True)
+    told = read_until(pipe[0], b"the output was not being read\n").splitlines(keepends=True)
     written, notice = told[:-1], told[-1]
     assert len(written) > 10_000
     assert written == lines[: len(written)]
-    assert notice == b"%d lines of the log were lost: nobody read it\n" % (len(lines) - len(written))
+    assert notice == b"%d lines of the log were lost: the output was not being read\n" % (len(lines) - len(written))
     writer.put(b"again\n")
     assert read_until(pipe[0], b"\n") == b"again\n"
 

@@ -56,7 +56,7 @@ def test_a_night_asleep_is_one_line(machine: Machine, jumps: TimeJumps, caplog: 
         jumps.explain_delay()
         machine.run()
     assert caplog.messages == [
-        "This machine slept for 8 h 3 min. Sessions and timeouts go on from where they were",
+        "This machine slept for 8 h 3 min. That time does not count towards sessions and timeouts",
     ]
 
 
@@ -70,8 +70,8 @@ def test_a_stopped_process_is_not_an_event_loop_that_was_held(
     machine.run()
     assert jumps.explain_delay(), "the other server of this process asks a little later"
     assert caplog.messages == [
-        "This process stood still for about 29 s: it was stopped, or the machine had no time for it. "
-        "Sessions and timeouts go on from where they were",
+        "This process was suspended for about 29 s: it was stopped, or it got no CPU time. "
+        "That time does not count towards sessions and timeouts",
     ]
     machine.run(5)
     assert not jumps.explain_delay()

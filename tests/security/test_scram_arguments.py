@@ -36,10 +36,10 @@ def test_what_is_left_out() -> None:
     [
         ("SCRAM-SHA-256", "begins with one of SCRAM-SHA-256=[, SCRAM-SHA-512=[, not 'SCRAM-SHA-256'"),
         ("SCRAM-SHA-1=[name=a,password=b]", "begins with one of"),
-        ("SCRAM-SHA-256=name=a,password=b", "must stand in brackets"),
-        ("SCRAM-SHA-256=[", "must stand in brackets"),
+        ("SCRAM-SHA-256=name=a,password=b", "must be in brackets"),
+        ("SCRAM-SHA-256=[", "must be in brackets"),
         ("SCRAM-SHA-256=[password=b]", "needs name=USER"),
-        ("SCRAM-SHA-256=[]", "'' is no part"),
+        ("SCRAM-SHA-256=[]", "'' is not a field"),
         ("SCRAM-SHA-256=[name=a]", "the credential of a needs a password, or a saltedpassword"),
         ("SCRAM-SHA-256=[name=a,password=]", "the password of a is empty"),
         ("SCRAM-SHA-256=[name=a,saltedpassword=YCE=]", "the saltedpassword of a needs the salt"),
@@ -48,7 +48,7 @@ def test_what_is_left_out() -> None:
         ("SCRAM-SHA-256=[name=a,password=b,iterations=5]", "from 4096 to 16384 iterations, not 5"),
         ("SCRAM-SHA-256=[name=a,password=b,iterations=16385]", "from 4096 to 16384 iterations, not 16385"),
         ("SCRAM-SHA-256=[name=a,password=b,iterations=x]", "from 4096 to 16384 iterations, not x"),
-        ("SCRAM-SHA-256=[name=a,pasword=topsecret]", "'pasword' is no part"),
+        ("SCRAM-SHA-256=[name=a,pasword=topsecret]", "'pasword' is not a field"),
     ],
 )
 def test_what_cannot_be_is_told_without_secrets(text: str, message: str) -> None:

@@ -38,7 +38,7 @@ def test_what_was_set_comes_first_with_the_source_that_wins():
         ("zookeeper.connect", "there is no ZooKeeper and no need for one"),
         ("num.partition", "Kafka has no such setting; did you mean num.partitions?"),
         ("confluent.license", "no Java classes here"),
-        ("listener.name.inner.num.partitions", "not for a single listener"),
+        ("listener.name.inner.num.partitions", "cannot be set per listener"),
         ("log.retention.hours", "log.retention.ms is set and takes precedence"),
         ("super.users", "authorizer.class.name is not set"),
         ("listener.name.inner.max.connections", None),

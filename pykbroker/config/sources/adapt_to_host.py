@@ -108,7 +108,9 @@ def _replace_strange_hosts(settings: Settings) -> list[str]:
     remarks = []
     if moved:
         told = ", ".join(dict.fromkeys(moved.values()))
-        remarks.append(f"{listeners.source}: {told} is not this machine; on localhost instead: {', '.join(moved)}")
+        remarks.append(
+            f"{listeners.source}: {told} is not this machine; these listeners use localhost instead: {', '.join(moved)}"
+        )
     return remarks + _withhold_strange_names(settings, ports, moved)
 
 
@@ -135,8 +137,8 @@ def _withhold_strange_names(settings: Settings, ports: dict[str, str], moved: di
         return []
     told = ", ".join(dict.fromkeys(unknown.values()))
     return [
-        f"{advertised.source}: nobody here knows {told}; clients of {', '.join(unknown)} are told the address by which "
-        "they came"
+        f"{advertised.source}: cannot resolve {told}; clients of {', '.join(unknown)} are given the address that "
+        "they connected to"
     ]
 
 

@@ -27,17 +27,17 @@ def hint(setting: Setting, reason: str) -> str:
     if not text:
         return "; it is empty: give it a value, or leave it out"
     if found := _PLACEHOLDER.search(text):
-        return f"; nobody has filled in {found[0]}"
+        return f"; the placeholder {found[0]} was not replaced"
     if text[0] in _QUOTES or text[-1] in _QUOTES:
         return "; leave out the quotes"
     if comment := _COMMENT.search(text):
-        return f"; a comment needs a line of its own: move away {comment[0].strip()}"
+        return f"; a comment needs a line of its own: move {comment[0].strip()}"
     if "://" in text and ";" in text:
-        return "; between listeners stand commas"
+        return "; separate listeners with commas"
     if re.search(r"://[^,]*:\s*(,|$)", text):
         return "; a port is missing"
     if re.search(r"^\s*,|,\s*(,|$)", text):
-        return "; there is a comma too many"
+        return "; remove the extra comma"
     if "true or false" in reason:
         return next((f"; write {value}" for value, words in _BOOLEANS.items() if text.lower() in words), "")
     return _number(setting.name, text) if "Not a number" in reason else ""
@@ -52,7 +52,7 @@ def _number(name: str, text: str) -> str:
     if match and re.search("bytes|size", name):
         return f"; write {int(match[1]) << _UNITS[match[2]]}"
     if re.fullmatch(r"\d+\s*(ms|s|m|h|d|seconds|minutes|hours|days|bytes)", text.lower()):
-        return "; write the number alone, in the unit that the name tells"
+        return "; write the number alone, in the unit that the setting's name specifies"
     return ""
 
 
@@ -66,7 +66,7 @@ def check_directories(setting: Setting, settings: Mapping[str, Setting]) -> list
             continue
         if not os.path.isdir(path):
             raise ConfigError(escaped(f"{setting}: {reason}"))
-        remarks.append(escaped(f"{setting.source}: the directory {path} is taken as it is: {reason}"))
+        remarks.append(escaped(f"{setting.source}: the directory {path} exists and is used as written: {reason}"))
     return remarks
 
 
@@ -74,11 +74,11 @@ def _why_no_directory(path: str, settings: Mapping[str, Setting]) -> str | None:
     if "${" in path and (reason := why_unfilled(path, settings)):
         return reason
     if found := _UNFILLED.search(path):
-        return f"nobody fills in {found[0]}: write the directory itself"
+        return f"the placeholder {found[0]} is not replaced: write the actual directory"
     if path[0] in _QUOTES or path[-1] in _QUOTES:
         return "leave out the quotes"
     if comment := _COMMENT.search(path):
-        return f"a comment needs a line of its own: move away {comment[0].strip()}"
+        return f"a comment needs a line of its own: move {comment[0].strip()}"
     if re.match(r"[A-Za-z]:[^\\/]", path) or re.search(r"[\t\n\f\r]", path):
-        return "a backslash begins an escape in such a file: write / in its place, as in C:/kafka"
+        return "a backslash begins an escape in a properties file: write / instead, as in C:/kafka"
     return None

@@ -40,10 +40,10 @@ def why_unfilled(value: str, settings: Mapping[str, Setting]) -> str | None:
         return None
     name, given = match[1], settings.get(PROVIDERS)
     if given is not None and name in re.split(r"\s*,\s*", given.value.strip()):
-        return f"{match[0]}: {name} has no such value, or may not tell it"
+        return f"{match[0]}: {name} has no such value, or is not allowed to read it"
     known = {"env": "EnvVar", "file": "File", "directory": "Directory", "dir": "Directory"}.get(name)
     if known is None:
-        return f"nobody fills in {match[0]}"
+        return f"no config provider replaces {match[0]}"
     return (
         f"{match[0]} is filled in only with {PROVIDERS}={name} and "
         f"{PROVIDERS}.{name}.class={_PACKAGE}{known}ConfigProvider"
@@ -71,7 +71,7 @@ def _provider(name: str, settings: Mapping[str, Setting], environ: Mapping[str, 
         reader = _from_properties if kind == "FileConfigProvider" else _from_directory
         return lambda path, key: reader(path, key) if path and _is_allowed(path, allowed) else None
     raise ConfigError(
-        f"{given}: pykbroker loads no Java classes; it has EnvVarConfigProvider, FileConfigProvider and "
+        f"{given}: pykbroker loads no Java classes; use EnvVarConfigProvider, FileConfigProvider or "
         f"DirectoryConfigProvider of {_PACKAGE[:-1]}"
     )
 
@@ -81,11 +81,11 @@ def _environment(pattern: Setting | None, environ: Mapping[str, str]) -> Read:
     try:
         allowed = re.compile(pattern.value if pattern is not None else ".*", re.DOTALL)
     except re.error as error:
-        raise ConfigError(f"{pattern}: no regular expression: {error}") from None
+        raise ConfigError(f"{pattern}: invalid regular expression: {error}") from None
 
     def read(path: str, key: str) -> str | None:
         if path:
-            raise ValueError(f"a variable has no path: write ${{env:{on_one_line(key)}}}")
+            raise ValueError(f"an environment variable takes no path: write ${{env:{on_one_line(key)}}}")
         return environ.get(key) if allowed.fullmatch(key) else None
 
     return read
@@ -98,7 +98,7 @@ def _allowed(paths: Setting | None) -> list[str] | None:
     found = re.split(r"\s*,\s*", paths.value.strip())
     for path in found:
         if not os.path.isabs(path):
-            raise ConfigError(f"{paths}: {path} is no absolute path")
+            raise ConfigError(f"{paths}: {path} is not an absolute path")
         if not os.path.exists(path):
             raise ConfigError(f"{paths}: {path} does not exist")
     return [os.path.normcase(os.path.normpath(path)) for path in found]

@@ -32,11 +32,11 @@ def _need_no_copies(settings: dict[str, Setting]) -> Iterator[str]:
         return
     told = ", ".join(f"{setting.name}={setting.value.strip()}" for setting in many)
     if _is_open_to_others(settings):
-        yield f"{told}: what needs so many copies waits until as many brokers are there; 1 is right for a single one"
+        yield f"{told}: the affected topics are unavailable until enough brokers join; use 1 for a single broker"
         return
     for setting in many:
         settings[setting.name] = setting._replace(value="1")
-    yield f"a single broker has one copy of everything: 1 in place of {told}"
+    yield f"a single broker can have only one replica: using 1 instead of {told}"
 
 
 def _is_open_to_others(settings: dict[str, Setting]) -> bool:

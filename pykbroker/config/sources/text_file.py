@@ -59,7 +59,7 @@ def _unmarked_utf16(raw: bytes) -> str:
         return "utf-16-le"
     if raw[::2].count(0) > pairs * 0.6 and raw[1::2].count(0) == 0:
         return "utf-16-be"
-    raise ValueError("it is no text file")
+    raise ValueError("it is not a text file")
 
 
 def _decode(raw: bytes, encoding: str) -> str:
@@ -67,10 +67,12 @@ def _decode(raw: bytes, encoding: str) -> str:
         return raw.decode(encoding)
     except UnicodeDecodeError as error:
         name = encoding.upper().removesuffix("-LE").removesuffix("-BE")
-        raise ValueError(f"broken {name} text at byte {error.start}: save it again, best as UTF-8") from None
+        raise ValueError(
+            f"invalid {name} text at byte {error.start}: save the file again, preferably as UTF-8"
+        ) from None
 
 
 def _checked(text: str) -> str:
     if not _CONTROLS.isdisjoint(text):
-        raise ValueError("it is no text file")
+        raise ValueError("it is not a text file")
     return text

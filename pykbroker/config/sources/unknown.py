@@ -48,7 +48,7 @@ def remarks_on(settings: Sequence[Setting]) -> list[str]:
             name = on_one_line(setting.name)
             remarks.append(f"{setting.source}: Kafka has no setting {name}, so it has no effect; did you mean {meant}?")
     if strangers:
-        remarks.append(f"no settings of Kafka 4.4, so without effect: {_places(strangers)}")
+        remarks.append(f"ignoring settings that Kafka 4.4 does not have: {_places(strangers)}")
     return remarks
 
 

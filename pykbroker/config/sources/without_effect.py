@@ -20,6 +20,6 @@ def why_without_effect(name: str) -> str:
         if (base or name) in configs:
             return reason
     if base:
-        return "not for a single listener"
+        return "cannot be set per listener"
     is_read_by_plugins = name in PLUGIN_NAMES or name.startswith(PLUGIN_PREFIXES)
     return "no Java classes here" if is_read_by_plugins else "Kafka 4 has no such setting either"

@@ -13,11 +13,11 @@ def check(path: str, names: Iterable[str]) -> None:
     """Raises ConfigError for a compose file and one of environment variables; anything else may be a company's own."""
     if kind := _OTHER_FORMATS.get(os.path.splitext(path)[1].lower()):
         raise ConfigError(
-            f"{path} is {kind}: --config takes a file like Kafka's server.properties; what a compose file has under "
-            "environment belongs into the environment"
+            f"{path} is {kind}: --config takes a file like Kafka's server.properties; set the entries in a "
+            "compose file's `environment` section as environment variables"
         )
     if any(is_setting(name) for name in names):
         raise ConfigError(
-            f"{path} has names of environment variables: put them into the environment, as a shell does by "
+            f"{path} has names of environment variables: export them, for example with "
             f"`set -a; . {path}`, and leave out --config"
         )

@@ -43,7 +43,9 @@ def _oauthbearer(module: "LoginModule") -> Steps:
     try:
         token = unsecured_token(module.options, SystemClock().wall_ms() // 1000)
     except ValueError as error:
-        raise AuthenticationFailed(f"the JAAS setting of OAUTHBEARER makes no token: {error}") from None
+        raise AuthenticationFailed(
+            f"the JAAS setting of OAUTHBEARER does not describe a valid token: {error}"
+        ) from None
     refusal = yield f"n,,\x01auth=Bearer {token}\x01\x01".encode()
     if refusal:
         yield b"\x01"
@@ -54,7 +56,7 @@ def _scram(mechanism: Mechanism, user: str, password: str) -> Steps:
     answer = (yield f"n,,{bare}".encode()).decode("utf-8", "replace")
     match = re.fullmatch(r"r=([^,]+),s=([^,]+),i=(\d{1,9})(?:,.*)?", answer)
     if match is None or not match[1].startswith(bare.partition(",r=")[2]) or int(match[3]) > _MOST_ITERATIONS:
-        raise AuthenticationFailed("the other node answers with something else than SCRAM")
+        raise AuthenticationFailed("the other node sent an invalid SCRAM response")
     salted = mechanism.salted_password(password, base64.b64decode(match[2]), int(match[3]))
     final = f"c=biws,r={match[1]}"
     signed = f"{bare},{answer},{final}".encode()
@@ -64,4 +66,4 @@ def _scram(mechanism: Mechanism, user: str, password: str) -> Steps:
     verdict = yield f"{final},p={base64.b64encode(proof).decode()}".encode()
     expected = b"v=" + base64.b64encode(hmac.digest(mechanism.server_key(salted), signed, mechanism.hash_name))
     if not hmac.compare_digest(verdict, expected):
-        raise AuthenticationFailed("the other node does not know the password itself")
+        raise AuthenticationFailed("the other node sent an invalid SCRAM server signature")

@@ -66,7 +66,7 @@ def parse_jaas_file(text: str) -> dict[str, list[LoginModule]]:
     while tokens:
         name = _take(tokens, "a section").text
         if not tokens or tokens.popleft() != _Token("{", True):
-            raise ValueError(f"{{ is missing behind {name}")
+            raise ValueError(f"{{ is missing after {name}")
         modules = sections.setdefault(name, [])
         while tokens and tokens[0] != _Token("}", True):
             modules.append(_module(tokens))
@@ -98,8 +98,8 @@ def _unescape(escape: re.Match[str]) -> str:
 
 def _take(tokens: deque[_Token], what: str) -> _Token:
     if not tokens or tokens[0].is_sign:
-        found = f"{tokens[0].text} stands" if tokens else "the end comes"
-        raise ValueError(f"{found} where {what} should be")
+        found = tokens[0].text if tokens else "the end of the text"
+        raise ValueError(f"expected {what}, but found {found}")
     return tokens.popleft()
 
 
@@ -107,14 +107,14 @@ def _module(tokens: deque[_Token]) -> LoginModule:
     name = _take(tokens, "a login module").text
     flag = _take(tokens, f"one of {', '.join(_FLAGS)}").text
     if flag.lower() not in _FLAGS:
-        raise ValueError(f"behind {told_class(name)} must stand one of {', '.join(_FLAGS)}")
+        raise ValueError(f"{told_class(name)} must be followed by one of {', '.join(_FLAGS)}")
     options: dict[str, str] = {}
     while tokens and tokens[0] != _Token(";", True):
         option = _take(tokens, "an option").text
         if not tokens or tokens.popleft() != _Token("=", True):
             if options:  # what stands there may be half a password
-                raise ValueError(f"= is missing behind the value of {next(reversed(options))}: does it need quotes?")
-            raise ValueError(f"= is missing behind {option}")
+                raise ValueError(f"= is missing after the value of {next(reversed(options))}: does it need quotes?")
+            raise ValueError(f"= is missing after {option}")
         options[option] = _take(tokens, f"the value of {option}").text
     if not tokens:
         raise ValueError("the semicolon at the end is missing")

@@ -90,7 +90,7 @@ class FileKeySet:
             if os.stat(self._path).st_mtime_ns != self._read_at:
                 self._keys = self._read()
         except (OSError, ValueError) as error:
-            LOG.warning("The keys of %s stay as they were: %s", self.url, _reason(error))
+            LOG.warning("Cannot reload the keys of %s; keeping the old ones: %s", self.url, _reason(error))
         return _matching(self._keys, key_id)
 
     def _read(self) -> list[Key]:
@@ -122,13 +122,13 @@ class HttpKeySet:
         self._max_backoff = max_backoff
         self._keys: list[Key] = []
         self._content = b""  # the response that the keys came from
-        self._refusal = "it does not answer"  # why there are no keys
+        self._refusal = "it does not respond"  # why there are no keys
         self._wake = threading.Event()
         heard = threading.Event()
         arguments = weakref.ref(self), self._wake, heard
         threading.Thread(target=_keep_fresh, args=arguments, name=f"keys of {self.url}", daemon=True).start()
         if not heard.wait(_STARTUP_TIMEOUT):
-            LOG.warning("%s=%s does not answer: signed tokens are refused until it does", URL, self.url)
+            LOG.warning("%s=%s does not respond: signed tokens are rejected until it does", URL, self.url)
         elif not self._keys:
             raise ConfigError(f"{URL}={self.url}: {self._refusal}")
 
@@ -147,7 +147,7 @@ class HttpKeySet:
         except (OSError, ValueError, OverflowError, HTTPException) as error:
             self._refusal = _reason(error)
             if self._keys and self._backoff == self._first_backoff:
-                LOG.warning("The keys of %s stay as they were: %s", self.url, self._refusal)
+                LOG.warning("Cannot reload the keys of %s; keeping the old ones: %s", self.url, self._refusal)
             pause, self._backoff = self._backoff, min(self._backoff * 2, self._max_backoff)
             return pause
         self._backoff = self._first_backoff

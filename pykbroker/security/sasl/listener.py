@@ -96,13 +96,18 @@ class SaslSettings:
         handler = _handler(config)
         if handler == _SIGNED:
             if self._signed_tokens is None:
-                raise ConfigError("signed tokens are taken only after a restart of the node")
+                raise ConfigError("enabling signed tokens requires a restart of the node")
             return self._signed_tokens.check
         name = f"listener.name.{config.listener.lower()}.{_HANDLER}"
         if handler not in _UNSECURED:
-            raise ConfigError(f"{name}={handler}: there are no Java classes here; {_SIGNED} takes signed tokens")
+            raise ConfigError(f"{name}={handler}: pykbroker loads no Java classes; use {_SIGNED} for signed tokens")
         if config.get_for("oauthbearer", "sasl.oauthbearer.jwks.endpoint.url"):
-            LOG.warning("Listener %s takes unsecured tokens, as Kafka does until %s=%s", config.listener, name, _SIGNED)
+            LOG.warning(
+                "Listener %s accepts unsecured tokens, as in Kafka; to require signed tokens, set %s=%s",
+                config.listener,
+                name,
+                _SIGNED,
+            )
         from pykbroker.security.sasl.oauthbearer import UnsecuredTokens
 
         try:
@@ -179,11 +184,11 @@ def login_module(config: "ListenerConfig", mechanism: str) -> LoginModule | None
     """What JAAS says of it. Raises ConfigError."""
     if mechanism == "GSSAPI":
         raise ConfigError(
-            f"sasl.enabled.mechanisms: listener {config.listener} asks for GSSAPI (Kerberos), which pykbroker does not "
-            f"have: set it to some of {', '.join(MODULES)}"
+            f"sasl.enabled.mechanisms: listener {config.listener} enables GSSAPI (Kerberos), which pykbroker does not "
+            f"support: set it to one or more of {', '.join(MODULES)}"
         )
     if mechanism not in MODULES:
-        raise ConfigError(f"sasl.enabled.mechanisms={mechanism}: must be some of {', '.join(MODULES)}")
+        raise ConfigError(f"sasl.enabled.mechanisms={mechanism}: must be one or more of {', '.join(MODULES)}")
     name = f"{mechanism.lower()}.sasl.jaas.config"
     text = config.text(name)
     try:

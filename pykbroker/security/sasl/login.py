@@ -98,7 +98,8 @@ class Login:
         if request.mechanism not in mechanisms:
             answer = SaslHandshakeResponse(ErrorCode.UNSUPPORTED_SASL_MECHANISM, mechanisms)
             raise LoginRefused(
-                f"it offers {request.mechanism} to listener {self._listener.name}, which takes {', '.join(mechanisms)}",
+                f"it requested {request.mechanism}, but listener {self._listener.name} "
+                f"supports only {', '.join(mechanisms)}",
                 answer if self.identity is None else None,
             )
         if self.identity is not None:
@@ -115,7 +116,7 @@ class Login:
     def authenticate(self, request: SaslAuthenticateRequest) -> SaslAuthenticateResponse:
         """Raises LoginRefused."""
         if self.step is Step.OTHER_MECHANISM and self._before is not None:
-            raise LoginRefused(f"it logs in again by {self._mechanism}, before by {self._before.mechanism}")
+            raise LoginRefused(f"it re-authenticates with {self._mechanism} instead of {self._before.mechanism}")
         try:
             answer = self.token(request.auth_bytes)
         except Refused as error:

@@ -101,28 +101,28 @@ class UnsecuredTokens:
             raise BadToken("its token does not have three parts")
         if _decoded(parts[0]).get("alg") != "none" or parts[2]:
             raise BadToken(
-                "its token is signed, which the listener takes only with "
+                "its token is signed, which the listener accepts only with "
                 "oauthbearer.sasl.server.callback.handler.class=OAuthBearerValidatorCallbackHandler"
             )
         claims = _decoded(parts[1])
         now = self._wall_ms()
         expires, issued = _time(claims, "exp"), _time(claims, "iat")
         if expires is None:
-            raise BadToken("its token does not say when it expires")
+            raise BadToken("its token has no exp claim")
         if now - self._skew >= expires:
             raise BadToken("its token has expired")
         if issued is not None and (issued > now + self._skew or issued >= expires):
-            raise BadToken("its token was issued in the future, or after its end")
+            raise BadToken("its token was issued in the future, or after its expiry")
         principal = claims.get(self._principal_claim)
         if not isinstance(principal, str) or not principal.strip():
-            raise BadToken(f"its token has no claim {self._principal_claim} that says who it is")
+            raise BadToken(f"its token lacks the principal claim {self._principal_claim}")
         self._check_scopes(claims.get(self._scope_claim))
         return Identity(f"User:{principal}", round(expires))
 
     def _check_scopes(self, claim: object) -> None:
         """A text is one scope, blanks included."""
         if not isinstance(claim, (str, list, type(None))):
-            raise BadToken(f"the claim {self._scope_claim} of its token is no scope")
+            raise BadToken(f"the claim {self._scope_claim} of its token is not a valid scope")
         scopes = {str(each).strip() for each in (claim if isinstance(claim, list) else [claim]) if each is not None}
         for required in self._required_scopes:
             if required not in scopes:
@@ -165,5 +165,5 @@ def _time(claims: Mapping[str, Any], name: str) -> float | None:
     if value is None:
         return None
     if type(value) not in (int, float) or not abs(value) < 1e15:
-        raise BadToken(f"the claim {name} of its token is no time")
+        raise BadToken(f"the claim {name} of its token is not a valid time")
     return float(value) * 1000

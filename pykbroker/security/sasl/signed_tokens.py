@@ -46,11 +46,11 @@ class SignedTokens:
         }
         for what, expected in (("audience", self._audience), ("issuer", self._issuer)):
             if takes_any[what]:
-                LOG.warning("Listener %s takes tokens of any %s", config.listener, what)
+                LOG.warning("Listener %s accepts tokens of any %s", config.listener, what)
             elif not expected:
                 raise ConfigError(
                     f"sasl.oauthbearer.expected.{what} is missing for listener {config.listener}: set it to the {what} "
-                    f"that tokens must name, or sasl.oauthbearer.allow.unverified.{what}=true to take those of any"
+                    f"that tokens must name, or sasl.oauthbearer.allow.unverified.{what}=true to accept any"
                 )
         self._keys = self._key_set(config, jaas_options, get)
 
@@ -80,10 +80,10 @@ class SignedTokens:
         if now + self._skew < begins:
             raise BadToken("its token is not valid yet")
         if expires < max(begins, issued):
-            raise BadToken("its token was issued after its end")
+            raise BadToken("its token was issued after its expiry")
         subject = claims.get(self._subject_claim)
         if not isinstance(subject, str) or not subject.strip():
-            raise BadToken(f"its token has no claim {self._subject_claim} that says who it is")
+            raise BadToken(f"its token lacks the principal claim {self._subject_claim}")
         self._check_scopes(claims.get(self._scope_claim, []))
         return Identity(f"User:{subject.strip()}", int(expires))
 
@@ -111,19 +111,19 @@ class SignedTokens:
                 ):
                     continue  # another key may have signed it
         except (jwt.PyJWTError, RecursionError) as error:
-            raise BadToken(f"its token is refused: {error}") from None
+            raise BadToken(f"its token is rejected: {error}") from None
         raise BadToken(f"its token is signed by none of the keys of {self._keys.url}")
 
     def _check_scopes(self, claim: object) -> None:
         """Kafka wants them tidy, and makes nothing of them."""
         scopes = [str(each).strip() for each in (claim if isinstance(claim, list) else [claim])]
         if "" in scopes or len(set(scopes)) < len(scopes):
-            raise BadToken(f"the claim {self._scope_claim} of its token has an empty scope, or one twice")
+            raise BadToken(f"the claim {self._scope_claim} of its token has an empty or duplicate scope")
 
 
 def _time(claims: Mapping[str, Any], name: str) -> float:
     """Milliseconds since 1970; 0 where it is missing. Raises BadToken."""
     value = claims.get(name, 0)
     if type(value) not in (int, float) or not 0 <= value < 1e15:
-        raise BadToken(f"the claim {name} of its token is no time")
+        raise BadToken(f"the claim {name} of its token is not a valid time")
     return float(value) * 1000

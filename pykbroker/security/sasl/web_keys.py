@@ -40,7 +40,7 @@ def parse_keys(content: bytes) -> list[Key]:
     try:
         document = json.loads(content)
     except (ValueError, RecursionError):
-        raise ValueError("it is no JSON") from None
+        raise ValueError("it is not JSON") from None
     entries = document.get("keys") if isinstance(document, dict) else None
     if not isinstance(entries, list):
         raise ValueError("it has no list of keys")

@@ -212,9 +212,7 @@ def _load_key(context: ssl.SSLContext, key: bytes, chain: list[Certificate], con
             context.load_cert_chain(path, password=password)
         except ssl.SSLError as error:
             is_mismatch = error.reason in ("KEY_VALUES_MISMATCH", "KEY_TYPE_MISMATCH", "NO_CERTIFICATE_ASSIGNED")
-            cause = (
-                "its key and its certificate do not go together" if is_mismatch else "OpenSSL rejects its key or chain"
-            )
+            cause = "its key and its certificate do not match" if is_mismatch else "OpenSSL rejects its key or chain"
             raise ConfigError(f"listener {config.listener}: {cause}: {error.reason or error}") from None
 
 

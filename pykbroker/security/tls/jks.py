@@ -36,7 +36,7 @@ class _Reader:
     def take(self, count: int) -> bytes:
         end = self._position + count
         if end > len(self._data):
-            raise ValueError("the key store is cut short")
+            raise ValueError("the key store is truncated")
         taken = self._data[self._position : end]
         self._position = end
         return taken

@@ -64,7 +64,7 @@ def keys(config: "ListenerConfig") -> list[KeyStore]:
         )
         _require(bool(key), "ssl.keystore.certificate.chain is set, but not ssl.keystore.key")
         _require(bool(chain), "ssl.keystore.key is set, but not ssl.keystore.certificate.chain")
-        _require(not path, "ssl.keystore.location and ssl.keystore.key are both set: one of them is enough")
+        _require(not path, "ssl.keystore.location and ssl.keystore.key are both set: remove one of them")
         return [_from_pem("ssl.keystore.key", key, chain, key_password)]
     if not path:
         _require(not password, "ssl.keystore.password is set, but not ssl.keystore.location")
@@ -72,7 +72,7 @@ def keys(config: "ListenerConfig") -> list[KeyStore]:
     setting = f"ssl.keystore.location={path}"
     content = _content(setting, path)
     if kind == "PEM":
-        _require(password is None, "ssl.keystore.password: a PEM file has none; that of its key is ssl.key.password")
+        _require(password is None, "ssl.keystore.password: a PEM file has no password; use ssl.key.password")
         text = _pem_text(setting, content)
         return [_from_pem(setting, text, text, key_password)]
     _require(password is not None, f"{setting}: ssl.keystore.password is missing")
@@ -88,9 +88,7 @@ def trusted_certificates(config: "ListenerConfig", *, for_clients: bool = False)
     kind, password = str(config.get("ssl.truststore.type")).upper(), config.get("ssl.truststore.password")
     if texts:
         _require(kind == "PEM", f"ssl.truststore.type={kind}: certificates given as text need ssl.truststore.type=PEM")
-        _require(
-            not path, "ssl.truststore.location and ssl.truststore.certificates are both set: one of them is enough"
-        )
+        _require(not path, "ssl.truststore.location and ssl.truststore.certificates are both set: remove one of them")
         return _certificates("ssl.truststore.certificates", texts)
     if not path:
         _require(not password, "ssl.truststore.password is set, but not ssl.truststore.location")
@@ -115,7 +113,7 @@ def read_trust_store(setting: str, path: str, kind: str, password: str | None, *
     """
     content = _content(setting, path)
     if kind.upper() == "PEM":
-        _require(password is None, "ssl.truststore.password: a PEM file has none")
+        _require(password is None, "ssl.truststore.password: a PEM file has no password")
         return _certificates(setting, _pem_text(setting, content))
     with _reading(setting, content):
         if content.startswith(jks.MAGIC):
@@ -164,7 +162,7 @@ def _content(setting: str, path: str) -> bytes:
     except OSError as error:
         raise ConfigError(f"{setting}: cannot be read: {error.strerror}") from None
     except ValueError:  # a sign that no file name may have
-        raise ConfigError(f"{setting!r} is no path") from None
+        raise ConfigError(f"{setting!r} is not a valid path") from None
 
 
 # PEM
@@ -173,7 +171,7 @@ def _content(setting: str, path: str) -> bytes:
 def _pem_text(setting: str, content: bytes) -> str:
     _reject_der_certificate(setting, content)
     if content.startswith(jks.MAGIC) or (content[:1] == b"0" and b"-----BEGIN" not in content):
-        raise ConfigError(f"{setting}: is no PEM file: set the type to JKS or PKCS12")
+        raise ConfigError(f"{setting}: is not a PEM file: set the type to JKS or PKCS12")
     return content.decode("utf-8-sig", "replace")
 
 
@@ -201,7 +199,7 @@ def _from_pem(setting: str, key_text: str, chain_text: str, password: str | None
     try:
         key = load_pem_private_key(blocks[0], password.encode() if password else None)
     except TypeError:
-        told = "is not locked: leave ssl.key.password out" if password else "is locked: set ssl.key.password"
+        told = "is not encrypted: leave ssl.key.password out" if password else "is encrypted: set ssl.key.password"
         raise ConfigError(f"{setting}: the key {told}") from None
     except ValueError:
         reason = "ssl.key.password does not open the key" if password else "the key is damaged"

@@ -19,7 +19,7 @@ def test_groups_of_a_broker_taken_out_of_three_do_not_hang(caplog) -> None:
     assert (config.default_replication_factor, config.offsets_topic_replication_factor) == (1, 1)
     assert config.min_insync_replicas == 1
     assert told == [
-        "a single broker has one copy of everything: 1 in place of default.replication.factor=3, "
+        "a single broker can have only one replica: using 1 instead of default.replication.factor=3, "
         "min.insync.replicas=2, offsets.topic.replication.factor=3"
     ]
 
@@ -28,8 +28,8 @@ def test_a_broker_that_others_may_join_keeps_them_and_says_what_that_means(caplo
     config, told = remarks(caplog, {**THREE, "KAFKA_LISTENERS": "PLAINTEXT://:9092,CONTROLLER://:9093"})
     assert (config.default_replication_factor, config.min_insync_replicas) == (3, 2)
     assert told == [
-        "default.replication.factor=3, min.insync.replicas=2, offsets.topic.replication.factor=3: what needs so many "
-        "copies waits until as many brokers are there; 1 is right for a single one"
+        "default.replication.factor=3, min.insync.replicas=2, offsets.topic.replication.factor=3: the affected topics "
+        "are unavailable until enough brokers join; use 1 for a single broker"
     ]
 
 

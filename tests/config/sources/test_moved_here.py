@@ -110,7 +110,7 @@ def test_a_listener_on_a_container_s_name_is_served_here_and_told_in_one_line(ca
     assert served(config) == ["PLAINTEXT://localhost:29092", "PLAINTEXT_HOST://0.0.0.0:9092"]
     assert advertised_listeners(config) == {"PLAINTEXT_HOST": ("localhost", 9092)}
     assert [record.getMessage() for record in caplog.records] == [
-        "KAFKA_LISTENERS: broker is not this machine; on localhost instead: PLAINTEXT, CONTROLLER"
+        "KAFKA_LISTENERS: broker is not this machine; these listeners use localhost instead: PLAINTEXT, CONTROLLER"
     ]
 
 
@@ -118,8 +118,8 @@ def test_a_name_that_only_containers_know_is_not_told(caplog: pytest.LogCaptureF
     environ = {"KAFKA_LISTENERS": "PLAINTEXT://:9092", "KAFKA_ADVERTISED_LISTENERS": "PLAINTEXT://kafka:9092"}
     assert advertised_listeners(load(None, environ, [])) == {}
     assert [record.getMessage() for record in caplog.records] == [
-        "KAFKA_ADVERTISED_LISTENERS: nobody here knows kafka; clients of PLAINTEXT are told the address by which they "
-        "came"
+        "KAFKA_ADVERTISED_LISTENERS: cannot resolve kafka; clients of PLAINTEXT are given the address that they "
+        "connected to"
     ]
 
 
@@ -189,7 +189,7 @@ def test_zookeeper_costs_one_line(tmp_path: Path, caplog: pytest.LogCaptureFixtu
     (record,) = caplog.records
     assert record.levelno == logging.INFO
     assert record.getMessage() == (
-        "there is no ZooKeeper and no need for one: broker.id.generation.enable, zookeeper.connect, "
+        "ignoring ZooKeeper settings, because ZooKeeper is not needed: broker.id.generation.enable, zookeeper.connect, "
         "zookeeper.connection.timeout.ms"
     )
 

@@ -57,11 +57,13 @@ def test_only_the_variables_that_are_allowed(file: Path) -> None:
     allow = "config.providers.env.param.allowlist.pattern"
     assert rack(file, f"{ENV}{allow}=D.*\nbroker.rack=${{env:DATA}}\n") == "/data"
     assert rack(file, f"{ENV}{allow}=AT\nbroker.rack=${{env:DATA}}\n") == "${env:DATA}"
-    assert f"{allow}=(: no regular expression" in refused(file, f"{ENV}{allow}=(\nbroker.rack=${{env:DATA}}\n")
+    assert f"{allow}=(: invalid regular expression" in refused(file, f"{ENV}{allow}=(\nbroker.rack=${{env:DATA}}\n")
 
 
 def test_a_variable_has_no_path(file: Path) -> None:
-    assert refused(file, ENV + "broker.rack=${env:some:DATA}\n").endswith("a variable has no path: write ${env:DATA}")
+    assert refused(file, ENV + "broker.rack=${env:some:DATA}\n").endswith(
+        "an environment variable takes no path: write ${env:DATA}"
+    )
 
 
 def test_a_key_of_another_file(file: Path, tmp_path: Path) -> None:
@@ -94,13 +96,13 @@ def test_only_the_paths_that_are_allowed(file: Path, tmp_path: Path) -> None:
     assert rack(file, text % "open") == "r1"
     for elsewhere in ("openly", "open/../openly"):
         assert rack(file, text % elsewhere) == f"${{file:{tmp_path}/{elsewhere}/s.properties:rack}}"
-    assert refused(file, f"{allow}=open\nbroker.rack=${{file:/a:b}}\n").endswith("=open: open is no absolute path")
+    assert refused(file, f"{allow}=open\nbroker.rack=${{file:/a:b}}\n").endswith("=open: open is not an absolute path")
     assert refused(file, f"{allow}=/no/such\nbroker.rack=${{file:/a:b}}\n").endswith("/no/such does not exist")
 
 
 def test_a_provider_of_somebody_s_own_is_refused(file: Path) -> None:
     told = refused(file, "config.providers=v\nconfig.providers.v.class=a.Vault\nbroker.rack=${v:a}\n")
-    assert told.startswith(f"{file}:2: config.providers.v.class=a.Vault: pykbroker loads no Java classes; it has")
+    assert told.startswith(f"{file}:2: config.providers.v.class=a.Vault: pykbroker loads no Java classes; use")
 
 
 def test_without_the_class_nothing_is_filled_in(file: Path) -> None:

@@ -57,11 +57,11 @@ def test_a_code_page_in_comments_alone_is_nobody_s_business(tmp_path: Path, capl
 @pytest.mark.parametrize(
     ("raw", "reason"),
     [
-        (b"\x1f\x8b\x08\x00\x01\x02\x03\x04", "it is no text file"),
-        (b"a=b\0c\n", "it is no text file"),
-        (b"\x7fELF\x02\x01", "it is no text file"),
-        (codecs.BOM_UTF16_LE + b"a\0=", "broken UTF-16 text at byte 2: save it again, best as UTF-8"),
-        (codecs.BOM_UTF8 + b"a=\xff", "broken UTF-8 text at byte 2: save it again, best as UTF-8"),
+        (b"\x1f\x8b\x08\x00\x01\x02\x03\x04", "it is not a text file"),
+        (b"a=b\0c\n", "it is not a text file"),
+        (b"\x7fELF\x02\x01", "it is not a text file"),
+        (codecs.BOM_UTF16_LE + b"a\0=", "invalid UTF-16 text at byte 2: save the file again, preferably as UTF-8"),
+        (codecs.BOM_UTF8 + b"a=\xff", "invalid UTF-8 text at byte 2: save the file again, preferably as UTF-8"),
     ],
 )
 def test_what_cannot_be_read_says_why(raw: bytes, reason: str, tmp_path: Path) -> None:

@@ -24,7 +24,7 @@ def test_the_variables_of_an_application_in_the_same_env_file_stop_nothing(caplo
         "KAFKA_NUM_PARTITIONS": "3",
     }
     assert told(caplog, None, environ) == [
-        "no settings of Kafka 4.4, so without effect: KAFKA_CLIENT_ID, KAFKA_GROUP_ID, KAFKA_TOPIC"
+        "ignoring settings that Kafka 4.4 does not have: KAFKA_CLIENT_ID, KAFKA_GROUP_ID, KAFKA_TOPIC"
     ]
 
 
@@ -34,7 +34,7 @@ def test_unknown_names_in_a_file_are_one_warning_with_their_lines(
     file = tmp_path / "server.properties"
     file.write_text("compression.codec=none\nmy.company=x\n\nmax.request.size=9\n")
     assert told(caplog, file, {"KAFKA_TOPIC": "t"}) == [
-        f"no settings of Kafka 4.4, so without effect: {file}: compression.codec (line 1), my.company (line 2), "
+        f"ignoring settings that Kafka 4.4 does not have: {file}: compression.codec (line 1), my.company (line 2), "
         "max.request.size (line 4); KAFKA_TOPIC"
     ]
 

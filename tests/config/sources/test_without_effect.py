@@ -13,7 +13,7 @@ def test_names_with_one_reason_stand_together() -> None:
 
 def test_settings_of_one_listener() -> None:
     assert without_effect(["listener.name.internal.ssl.protocol"]).endswith(" (ssl.enabled.protocols counts)")
-    assert without_effect(["listener.name.internal.log.dirs"]).endswith(" (not for a single listener)")
+    assert without_effect(["listener.name.internal.log.dirs"]).endswith(" (cannot be set per listener)")
 
 
 def test_settings_of_plug_ins() -> None:

@@ -26,11 +26,11 @@ def test_one_module(text):
     ("text", "reason"),
     [
         (f'{PLAIN} required username="admin"', "the semicolon at the end is missing"),
-        (f"{PLAIN};", "; stands where one of required"),
-        (f"{PLAIN} username=a;", "behind .*PlainLoginModule must stand one of required"),
-        (f"{PLAIN} required username;", "= is missing behind username"),
-        (f"{PLAIN} required username=a b;", "= is missing behind the value of username: does it need quotes"),
-        (f"{PLAIN} required username=;", "; stands where the value of username should be"),
+        (f"{PLAIN};", "expected one of required.*, but found ;"),
+        (f"{PLAIN} username=a;", "PlainLoginModule must be followed by one of required"),
+        (f"{PLAIN} required username;", "= is missing after username"),
+        (f"{PLAIN} required username=a b;", "= is missing after the value of username: does it need quotes"),
+        (f"{PLAIN} required username=;", "expected the value of username, but found ;"),
         (f'{PLAIN} required username="admin;', "a quote is not closed"),
     ],
 )

@@ -164,7 +164,7 @@ def test_keys_stay_while_the_provider_is_away(provider, caplog):
     provider.keys = ""
     assert [keys.refresh() for _ in range(3)] == [0.5, 1, 1]
     assert [key.id for key in keys.find(None)] == ["one"]
-    assert caplog.text.count("stay as they were") == 1
+    assert caplog.text.count("keeping the old ones") == 1
     provider.keys = key_set("two")
     assert keys.refresh() == 3600
     assert [key.id for key in keys.find("two")] == ["two"]
@@ -172,7 +172,7 @@ def test_keys_stay_while_the_provider_is_away(provider, caplog):
 
 @pytest.mark.parametrize(
     ("answer", "told"),
-    [("", "Service Unavailable"), ("<html>", "it is no JSON"), ("{}", "no list of keys"), ('{"keys": []}', "no key")],
+    [("", "Service Unavailable"), ("<html>", "it is not JSON"), ("{}", "no list of keys"), ('{"keys": []}', "no key")],
 )
 def test_a_provider_without_keys(provider, answer, told):
     provider.keys = answer
@@ -194,10 +194,10 @@ def test_a_silent_provider_holds_up_no_start(provider, monkeypatch, caplog):
     settings = listener(provider.url)
     assert log_in(settings, signed(now=NOW)) is None
     assert [record.getMessage() for record in caplog.records] == [
-        f"sasl.oauthbearer.jwks.endpoint.url={provider.url} does not answer: signed tokens are refused until it does"
+        f"sasl.oauthbearer.jwks.endpoint.url={provider.url} does not respond: signed tokens are rejected until it does"
     ]
     keys = HttpKeySet(provider.url, 3600, 0.5, 1)
-    with pytest.raises(BadToken, match=f"no keys of {provider.url} yet: it does not answer"):
+    with pytest.raises(BadToken, match=f"no keys of {provider.url} yet: it does not respond"):
         keys.find("one")
     provider.may_answer.set()
     assert keys.refresh() == 3600

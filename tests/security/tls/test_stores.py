@@ -48,7 +48,7 @@ def test_a_locked_key_in_a_file(tmp_path):
     path.write_bytes(locked + server().pem.encode())
     settings = {"ssl_keystore_type": "PEM", "ssl_keystore_location": str(path)}
     server_context(listener(**settings, ssl_key_password="secret"))
-    with pytest.raises(ConfigError, match="the key is locked"):
+    with pytest.raises(ConfigError, match="the key is encrypted"):
         key_store(listener(**settings))
     with pytest.raises(ConfigError, match="does not open the key"):
         key_store(listener(**settings, ssl_key_password="wrong"))
@@ -114,7 +114,7 @@ def test_a_key_of_another_certificate():
     config = listener(
         ssl_keystore_type="PEM", ssl_keystore_key=authority().key_pem, ssl_keystore_certificate_chain=server().pem
     )
-    with pytest.raises(ConfigError, match="listener SECURE: its key and its certificate do not go together"):
+    with pytest.raises(ConfigError, match="listener SECURE: its key and its certificate do not match"):
         server_context(config)
 
 
@@ -133,9 +133,9 @@ def test_a_pem_file_has_not_even_an_empty_password(tmp_path):
     """Kafka does not start with one."""
     path = tmp_path / "broker.pem"
     path.write_text(server().key_pem + server().pem)
-    with pytest.raises(ConfigError, match=r"ssl\.keystore\.password: a PEM file has none"):
+    with pytest.raises(ConfigError, match=r"ssl\.keystore\.password: a PEM file has no password"):
         key_store(listener(ssl_keystore_type="PEM", ssl_keystore_location=str(path), ssl_keystore_password=""))
-    with pytest.raises(ConfigError, match=r"ssl\.truststore\.password: a PEM file has none"):
+    with pytest.raises(ConfigError, match=r"ssl\.truststore\.password: a PEM file has no password"):
         trusted_certificates(
             listener(ssl_truststore_type="PEM", ssl_truststore_location=str(path), ssl_truststore_password="")
         )
@@ -167,5 +167,5 @@ def test_a_damaged_certificate_of_java_is_said(tmp_path):
 def test_what_can_be_no_path_is_a_wrong_setting():
     """Not a crash: admins alter it over the network."""
     config = listener(ssl_keystore_location="a\0b", ssl_keystore_password="x")
-    with pytest.raises(ConfigError, match=r"ssl\.keystore\.location=a\\x00b' is no path"):
+    with pytest.raises(ConfigError, match=r"ssl\.keystore\.location=a\\x00b' is not a valid path"):
         SslFactory(config, "SSL")

@@ -56,5 +56,5 @@ def _by_address(limits: Mapping[str | None, float]) -> dict[str | None, float]:
             found.update({address: limit for _, address in addresses_of(name)})
         except (OSError, UnicodeError) as error:
             reason = getattr(error, "strerror", None) or error
-            LOG.error("%s of %r holds for nobody: no address is known of it: %s", NAME, name, reason)
+            LOG.error("Ignoring %s of %r: cannot resolve the name: %s", NAME, name, reason)
     return found

@@ -348,7 +348,9 @@ class Connection:
         self._session.admit(memoryview(buffer.peek())[4:], buffer.needed - 4)
         budget = self._shared.budget
         if not self._session.may_stay and budget.used > budget.limit // 2:
-            raise AuthenticationFailed("its login is large, and the memory left is for those who have logged in")
+            raise AuthenticationFailed(
+                "its authentication request is large, and the remaining memory is reserved for authenticated clients"
+            )
         if budget.take(claim, buffer.growth(), now):
             buffer.grow()
             return True

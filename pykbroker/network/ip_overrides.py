@@ -21,7 +21,7 @@ def by_address(text: str) -> dict[str, int]:
             addresses = [address for _, address in addresses_of(host.strip("[]"))]
         except (OSError, UnicodeError) as error:
             reason = getattr(error, "strerror", None) or error
-            raise BindError(0, f"{NAME}={text}: no address is known of {host}: {reason}") from error
+            raise BindError(0, f"{NAME}={text}: cannot resolve {host}: {reason}") from error
         found.update(dict.fromkeys(addresses, count))
     return found
 

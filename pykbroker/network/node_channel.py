@@ -128,11 +128,11 @@ class SocketChannel:
         try:
             with trio.CancelScope(deadline=trio.current_time() + timeout) as self._scope:
                 return await self._round_trip(await self._connected(), api_key, version, body)
-            raise self._unreachable(f"no answer to {API_TABLE[api_key].name} within {timeout:g} s")
+            raise self._unreachable(f"no response to {API_TABLE[api_key].name} within {timeout:g} s")
         except OSError as error:
             raise self._unreachable(error.strerror or str(error)) from error
         except AuthenticationFailed as error:
-            raise self._unreachable(f"it does not let this node in: {error}") from error
+            raise self._unreachable(f"authentication was rejected: {error}") from error
         except trio.ClosedResourceError:
             raise self._unreachable("closed") from None
         except BaseException:  # cancelled too: the answer that still comes would be taken for the next one's
@@ -163,7 +163,7 @@ class SocketChannel:
         correlation_id, position = decode_response_header(answer, api_key, version)
         if correlation_id != self._correlation_id:
             raise MalformedFrame(
-                f"{self.host}:{self.port} answers request {correlation_id} when {self._correlation_id} was asked"
+                f"{self.host}:{self.port} sent correlation id {correlation_id} instead of {self._correlation_id}"
             )
         return answer[position:]
 
@@ -175,10 +175,10 @@ class SocketChannel:
         have = await _receive_at_least(transport, self._buffer, 0, 4)
         size: int = _INT32.unpack_from(self._buffer)[0]
         if not 0 <= size <= self._max_response:
-            raise MalformedFrame(f"{self.host}:{self.port} answers with {size} bytes, over {self._max_response}")
+            raise MalformedFrame(f"{self.host}:{self.port} sent a response of {size} bytes, limit {self._max_response}")
         end = 4 + size
         if have > end:
-            raise MalformedFrame(f"{self.host}:{self.port} sends {have - end} bytes behind its answer")
+            raise MalformedFrame(f"{self.host}:{self.port} sends {have - end} bytes after its response")
         if end > len(self._buffer):
             larger = memoryview(bytearray(end))
             larger[:have] = self._buffer[:have]
@@ -203,7 +203,7 @@ class SocketChannel:
             self._drop()
             raise
         if response.error_code:
-            raise self._unreachable(f"ApiVersions is answered {error_of(response.error_code).name}")
+            raise self._unreachable(f"ApiVersions returned {error_of(response.error_code).name}")
         return {row.api_key: (row.min_version, row.max_version) for row in response.api_keys}
 
     # The connection
@@ -243,7 +243,7 @@ class SocketChannel:
         answer = bytes(await self._round_trip(transport, ApiKey.SASL_HANDSHAKE, 1, greeting))
         hello = SaslHandshakeResponse.decode(answer, 1)[0]
         if hello.error_code:
-            raise AuthenticationFailed(f"it takes {', '.join(hello.mechanisms)}, not {login.mechanism}")
+            raise AuthenticationFailed(f"the node supports {', '.join(hello.mechanisms)}, not {login.mechanism}")
         steps = login.steps()
         message = next(steps)
         while message is not None:

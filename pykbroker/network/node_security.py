@@ -64,7 +64,9 @@ class NodeSecurity:
                         ListenerConfig(config, listener), login.tls is not None, login.mechanism
                     )
                 except ConfigError as error:
-                    LOG.error("Nodes go on to connect to listener %s as before: %s", listener, error)
+                    LOG.error(
+                        "Keeping the previous security settings for connections to listener %s: %s", listener, error
+                    )
 
     def login_for(self, where: Endpoint | tuple[str, int]) -> Login | None:
         """None: neither TLS nor SASL. Who is no endpoint of a broker is a controller. Raises ConfigError."""

@@ -59,7 +59,7 @@ class BoundListener:
             return
         LOG.warning(
             "Listener %s (port %d) is open to other machines without authentication%s: "
-            "who reaches it may read, change and delete everything",
+            "anyone who can connect can read, change and delete everything",
             self.endpoint.listener,
             self.endpoint.port,
             "" if factory is not None else " or encryption",
@@ -136,7 +136,7 @@ class SocketServer:
             try:
                 factory.reconfigure(ListenerConfig(config, name))
             except ConfigError as error:
-                LOG.error("Listener %s goes on with the key and the certificates that it has: %s", name, error)
+                LOG.error("Listener %s keeps its previous key and certificates: %s", name, error)
 
     async def _look_up(self, config: "BrokerConfig") -> None:
         overrides = await trio.to_thread.run_sync(self._overrides, config)
@@ -149,7 +149,7 @@ class SocketServer:
         try:
             return by_address(config.max_connections_per_ip_overrides)
         except BindError as error:
-            LOG.error("The limits of connections are not changed: %s", error)
+            LOG.error("Keeping the previous connection limits: %s", error)
             return None
 
     def _listener(self, bound: BoundListener, open_session: OpenSession) -> Listener:

@@ -128,7 +128,7 @@ class TlsTransport:
                 if len(data) < _HEADER:
                     data, _ = self._receive(data, _RECORD)
                     if len(data) == len(self._rest):
-                        raise ConnectionResetError("it has gone within its handshake")
+                        raise ConnectionResetError("the peer disconnected during the TLS handshake")
             except BlockingIOError:
                 await self.wait_readable()
                 continue
@@ -169,7 +169,7 @@ class TlsTransport:
                         count = self._read(wanted - total, buffer[total:])
                     except ssl.SSLWantReadError:
                         if self._barren > _GROUP:
-                            raise ConnectionAbortedError("it sends TLS records without data, and no end") from None
+                            raise ConnectionAbortedError("the peer sent too many TLS records without data") from None
                     else:
                         if not count:
                             self._end_reading()
@@ -287,16 +287,15 @@ _ADVICE: Final = {
     "must include clientAuth for a client and serverAuth for a server",
 }
 _REASONS: Final = {
-    "HTTP_REQUEST": "it speaks HTTP to a listener that takes TLS",
-    "WRONG_VERSION_NUMBER": "it speaks plaintext to a listener that takes TLS: set its security.protocol to SSL "
-    "or SASL_SSL",
+    "HTTP_REQUEST": "it speaks HTTP to a TLS listener",
+    "WRONG_VERSION_NUMBER": "it speaks plaintext to a TLS listener: set its security.protocol to SSL or SASL_SSL",
     "UNKNOWN_CA": "it does not trust the broker's certificate: give it the authority that has signed it, "
     "as its truststore or ssl.ca.location",
-    "CERTIFICATE_UNKNOWN": "it does not accept the broker's certificate: it may not trust its authority, or the name "
+    "CERTIFICATE_UNKNOWN": "it does not accept the broker's certificate: it may not trust the CA, or the name "
     "by which it connects is not in the certificate",
     "BAD_CERTIFICATE": "it does not accept the broker's certificate: the name by which it connects may not be in it",
-    "CERTIFICATE_EXPIRED": "it finds the broker's certificate expired",
+    "CERTIFICATE_EXPIRED": "it reports that the broker's certificate has expired",
     "PEER_DID_NOT_RETURN_A_CERTIFICATE": "it sends no certificate, and ssl.client.auth=required",
     "UNSUPPORTED_PROTOCOL": "it speaks an older TLS than ssl.enabled.protocols allows",
-    "NO_SHARED_CIPHER": "it knows none of the cipher suites that ssl.cipher.suites allows",
+    "NO_SHARED_CIPHER": "it supports none of the cipher suites that ssl.cipher.suites allows",
 }

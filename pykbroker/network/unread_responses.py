@@ -34,8 +34,8 @@ class UnreadAnswers:
         while self.size > self.limit and len(self._held) > 1:
             longest = next(iter(self._held))
             self.remove(longest)
-            LOG.info("Closed %s: it does not read its answer, and %d bytes wait unread", longest.name, self.size)
-            longest.close("it does not read its answer")
+            LOG.info("Closed %s: it does not read its response (%d bytes unread in total)", longest.name, self.size)
+            longest.close("it does not read its response")
 
     def remove(self, reader: Reader) -> None:
         """It has read everything, or is gone."""

@@ -572,7 +572,9 @@ class Broker:
             previous_epoch=self.logs.previous_broker_epoch(),
             offline_directory_ids=lambda: self.logs.offline_directory_ids,
             cordoned_directory_ids=lambda: self.logs.cordoned_directory_ids,
-            on_untold_failure=lambda: self._fail("a log directory has failed, and the controller could not be told"),
+            on_untold_failure=lambda: self._fail(
+                "a log directory has failed, and the controller could not be notified"
+            ),
             applied_offset=lambda: self._shared.publisher.applied.offset,
         )
 

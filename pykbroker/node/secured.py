@@ -44,7 +44,7 @@ class Secured:
         for setting in settings:
             name = setting.partition("=")[0].strip()
             if name in _LISTENERS or (self.has_tls and name.startswith(_STORES)):
-                raise ConfigError(f"--set {name}: {option} decides that itself: leave one of them out")
+                raise ConfigError(f"--set {name}: {option} already sets this: remove one of them")
 
     def provide(self, directory: str, hosts: Iterable[str], now_ms: int | None = None) -> None:
         """The certificate for a listener on `hosts`, in a directory that may not exist yet. Raises ConfigError."""
@@ -91,14 +91,14 @@ class Secured:
         try:
             changed = write_all(self, addresses)
         except OSError as error:
-            LOG.error("%s: the settings for clients cannot be written: %s", self.directory, error.strerror)
+            LOG.error("%s: cannot write the client configuration files: %s", self.directory, error.strerror)
             return []
         if changed:
-            told = "%s: %s: changed by hand and left so; delete what shall be written anew"
+            told = "%s: %s: edited by hand, so not overwritten; delete a file to regenerate it"
             LOG.warning(told, self.directory, ", ".join(changed))
         for warning in limitations(self, addresses):
             LOG.warning("%s", warning)
-        LOG.info("The settings for clients lie in %s", self.directory)
+        LOG.info("Wrote the client configuration files to %s", self.directory)
         return to_paste(self, addresses)
 
     def _tls(self) -> dict[str, str]:

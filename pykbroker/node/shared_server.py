@@ -81,7 +81,7 @@ def reconfigure_logins(known: "Mapping[str, SaslSettings]", config: "BrokerConfi
         try:
             settings.reconfigure(ListenerConfig(config, name))
         except ConfigError as error:
-            LOG.error("Listener %s goes on with the logins that it has: %s", name, error)
+            LOG.error("Listener %s keeps its previous SASL settings: %s", name, error)
 
 
 def _fail(reason: str) -> None:

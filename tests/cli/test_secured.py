@@ -74,9 +74,9 @@ def test_beside_a_file_there_is_this_listener_alone_with_its_own_stores(
 @pytest.mark.parametrize(
     ("arguments", "told"),
     [
-        (["--tls", "--set", "listeners=SSL://:1"], "--set listeners: --tls decides that itself: leave one of them out"),
-        (["--user", "a:b", "--set", "listeners=X://:1"], "--set listeners: --user decides that itself"),
-        (["--tls", "--set", "ssl.keystore.location=x"], "--set ssl.keystore.location: --tls decides that itself"),
+        (["--tls", "--set", "listeners=SSL://:1"], "--set listeners: --tls already sets this: remove one of them"),
+        (["--user", "a:b", "--set", "listeners=X://:1"], "--set listeners: --user already sets this"),
+        (["--tls", "--set", "ssl.keystore.location=x"], "--set ssl.keystore.location: --tls already sets this"),
         (["--user", "a:b", "--user", "a:c"], "--user a is given twice: leave one of them out"),
     ],
 )
@@ -245,7 +245,7 @@ def test_a_file_that_a_person_has_changed_stays(tmp_path: Path, caplog: pytest.L
     start("new")
     assert theirs.read_bytes() == changed
     assert caplog.messages == [
-        f"{tmp_path}: client.properties: changed by hand and left so; delete what shall be written anew"
+        f"{tmp_path}: client.properties: edited by hand, so not overwritten; delete a file to regenerate it"
     ]
     start("newer")
     serve.forget_clients(str(tmp_path))

@@ -45,5 +45,5 @@ async def test_names_are_looked_up_meanwhile(caplog: pytest.LogCaptureFixture, m
         await trio.sleep(0.01)
     assert allowed(rates, wanted, "::1") == 10
     assert caplog.messages == [
-        "connection_creation_rate of 'nobody' holds for nobody: no address is known of it: Name or service not known"
+        "Ignoring connection_creation_rate of 'nobody': cannot resolve the name: Name or service not known"
     ]

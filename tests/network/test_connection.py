@@ -309,7 +309,7 @@ async def test_answers_that_nobody_reads_are_bounded_together(caplog: pytest.Log
         assert await deaf[-1].receive() == b"x" * 20_000_000
         await trio.testing.wait_all_tasks_blocked(0.01)
         assert server.shared.unread.size <= 40_000_000
-    assert len([record for record in caplog.records if "does not read its answer" in record.getMessage()]) == 3
+    assert len([record for record in caplog.records if "does not read its response" in record.getMessage()]) == 3
 
 
 async def test_who_is_refused_hears_of_it_late(autojump_clock: trio.testing.MockClock) -> None:

@@ -23,5 +23,5 @@ def test_a_name_of_nobody() -> None:
     with pytest.raises(BindError) as caught:
         by_address("no-such-host.invalid:5")
     assert str(caught.value).startswith(
-        "max.connections.per.ip.overrides=no-such-host.invalid:5: no address is known of no-such-host.invalid: "
+        "max.connections.per.ip.overrides=no-such-host.invalid:5: cannot resolve no-such-host.invalid: "
     )

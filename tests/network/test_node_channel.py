@@ -171,7 +171,7 @@ async def test_a_response_to_another_request_ends_the_connection() -> None:
         channel = node.channel()
         for _ in range(2):
             with pytest.raises(
-                MalformedFrame, match=rf"127\.0\.0\.1:{node.address[1]} answers request \d when \d was asked"
+                MalformedFrame, match=rf"127\.0\.0\.1:{node.address[1]} sent correlation id \d instead of \d"
             ):
                 await beat(channel)
         assert len(node.connections) == 2
@@ -179,14 +179,14 @@ async def test_a_response_to_another_request_ends_the_connection() -> None:
 
 async def test_bytes_behind_a_response_end_the_connection() -> None:
     async with running(lambda *request: alive(*request) + b"more") as node:
-        with pytest.raises(MalformedFrame, match="sends 4 bytes behind its answer"):
+        with pytest.raises(MalformedFrame, match="sends 4 bytes after its response"):
             await beat(node.channel())
 
 
 @pytest.mark.parametrize("size", [-1, 1001])
 async def test_a_response_of_an_absurd_size_ends_the_connection(size: int) -> None:
     async with running(lambda *_: struct.pack(">i", size)) as node:
-        with pytest.raises(MalformedFrame, match=f"answers with {size} bytes, over 1000"):
+        with pytest.raises(MalformedFrame, match=f"sent a response of {size} bytes, limit 1000"):
             await beat(node.channel(max_response=1000))
 
 
@@ -244,7 +244,7 @@ async def test_a_request_that_is_not_answered_in_time(autojump_clock: trio.testi
     async with running(lambda *_: struct.pack(">i", 8)) as node:
         channel = node.channel()
         start = trio.current_time()
-        with pytest.raises(NodeUnreachable, match=r"no answer to Heartbeat within 2\.5 s"):
+        with pytest.raises(NodeUnreachable, match=r"no response to Heartbeat within 2\.5 s"):
             await beat(channel, timeout=2.5)
         assert trio.current_time() - start == pytest.approx(2.5)
         node.answer = alive
@@ -331,7 +331,7 @@ async def test_a_node_that_refuses_the_question_is_not_reachable() -> None:
         return response(key, version, correlation_id, ApiVersionsResponse(error_code=42).encode(version))
 
     async with running(refuses) as node:
-        with pytest.raises(NodeUnreachable, match="ApiVersions is answered INVALID_REQUEST"):
+        with pytest.raises(NodeUnreachable, match="ApiVersions returned INVALID_REQUEST"):
             await node.channel().api_versions(timeout=5)
 
 

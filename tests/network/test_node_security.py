@@ -38,4 +38,4 @@ def test_a_new_connection_trusts_who_the_store_names_since(tmp_path, caplog):
     with caplog.at_level(logging.ERROR):
         security.update(trusting(path))
     assert trusted(security) == ["Another"]
-    assert "Nodes go on to connect to listener NODES as before" in caplog.text
+    assert "Keeping the previous security settings for connections to listener NODES" in caplog.text

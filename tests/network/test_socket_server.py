@@ -146,7 +146,7 @@ async def test_a_name_that_means_nobody_changes_nothing(caplog: pytest.LogCaptur
         server.update(BrokerConfig({"max.connections.per.ip.overrides": "no-such-host.invalid:1"}))
         while not caplog.records:
             await trio.lowlevel.checkpoint()
-        assert "no address is known of no-such-host.invalid" in caplog.text
+        assert "cannot resolve no-such-host.invalid" in caplog.text
         assert server._limits._overrides == {"127.0.0.1": 5}
 
 
@@ -240,4 +240,4 @@ def test_who_opens_tls_to_the_network_without_a_login_is_warned(needs_certificat
     bound = BoundListener(Endpoint("SSL", "SSL", "0.0.0.0", 0), BrokerConfig(texts))
     bound.warn_of_exposure()
     bound.close()
-    assert ("is open to other machines without authentication: who" in caplog.text) is warned
+    assert ("is open to other machines without authentication: anyone" in caplog.text) is warned

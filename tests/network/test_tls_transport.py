@@ -177,9 +177,9 @@ async def gone(one):
     [
         (
             struct.pack(">ihhih", 20, 18, 3, 1, 4) + b"test\x00\x05kafk",
-            "it speaks plaintext to a listener that takes TLS",
+            "it speaks plaintext to a TLS listener",
         ),
-        (b"GET / HTTP/1.1\r\n\r\n", "it speaks HTTP to a listener that takes TLS"),
+        (b"GET / HTTP/1.1\r\n\r\n", "it speaks HTTP to a TLS listener"),
     ],
 )
 async def test_who_speaks_no_tls(start, told, caplog):

@@ -43,5 +43,5 @@ def test_one_answer_may_be_larger_than_the_limit() -> None:
     unread, small, large = UnreadAnswers(100), Reader("small"), Reader("large")
     unread.add(small, 10)
     unread.add(large, 1000)
-    assert (small.closed, large.closed) == (["it does not read its answer"], [])
+    assert (small.closed, large.closed) == (["it does not read its response"], [])
     assert unread.size == 1000

@@ -1,4 +1,4 @@
-"""The same client load against pykbroker and the real Kafka, alternating in one run; prints both and the ratio."""
+"""Run the same load against pykbroker and Apache Kafka, alternating, and print both results and their ratio."""
 
 import argparse
 import sys
@@ -180,13 +180,29 @@ def flood_table(rounds: int, is_full: bool) -> str:
 
 def main() -> int:
     parser = argparse.ArgumentParser(prog="tools/dev.py bench", description=__doc__)
-    parser.add_argument("suites", nargs="*", metavar="SUITE", help=f"{', '.join(ALL)} (up to {suites.NAMES[-1]})")
-    parser.add_argument("--rounds", type=int, default=3, help="counted rounds; one more warms up (3)")
-    parser.add_argument("--only", choices=("pykbroker", "kafka"), help="one of the two, without a ratio")
-    parser.add_argument("--realtime", action="store_true", help="groups and commits before all else; root on Linux")
-    parser.add_argument("--partitions", type=int, default=1000, help=f"in the suite {restarts.NAME} (1000)")
-    parser.add_argument("--megabytes", type=int, default=200, help=f"in {compaction.NAME} and {restarts.NAME} (200)")
-    parser.add_argument("--connections", type=int, default=50, help=f"in the suite {page.NAME} (50)")
+    parser.add_argument(
+        "suites",
+        nargs="*",
+        metavar="SUITE",
+        help=f"run these suites: {', '.join(ALL)} (default: all up to {suites.NAMES[-1]})",
+    )
+    parser.add_argument("--rounds", type=int, default=3, help="measure ROUNDS rounds after one warm-up (default: 3)")
+    parser.add_argument("--only", choices=("pykbroker", "kafka"), help="measure only this broker")
+    parser.add_argument(
+        "--realtime", action="store_true", help="run short loads with real-time priority (needs root on Linux)"
+    )
+    parser.add_argument(
+        "--partitions", type=int, default=1000, help=f"set the partition count of {restarts.NAME} (default: 1000)"
+    )
+    parser.add_argument(
+        "--megabytes",
+        type=int,
+        default=200,
+        help=f"set the data size of {compaction.NAME} and {restarts.NAME} (default: 200)",
+    )
+    parser.add_argument(
+        "--connections", type=int, default=50, help=f"set the connection count of {page.NAME} (default: 50)"
+    )
     parser.add_argument("--largest", action="store_true", help=f"send the largest possible requests in {flood.NAME}")
     arguments = parser.parse_args()
     if unknown := set(arguments.suites) - set(ALL):

@@ -146,7 +146,7 @@ def raw_produce(brokers: Brokers, topic: str, records: int, megabytes: int) -> f
 
 def _expect(answer: memoryview) -> None:
     if error := produce_error(answer):
-        raise RuntimeError(f"a batch is refused with error {error}")
+        raise RuntimeError(f"a batch was rejected with error {error}")
 
 
 def metadata(brokers: Brokers) -> Any:

@@ -73,7 +73,7 @@ class Compaction:
                 deadline = time.monotonic() + COMPACTION_TIMEOUT
                 while error := produce_error(wire.ask(produce_frame(topic, 0, batch))):
                     if time.monotonic() > deadline:
-                        raise RuntimeError(f"a record is refused with error {error}")
+                        raise RuntimeError(f"a record was rejected with error {error}")
                 written += len(batch)
         return written // SEGMENT_SIZE * SEGMENT_SIZE / 1_000_000
 

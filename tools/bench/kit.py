@@ -46,7 +46,7 @@ def one_life() -> Figures:
         with Wire((host, int(port))) as wire:
             wire.ask(create)
             if error := produce_error(wire.ask(produce)):
-                raise RuntimeError(f"the first record was refused with error {error}")
+                raise RuntimeError(f"the first record was rejected with error {error}")
             acknowledged = time.perf_counter()
             folder = kafka._call(_data_directory)
             closing = time.perf_counter()

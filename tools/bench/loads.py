@@ -45,7 +45,7 @@ def _until_accepted(wire: Wire, produce: bytes) -> None:
     deadline = time.monotonic() + LOAD_TIMEOUT
     while error := produce_error(wire.ask(produce)):
         if time.monotonic() > deadline:
-            raise RuntimeError(f"a record is refused with error {error}")
+            raise RuntimeError(f"a record was rejected with error {error}")
 
 
 def first_record(address: Address) -> None:
@@ -104,7 +104,7 @@ def raw_fetch(address: Address, topic: str, megabytes: int) -> float:
 
 def _expect(answer: memoryview, size: int) -> None:
     if not size <= len(answer) <= size + 1000:
-        raise RuntimeError(f"an answer of {len(answer)} bytes where a batch of {size} was asked for")
+        raise RuntimeError(f"expected a batch of {size} bytes, got a response of {len(answer)}")
 
 
 def tiny_requests(address: Address, frames: Sequence[bytes], connections: int, seconds: float) -> tuple[int, float]:

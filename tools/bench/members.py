@@ -138,7 +138,7 @@ class Classic(Member):
         elif code in _LATER:
             return False
         elif code:
-            raise RuntimeError(f"{self.step} is answered with error {code}")
+            raise RuntimeError(f"{self.step} failed with error {code}")
         elif self.step == "join":
             self._follow(answer)
         elif self.step == "sync":
@@ -200,7 +200,7 @@ class Consumer(Member):
 
     def hear(self, answer: memoryview) -> bool:
         if code := error_of(answer):
-            raise RuntimeError(f"a heartbeat is answered with error {code}")
+            raise RuntimeError(f"a heartbeat failed with error {code}")
         told = ConsumerGroupHeartbeatResponse.decode(bytes(answer), BEAT, _BODY)[0]
         self.epoch = told.member_epoch
         if told.assignment is None:

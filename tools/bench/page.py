@@ -99,7 +99,7 @@ class Loaded:
         while run is None or any(missing.values()):
             time.sleep(PAUSE)
             if not (ready := self._poller.poll(loads.LOAD_TIMEOUT)):
-                raise TimeoutError("the broker does not answer")
+                raise TimeoutError("the broker does not respond")
             for number, _ in ready:
                 if not (received := self._connections[number].recv_into(buffer)):
                     raise ConnectionError("the broker closed a connection")
@@ -153,7 +153,7 @@ def _with_page(browser: Any, watched: Loaded, plain: Loaded, view: str) -> list[
         shown = page.inner_text("main")
         runs = _run_both(watched, plain, SECONDS)
         if page.inner_text("main") == shown:
-            raise RuntimeError(f"the view {view} has not followed the load")
+            raise RuntimeError(f"the view {view} did not update during the load")
         return runs
 
 

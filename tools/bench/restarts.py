@@ -90,4 +90,4 @@ def write(address: tuple[str, int], topic: str, partitions: int, megabytes: int)
 
 def receive(wire: Wire) -> None:
     if error := produce_error(wire.receive()):
-        raise RuntimeError(f"a batch is refused with error {error}")
+        raise RuntimeError(f"a batch was rejected with error {error}")

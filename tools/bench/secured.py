@@ -155,7 +155,7 @@ def _change_quota(broker: SecuredBroker, change: OpData) -> None:
         answer = wire.ask(frame(ApiKey.ALTER_CLIENT_QUOTAS, 1, AlterClientQuotasRequest(entries=[everybody])))
     response, _ = AlterClientQuotasResponse.decode(answer, 1, FLEXIBLE_BODY)
     if response.entries[0].error_code:
-        raise RuntimeError(f"no quota: {response.entries[0].error_message}")
+        raise RuntimeError(f"cannot change the quota: {response.entries[0].error_message}")
 
 
 def _shake_hands(broker: SecuredBroker) -> None:
@@ -173,7 +173,7 @@ def _log_in(broker: SecuredBroker) -> None:
             answer = wire.ask(frame(ApiKey.SASL_AUTHENTICATE, 2, SaslAuthenticateRequest(auth_bytes=token)))
             response, _ = SaslAuthenticateResponse.decode(answer, 2, FLEXIBLE_BODY)
             if response.error_code:
-                raise RuntimeError(f"{USER} is refused: {response.error_message}")
+                raise RuntimeError(f"{USER} failed to authenticate: {response.error_message}")
             try:
                 token = steps.send(response.auth_bytes)
             except StopIteration:

@@ -178,7 +178,7 @@ class Wire:
             count += self._receive_into(self._buffer[count:4])
         end = 4 + int.from_bytes(self._buffer[:4], "big")
         if end > len(self._buffer):
-            raise RuntimeError(f"an answer of {end} bytes")
+            raise RuntimeError(f"a response of {end} bytes does not fit into the buffer")
         while count < end:
             count += self._receive_into(self._buffer[count:end])
         return self._buffer[4:end]

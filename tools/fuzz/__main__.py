@@ -1,4 +1,4 @@
-"""python -m tools.fuzz TARGET: mutates, feeds, prints what it found."""
+"""Feed mutated inputs to a target and print the findings."""
 
 import argparse
 import sys
@@ -15,7 +15,7 @@ def main() -> int:
     parser.add_argument("target", choices=TARGETS)
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--inputs", type=int, default=10_000)
-    parser.add_argument("--memory", type=int, default=512, help="MiB that it may take beyond what it starts with")
+    parser.add_argument("--memory", type=int, default=512, help="limit memory growth, in MiB (default: 512)")
     options = parser.parse_args()
     run: Callable[[int, int], Iterator[Finding]] = import_module(f"tools.fuzz.{options.target}").run
     limit_memory(options.memory)

@@ -152,7 +152,7 @@ def decoded(frame: bytes, key: int, version: int) -> Message:
     _, position = decode_response_header(frame, key, version)
     response, end = response_class(key).decode(frame, version, position)
     if end != len(frame):
-        raise AssertionError(f"{len(frame) - end} bytes behind the answer")
+        raise AssertionError(f"{len(frame) - end} bytes after the response")
     return response
 
 

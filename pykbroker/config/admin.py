@@ -1,4 +1,4 @@
-"""What the broker itself checks of AlterConfigs and IncrementalAlterConfigs before it forwards (ConfigAdminManager)."""
+"""Validates AlterConfigs and IncrementalAlterConfigs on the broker, before forwarding (ConfigAdminManager)."""
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Protocol
@@ -17,23 +17,23 @@ if TYPE_CHECKING:
     from pykbroker.metadata.image import MetadataImage
 
 _STORED = (ConfigResourceType.TOPIC, ConfigResourceType.CLIENT_METRICS, ConfigResourceType.GROUP)
-# Java's Integer.parseInt.
+# The range that Java's Integer.parseInt accepts.
 _INT_RANGE = range(-(1 << 31), 1 << 31)
 
 
 class Row(Protocol):
-    """A resource of either request; its configs have name and value, and in one of them config_operation."""
+    """A resource in an AlterConfigs or IncrementalAlterConfigs request. Only the latter has config_operation."""
 
     resource_type: int
     resource_name: str
     configs: list[Any]
 
 
-Errors = dict[int, KafkaError | None]  # position in the request → its answer, None: done
+Errors = dict[int, KafkaError | None]  # resource index in the request → its error, or None on success
 
 
 class ConfigAdmin:
-    """One request as this broker sees it. What it answers by itself is not forwarded."""
+    """Preprocesses one request. Resources that get a result here are not forwarded to the controller."""
 
     def __init__(self, node_id: int, configs: "DynamicBrokerConfig", image: "MetadataImage") -> None:
         self._node_id = node_id
@@ -41,13 +41,16 @@ class ConfigAdmin:
         self._image = image
 
     def preprocess_legacy(self, rows: Sequence[Row]) -> Errors:
-        """Answers of the resources that are finished."""
+        """Validates an AlterConfigs request, and returns the errors of the resources that are not to be forwarded."""
         return _each(rows, self._legacy)
 
     def preprocess_incremental(
         self, rows: Sequence[Row], *, validate_only: bool, may_alter_loggers: bool = True
     ) -> Errors:
-        """`may_alter_loggers`: whether who asks is allowed to; of all else the controller knows."""
+        """Validates an IncrementalAlterConfigs request, applies logger changes, and returns the local results.
+
+        `may_alter_loggers` is whether the client is authorized for that. The controller authorizes all other changes.
+        """
 
         def answer(row: Row) -> bool:
             _check_configs(row, [c for c in row.configs if c.config_operation != AlterConfigOp.DELETE])
@@ -135,7 +138,7 @@ def _node_id(name: str) -> int:
 
 
 def _after(stored: Mapping[str, str], operations: Iterable[Any]) -> dict[str, str]:
-    """The configs of a broker after the operations. Raises KafkaError for one that cannot be."""
+    """Returns the broker's configs with `operations` applied. Raises KafkaError for an invalid operation."""
     result = dict(stored)
     for config in operations:
         name, operation = config.name, config.config_operation

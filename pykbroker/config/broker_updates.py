@@ -1,4 +1,4 @@
-"""Whether the broker can take another dynamic config while it runs (DynamicBrokerConfig.validate)."""
+"""Validates a dynamic update of the broker config (DynamicBrokerConfig.validate)."""
 
 from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING, NoReturn
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from pykbroker.config.dynamic import DynamicBrokerConfig
 
 _KAFKA_CLASSES = "org.apache.kafka."
-# Pools of threads in Kafka; a change must stay between half and double.
+# Kafka's thread pool sizes. An update must be between half and double the current value.
 _THREADS = (
     "background.threads",
     "num.io.threads",
@@ -27,12 +27,15 @@ _THREADS = (
     "num.replica.fetchers",
     "remote.log.reader.threads",
 )
-# Sockets are bound once, at start.
+# These cannot be updated dynamically, because sockets are bound only at startup.
 _FIXED = ("listeners", "listener.security.protocol.map")
 
 
 def validate_update(configs: "DynamicBrokerConfig", proposed: Mapping[str, str], *, per_broker: bool) -> None:
-    """`proposed`: all configs that this broker, or all of them, would have. Raises KafkaError(INVALID_REQUEST)."""
+    """Raises KafkaError(INVALID_REQUEST) unless `proposed` is valid as the complete dynamic config.
+
+    `proposed` replaces this broker's dynamic configs if `per_broker` is true, and the cluster-wide defaults otherwise.
+    """
     _check_names(proposed)
     for name, value in proposed.items():
         _check_value(name, value)
@@ -120,7 +123,7 @@ def _refuse_any(names: Iterable[str], message: str) -> None:
 
 
 def _refuse_update(reason: str) -> NoReturn:
-    """In the words in which Kafka wraps the veto of a part of the broker."""
+    """Raises KafkaError with the text that Kafka uses when a broker component rejects a dynamic update."""
     _refuse(
         f"Invalid value org.apache.kafka.common.config.ConfigException: {reason} "
         "for configuration Invalid dynamic configuration"

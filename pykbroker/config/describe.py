@@ -1,4 +1,4 @@
-"""What DescribeConfigs and CreateTopics say of configs: value, source, synonyms, type (ConfigHelper)."""
+"""Builds the config entries of DescribeConfigs and CreateTopics responses (ConfigHelper)."""
 
 from collections.abc import Iterable, Mapping
 from functools import cache
@@ -35,7 +35,7 @@ class Synonym(NamedTuple):
 
 
 class ConfigEntry(NamedTuple):
-    """One config of a resource; a sensitive value is never told."""
+    """One config of a resource. The value is None if the config is sensitive."""
 
     name: str
     value: str | None
@@ -47,7 +47,7 @@ class ConfigEntry(NamedTuple):
 
 
 def describe_topic(topic: TopicConfig, levels: BrokerLevels) -> list[ConfigEntry]:
-    """All configs of a topic and where they come from."""
+    """Returns all configs of a topic with their sources."""
     entries = []
     for name in _names(TOPIC, topic.texts):
         broker_names = TOPIC_SYNONYMS.get(name)
@@ -57,7 +57,7 @@ def describe_topic(topic: TopicConfig, levels: BrokerLevels) -> list[ConfigEntry
 
 
 def describe_group(group: GroupConfig, levels: BrokerLevels) -> list[ConfigEntry]:
-    """All configs of a group and where they come from; internal ones where the group or the brokers are told them."""
+    """Returns all configs of a group with their sources. Internal configs are included only if they are set."""
     entries = []
     for name in dict.fromkeys([*GROUP, *group.texts]):
         broker_names = GROUP_SYNONYMS.get(name)
@@ -82,7 +82,7 @@ def describe_client_metrics(overrides: Mapping[str, str]) -> list[ConfigEntry]:
 
 
 def describe_broker(current: BrokerConfig, levels: BrokerLevels) -> list[ConfigEntry]:
-    """Every config of this broker, those without a definition too."""
+    """Returns every config of this broker, including unknown ones that were set."""
     entries = []
     for name in _names(BROKER, current.texts):
         value = _text(current.get(name)) if name in BROKER else current.texts[name]
@@ -91,7 +91,7 @@ def describe_broker(current: BrokerConfig, levels: BrokerLevels) -> list[ConfigE
 
 
 def describe_cluster_default(levels: BrokerLevels) -> list[ConfigEntry]:
-    """What is set for all brokers at once."""
+    """Returns the cluster-wide dynamic default configs."""
     source = ConfigSource.DYNAMIC_DEFAULT_BROKER_CONFIG
     return [
         _broker_entry(name, value, [s for s in level_synonyms(levels, name) if s.source == source])
@@ -100,18 +100,21 @@ def describe_cluster_default(levels: BrokerLevels) -> list[ConfigEntry]:
 
 
 def describe_new_topic(config: BrokerConfig, image: MetadataImage, overrides: Mapping[str, str]) -> list[ConfigEntry]:
-    """What CreateTopics answers, sorted by name. `config` is the controller's static one (KafkaConfigSchema)."""
+    """Returns the configs for a CreateTopics response, sorted by name (KafkaConfigSchema).
+
+    `config` is the controller's static config.
+    """
     levels = levels_of(config, image, config.node_id)
     return [_new_topic_entry(name, levels, overrides) for name in sorted(_names(TOPIC, overrides))]
 
 
 def describe_overrides(overrides: Mapping[str, str]) -> list[ConfigEntry]:
-    """Those of describe_new_topic() that are the topic's own."""
+    """Returns only the entries of describe_new_topic() that are set on the topic itself."""
     return [_overridden(name, overrides) for name in overrides]
 
 
 def level_synonyms(levels: BrokerLevels, name: str) -> list[Synonym]:
-    """Where a broker config may come from, what wins first."""
+    """Returns the synonyms of a broker config, highest precedence first."""
     base = base_name(name)
     asked = BROKER_SYNONYMS.get(name, (name,) if base is None else (name, base))
     is_sensitive = _is_sensitive(row_of(name))
@@ -126,7 +129,7 @@ def level_synonyms(levels: BrokerLevels, name: str) -> list[Synonym]:
         default = getattr(BrokerConfig, attribute(asked_name), None) if asked_name in BROKER else None
         if default is not None:
             found.append(Synonym(asked_name, to_text(default), ConfigSource.DEFAULT_CONFIG))
-    # As Kafka: a synonym alone, before the name itself, does not count (so retention.ms of log.retention.hours).
+    # As in Kafka, the list starts at `name` itself: log.retention.hours alone is not listed for log.retention.ms.
     return list(dropwhile(lambda synonym: synonym.name != name, found))
 
 
@@ -157,12 +160,12 @@ def _overridden(name: str, overrides: Mapping[str, str]) -> ConfigEntry:
 
 
 def _names(table: Mapping[str, Row], texts: Mapping[str, str]) -> Iterable[str]:
-    """What is shown: the public definitions, and whatever was set."""
+    """Returns the names to describe: all public configs, and any others that were set."""
     return dict.fromkeys([*(name for name, row in table.items() if not row[4] & INTERNAL), *texts])
 
 
 def _derived(values: ConfigValues, name: str, inherited: list[Synonym], own_source: int) -> ConfigEntry:
-    """A config of a topic or group over what it inherits."""
+    """Returns the entry of a topic or group config. `inherited` lists its broker-level synonyms."""
     row = values.TABLE.get(name)
     is_sensitive = _is_sensitive(row)
     value = None if is_sensitive else _text(values.get(name))
@@ -186,7 +189,7 @@ def _broker_entry(name: str, value: str | None, synonyms: list[Synonym]) -> Conf
 
 
 def _is_sensitive(row: Row | None) -> bool:
-    """What nobody has defined may be a secret."""
+    """Returns true for passwords, and for unknown configs, which may be secrets too."""
     return row is None or row[0] == PASSWORD
 
 

@@ -1,4 +1,4 @@
-"""The node's configs as they are now: static ones, then those of the metadata image (DynamicBrokerConfig, KIP-226)."""
+"""The node's current config: the static config plus dynamic overrides from metadata (DynamicBrokerConfig, KIP-226)."""
 
 import logging
 from collections.abc import Callable, Iterator, Mapping
@@ -17,13 +17,13 @@ if TYPE_CHECKING:
     from pykbroker.metadata.delta import MetadataDelta
 
 LOG = logging.getLogger("pykbroker.config")
-CLUSTER_DEFAULT = ""  # the name of the resource that all brokers share
+CLUSTER_DEFAULT = ""  # the resource name of the cluster-wide default config
 
 Values = TypeVar("Values", TopicConfig, GroupConfig)
 
 
 class BrokerLevels(NamedTuple):
-    """Texts by name, what wins first: set for this broker, for all brokers, at start."""
+    """Raw config values by name at each level, highest precedence first: per-broker, cluster-wide, static."""
 
     broker: Mapping[str, str]
     cluster: Mapping[str, str]
@@ -31,12 +31,15 @@ class BrokerLevels(NamedTuple):
 
 
 class DynamicBrokerConfig:
-    """Subscribe it to the metadata publisher before everything that asks it for configs."""
+    """Tracks the current config. Must subscribe to the metadata publisher before any component that reads from it."""
 
     def __init__(self, static: BrokerConfig, node_id: int, image: MetadataImage | None = None) -> None:
-        """`static` is what the node was started with, `image` what is known at first. `on_broker_change` is called when
-        `current` has changed; what may take long it returns in steps. `on_rewrite`: the values were set again, as they
-        are. `check` raises ConfigError for what a part of the broker cannot take."""
+        """Starts from the `static` config and the initial metadata `image`.
+
+        `on_broker_change` is called after `current` changes, and may return an iterator to do slow work in steps.
+        `on_rewrite` is called when dynamic configs are set again to the same values.
+        `check` raises ConfigError if a broker component rejects a proposed config.
+        """
         self.static = static
         self._image = image or MetadataImage.empty()
         self.levels = levels_of(static, self._image, node_id)
@@ -51,7 +54,7 @@ class DynamicBrokerConfig:
 
     def log_config(self, topic: str) -> "LogConfig":
         config = self.topic_config(topic)
-        if config.internal_segment_bytes is not None:  # what tests of Kafka use for segments below 1 MiB
+        if config.internal_segment_bytes is not None:  # Kafka's tests set this to get segments below 1 MiB
             config.segment_bytes = config.internal_segment_bytes
         return config
 
@@ -59,7 +62,7 @@ class DynamicBrokerConfig:
         return self._derive(GroupConfig, f"group {group}", self._image.configs.group(group))
 
     def broker_quota(self, name: str) -> int:
-        """A quota of this broker, bytes a second: dynamic only (BrokerConfigHandler)."""
+        """Returns a throttle rate of this broker in bytes per second. It is a dynamic config (BrokerConfigHandler)."""
         row = QUOTA_BROKER[name]
         text = self.levels.broker.get(name, self.levels.cluster.get(name))
         return int(row[1] if text is None else parse_valid(name, text, row))
@@ -87,7 +90,7 @@ class DynamicBrokerConfig:
 
 
 def levels_of(static: BrokerConfig, image: MetadataImage, node_id: int) -> BrokerLevels:
-    """What counts for one broker; stored values that cannot be are left out."""
+    """Returns the config levels of one broker, without the stored values that why_ignored() rejects."""
     return BrokerLevels(
         broker=accepted(image.configs.broker(node_id), per_broker=True),
         cluster=accepted(image.configs.broker(CLUSTER_DEFAULT), per_broker=False),
@@ -103,7 +106,7 @@ def effective(static: BrokerConfig, levels: BrokerLevels) -> BrokerConfig:
 
 
 def config_of(static: BrokerConfig, image: MetadataImage, node_id: int) -> BrokerConfig:
-    """The configs of a node as the image has them now."""
+    """Returns a node's effective config: `static` with the dynamic configs in `image` applied."""
     return effective(static, levels_of(static, image, node_id))
 
 
@@ -112,7 +115,7 @@ def accepted(stored: Mapping[str, str], *, per_broker: bool) -> dict[str, str]:
 
 
 def why_ignored(name: str, value: str, *, per_broker: bool) -> str | None:
-    """Why a stored config has no effect (DynamicBrokerConfig.fromPersistentProps)."""
+    """Returns why a stored config is ignored, or None if it applies (DynamicBrokerConfig.fromPersistentProps)."""
     if name in BROKER and BROKER[name][3] == READ_ONLY:
         return "it is read-only"
     if name in SECURITY_CONFIGS:
@@ -129,7 +132,7 @@ def why_ignored(name: str, value: str, *, per_broker: bool) -> str | None:
 
 
 def _new_overrides(old: MetadataImage, new: MetadataImage, node_id: int) -> Iterator[tuple[str, str, str]]:
-    """(resource, config, value) of what was set since."""
+    """Yields (resource, name, value) for each dynamic broker config that was added or changed since `old`."""
     for resource in (CLUSTER_DEFAULT, str(node_id)):
         before = old.configs.broker(resource)
         for name, value in new.configs.broker(resource).items():

@@ -10,15 +10,15 @@ from pykbroker.config.errors import ConfigError
 LOG = logging.getLogger("pykbroker.config")
 
 PREFIX = "KAFKA_"
-# Bitnami's image marks settings so; the others take them as they are.
+# Bitnami's image uses this prefix for settings. The other images use plain KAFKA_.
 MARKED_PREFIX = "KAFKA_CFG_"
 CLUSTER_ID = "CLUSTER_ID"
-# Set for the brokers of a console: it has told already what there is to say of the settings that all of them share.
+# The supervisor sets this for its brokers, so that they do not repeat its warnings about the shared settings.
 TOLD = "PYKBROKER_SETTINGS_TOLD"
-# What bitnami's image calls it. Programs beside a broker may have one of another cluster: it counts less.
+# Bitnami's names for CLUSTER_ID. They have lower precedence, because they may be set for a client of another cluster.
 OTHER_CLUSTER_IDS = ("KAFKA_CLUSTER_ID", "KAFKA_KRAFT_CLUSTER_ID")
 
-# What scripts of the image and of Kafka read, and what programs beside a broker are told of it.
+# KAFKA_* variables that are not broker settings: they are meant for start scripts or for client programs.
 _NOT_SETTINGS = frozenset(
     {
         "KAFKA_BOOTSTRAP",
@@ -53,7 +53,7 @@ _IMAGE_SECURITY = (
     r"KAFKA_(SSL_.*_(FILENAME|CREDENTIALS)|(CLIENT_(USERS|PASSWORDS)|(BROKER|INTER_BROKER|CONTROLLER)_(USER|PASSWORD)"
     r"|CERTIFICATE_PASSWORD|TLS_(TYPE|TRUSTSTORE_FILE|(.+_)?CLIENT_AUTH))(_FILE)?)"
 )
-# Kubernetes tells every container of a service named kafka: KAFKA_PORT_9092_TCP_ADDR, KAFKA_BROKER_SERVICE_HOST.
+# Kubernetes sets these for a service named kafka, such as KAFKA_PORT_9092_TCP_ADDR and KAFKA_BROKER_SERVICE_HOST.
 _KUBERNETES = r"KAFKA_(.+_)?(PORT(_[0-9]+_(TCP|UDP).*)?|SERVICE_(HOST|PORT).*)"
 
 
@@ -73,9 +73,9 @@ def is_image_security(variable: str) -> bool:
 
 
 def setting_of(variable: str) -> str:
-    """KAFKA_LOG_SEGMENT_BYTES → log.segment.bytes; two underscores stand for one, three for a dash."""
+    """Converts KAFKA_LOG_SEGMENT_BYTES to log.segment.bytes. Two underscores become one, and three become a dash."""
     dotted = variable.removeprefix(MARKED_PREFIX).removeprefix(PREFIX).lower().replace("_", ".")
-    if variable.startswith(MARKED_PREFIX):  # Bitnami's image knows these two names of listeners
+    if variable.startswith(MARKED_PREFIX):  # Bitnami keeps the underscore in SASL_SSL and SASL_PLAINTEXT
         dotted = re.sub(
             r"^(listener\.name\.sasl)\.(?=(ssl|plaintext)\.(ssl|sasl|plain|scram|oauthbearer)\b)", r"\1_", dotted
         )
@@ -83,7 +83,7 @@ def setting_of(variable: str) -> str:
 
 
 def settings(environ: Mapping[str, str]) -> Iterator[tuple[str, str, str]]:
-    """(variable, setting, value) in order of variables. KAFKA_CFG_X is KAFKA_X, which wins where both are given."""
+    """Yields (variable, setting, value), sorted by variable. KAFKA_X takes precedence over KAFKA_CFG_X."""
     for variable in sorted(environ):
         if is_setting(variable) and not (
             variable.startswith(MARKED_PREFIX) and PREFIX + variable.removeprefix(MARKED_PREFIX) in environ
@@ -92,9 +92,9 @@ def settings(environ: Mapping[str, str]) -> Iterator[tuple[str, str, str]]:
 
 
 def cluster_id(environ: Mapping[str, str], directories: Sequence[str] = ()) -> str | None:
-    """The id that a fresh directory gets: what CLUSTER_ID says, as with Kafka's image; empty, it says nothing.
+    """Returns the cluster id from the environment for formatting a new directory, or None if it is unset or empty.
 
-    The names of bitnami's image say nothing of `directories` that are formatted already. Raises ConfigError.
+    Bitnami's variables are ignored if one of `directories` is already formatted. Raises ConfigError.
     """
     if value := environ.get(CLUSTER_ID):
         check_cluster_id(CLUSTER_ID, value)
@@ -111,7 +111,7 @@ def cluster_id(environ: Mapping[str, str], directories: Sequence[str] = ()) -> s
 
 
 def check_cluster_id(source: str, value: str) -> None:
-    """Like Kafka this takes other words than its own uuids too. Raises ConfigError."""
+    """Raises ConfigError if the cluster id has invalid characters. As in Kafka, it need not be a UUID."""
     if not re.fullmatch(r"[a-zA-Z0-9._-]+", value):
         raise ConfigError(
             f"{source}={value if value.isprintable() else repr(value)}: a cluster id may contain only letters, digits, "

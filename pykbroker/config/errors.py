@@ -4,7 +4,7 @@ from pykbroker.capture.redaction import redact_text
 
 
 class ConfigError(Exception):
-    """str() is one line for the person who starts the broker: where, what, why."""
+    """An invalid configuration. str() is a one-line message for the user, with secrets redacted."""
 
     def __str__(self) -> str:
         return redact_text(super().__str__())

@@ -1,9 +1,9 @@
-"""ISO 8601 durations as configs have them, days and smaller. (java.time.Duration.parse)"""
+"""Parses ISO 8601 durations with days and smaller units (java.time.Duration.parse)."""
 
 import re
 from typing import Final
 
-# Compiled at its first use: few groups have one.
+# Compiled on first use, because few group configs contain a duration.
 _PATTERN: Final = (
     r"(?ai)(?P<sign>[+-]?)P(?=[+-]?[0-9]|T)(?:(?P<days>[+-]?[0-9]+)D)?"
     r"(?:T(?=[+-]?[0-9])(?:(?P<hours>[+-]?[0-9]+)H)?(?:(?P<minutes>[+-]?[0-9]+)M)?"
@@ -14,7 +14,7 @@ _MAX_SECONDS: Final = 2**63 - 1
 
 
 def parse_duration(text: str) -> int:
-    """Nanoseconds; each part may have a sign, and the whole. Raises ValueError."""
+    """Returns the duration in nanoseconds. The duration and each of its parts may have a sign. Raises ValueError."""
     match = re.fullmatch(_PATTERN, text)
     if match is None:
         raise ValueError(f"invalid duration: {text!r}")

@@ -1,4 +1,4 @@
-"""What a name stands for: a definition, one of a listener, a plug-in's, one of older Kafkas, or a slip of the pen."""
+"""Classifies config names: defined, per-listener, read by a plug-in, removed from Kafka, or misspelled."""
 
 import re
 
@@ -6,7 +6,7 @@ from pykbroker.config.definitions import BROKER, QUOTA_BROKER, Row
 from pykbroker.config.types import INERT, PER_BROKER, READ_ONLY
 
 _LISTENER_PREFIX = r"listener\.name\.[^.]*\.(.*)"
-# A dynamic change of these must name the listener (DynamicSecurityConfigs).
+# These can be updated dynamically only with a listener prefix (DynamicSecurityConfigs).
 SECURITY_CONFIGS = frozenset(
     {
         "ssl.key.password",
@@ -22,7 +22,7 @@ SECURITY_CONFIGS = frozenset(
     }
 )
 
-# Read by plug-ins: the part behind the prefix is theirs to know.
+# Prefixes of configs that plug-ins read. Any name with such a prefix is accepted.
 PLUGIN_PREFIXES = (
     "listener.name.",
     "metric.reporters.",
@@ -36,7 +36,7 @@ _OF_AUTHORIZER = frozenset({"allow.everyone.if.no.acl.found", "super.users"})
 PLUGIN_NAMES = frozenset(
     {"external.kafka.metrics.exclude", "kafka.csv.metrics.dir", "kafka.csv.metrics.reporter.enabled"}
 )
-# Kafka took them before 4.0 and overlooks them since.
+# Configs that Kafka accepted before 4.0 and now ignores.
 REMOVED = frozenset(
     {
         "advertised.host.name",
@@ -56,31 +56,31 @@ REMOVED = frozenset(
     }
 )
 _REMOVED_PREFIXES = ("password.encoder.", "zookeeper.")
-# Of a broker whose id, metadata and controller are in ZooKeeper.
+# Configs that apply only in ZooKeeper mode.
 _OF_ZOOKEEPER = frozenset({"broker.id.generation.enable", "reserved.broker.max.id"})
 PROVIDERS_PREFIX = "config.providers."
-# What a listener may have of its own (KIP-368, KIP-402, KIP-612), beside its security.
+# Configs that can be set per listener, in addition to the security configs (KIP-368, KIP-402, KIP-612).
 _OF_ONE_LISTENER = frozenset({"connections.max.reauth.ms", "max.connections", "max.connection.creation.rate"})
-# Of a listener's settings those that all brokers may share (ClusterLevelListenerConfigs).
+# Per-listener configs that can also be set cluster-wide (ClusterLevelListenerConfigs).
 _OF_ALL_BROKERS = frozenset({"max.connections", "max.connection.creation.rate", "num.network.threads"})
 _SECURITY = ("ssl.", "sasl.")
-# What a mechanism of SASL may have of its own, with or without a listener (KIP-86, KIP-368).
+# Configs that can be set per SASL mechanism, with or without a listener prefix (KIP-86, KIP-368).
 _OF_ONE_MECHANISM = (
     r"(plain|scram-sha-(256|512)|oauthbearer)\.(sasl\.jaas\.config|connections\.max\.reauth\.ms)"
     r"|oauthbearer\.(sasl\.server\.callback\.handler\.class|sasl\.oauthbearer\..+)"
 )
-# Our own: topics that the node makes when it starts, as some containers' images do.
+# Not a Kafka config: the topics to create at startup, as some container images support.
 CREATE_TOPICS = "create.topics"
 
 
 def base_name(name: str) -> str | None:
-    """The config that listener.name.<listener>.<config> sets for one listener; None for other names."""
+    """Returns CONFIG for a name of the form listener.name.LISTENER.CONFIG, and None for other names."""
     match = re.fullmatch(_LISTENER_PREFIX, name) if name.startswith("listener.name.") else None
     return match[1] if match else None
 
 
 def row_of(name: str) -> Row | None:
-    """The definition of a broker config: by its name, as a quota, or of a listener."""
+    """Returns the definition of a broker config, a broker quota or a per-listener config, or None if it is unknown."""
     row = BROKER.get(name) or QUOTA_BROKER.get(name)
     if row is None and (base := base_name(name)):
         return BROKER.get(base)
@@ -88,13 +88,13 @@ def row_of(name: str) -> Row | None:
 
 
 def is_dynamic(name: str) -> bool:
-    """May change while the broker runs, by this very name."""
+    """Returns whether the config with exactly this name can be updated while the broker runs."""
     row = BROKER.get(name)
     return row[3] != READ_ONLY if row else name in QUOTA_BROKER
 
 
 def is_per_broker(name: str) -> bool:
-    """May not be set for all brokers at once."""
+    """Returns whether the config can be set only per broker, not cluster-wide."""
     if (base := base_name(name)) is not None:
         return base not in _OF_ALL_BROKERS
     row = row_of(name)
@@ -102,8 +102,10 @@ def is_per_broker(name: str) -> bool:
 
 
 def is_obeyed(name: str) -> bool:
-    """Has an effect without a definition: a setting of our own, of the authorizer, of a single listener, or of the
-    providers that fill in others."""
+    """Returns whether a config takes effect although Kafka has no definition for its name.
+
+    These are pykbroker's own settings, and those of the authorizer, a listener, a SASL mechanism or a config provider.
+    """
     if name == CREATE_TOPICS or name in _OF_AUTHORIZER:
         return True
     config = base_name(name) or name
@@ -113,7 +115,7 @@ def is_obeyed(name: str) -> bool:
 
 
 def _is_obeyed_of_one(config: str) -> bool:
-    """By a listener that has its own."""
+    """Returns whether `config` takes effect when it is set for a single listener."""
     if config in _OF_ONE_LISTENER:
         return True
     return config.startswith(_SECURITY) and config in BROKER and not BROKER[config][4] & INERT
@@ -124,7 +126,7 @@ def is_of_zookeeper(name: str) -> bool:
 
 
 def is_overlooked(name: str) -> bool:
-    """Accepted, though Kafka 4 has no definition of it."""
+    """Returns whether the name is accepted although Kafka 4 does not define it."""
     return (
         is_obeyed(name)
         or name in PLUGIN_NAMES
@@ -135,7 +137,7 @@ def is_overlooked(name: str) -> bool:
 
 
 def nearest(name: str) -> str | None:
-    """The setting that was probably meant."""
+    """Returns the broker config that a misspelled name most likely means, if any."""
     from difflib import get_close_matches
 
     lowered = name.lower().replace("_", ".")

@@ -1,4 +1,4 @@
-"""Topic and group configs over their broker synonyms (LogConfig.fromProps, AbstractKafkaConfig.extractLogConfigMap)."""
+"""Topic and group configs with broker defaults (LogConfig.fromProps, AbstractKafkaConfig.extractLogConfigMap)."""
 
 from collections.abc import Mapping
 from functools import cache
@@ -12,7 +12,7 @@ _MILLISECONDS = {".hours": 3_600_000, ".minutes": 60_000}
 
 
 def broker_value(broker: BrokerConfig, synonyms: tuple[str, ...]) -> Any:
-    """The first value that is set, in the unit of the topic config: ms, where hours or minutes were set."""
+    """Returns the value of the first of `synonyms` that has one. Converts hours and minutes to milliseconds."""
     for name in synonyms:
         value = broker.get(name)
         if value is None:
@@ -20,7 +20,7 @@ def broker_value(broker: BrokerConfig, synonyms: tuple[str, ...]) -> Any:
         unit = _MILLISECONDS.get(name[name.rfind(".") :])
         if unit is not None:
             value *= unit
-        # Any negative retention means: for ever (AbstractKafkaConfig.logRetentionTimeMillis).
+        # Any negative retention means unlimited (AbstractKafkaConfig.logRetentionTimeMillis).
         return -1 if name.startswith("log.retention.") and value < 0 else value
     return None
 
@@ -34,14 +34,14 @@ class _Derived(ConfigValues):
 
     @classmethod
     def build(cls, broker: BrokerConfig, overrides: Mapping[str, str] | None = None) -> Self:
-        """The values of one topic or group. `overrides` by the topic's or group's names. Raises InvalidValue."""
+        """Returns the config of a topic or group: `overrides` on top of the broker's defaults. Raises InvalidValue."""
         derived = cls(overrides)
         derived.__dict__ = {**cls.broker_defaults(broker), **derived.__dict__}
         return derived
 
     @classmethod
     def broker_defaults(cls, broker: BrokerConfig) -> Mapping[str, Any]:
-        """Values by attribute when nothing is overridden; computed once per BrokerConfig."""
+        """Returns the values inherited from `broker`, by attribute name. They are cached per BrokerConfig."""
         known: dict[str, Mapping[str, Any]] = broker.__dict__.setdefault("_derived", {})
         defaults = known.get(cls.__name__)
         if defaults is None:
@@ -54,7 +54,7 @@ class _Derived(ConfigValues):
     @classmethod
     @cache
     def _inheritance(cls) -> tuple[dict[str, Any], dict[str, list[str]]]:
-        """The values under a broker without settings, and the configs that fall back to each attribute of a broker."""
+        """Returns the values inherited from a default broker, and the configs that inherit each broker attribute."""
         plain = BrokerConfig()
         heirs: dict[str, list[str]] = {}
         for name, sources in cls.synonyms().items():

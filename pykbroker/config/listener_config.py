@@ -11,7 +11,7 @@ if TYPE_CHECKING:
 
 
 class ListenerConfig:
-    """A view of one BrokerConfig; a dynamic change makes a new one."""
+    """One listener's view of a BrokerConfig. A dynamic update creates a new instance."""
 
     __slots__ = ("_config", "_prefix", "listener")
 
@@ -21,24 +21,26 @@ class ListenerConfig:
         self._prefix = f"listener.name.{listener.lower()}."
 
     def own(self, name: str) -> str | None:
-        """The text that is set for this listener alone."""
+        """Returns the raw value that is set with this listener's prefix, if any."""
         return self._config.texts.get(self._prefix + name)
 
     def text(self, name: str) -> str | None:
-        """The text that holds here; also of a name that Kafka does not define, as `plain.sasl.jaas.config`."""
+        """Returns the raw value for this listener. `name` may be one that Kafka does not define."""
         own = self.own(name)
         return own if own is not None else self._config.texts.get(name)
 
     def texts(self, beginning: str) -> dict[str, str]:
-        """All that hold here and whose names begin so."""
+        """Returns the raw values that apply to this listener and whose names start with `beginning`."""
         texts = self._config.texts
         common = {name: text for name, text in texts.items() if name.startswith(beginning)}
         own = self._prefix + beginning
         return common | {name.removeprefix(self._prefix): text for name, text in texts.items() if name.startswith(own)}
 
     def get_for(self, mechanism: str, name: str) -> Any:
-        """As get(), for a config that a mechanism of SASL may have of its own: `MECHANISM.CONFIG`. Raises ConfigError:
-        nobody has looked at its value before."""
+        """Like get(), but prefers the SASL mechanism's override `MECHANISM.CONFIG`.
+
+        Raises ConfigError if that override is invalid, because it is first validated here.
+        """
         own = self.text(f"{mechanism}.{name}")
         if own is None:
             return self.get(name)
@@ -48,6 +50,6 @@ class ListenerConfig:
             raise ConfigError(f"{mechanism}.{name}={own}: {error.reason}") from None
 
     def get(self, name: str) -> Any:
-        """The typed value of a defined config. Raises InvalidValue."""
+        """Returns the typed value of a defined config for this listener. Raises InvalidValue."""
         own = self.own(name)
         return self._config.get(name) if own is None else parse_valid(self._prefix + name, own, BROKER[name])

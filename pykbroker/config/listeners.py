@@ -1,4 +1,4 @@
-"""listeners, advertised.listeners, listener.security.protocol.map (AbstractKafkaConfig, SocketServerConfigs)."""
+"""Parses listeners, advertised.listeners and the security protocol map (AbstractKafkaConfig, SocketServerConfigs)."""
 
 import re
 from collections.abc import Iterable
@@ -15,27 +15,27 @@ PLAINTEXT = "PLAINTEXT"
 SECURITY_PROTOCOLS = (PLAINTEXT, "SSL", "SASL_PLAINTEXT", "SASL_SSL")
 TLS_PROTOCOLS = ("SSL", "SASL_SSL")
 SASL_PROTOCOLS = ("SASL_PLAINTEXT", "SASL_SSL")
-WILDCARDS = ("", "0.0.0.0", "::")  # hosts of a listener on all addresses
+WILDCARDS = ("", "0.0.0.0", "::")  # hosts that bind a listener to all interfaces
 _MAP = "listener.security.protocol.map"
 _LISTENER = r"([^:/]*)://\[?([0-9a-zA-Z\-%._:]*)\]?:(-?[0-9]+)"
 
 
 def client_listeners(config: "BrokerConfig") -> list[Endpoint]:
-    """Where clients are served: `listeners` without those of the controller. An empty host means all addresses."""
+    """Returns the listeners that are not controller listeners. An empty host means all interfaces."""
     controllers = controller_listener_names(config)
     return [endpoint for endpoint in listeners(config) if endpoint.listener not in controllers]
 
 
 def controller_listeners(config: "BrokerConfig") -> list[Endpoint]:
-    """Where other nodes find the controller: those of `listeners` that controller.listener.names names, maybe none."""
+    """Returns the listeners that are named in controller.listener.names. There may be none."""
     controllers = controller_listener_names(config)
     return [endpoint for endpoint in listeners(config) if endpoint.listener in controllers]
 
 
 def advertised_listeners(config: "BrokerConfig") -> dict[str, tuple[str, int]] | None:
-    """Host and port to tell clients, by listener; None where advertised.listeners is not set.
+    """Returns the advertised (host, port) by client listener, or None if advertised.listeners is not set.
 
-    A listener that is missing, or whose host is left out, is told by the address by which the client came.
+    A listener with no entry or no host is omitted. It advertises the address that the client connected to.
     """
     if config.advertised_listeners is None:
         return None
@@ -50,21 +50,21 @@ def advertised_endpoints(config: "BrokerConfig") -> list[Endpoint]:
 
 
 def advertised_controllers(config: "BrokerConfig") -> dict[str, tuple[str, int]]:
-    """Host and port to tell other nodes, by listener of the controller, as far as advertised.listeners says."""
+    """Returns the (host, port) in advertised.listeners for each controller listener that has a host there."""
     controllers = controller_listener_names(config)
     told = advertised_endpoints(config)
     return {e.listener: (e.host, e.port) for e in told if e.host and e.listener in controllers}
 
 
 def listeners(config: "BrokerConfig") -> list[Endpoint]:
-    """All of them in order. Raises ConfigError."""
+    """Returns all entries of `listeners`, in order. Raises ConfigError."""
     return _endpoints("listeners", config.listeners, security_protocols(config))
 
 
 def advertised_controller_listener(config: "BrokerConfig") -> Endpoint | None:
-    """Where other nodes reach this controller, by the first of controller.listener.names; an empty host: nobody said.
+    """Returns the advertised endpoint of the first controller listener. Its host is empty if none is configured.
 
-    (KafkaConfig.effectiveAdvertisedControllerListeners) Raises ConfigError.
+    Kafka: KafkaConfig.effectiveAdvertisedControllerListeners. Raises ConfigError.
     """
     name = next((name.upper() for name in config.controller_listener_names), None)
     told = advertised_endpoints(config)
@@ -73,7 +73,7 @@ def advertised_controller_listener(config: "BrokerConfig") -> Endpoint | None:
 
 
 def advertised_names(config: "BrokerConfig") -> list[str]:
-    """The listeners that clients are told of. Raises ConfigError."""
+    """Returns the names of the listeners that are advertised to clients. Raises ConfigError."""
     if config.advertised_listeners is None:
         return [endpoint.listener for endpoint in client_listeners(config)]
     endpoints = advertised_endpoints(config)
@@ -82,7 +82,7 @@ def advertised_names(config: "BrokerConfig") -> list[str]:
 
 
 def inter_broker_listener(config: "BrokerConfig") -> str:
-    """By which listener the brokers reach each other (KafkaConfig.interBrokerListenerName)."""
+    """Returns the name of the inter-broker listener (KafkaConfig.interBrokerListenerName)."""
     return (config.inter_broker_listener_name or config.security_inter_broker_protocol).upper()
 
 
@@ -91,7 +91,10 @@ def controller_listener_names(config: "BrokerConfig") -> set[str]:
 
 
 def security_protocols(config: "BrokerConfig") -> dict[str, str]:
-    """Security protocol by listener; in the default map a controller's listener needs no entry. Raises ConfigError."""
+    """Returns the security protocol of each listener. Raises ConfigError.
+
+    If listener.security.protocol.map is not set, controller listeners default to PLAINTEXT.
+    """
     protocols = dict(_protocol_map(config.listener_security_protocol_map))
     if _MAP not in config.texts:
         for listener in controller_listener_names(config):
@@ -99,7 +102,7 @@ def security_protocols(config: "BrokerConfig") -> dict[str, str]:
     return protocols
 
 
-@lru_cache(8)  # a start asks a dozen times
+@lru_cache(8)  # called about a dozen times during startup
 def _protocol_map(text: str) -> dict[str, str]:
     protocols = {}
     for entry in filter(None, re.split(r"\s*,\s*", text.strip())):
@@ -135,7 +138,7 @@ def _endpoint(name: str, text: str, protocols: dict[str, str]) -> Endpoint:
 
 
 def _check_ports(texts: Iterable[str], endpoints: list[Endpoint]) -> None:
-    """Two listeners may share a port only as IPv4 and IPv6 of one machine (SocketServerConfigs.validate)."""
+    """Raises ConfigError if listeners share a port, except for an IPv4/IPv6 pair (SocketServerConfigs.validate)."""
     by_port: dict[int, list[str]] = {}
     for endpoint in endpoints:
         if endpoint.port:

@@ -1,4 +1,4 @@
-"""The levels of loggers as the BROKER_LOGGER resource shows and sets them (LoggingController, RuntimeLoggerManager)."""
+"""Reads and sets log levels for the BROKER_LOGGER config resource (LoggingController, RuntimeLoggerManager)."""
 
 import logging
 import threading
@@ -25,7 +25,7 @@ _CHANGING = threading.Lock()
 
 
 def levels() -> dict[str, str]:
-    """The effective level by logger: the root and those of the broker."""
+    """Returns the effective level of the root logger and of each pykbroker logger."""
     manager = logging.getLogger().manager
     names = [name for name, known in manager.loggerDict.copy().items() if isinstance(known, logging.Logger)]
     ours = sorted(name for name in names if name.split(".")[0] == PACKAGE)
@@ -56,7 +56,7 @@ def check(operations: Iterable[tuple[str, int, str | None]]) -> None:
 
 
 def apply(operations: Iterable[tuple[str, int, str | None]]) -> None:
-    """Sets levels, or lets a logger inherit its parent's again; checked before."""
+    """Sets log levels, or resets a logger to its parent's level. The caller must call check() first."""
     for name, operation, level in operations:
         with _CHANGING:
             before = _CHANGED[name][0] if name in _CHANGED else _logger(name).level
@@ -65,7 +65,7 @@ def apply(operations: Iterable[tuple[str, int, str | None]]) -> None:
 
 
 def restore(thread: threading.Thread) -> None:
-    """Undoes what the brokers in `thread` applied: they share the loggers with the test that started them."""
+    """Undoes the level changes made by brokers in `thread`, because the test that started them shares the loggers."""
     with _CHANGING:
         for name, (before, changed_by) in list(_CHANGED.items()):
             if changed_by is thread:
@@ -92,6 +92,6 @@ def _logger(name: str) -> logging.Logger:
 
 
 def _level_name(level: int) -> str:
-    """The level at or above which the logger speaks."""
+    """Returns the name of the highest Kafka log level that does not exceed `level`."""
     names = {value: name for name, value in LEVELS.items()}
     return names[max((value for value in names if value <= level), default=TRACE)]

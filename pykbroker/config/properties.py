@@ -1,4 +1,4 @@
-"""Java's properties syntax, as server.properties is written in it (java.util.Properties.load)."""
+"""Parses Java properties files, such as server.properties (java.util.Properties.load)."""
 
 import re
 from collections.abc import Iterator
@@ -11,7 +11,7 @@ _KEY = re.compile(r"((?:\\.|[^\\=: \t\f])*)[ \t\f]*[=:]?[ \t\f]*", re.DOTALL)
 
 
 class Property(NamedTuple):
-    """`line` is the number of the first line of the entry, from 1."""
+    """One entry of a properties file. `line` is the 1-based number of its first line."""
 
     name: str
     value: str
@@ -19,10 +19,10 @@ class Property(NamedTuple):
 
 
 def parse_properties(text: str) -> Iterator[Property]:
-    """Every entry in order; a name may come twice, the last one counts. Raises ValueError for a bad \\u escape."""
+    """Yields every entry in order, including duplicates. Raises ValueError for a malformed Unicode escape."""
     for line, entry in _logical_lines(text):
         match = _KEY.match(entry)
-        assert match is not None  # it matches the empty string too
+        assert match is not None  # _KEY also matches the empty string
         try:
             name, value = unescape(match[1]), unescape(entry[match.end() :])
         except ValueError as error:
@@ -31,7 +31,7 @@ def parse_properties(text: str) -> Iterator[Property]:
 
 
 def _logical_lines(text: str) -> Iterator[tuple[int, str]]:
-    """Entries with their continuation lines joined; comments and blank lines are left out."""
+    """Yields (line number, entry) with continuation lines joined. Skips comments and blank lines."""
     pending, start = "", 0
     for number, raw in enumerate(re.split(r"\r\n|\r|\n", text), 1):
         line = raw.lstrip(_BLANK)
@@ -64,5 +64,5 @@ def unescape(text: str) -> str:
             raise ValueError("malformed \\uXXXX escape; write a backslash twice, or / in a path")
         return chr(int(escape[1:], 16))
 
-    # A letter beyond the first 65,536 is written as two, as Java has it.
+    # Combine surrogate pairs: Java writes a character above U+FFFF as two escapes.
     return _ESCAPE.sub(replaced, text).encode("utf-16-le", "surrogatepass").decode("utf-16-le", "surrogatepass")

@@ -1,4 +1,4 @@
-"""Where the controllers are: controller.quorum.voters and controller.quorum.bootstrap.servers (QuorumConfig)."""
+"""Parses controller.quorum.voters and controller.quorum.bootstrap.servers (QuorumConfig)."""
 
 from typing import TYPE_CHECKING
 
@@ -9,7 +9,7 @@ if TYPE_CHECKING:
 
 
 def quorum_voters(config: "BrokerConfig") -> dict[int, tuple[str, int]]:
-    """(host, port) by node id, of static voters. Raises ConfigError."""
+    """Returns the (host, port) of each static voter, by node id. Raises ConfigError."""
     found = {}
     for voter in config.controller_quorum_voters:
         number, at, address = voter.strip().partition("@")
@@ -21,7 +21,7 @@ def quorum_voters(config: "BrokerConfig") -> dict[int, tuple[str, int]]:
 
 
 def bootstrap_controllers(config: "BrokerConfig") -> list[tuple[str, int]]:
-    """Controllers to ask first who leads. Raises ConfigError."""
+    """Returns the (host, port) of the controllers to contact to discover the leader. Raises ConfigError."""
     found = []
     for server in config.controller_quorum_bootstrap_servers:
         where = _address(server)

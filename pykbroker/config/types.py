@@ -1,4 +1,4 @@
-"""Texts ↔ typed values, and the validators of a definition, with Kafka's messages (ConfigDef.parseType and checks)."""
+"""Parses, validates and formats config values, with Kafka's error messages (ConfigDef)."""
 
 import re
 from collections.abc import Callable
@@ -14,7 +14,7 @@ REQUIRED, INTERNAL, INERT = 1, 2, 4
 
 _KEEP_DUPLICATES = ("throttled-replicas", "voters", "servers")
 _BITS = {SHORT: 16, INT: 32, LONG: 64}
-# Patterns are compiled at their first use: most broker starts need none.
+# These patterns are compiled on first use, because most broker starts need none of them.
 _INTEGER = r"[+-]?[0-9]+"
 _DOUBLE = r"([+-]?(?:NaN|Infinity|(?:[0-9]+\.?[0-9]*|\.[0-9]+)(?:[eE][+-]?[0-9]+)?))[dDfF]?"
 _THROTTLED = r"([0-9]+:[0-9]+)?"
@@ -25,7 +25,7 @@ _THROTTLED_REASON = (
 
 
 class InvalidValue(ValueError):
-    """A value does not fit its definition. str() is Kafka's ConfigException message; `reason` its last part."""
+    """An invalid config value. str() is Kafka's ConfigException message, and `reason` is its last part."""
 
     def __init__(self, name: str, value: object, reason: str) -> None:
         super().__init__(f"Invalid value {value} for configuration {name}: {reason}")
@@ -34,7 +34,7 @@ class InvalidValue(ValueError):
 
 
 class InvalidList(InvalidValue):
-    """A list that is refused as a whole; Kafka's message is the reason alone (ConfigDef.ValidList)."""
+    """An invalid list value. Kafka's message for it is only the reason (ConfigDef.ValidList)."""
 
     def __init__(self, name: str, value: list[str], reason: str) -> None:
         super().__init__(name, value, reason)
@@ -42,7 +42,7 @@ class InvalidList(InvalidValue):
 
 
 def parse(name: str, text: str, kind: int) -> Any:
-    """The typed value of a text. Raises InvalidValue."""
+    """Parses `text` as a value of the config type `kind`. Raises InvalidValue."""
     text = text.strip()
     if kind in (STRING, PASSWORD, CLASS):
         return text
@@ -57,7 +57,7 @@ def parse(name: str, text: str, kind: int) -> Any:
         if match := re.fullmatch(_DOUBLE, text):
             return float(match[1])
     elif re.fullmatch(_INTEGER, text):
-        # Java's limits come first, so that a text of many digits is never turned into a number.
+        # Enforce Java's integer range. The length is checked first, so that int() never parses a huge string.
         limit = 1 << _BITS[kind] - 1
         if len(text) < 40 and -limit <= (number := int(text)) < limit:
             return number
@@ -65,12 +65,12 @@ def parse(name: str, text: str, kind: int) -> Any:
 
 
 def parse_valid(name: str, text: str, row: Row) -> Any:
-    """The typed value of a text, checked by its validator; a list without repetitions. Raises InvalidValue."""
+    """Parses and validates `text`. Removes duplicates from most lists. Raises InvalidValue."""
     value = parse(name, text, row[0])
     if (validator := row[2]) is not None or row[0] == LIST:
         check(name, value, validator)
     if isinstance(value, list) and (validator is None or validator[0] not in _KEEP_DUPLICATES):
-        return list(dict.fromkeys(value))  # KIP-1161
+        return list(dict.fromkeys(value))  # duplicates are ignored (KIP-1161)
     return value
 
 
@@ -160,7 +160,7 @@ def _check_list(name: str, value: list[str], validator: tuple[Any, ...] | None) 
 
 
 def to_text(value: Any) -> str:
-    """As ConfigDef.convertToString prints it; null is the caller's."""
+    """Formats a value as ConfigDef.convertToString does. The caller must handle None."""
     if value is True or value is False:
         return "true" if value else "false"
     if isinstance(value, (list, tuple)):
@@ -171,7 +171,7 @@ def to_text(value: Any) -> str:
 
 
 def java_double(value: float) -> str:
-    """Double.toString: plain between 1e-3 and 1e7, else with one digit before the point and E."""
+    """Formats like Java's Double.toString: decimal from 1e-3 up to 1e7, and scientific notation otherwise."""
     if value != value or value in (float("inf"), float("-inf")):
         return "NaN" if value != value else "Infinity" if value > 0 else "-Infinity"
     if value == 0 or 1e-3 <= abs(value) < 1e7:

@@ -1,4 +1,4 @@
-"""Checks across configs: of a node (KafkaConfig.validateValues) and of a topic (LogConfig.validate)."""
+"""Validates combinations of configs for a node (KafkaConfig.validateValues) and for a topic (LogConfig.validate)."""
 
 from collections.abc import Mapping
 from typing import TYPE_CHECKING
@@ -21,7 +21,7 @@ _MEBIBYTE = 1024 * 1024
 
 
 def validate_broker(config: "BrokerConfig") -> None:
-    """Raises ConfigError when the node cannot run with these settings, each valid by itself."""
+    """Raises ConfigError if the settings, although individually valid, cannot be used together."""
     check_node(config)
     validate_values(config)
     check_coordinator(config)
@@ -31,7 +31,7 @@ def validate_broker(config: "BrokerConfig") -> None:
 
 
 def validate_values(config: "BrokerConfig") -> None:
-    """What also holds for dynamic changes, in Kafka's words: clients are told them. Raises ConfigError."""
+    """Runs the checks that also apply to dynamic updates. Raises ConfigError with Kafka's texts, which clients see."""
     topic = TopicConfig.build(config)
     require(
         bool(config.log_dirs or config.log_dir), "At least one log directory must be defined via log.dirs or log.dir."
@@ -109,7 +109,7 @@ def _check_compaction_lag(config: "BrokerConfig") -> None:
 
 
 def _check_topic_defaults(config: "BrokerConfig") -> None:
-    """What a topic may not have, the broker may not give to all."""
+    """Raises ConfigError if a broker default would be invalid as the corresponding topic config."""
     topic = TopicConfig.build(config)
     for name, synonyms in TOPIC_SYNONYMS.items():
         try:

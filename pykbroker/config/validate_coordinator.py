@@ -1,4 +1,4 @@
-"""What the coordinators demand of a broker's settings (GroupCoordinatorConfig, ShareGroupConfig: validate)."""
+"""Validates the broker configs of the group and share coordinators (GroupCoordinatorConfig, ShareGroupConfig)."""
 
 import logging
 from collections.abc import Mapping
@@ -18,7 +18,7 @@ _HEARTBEAT: Final = "heartbeat.interval.ms"
 _SESSION: Final = "session.timeout.ms"
 _ASSIGNMENT: Final = "assignment.interval.ms"
 _TAGS: Final = "group.streams.rack.aware.assignment.tags"
-# What group.consumer.assignors may name → the assignor that it is.
+# Maps each valid value of group.consumer.assignors to the assignor's short name.
 CONSUMER_ASSIGNORS: Final = {
     "uniform": "uniform",
     "range": "range",
@@ -29,19 +29,19 @@ SHARE_ASSIGNORS: Final = {
     "simple": "simple",
     "org.apache.kafka.coordinator.group.assignor.SimpleAssignor": "simple",
 }
-# What group.streams.assignors may name → the task assignor that it is.
+# Maps each valid value of group.streams.assignors to the task assignor's short name.
 STREAMS_ASSIGNORS: Final = {
     "sticky": "sticky",
     "org.apache.kafka.coordinator.group.streams.assignor.StickyTaskAssignor": "sticky",
 }
 
-# A share group's own values lie between the least and the most that a group may ask for.
+# Each group.share.X default must be between group.share.min.X and group.share.max.X.
 _SHARE_LIMITS: Final = ("delivery.count.limit", "partition.max.record.locks", "record.lock.duration.ms")
 _CODECS: Final = ("offsets.topic.compression.codec", "share.coordinator.state.topic.compression.codec")
 
 
 def check_coordinator_at_start(config: "BrokerConfig") -> None:
-    """Of settings that never change while the broker runs. Raises ConfigError."""
+    """Validates the coordinator configs that cannot be updated dynamically. Raises ConfigError."""
     _check_known("group.consumer.assignors", config.group_consumer_assignors, CONSUMER_ASSIGNORS)
     _check_known("group.share.assignors", config.group_share_assignors, SHARE_ASSIGNORS)
     _check_known("group.streams.assignors", config.group_streams_assignors, STREAMS_ASSIGNORS)
@@ -61,7 +61,7 @@ def check_coordinator_at_start(config: "BrokerConfig") -> None:
 
 
 def _check_order(config: "BrokerConfig", lower: str, higher: str) -> None:
-    """The message begins with the one of the two that was set."""
+    """Raises ConfigError if config `lower` exceeds config `higher`. The message starts with the one that was set."""
     low, high = config.get(lower), config.get(higher)
     if higher in config.texts and lower not in config.texts:
         require(low <= high, f"{higher}={high}: must not be less than {lower}={low}")
@@ -69,7 +69,7 @@ def _check_order(config: "BrokerConfig", lower: str, higher: str) -> None:
 
 
 def _check_known(config_name: str, names: list[str], known: Mapping[str, str]) -> None:
-    """A class of somebody's own is passed over, with a warning, by the settings of its kind of group."""
+    """Raises ConfigError for an unknown assignor. Custom classes pass here, and are later skipped with a warning."""
     for name in names:
         is_foreign = "." in name and not name.startswith("org.apache.kafka.")
         there_are = " and ".join(dict.fromkeys(known.values()))
@@ -77,7 +77,7 @@ def _check_known(config_name: str, names: list[str], known: Mapping[str, str]) -
 
 
 def check_coordinator(config: "BrokerConfig") -> None:
-    """In Kafka's words and order: clients hear them of dynamic changes. Raises ConfigError."""
+    """Validates the coordinator configs in Kafka's order. Raises ConfigError with Kafka's texts, which clients see."""
     _check_assignors("group.consumer.assignors", config.group_consumer_assignors, CONSUMER_ASSIGNORS)
     _check_assignors("group.streams.assignors", config.group_streams_assignors, STREAMS_ASSIGNORS)
     for kind in _KINDS:
@@ -104,7 +104,7 @@ def check_coordinator(config: "BrokerConfig") -> None:
 
 
 def _check_assignors(config_name: str, names: list[str], known: Mapping[str, str]) -> None:
-    """One assignor goes by two names."""
+    """Raises ConfigError if an assignor is listed twice, for example by short name and by class name."""
     registered: set[str] = set()
     for name in names:
         assignor = known.get(name, name)
@@ -117,7 +117,7 @@ def _check_assignors(config_name: str, names: list[str], known: Mapping[str, str
 
 
 def streams_assignors(config: "BrokerConfig") -> list[str]:
-    """The task assignors that streams groups may choose from, the default one first."""
+    """Returns the task assignors that streams groups may use, with the default first."""
     known = (STREAMS_ASSIGNORS.get(name) for name in config.group_streams_assignors)
     return list(dict.fromkeys(name for name in known if name)) or ["sticky"]
 
@@ -127,7 +127,7 @@ def _check_bounds(config: "BrokerConfig", kind: str, rest: str) -> None:
     value, minimum, maximum = config.get(name), config.get(low), config.get(high)
     require(maximum >= minimum, f"{high} must be greater than or equal to {low}")
     if name in OUR_DEFAULTS and name not in config.texts:
-        return  # it follows its bounds: clamp_intervals
+        return  # clamp_intervals() keeps pykbroker's default within the bounds
     require(value >= minimum, f"{name} must be greater than or equal to {low}")
     require(value <= maximum, f"{name} must be less than or equal to {high}")
 
@@ -137,8 +137,10 @@ def _bounds(kind: str, rest: str) -> tuple[str, str, str]:
 
 
 def clamp_intervals(config: "BrokerConfig") -> "BrokerConfig":
-    """Assignment intervals within what the broker was started with: our default knows no bounds, and for a dynamic one
-    they may have changed since."""
+    """Returns `config` with each assignment interval clamped to its minimum and maximum.
+
+    pykbroker's default ignores these bounds, and they may have changed since a dynamic value was set.
+    """
     capped: dict[str, str] = {}
     for kind in _KINDS:
         name, low, high = _bounds(kind, _ASSIGNMENT)

@@ -1,4 +1,4 @@
-"""What a group or a client metrics subscription may be told (GroupConfig.validate, ClientMetricsConfigs.validate)."""
+"""Validates group configs and client metrics subscriptions (GroupConfig.validate, ClientMetricsConfigs.validate)."""
 
 import re
 from collections.abc import Mapping
@@ -14,8 +14,7 @@ from pykbroker.protocol.error_codes import ErrorCode
 if TYPE_CHECKING:
     from pykbroker.config.broker_config import BrokerConfig
 
-# In the order of Kafka's checks: each lies between group.<kind>.min.<rest> and group.<kind>.max.<rest>, if there are
-# both.
+# Group configs bounded by group.<kind>.min.<rest> and group.<kind>.max.<rest> (where defined), in Kafka's check order.
 _BOUNDED = (
     "consumer.heartbeat.interval.ms",
     "consumer.session.timeout.ms",

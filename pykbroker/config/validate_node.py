@@ -1,4 +1,4 @@
-"""What a node is: its roles, listeners, and the quorum of controllers it belongs to (KafkaConfig.validateValues)."""
+"""Validates a node's roles, listeners and controller quorum (KafkaConfig.validateValues)."""
 
 from typing import TYPE_CHECKING
 
@@ -16,12 +16,12 @@ from pykbroker.config.quorum import bootstrap_controllers, quorum_voters
 if TYPE_CHECKING:
     from pykbroker.config.broker_config import BrokerConfig
 
-# The replica.selector.class that there is: who sets none reads from leaders.
+# The only supported replica.selector.class. If it is not set, consumers fetch from leaders.
 RACK_AWARE = "org.apache.kafka.common.replica.RackAwareReplicaSelector"
 STANDARD_AUTHORIZER = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
-# They kept the same ACLs in ZooKeeper; who names one gets the StandardAuthorizer.
+# ZooKeeper-based authorizers. They have the same ACL model, so the StandardAuthorizer is used instead.
 OLD_AUTHORIZERS = ("kafka.security.authorizer.AclAuthorizer", "kafka.security.auth.SimpleAclAuthorizer")
-# Kafka's definitions take less, and its start then fails.
+# Minimum values. Kafka's definitions allow lower ones, but Kafka then fails at startup.
 _LEAST = {
     "broker.heartbeat.interval.ms": 1,
     "metadata.log.segment.ms": 1,
@@ -33,7 +33,7 @@ _BUFFERS = ("socket.receive.buffer.bytes", "socket.send.buffer.bytes")
 
 
 def check_node(config: "BrokerConfig") -> None:
-    """Raises ConfigError: what is wrong, and what to do."""
+    """Raises ConfigError if the node's roles, listeners or quorum are invalid, or a setting is not supported."""
     for name, least in _LEAST.items():
         value = config.get(name)
         require(value >= least, f"{name}={value}: must be at least {least}")
@@ -80,7 +80,7 @@ def _check_what_there_is_not(config: "BrokerConfig") -> None:
 
 
 def _check_listeners(config: "BrokerConfig") -> None:
-    """Those that this node opens."""
+    """Validates the listeners that this node binds against its process.roles."""
     told = f"listeners={','.join(config.listeners)}"
     roles = set(config.process_roles)
     clients, controllers = client_listeners(config), controller_listeners(config)
@@ -106,7 +106,7 @@ def _check_listeners(config: "BrokerConfig") -> None:
 
 
 def _check_clients(config: "BrokerConfig") -> None:
-    """What clients and other brokers are told."""
+    """Validates the advertised listeners and the inter-broker listener."""
     names = {endpoint.listener for endpoint in listeners(config)}
     advertised = advertised_names(config)
     told = ",".join(config.advertised_listeners or ())

@@ -1,4 +1,4 @@
-"""What BrokerConfig, TopicConfig and GroupConfig have in common: typed values of texts over class-level defaults."""
+"""The base class of BrokerConfig, TopicConfig and GroupConfig."""
 
 from collections.abc import Mapping
 from functools import cache
@@ -10,18 +10,18 @@ from pykbroker.config.types import parse_valid
 
 @cache
 def attribute(name: str) -> str:
-    """The attribute of a config: log.segment.bytes → log_segment_bytes."""
+    """Returns the attribute name of a config: log.segment.bytes → log_segment_bytes."""
     return name.replace(".", "_").replace("-", "_")
 
 
 class ConfigValues:
-    """Values by attribute. The class holds the defaults, an instance what was set; immutable by convention."""
+    """Typed config values as attributes. The class holds the defaults, and an instance the overrides. Do not mutate."""
 
     TABLE: ClassVar[Mapping[str, Row]]
     texts: Mapping[str, str]
 
     def __init__(self, texts: Mapping[str, str] | None = None) -> None:
-        """`texts`: values by Kafka's name; names without a definition are kept as texts. Raises InvalidValue."""
+        """Parses `texts`, the raw values by config name. Unknown names are kept unparsed. Raises InvalidValue."""
         self.texts = texts = {} if texts is None else dict(texts)
         table, values = self.TABLE, self.__dict__
         for name, text in texts.items():
@@ -30,14 +30,16 @@ class ConfigValues:
                 values[attribute(name)] = parse_valid(name, text, row)
 
     def get(self, name: str) -> Any:
-        """The value by Kafka's name. Raises KeyError for a name without a definition."""
+        """Returns the value of the config `name`. Raises KeyError if the config is not defined."""
         if name not in self.TABLE:
             raise KeyError(name)
         return getattr(self, attribute(name))
 
     def with_overrides(self, texts: Mapping[str, str]) -> Self:
-        """A copy in which `texts` win; an override also removes its synonyms, as log.roll.hours does log.roll.ms
-        (DynamicBrokerConfig.overrideProps). Raises InvalidValue."""
+        """Returns a copy with `texts` applied (DynamicBrokerConfig.overrideProps). Raises InvalidValue.
+
+        An override also removes its synonyms: for example, log.roll.hours removes log.roll.ms.
+        """
         merged = dict(self.texts)
         for name, text in texts.items():
             for synonym in BROKER_SYNONYMS.get(name, ()):

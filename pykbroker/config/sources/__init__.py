@@ -1,4 +1,4 @@
-"""How people give settings: files as editors save them, what containers' images understand, slips of the pen.
+"""Handles special config input: file encodings, conventions of container images, config providers and typos.
 
-parse loads each of these modules when it meets what the module is for; most starts need none.
+parse.py imports each module only when it is needed. Most broker starts need none of them.
 """

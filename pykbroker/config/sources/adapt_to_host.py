@@ -1,6 +1,6 @@
-"""Settings made for a container, for another machine or for ZooKeeper's Kafka, as they are meant on this machine.
+"""Adapts settings that were written for a container, another machine or ZooKeeper mode to this machine.
 
-Kafka's images open a listener for each address that clients are told; a container knows names that nobody else does.
+Kafka's images open a listener for each advertised address, and their host names often resolve only in the container.
 """
 
 from typing import NamedTuple
@@ -14,7 +14,7 @@ Settings = dict[str, Setting]
 LISTENERS, ADVERTISED = "listeners", "advertised.listeners"
 _HOST_SIGNS = frozenset("0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ%._:-")
 _DEFAULT_PORT = "9092"
-# The image of wurstmeister runs a command for the host to tell; a client is told the address by which it came instead.
+# wurstmeister's image replaces this with a command's output. pykbroker advertises the address the client connected to.
 _COMMAND = "_{HOSTNAME_COMMAND}"
 
 
@@ -25,7 +25,7 @@ class _Entry(NamedTuple):
 
 
 def adapt(settings: Settings, *, runs_here: bool = True) -> list[str]:
-    """Changes what cannot be meant here; returns what to say of it. Raises ConfigError."""
+    """Rewrites the settings that cannot work on this machine, and returns warnings. Raises ConfigError."""
     _take_old_names(settings)
     roles = settings.get("process.roles")
     if roles is not None and "broker" not in roles.value:
@@ -40,7 +40,7 @@ def adapt(settings: Settings, *, runs_here: bool = True) -> list[str]:
 
 
 def _take_old_names(settings: Settings) -> None:
-    """Kafka before 3.0 had one listener in four settings; some images still take them."""
+    """Converts host.name, port and their advertised.* forms (before Kafka 3.0, and in some images) to listeners."""
     if LISTENERS in settings or ADVERTISED in settings:
         return
     host = settings.get("advertised.host.name") or settings.get("host.name")
@@ -57,30 +57,32 @@ def _take_old_names(settings: Settings) -> None:
 
 
 def _derive_listeners(settings: Settings) -> None:
-    """Where clients are told to come, somebody listens."""
+    """Derives `listeners` from advertised.listeners if only the latter is set."""
     advertised = settings.get(ADVERTISED)
     if advertised is None or advertised.source == COMMAND_LINE or LISTENERS in settings:
         return
     entries = _split(advertised.value)
     found = [entry for entry in map(_entry, entries) if entry is not None]
     if len(found) < len(entries):
-        return  # the check of advertised.listeners tells why not
+        return  # the validation of advertised.listeners reports the malformed entry
     if len(found) == 1 and found[0].name.upper() == "PLAINTEXT" and not is_variable(advertised):
-        # Kafka has a listener of that name by itself; only the images open the port that is told.
+        # Kafka's default PLAINTEXT listener uses port 9092. Only the container images bind the advertised port.
         found = [found[0]._replace(port=_DEFAULT_PORT)]
     listeners = ",".join(_opened(*entry) for entry in found)
     settings[LISTENERS] = Setting(LISTENERS, listeners, advertised.source)
 
 
 def _opened(name: str, host: str, port: str) -> str:
-    """On all addresses, as in the images, but not where only this machine can come. In a container localhost is told
-    to those who come from outside."""
+    """Returns the `listeners` entry for an advertised address. It binds all interfaces, as the images do.
+
+    A loopback or unresolvable host binds only localhost, except in a container, whose ports are forwarded from outside.
+    """
     is_private = hosts.is_loopback(host) or not (host == _COMMAND or hosts.is_known(host))
     return f"{name}://{'localhost' if is_private and not hosts.is_container() else ''}:{port}"
 
 
 def _refuse_strange_hosts(settings: Settings) -> None:
-    """Others need a broker of a larger cluster where it says. Raises ConfigError."""
+    """Raises ConfigError if a listener's host is not this machine, because other nodes must reach the broker there."""
     listeners = settings.get(LISTENERS)
     if listeners is None or listeners.source == COMMAND_LINE:
         return
@@ -92,11 +94,11 @@ def _refuse_strange_hosts(settings: Settings) -> None:
 
 
 def _replace_strange_hosts(settings: Settings) -> list[str]:
-    """A host that is no address of this machine cannot be listened on, a name that nobody knows here is not told."""
+    """Moves listeners with a non-local host to localhost, and stops advertising unknown hosts. Returns warnings."""
     listeners = settings.get(LISTENERS)
     if listeners is None or listeners.source == COMMAND_LINE:
         return []
-    ports, moved = {}, {}  # by listener: its port; the host that it cannot have here
+    ports, moved = {}, {}  # by listener name: its port, and its original host if that was replaced
     entries = _split(listeners.value)
     for index, text in enumerate(entries):
         if entry := _entry(text):
@@ -115,7 +117,10 @@ def _replace_strange_hosts(settings: Settings) -> list[str]:
 
 
 def _withhold_strange_names(settings: Settings, ports: dict[str, str], moved: dict[str, str]) -> list[str]:
-    """Clients are told the address by which they came. Another port is a proxy's: that stays."""
+    """Removes unresolvable or replaced hosts from advertised.listeners, and returns warnings.
+
+    Clients then get the address that they connected to. An entry with a different port is a proxy's, and is kept.
+    """
     advertised = settings.get(ADVERTISED)
     if advertised is None or advertised.source == COMMAND_LINE:
         return []
@@ -147,7 +152,7 @@ def _split(value: str) -> list[str]:
 
 
 def _entry(text: str) -> _Entry | None:
-    """One of listeners or advertised.listeners; None for what is none, which others tell."""
+    """Parses one listener entry. Returns None if it is malformed, which validation reports later."""
     name, separator, address = text.partition("://")
     host, colon, port = address.rpartition(":")
     host = host.removeprefix("[").removesuffix("]")

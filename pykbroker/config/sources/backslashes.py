@@ -1,10 +1,10 @@
-r"""Paths in a settings file as Windows shows them: Java's rule would read `C:\data\kafka` as `C:datakafka`."""
+r"""Supports unescaped Windows paths in a properties file. Java would read `C:\data\kafka` as `C:datakafka`."""
 
 import re
 
 _PATH_SETTING = re.compile(r"\s*[\w.-]+\.(dirs?|location|file|paths?)[\s=:]")
 _VARIABLE = re.compile(r"\$\{[^}]*\}")
-# The escapes that a path needs when it is written by Java's rule.
+# The escapes that a correctly escaped path in a Java properties file may contain.
 _MEANT = re.compile(r"\\([\\ :=#!]|u[0-9a-fA-F]{4}|$)")
 _DRIVE = re.compile(r"\b[A-Za-z]:\\(?!\\)")
 
@@ -31,7 +31,7 @@ def is_path_setting(line: str) -> bool:
 
 
 def is_unescaped_path(text: str) -> bool:
-    """Returns whether a path is written as Windows shows it, and not by Java's rule."""
+    """Returns whether a path has plain Windows backslashes instead of Java properties escapes."""
     return bool(_DRIVE.search(text)) or "\\" in _MEANT.sub("", text)
 
 
@@ -39,5 +39,5 @@ def _escaped(line: str) -> str:
     if not is_unescaped_path(line):
         return line
     doubled = line.replace("\\", "\\\\")
-    # A last backslash continues the line after a comma or a blank. After a name it ends the path.
+    # A trailing backslash continues the line only after a comma or whitespace. Otherwise it is part of the path.
     return doubled[:-1] if re.search(r"[,\s]\\$", line) else doubled

@@ -1,4 +1,4 @@
-"""KAFKA_CREATE_TOPICS=orders:3:1,log:1:1:compact: topics that are there from the start, as in wurstmeister's image."""
+"""Parses KAFKA_CREATE_TOPICS=orders:3:1,log:1:1:compact, the topics to create at startup (wurstmeister's image)."""
 
 import re
 from collections.abc import Iterator
@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 
 class FirstTopic(NamedTuple):
-    """-1: as the broker's defaults say."""
+    """A topic to create at startup. `copies` is the replication factor, and -1 means the broker's default."""
 
     name: str
     partitions: int = -1
@@ -15,8 +15,8 @@ class FirstTopic(NamedTuple):
 
 
 def parse(text: str) -> Iterator[FirstTopic | str]:
-    """Each topic, or the entry that is none."""
-    # A blank or a new line may stand in for the comma. A policy has one of its own: compact,delete.
+    """Yields a FirstTopic for each valid entry, and the raw text of each invalid one."""
+    # Split at commas and whitespace, except for the comma inside the cleanup policy compact,delete.
     for entry in re.split(r"[\s,]+(?!(?:delete|compact)(?:[\s,]|$))", text.strip(" \t\r\n,")):
         match = re.fullmatch(r"([\w.-]+)(?::(\d{1,6})?(?::(\d{1,4})?(?::([a-z,]*))?)?)?", entry, re.ASCII)
         if match:

@@ -1,4 +1,4 @@
-"""What is probably meant by a value that cannot be: quotes, yes, an unfilled placeholder, a comment behind it."""
+"""Suggests fixes for invalid values, such as stray quotes, `yes` for true, placeholders and trailing comments."""
 
 import os
 import re
@@ -11,16 +11,16 @@ from pykbroker.config.sources.setting import Setting, escaped
 
 _QUOTES = "\"'“”‘’„«»`"
 _BOOLEANS = {"true": ("yes", "y", "on", "1"), "false": ("no", "n", "off", "0")}
-# ${X}, $X, {{ X }}, %X%, <X>, @X@, __X__: what templates leave when nobody fills them in.
+# Template placeholders that were never replaced: ${X}, $X, {{ X }}, %X%, <X>, @X@, __X__.
 _PLACEHOLDER = re.compile(r"\$\{[^}]*\}|\{\{.*?\}\}|%\w+%|<[\w -]+>|@\w+@|__\w+__|\$\w+|_\{\w+\}")
-# Of these what may not be part of a directory's name either.
+# The placeholder forms that are also rejected in directory names.
 _UNFILLED = re.compile(r"\$\{[^}]*\}|\{\{.*?\}\}|%\w+%|\$\w+")
 _COMMENT = re.compile(r"\s(#|//).*")
 _UNITS = {"k": 10, "m": 20, "g": 30, "t": 40}
 
 
 def hint(setting: Setting, reason: str) -> str:
-    """What to do, to be put behind the refusal; empty when the value tells nothing, or must not be told."""
+    """Returns a suggestion to append to the error message. It is empty if there is none, or the value is a secret."""
     text = setting.value.strip()
     if redact_setting(setting.name, text) != text:
         return ""
@@ -44,7 +44,7 @@ def hint(setting: Setting, reason: str) -> str:
 
 
 def _number(name: str, text: str) -> str:
-    """Units and separators that people know from elsewhere."""
+    """Returns a suggestion for a number that has a unit or thousands separators, or an empty string."""
     plain = re.sub(r"(?<=\d)[_,. '](?=\d{3}(\D|$))", "", text)
     if plain != text and plain.isdecimal():
         return f"; write {plain}"
@@ -57,8 +57,10 @@ def _number(name: str, text: str) -> str:
 
 
 def check_directories(setting: Setting, settings: Mapping[str, Setting]) -> list[str]:
-    """A directory called ${DATA} is never what people want; Kafka makes it. One that is there stays in use, with a
-    remark. Raises ConfigError."""
+    """Raises ConfigError for a directory name that is surely a mistake, such as ${DATA}, which Kafka would create.
+
+    If such a directory already exists, it is used, and a warning is returned.
+    """
     remarks = []
     for path in filter(None, re.split(r"\s*,\s*", setting.value.strip())):
         reason = _why_no_directory(path, settings)

@@ -1,4 +1,4 @@
-"""Which hosts this machine knows, and on which it can listen: settings often come from a container or another place."""
+"""Checks which hosts resolve and which are local, because settings often come from a container or another machine."""
 
 import os
 import socket
@@ -6,7 +6,7 @@ from functools import cache
 from threading import Thread
 from typing import cast
 
-# Seconds.
+# The timeout of a DNS lookup, in seconds.
 PATIENCE = 2.0
 _LOOPBACK = ("localhost", "127.0.0.1", "::1")
 _EVERYWHERE = ("", "0.0.0.0", "::")
@@ -17,17 +17,20 @@ def is_loopback(host: str) -> bool:
 
 
 def is_number(host: str) -> bool:
-    """An address, not a name."""
+    """Returns whether `host` is an IP address rather than a name."""
     return ":" in host or host.replace(".", "").isdecimal()
 
 
 def is_container() -> bool:
-    """Docker's and Podman's mark, or Kubernetes' variable."""
+    """Returns whether this process runs in Docker, Podman or Kubernetes."""
     return os.path.exists("/.dockerenv") or os.path.exists("/run/.containerenv") or "KUBERNETES_PORT" in os.environ
 
 
 def is_known(host: str) -> bool:
-    """Clients may come to it. A name without a dot must be this machine's: some name servers have an answer for any."""
+    """Returns whether `host` resolves.
+
+    A name without a dot must be local, because some DNS servers resolve any name.
+    """
     if host in _EVERYWHERE or is_loopback(host):
         return True
     return bool(_addresses(host)) and ("." in host or is_number(host) or is_here(host))
@@ -35,13 +38,13 @@ def is_known(host: str) -> bool:
 
 @cache
 def is_here(host: str) -> bool:
-    """This machine has the address, or one of the name's."""
+    """Returns whether `host` is, or resolves to, an address of this machine."""
     return host in _EVERYWHERE or is_loopback(host) or any(_is_own(*address) for address in _addresses(host))
 
 
 @cache
 def _addresses(host: str) -> list[tuple[int, tuple[str, int]]]:
-    """A name server that is out of reach holds nobody up for long: then the name is as good as unknown."""
+    """Resolves `host` to (family, address) pairs. Returns an empty list if the DNS lookup fails or times out."""
     if is_number(host):
         return _ask(host)
     answer: list[tuple[int, tuple[str, int]]] = []

@@ -38,7 +38,7 @@ def add_security(settings: dict[str, Setting], environ: Mapping[str, str]) -> li
         try:
             add()
         except ConfigError as error:
-            # Options such as --tls and --user replace the listeners, and bring certificates and users of their own.
+            # Options such as --tls and --user replace the listeners and their credentials, so then only warn.
             if listeners is None or listeners.source != COMMAND_LINE:
                 raise ConfigError(escaped(str(error))) from None
             image.warnings.append(str(error))
@@ -208,7 +208,7 @@ class _Image:
             self._add_jaas(listener, mechanism, users, broker if is_between else None)
 
     def _add_jaas(self, listener: str, mechanism: str, users: Mapping[str, str], own: tuple[str, str] | None) -> None:
-        """`own` is the name and password with which this node authenticates to others."""
+        """Sets a listener's JAAS config unless it has one. `own` is this node's user and password as a client."""
         options = {f"user_{user}": password for user, password in users.items()}
         if own is not None:
             options |= {"username": own[0], "password": own[1]}
@@ -264,7 +264,7 @@ class _Image:
 
 
 def _read(path: str, failure: str) -> str:
-    """Raises ConfigError, which does not show the path: people put the password itself there by mistake."""
+    """Reads a secret from a file. Raises ConfigError without the path, which may be a misplaced password."""
     try:
         return read_text(path).rstrip("\r\n")
     except ValueError as error:

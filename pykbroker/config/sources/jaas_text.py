@@ -13,7 +13,7 @@ CLASSES: Final = {
 
 
 def as_jaas(mechanism: str, options: Mapping[str, str]) -> str:
-    """Returns the setting from which both pykbroker and Java read `options`."""
+    """Returns a sasl.jaas.config value with `options` that both pykbroker and Java can parse."""
     written = " ".join(f"{_name(name)}={_quoted(value)}" for name, value in options.items())
     return f"{CLASSES[mechanism]} required {written};"
 
@@ -23,5 +23,5 @@ def _name(name: str) -> str:
 
 
 def _quoted(text: str) -> str:
-    """Escapes braces too, so that no config provider replaces a ${…}. In Java a line end would close the quote."""
+    """Quotes a JAAS value. Escapes braces, to hide ${…} from config providers, and newlines, which end a Java quote."""
     return '"' + re.sub(r'(["\\{])', r"\\\1", text).replace("\n", "\\n").replace("\r", "\\r") + '"'

@@ -11,7 +11,7 @@ from pykbroker.system import paths
 
 LOG = logging.getLogger("pykbroker.config")
 JAAS_FILE: Final = "java.security.auth.login.config"
-# Lowest precedence first. Kafka's scripts put those between the JVM's own on the command line, in this order.
+# The variables that hold JVM options, lowest precedence first, in the order in which Kafka's JVM gets them.
 _VARIABLES: Final = (
     "JAVA_TOOL_OPTIONS",
     "JDK_JAVA_OPTIONS",
@@ -28,7 +28,7 @@ _VARIABLES: Final = (
 _JVM_VARIABLES: Final = ("JAVA_TOOL_OPTIONS", "JDK_JAVA_OPTIONS", "_JAVA_OPTIONS")
 _QUOTED: Final = r"""(["'])(.*?)\1"""
 _JVM_WORD: Final = r"""(?:[^\s"']+|"[^"]*"|'[^']*')+|(["'])"""
-# The scripts split at whitespace and keep quotes. Quotes around whitespace stop Kafka's start, so they can group here.
+# One option as Kafka's scripts split it. Quoted whitespace would break Kafka's startup, so here it may group words.
 _SCRIPT_WORD: Final = r"""(?x)
     (["'])(-D.*?)\1(?!\S)
     | (-D[^\s=]+=)(["'])((?:(?!\4)\S)*\s(?:(?!\4).)*)\4(?!\S)

@@ -1,6 +1,6 @@
-"""config.providers: ${env:NAME}, ${file:/path:key} and ${directory:/path:key} in what a node is started with.
+"""Config providers: replaces ${env:NAME}, ${file:/path:key} and ${directory:/path:key} in the static config.
 
-Only there: a value that comes over the wire is taken literally, or a client could read this machine's files.
+Dynamic configs are never expanded, because a client could then read this machine's files.
 Kafka: ConfigTransformer, EnvVarConfigProvider, FileConfigProvider, DirectoryConfigProvider; KIP-297, KIP-421.
 """
 
@@ -13,14 +13,14 @@ from pykbroker.config.sources.setting import Setting, escaped, on_one_line
 
 PROVIDERS = "config.providers"
 _PACKAGE = "org.apache.kafka.common.config.provider."
-# Provider, path where one is given, key. The colon of a drive, as in C:/secrets, does not end the path.
+# Groups: provider, optional path, key. The colon after a drive letter, as in C:/secrets, does not end the path.
 _VARIABLE = re.compile(r"\$\{([^}]*?):(?:((?:[A-Za-z]:[\\/])?[^}]*?):)?([^}]*?)\}")
 
 Read = Callable[[str, str], str | None]  # (path, key) → the value, if there is one
 
 
 def resolve(settings: dict[str, Setting], environ: Mapping[str, str]) -> None:
-    """Puts in what the providers know; anything else stays as it is written, as in Kafka. Raises ConfigError."""
+    """Replaces provider references in `settings`. Unresolved ones are kept, as in Kafka. Raises ConfigError."""
     given = settings.get(PROVIDERS)
     names = re.split(r"\s*,\s*", given.value.strip()) if given is not None and given.value.strip() else []
     readers = {name: _provider(name, settings, environ) for name in dict.fromkeys(names)}
@@ -34,7 +34,7 @@ def resolve(settings: dict[str, Setting], environ: Mapping[str, str]) -> None:
 
 
 def why_unfilled(value: str, settings: Mapping[str, Setting]) -> str | None:
-    """What would fill in the first ${provider:…} that is left in a value."""
+    """Returns why the first ${provider:…} in `value` was not replaced, or None if there is no such reference."""
     match = _VARIABLE.search(value)
     if match is None:
         return None
@@ -58,7 +58,7 @@ def _filled(match: re.Match[str], readers: Mapping[str, Read | None]) -> str:
 
 
 def _provider(name: str, settings: Mapping[str, Setting], environ: Mapping[str, str]) -> Read | None:
-    """None where Kafka has none either: a provider without a class. Raises ConfigError."""
+    """Returns the lookup function of a config provider, or None if it has no class configured. Raises ConfigError."""
     prefix = f"{PROVIDERS}.{name}."
     given = settings.get(prefix + "class")
     if given is None:
@@ -119,7 +119,7 @@ def _from_properties(path: str, key: str) -> str | None:
 
 
 def _from_directory(path: str, key: str) -> str | None:
-    """A file for each key, as Kubernetes mounts secrets. Raises ValueError."""
+    """Returns the content of the file `key` in `path`, as Kubernetes mounts secrets. Raises ValueError."""
     file = os.path.join(path, key)
     if not key or os.path.dirname(key) or not os.path.isfile(file):
         return None

@@ -1,4 +1,4 @@
-"""Setting: a name and a value, as somebody wrote them, and where."""
+"""Setting: a raw config name and value, with its source."""
 
 from typing import NamedTuple
 
@@ -8,7 +8,7 @@ COMMAND_LINE = "--set"
 
 
 class Setting(NamedTuple):
-    """`source` tells a person where it stands: file:line, a variable, --set."""
+    """A raw setting. `source` is shown in messages: file:line, an environment variable, or --set."""
 
     name: str
     value: str
@@ -22,12 +22,12 @@ class Setting(NamedTuple):
 
 
 def is_variable(setting: Setting) -> bool:
-    """It stands in the environment."""
+    """Returns whether the setting comes from an environment variable."""
     return setting.source.startswith("KAFKA_")
 
 
 def shown(name: str, value: str) -> str:
-    """On one line; what may be a secret is not shown."""
+    """Returns the value for use in a message: on one line, and with secrets redacted."""
     return on_one_line(redact_setting(name, value))
 
 
@@ -36,7 +36,7 @@ def on_one_line(text: str) -> str:
 
 
 def escaped(message: str) -> str:
-    """What somebody wrote is part of it: that stays on the line, and moves no cursor."""
+    """Escapes control characters, so that user input in a message cannot break the line or move the cursor."""
     if message.isprintable():
         return message
     return "".join(sign if sign.isprintable() else sign.encode("unicode_escape").decode() for sign in message)

@@ -1,4 +1,4 @@
-"""What a node's settings expect of other nodes, when it has none: its file was one of three, or a server's."""
+"""Adapts replication settings that were written for a multi-broker cluster to a single broker."""
 
 import re
 from collections.abc import Iterator
@@ -17,12 +17,15 @@ _COPIES = (
 
 
 def live_alone(settings: dict[str, Setting]) -> list[str]:
-    """Changes what cannot be had; returns what to say of it."""
+    """Lowers the settings that a single broker cannot satisfy, and returns warnings."""
     return list(_need_no_copies(settings))
 
 
 def _need_no_copies(settings: dict[str, Setting]) -> Iterator[str]:
-    """Without a listener of the controller no other broker can ever join."""
+    """Lowers replication factors and minimum ISRs to 1, unless a controller listener lets other brokers join.
+
+    Yields a warning in both cases.
+    """
     many = [
         setting
         for name in _COPIES

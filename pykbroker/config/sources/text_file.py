@@ -1,9 +1,9 @@
-"""The text of a settings file, in whatever encoding its editor has saved it."""
+"""Detects the encoding of a settings file and decodes it."""
 
 import codecs
 import re
 
-# The longer marks first: that of UTF-32 begins as that of UTF-16.
+# Byte order marks. UTF-32 comes before UTF-16, because its mark starts with the same bytes.
 _MARKS = (
     (codecs.BOM_UTF8, "utf-8"),
     (codecs.BOM_UTF32_LE, "utf-32-le"),
@@ -11,15 +11,12 @@ _MARKS = (
     (codecs.BOM_UTF16_LE, "utf-16-le"),
     (codecs.BOM_UTF16_BE, "utf-16-be"),
 )
-# A pager's escapes are none of them, and a text that went through one is still a text.
+# Control characters that indicate a binary file. Backspace and ESC are allowed, because pagers leave them in text.
 _CONTROLS = frozenset(map(chr, (*range(8), *range(14, 27), *range(28, 32), 127)))
 
 
 def decode(raw: bytes) -> tuple[str, set[int]]:
-    """The text, and the numbers of the lines whose encoding is a guess: Latin-1, as Java reads such files.
-
-    Raises ValueError.
-    """
+    """Returns the text, and the numbers of the lines that were decoded as Latin-1, as Java would. Raises ValueError."""
     for mark, encoding in _MARKS:
         if raw.startswith(mark):
             return _checked(_decode(raw[len(mark) :], encoding)), set()
@@ -41,7 +38,7 @@ def read_text(path: str) -> str:
 
 
 def _by_lines(raw: bytes) -> tuple[str, set[int]]:
-    """A line that came from elsewhere spoils no other."""
+    """Decodes each line as UTF-8, or else as Latin-1. Also returns the numbers of the Latin-1 lines."""
     lines, guessed = [], set()
     for number, line in enumerate(re.split(rb"\r\n|\r|\n", raw), 1):
         try:
@@ -53,7 +50,7 @@ def _by_lines(raw: bytes) -> tuple[str, set[int]]:
 
 
 def _unmarked_utf16(raw: bytes) -> str:
-    """Settings are ASCII for the most part: every other byte of theirs is zero. Raises ValueError."""
+    """Detects the byte order of UTF-16 without a BOM from the zero bytes of ASCII characters. Raises ValueError."""
     pairs = len(raw) // 2
     if raw[1::2].count(0) > pairs * 0.6 and raw[::2].count(0) == 0:
         return "utf-16-le"

@@ -1,4 +1,4 @@
-"""Names that Kafka has no setting for: it overlooks them, and so do we, but a slip of the pen is told."""
+"""Unknown settings are ignored, as in Kafka, but likely typos are reported."""
 
 import re
 from collections.abc import Sequence
@@ -7,10 +7,9 @@ from difflib import get_close_matches
 from pykbroker.config.definitions import BROKER, TOPIC, TOPIC_SYNONYMS
 from pykbroker.config.sources.setting import Setting, is_variable, on_one_line
 
-# As near as a letter or two are.
+# The difflib similarity that allows about one or two wrong letters.
 _NEAR = 0.93
-# What clients of Kafka are configured with, where a broker has a name much like it. Programs keep them in the same
-# environment, people in the same file.
+# Client configs that resemble broker configs. They often share the broker's environment or file, and are not typos.
 _CLIENTS = frozenset(
     {
         "client.id",
@@ -38,7 +37,7 @@ _CLIENTS = frozenset(
 
 
 def remarks_on(settings: Sequence[Setting]) -> list[str]:
-    """One line for all of them, and one for each that is nearly a setting."""
+    """Returns one warning for each likely typo, and a single warning for all other unknown settings."""
     remarks, strangers = [], []
     for setting in settings:
         meant = near_miss(setting)
@@ -53,16 +52,16 @@ def remarks_on(settings: Sequence[Setting]) -> list[str]:
 
 
 def near_miss(setting: Setting) -> str | None:
-    """The setting that was meant, if there is hardly a doubt."""
+    """Returns the broker config that an unknown setting almost certainly means, or None."""
     is_from_environment = is_variable(setting)
     name = re.sub(r"[^\w.]+", "", setting.name.replace("-", ".")).replace("_", ".").lower()
     if not is_from_environment:
-        # The name of a variable, in a file.
+        # The file may use the name of the environment variable, such as KAFKA_NODE_ID.
         name = name.removeprefix("kafka.cfg.").removeprefix("kafka.")
     if name in BROKER:
         return name
     if name in TOPIC:
-        # In a file it is the default for topics that was meant; a variable may be a program's that makes one.
+        # A topic config in a file means its broker default. A variable may be for a client that creates a topic.
         return None if is_from_environment else next(iter(TOPIC_SYNONYMS.get(name, ())), None)
     if name in _CLIENTS:
         return None
@@ -73,7 +72,7 @@ def near_miss(setting: Setting) -> str | None:
 
 
 def _places(settings: Sequence[Setting]) -> str:
-    """Variables by name; what stands in a file with its lines."""
+    """Lists the settings for a message: environment variables by name, and file entries with their line numbers."""
     found: dict[str, list[str]] = {}
     for setting in settings:
         path, _, line = setting.source.rpartition(":")

@@ -1,8 +1,8 @@
-r"""Backslashes in the value of a `KAFKA_*` variable.
+r"""Decides whether backslashes in the value of a `KAFKA_*` variable are escapes or literal.
 
-Kafka's images copy the value into a properties file, so Java removes one level of escapes. People also write values
-that are meant as they are: `C:\kafka\new`, or `\w` in a rule. Java's reading applies if it explains every backslash and
-gives a sensible value for the setting. If the other reading is plausible too, a warning names the one that was chosen.
+Kafka's images copy the value into a properties file, so Java removes one level of escapes. Users also write literal
+backslashes, as in `C:\kafka\data`, or `\w` in a rule. The value is unescaped if every backslash is a plausible escape
+and the result makes sense for the setting. If both readings are plausible, a warning names the chosen one.
 """
 
 import os
@@ -28,7 +28,7 @@ _PEM_SETTINGS: Final = ("ssl.keystore.key", "ssl.keystore.certificate.chain", "s
 _DELIBERATE: Final = r"""\\(?:[\\ :=#!"']|u[0-9a-fA-F]{4})"""
 _UNICODE: Final = r"\\u[0-9a-fA-F]{4}"
 _PROVIDER_REFERENCE: Final = r"\$\{[^{}]*\}"
-# Group 1 is a backslash that JAAS cannot have: between its tokens.
+# Group 1 matches a backslash between JAAS tokens, which is invalid in JAAS.
 _JAAS_PARTS: Final = r"""(?sx)
     "(?:[^"\\]|\\.)*" | '(?:[^'\\]|\\.)*' | //[^\n]* | =\s*(?:[^\s"'\\;]|\\[^\s"'])+ | (\\)
 """
@@ -41,7 +41,7 @@ class _Choice(NamedTuple):
 
 
 def read_escapes(setting: Setting) -> tuple[Setting, str | None]:
-    """Returns the setting with the value that is meant, and a warning if that is a guess."""
+    """Returns the setting, unescaped if its backslashes are escapes, and a warning if that decision is a guess."""
     name = base_name(setting.name) or setting.name
     # A path may end with a backslash, and is continued only after a comma or a space.
     text = _join_lines(setting.value, r"(?<=[,\s])" if is_path_setting(f"{name}=") else "")
@@ -51,10 +51,11 @@ def read_escapes(setting: Setting) -> tuple[Setting, str | None]:
     if "\\" not in without_paths:
         return setting._replace(value=text), None
     try:
-        # An odd backslash at the end continues the line with nothing.
+        # Drop an unpaired trailing backslash, which Java reads as an empty line continuation.
         unescaped = unescape(re.sub(r"(\\\\)|\\\Z", r"\1", protected))
     except ValueError:
-        unescaped, choice = text, _Choice(is_escaped=False, is_certain=True)  # Kafka would not start
+        # a malformed escape: Kafka would not start
+        unescaped, choice = text, _Choice(is_escaped=False, is_certain=True)
     else:
         choice = _choose(name, without_paths, unescaped, is_continued=is_continued)
     setting = setting._replace(value=unescaped if choice.is_escaped else text)

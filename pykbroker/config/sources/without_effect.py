@@ -1,4 +1,4 @@
-"""What a person is told of settings that do nothing here, with the reasons; imported when there are some."""
+"""Explains why settings have no effect in pykbroker. Imported only if there are such settings."""
 
 from collections.abc import Iterable
 
@@ -7,7 +7,7 @@ from pykbroker.config.known_names import PLUGIN_NAMES, PLUGIN_PREFIXES, base_nam
 
 
 def without_effect(names: Iterable[str]) -> str:
-    """The names, those with one reason together."""
+    """Returns a text that lists the settings, grouped by the reason why they have no effect."""
     by_reason: dict[str, list[str]] = {}
     for name in names:
         by_reason.setdefault(why_without_effect(name), []).append(name)

@@ -1,4 +1,4 @@
-"""A file without a single setting, given as one of settings: what it probably is, and where that belongs."""
+"""Diagnoses a --config file that contains no broker settings."""
 
 import os
 from collections.abc import Iterable
@@ -10,7 +10,7 @@ _OTHER_FORMATS = {".json": "JSON", ".toml": "TOML", ".xml": "XML", ".yaml": "YAM
 
 
 def check(path: str, names: Iterable[str]) -> None:
-    """Raises ConfigError for a compose file and one of environment variables; anything else may be a company's own."""
+    """Raises ConfigError if the file is in another format, such as YAML, or lists KAFKA_* environment variables."""
     if kind := _OTHER_FORMATS.get(os.path.splitext(path)[1].lower()):
         raise ConfigError(
             f"{path} is {kind}: --config takes a file like Kafka's server.properties; set the entries in a "

@@ -1,4 +1,4 @@
-"""Which ACLs somebody asks for, or wants to be gone. Kafka: AclBindingFilter."""
+"""The filter of DescribeAcls and DeleteAcls requests. Kafka: AclBindingFilter."""
 
 from typing import TYPE_CHECKING, NamedTuple
 
@@ -15,7 +15,7 @@ _WILDCARD = "*"
 
 
 class AclFilter(NamedTuple):
-    """None and ANY: whatever it is. With the pattern type MATCH: all that hold for a resource of this name."""
+    """Selects ACLs. None and ANY match everything. Pattern type MATCH selects all ACLs that apply to the name."""
 
     resource_type: int
     resource_name: str | None
@@ -60,7 +60,7 @@ class AclFilter(NamedTuple):
         return acl.resource_name in (name, _WILDCARD)
 
     def why_invalid(self) -> KafkaError | None:
-        """A part has a number that no enum knows."""
+        """Returns INVALID_REQUEST if a field has an unknown enum value, and None otherwise."""
         for value, kind, what in (
             (self.resource_type, ResourceType, "patternFilter"),
             (self.pattern_type, PatternType, "patternFilter"),

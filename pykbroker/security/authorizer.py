@@ -1,6 +1,6 @@
-"""Who may do what, by the ACLs of the metadata log (StandardAuthorizer).
+"""Authorizes requests with the ACLs in the metadata log (StandardAuthorizer).
 
-A rule that denies wins over all that allow. Where none speaks of a resource, `allow.everyone.if.no.acl.found` decides.
+DENY takes precedence over ALLOW. If a resource has no ACLs, `allow.everyone.if.no.acl.found` decides.
 """
 
 import logging
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 AUDIT = logging.getLogger("kafka.authorizer.logger")
 WILDCARD: Final = "*"
 EVERYBODY: Final = "User:*"
-# What a rule that allows one operation allows besides; a rule that denies has no such consequences.
+# Maps an operation to the operations whose ALLOW ACLs imply it. DENY ACLs imply nothing.
 _IMPLIED: Final = {
     AclOperation.DESCRIBE: frozenset(
         (AclOperation.DESCRIBE, AclOperation.READ, AclOperation.WRITE, AclOperation.DELETE, AclOperation.ALTER)
@@ -34,45 +34,46 @@ _IMPLIED: Final = {
     AclOperation.DESCRIBE_CONFIGS: frozenset((AclOperation.DESCRIBE_CONFIGS, AclOperation.ALTER_CONFIGS)),
 }
 _NONE: "Final[Mapping[Uuid, AclImage]]" = {}
-_STEP: Final = 1000  # changed ACLs that are learned in some milliseconds
-_MOST_VERDICTS: Final = 20_000  # remembered until an ACL changes
-_MOST_NOTED: Final = 50  # refusals in a second, so that they cannot fill the journal
+_STEP: Final = 1000  # ACL changes to index between yields, which takes a few milliseconds
+_MOST_VERDICTS: Final = 20_000  # size limit of the authorization cache, which any ACL change clears
+_MOST_NOTED: Final = 50  # denials recorded per second, so that they cannot flood the event journal
 
 
 def make_authorizer(config: "BrokerConfig", acls: "Callable[[], Mapping[Uuid, AclImage]]") -> "StandardAuthorizer":
-    """By the settings that Kafka's own authorizer reads."""
+    """Creates the authorizer from super.users and allow.everyone.if.no.acl.found."""
     super_users = (name.strip() for name in config.texts.get("super.users", "").split(";"))
     allow_if_no_acl = config.texts.get("allow.everyone.if.no.acl.found", "").strip().lower() == "true"
     return StandardAuthorizer(acls, filter(None, super_users), allow_if_no_acl)
 
 
 class Verdict(NamedTuple):
-    """`rule`: why, as Kafka's audit log names it."""
+    """An authorization result. `rule` is the reason, in the format of Kafka's audit log."""
 
     is_allowed: bool
     rule: str
 
 
 class StandardAuthorizer:
-    """authorize() answers from memory while no ACL changes: the same few questions come with every request.
+    """The ACL authorizer. It caches results until an ACL changes, because requests repeat the same few checks.
 
-    As the first subscriber of the metadata publisher it learns of many changes without holding the event loop; without
-    that, when it is asked next."""
+    As the first subscriber of the metadata publisher, it indexes ACL changes in steps, without blocking the event loop.
+    Otherwise the next authorize() call indexes them.
+    """
 
     def __init__(
         self, acls: "Callable[[], Mapping[Uuid, AclImage]]", super_users: Iterable[str], allow_if_no_acl: bool
     ) -> None:
-        """`acls`: those of the newest image; `super_users`: principals, `User:admin`."""
+        """`acls` returns the ACLs of the latest metadata image. `super_users` are principals, such as `User:admin`."""
         self._acls = acls
         self.super_users = frozenset((NODE, *super_users))
         self.if_no_acl = Verdict(True, "DefaultAllow") if allow_if_no_acl else Verdict(False, "DefaultDeny")
         self._known: Mapping[Uuid, AclImage] = {}
         self._steps: Iterator[None] = iter(())
-        # By resource type, pattern type, name and principal: many users may have rules for one name.
+        # ACLs by (resource type, pattern type, name, principal), because many users may have ACLs for one name.
         self._rules: dict[tuple[int, int, str, str], dict[Uuid, AclImage]] = {}
-        # By resource type, pattern type and name, how many principals have rules for it.
+        # The number of principals that have ACLs for each (resource type, pattern type, name).
         self._patterns: dict[tuple[int, int, str], int] = {}
-        # By resource type, the patterns that are beginnings of names; sorted when somebody asks.
+        # The names of PREFIXED patterns by resource type. They are sorted on first use.
         self._prefixes: dict[int, set[str]] = {}
         self._sorted_prefixes: dict[int, list[str]] = {}
         self._verdicts: dict[tuple[str, str, int, int, str], Verdict] = {}
@@ -89,8 +90,11 @@ class StandardAuthorizer:
         *,
         is_asked_for: bool = True,
     ) -> bool:
-        """`is_asked_for`: the request names the resource, so that a refusal is worth a line in the audit log; else it
-        looks which of many may be shown."""
+        """Returns whether the client may perform `operation` on the resource.
+
+        `is_asked_for` is true if the request names the resource, and a denial is then logged at INFO. It is false when
+        the caller only filters a listing.
+        """
         if (acls := self._acls()) is not self._known:
             for _ in chain(self._steps, self._learn(acls)):
                 pass
@@ -118,8 +122,10 @@ class StandardAuthorizer:
     def authorize_by_resource_type(
         self, ctx: "RequestContext", operation: AclOperation, resource_type: ResourceType
     ) -> bool:
-        """Whether there can be a resource of the type for which it is allowed: who writes to some topic may have a
-        producer id. Rules count by their own operation alone."""
+        """Returns whether the client may perform `operation` on at least one resource of this type.
+
+        For example, a client that may write to any topic may get a producer id. Implied operations do not count.
+        """
         if self.authorize(ctx, operation, resource_type, "hardcode", is_asked_for=False):
             return True
         key = ctx.principal, ctx.client_host, operation, resource_type
@@ -147,7 +153,7 @@ class StandardAuthorizer:
             return False
         return any(not _is_covered(pattern, denied) for pattern in allowed)
 
-    # The rules
+    # ACL index
 
     def on_metadata_update(self, delta: "MetadataDelta", image: "MetadataImage") -> Iterator[None] | None:
         if image.acls is self._known:
@@ -156,8 +162,11 @@ class StandardAuthorizer:
         return self._steps
 
     def _learn(self, acls: "Mapping[Uuid, AclImage]") -> Iterator[None]:
-        """Only what has changed is looked at: there may be very many. New rules first, for one may take the place of
-        another; those that deny come before and go after the others, so that nothing is allowed in between."""
+        """Updates the index with the ACLs that were added or removed, and yields every _STEP changes.
+
+        Additions come first, because a new ACL may replace an old one. DENY ACLs are added first and removed last, so
+        that no intermediate state allows too much.
+        """
         before, self._known = self._known, acls
         gone, new = before.keys() - acls.keys(), acls.keys() - before.keys()
         for count, acl_id in enumerate(_by_permission(new, acls, AclPermissionType.DENY), 1):
@@ -189,7 +198,7 @@ class StandardAuthorizer:
         self._sorted_prefixes.clear()
 
     def _count(self, pattern: tuple[int, int, str], change: int) -> None:
-        """Another principal has rules for it, or one fewer."""
+        """Adds `change` to the number of principals that have ACLs for `pattern`, and updates the prefix index."""
         count = self._patterns.get(pattern, 0) + change
         if count:
             self._patterns[pattern] = count
@@ -222,7 +231,10 @@ class StandardAuthorizer:
         return Verdict(False, "DefaultDeny") if has_rules else self.if_no_acl
 
     def _patterns_for(self, resource_type: int, name: str) -> Iterator[tuple[int, int, str]]:
-        """Those with rules. The closest first, whose rule that denies is then the one that the audit log names."""
+        """Yields the patterns with ACLs that match `name`, most specific first.
+
+        The audit log then names the most specific DENY.
+        """
         patterns = self._patterns
         if (exact := (resource_type, PatternType.LITERAL, name)) in patterns:
             yield exact
@@ -232,8 +244,11 @@ class StandardAuthorizer:
             yield wildcard
 
     def _prefixes_of(self, resource_type: int, name: str) -> Iterator[str]:
-        """The longest first: in a sorted list the last that is not behind a name. When that is none of its beginnings,
-        then the others are no longer than what both have in common."""
+        """Yields the ACL prefixes that `name` starts with, longest first.
+
+        Binary search finds the last prefix that sorts at or before `name`. If that does not match, any remaining match
+        is within their common prefix.
+        """
         prefixes = self._sorted_prefixes.get(resource_type)
         if prefixes is None:
             prefixes = self._sorted_prefixes[resource_type] = sorted(self._prefixes.get(resource_type, ()))
@@ -268,7 +283,7 @@ def _speaks_of(acl: "AclImage", operation: int) -> bool:
 
 
 def _is_covered(pattern: tuple[int, str], denied: set[tuple[int, str]]) -> bool:
-    """By a rule for the same name, or for the beginning of it."""
+    """Returns whether a DENY pattern covers `pattern`, with the same literal name or with a prefix of it."""
     pattern_type, name = pattern
     if pattern_type == PatternType.LITERAL:
         if name == WILDCARD:
@@ -295,7 +310,7 @@ def _audit(
     AUDIT.log(
         level,
         "Principal = %s is %s operation = %s from host = %s on resource = %s:LITERAL:%s for request = %s "
-        "with resourceRefCount = 1 based on rule %s",  # each question is about one resource
+        "with resourceRefCount = 1 based on rule %s",  # each call authorizes one resource
         ctx.principal,
         "Allowed" if verdict.is_allowed else "Denied",
         operation.name,

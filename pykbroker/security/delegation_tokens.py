@@ -1,4 +1,4 @@
-"""What a delegation token is made of: its secret, and the SCRAM credentials by which it logs in (KIP-48)."""
+"""Derives the HMAC and the SCRAM credentials of a delegation token (KIP-48)."""
 
 import base64
 import hmac
@@ -10,12 +10,15 @@ from pykbroker.security.scram import Mechanism
 
 
 def token_hmac(secret_key: str, token_id: str) -> bytes:
-    """`secret_key`: delegation.token.secret.key."""
+    """Returns the token's HMAC. `secret_key` is the value of delegation.token.secret.key."""
     return hmac.digest(secret_key.encode(), token_id.encode(), "sha512")
 
 
 @lru_cache(maxsize=10_000)
 def token_credential(mechanism: Mechanism, secret_key: str, token_id: str) -> ScramCredential:
-    """Takes some milliseconds once, not at each login. The password is the HMAC in base64."""
+    """Returns the token's SCRAM credential, whose password is the HMAC in base64.
+
+    Cached, because it is slow to derive.
+    """
     password = base64.b64encode(token_hmac(secret_key, token_id)).decode()
     return credential_of(mechanism, password)

@@ -1,4 +1,4 @@
-"""Hosts of ACLs: `*`, one address, or a range as 10.0.0.0/8 (KIP-1276)."""
+"""Matches the host of an ACL: `*`, one address, or a CIDR range such as 10.0.0.0/8 (KIP-1276)."""
 
 from functools import lru_cache
 from ipaddress import IPv4Network, IPv6Network, ip_address, ip_network
@@ -7,7 +7,7 @@ ANY_HOST = "*"
 
 
 def matches_host(pattern: str, host: str) -> bool:
-    """`host`: a client's numeric address."""
+    """Returns whether an ACL's host `pattern` matches the client's IP address `host`."""
     if pattern in (ANY_HOST, host):
         return True
     if "/" not in pattern:
@@ -21,7 +21,7 @@ def matches_host(pattern: str, host: str) -> bool:
 
 @lru_cache(maxsize=1024)
 def _range(pattern: str) -> IPv4Network | IPv6Network | None:
-    """None: an older Kafka has stored something else there, which matches nobody."""
+    """Parses a CIDR range. Returns None if it is invalid, which an older Kafka version may have stored."""
     try:
         return ip_network(pattern, strict=False)
     except ValueError:

@@ -1,4 +1,4 @@
-"""Small files with secrets: for their owner alone from the first byte on, and whole or not there."""
+"""Writes small files with secrets atomically, readable only by their owner from the moment of creation."""
 
 import os
 
@@ -11,7 +11,7 @@ _NEW = os.O_WRONLY | os.O_CREAT | os.O_EXCL
 def write(path: str, content: bytes, *, mode: int = _PRIVATE) -> None:
     """Raises OSError."""
     temporary = f"{path}.tmp"
-    if os.path.lexists(temporary):  # which may be open to others
+    if os.path.lexists(temporary):  # a leftover file may be readable by other users
         os.unlink(temporary)
     descriptor = create_private(temporary) if mode == _PRIVATE else os.open(temporary, _NEW, mode)
     with open(descriptor, "wb") as file:

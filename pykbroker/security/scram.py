@@ -7,13 +7,13 @@ import string
 from typing import NamedTuple
 
 DEFAULT_ITERATIONS = 4096
-# What a random salt is made of, and how much of it: 130 bits, as readable text (ScramFormatter.secureRandomString).
+# A random salt is at least 130 bits, as digits and lowercase letters (ScramFormatter.secureRandomString).
 _ALPHABET = string.digits + string.ascii_lowercase
 _SALT_LENGTH = 26
 
 
 class Mechanism(NamedTuple):
-    """`type` is its number in records and requests, `hash_name` is hashlib's."""
+    """A SCRAM mechanism. `type` is its id in records and requests, and `hash_name` is the hashlib algorithm."""
 
     name: str
     type: int
@@ -22,7 +22,7 @@ class Mechanism(NamedTuple):
     max_iterations: int
 
     def salted_password(self, password: str, salt: bytes, iterations: int) -> bytes:
-        """Slow on purpose. As in Kafka the password is taken as it is, without SASLprep."""
+        """Derives the salted password with PBKDF2, which is deliberately slow. As in Kafka, SASLprep is not applied."""
         return hashlib.pbkdf2_hmac(self.hash_name, password.encode(), salt, iterations)
 
     def stored_key(self, salted_password: bytes) -> bytes:
@@ -49,5 +49,5 @@ def random_salt() -> bytes:
 
 
 def salt_of(digest: bytes) -> bytes:
-    """One that looks random, from at least so many random bytes."""
+    """Returns a deterministic salt that looks like random_salt(). `digest` needs at least _SALT_LENGTH bytes."""
     return "".join(_ALPHABET[byte % len(_ALPHABET)] for byte in digest[:_SALT_LENGTH]).encode()

@@ -13,11 +13,11 @@ KNOWN = ("iterations", "name", "password", "salt", "saltedpassword")
 
 
 class InvalidCredential(ValueError):
-    """str() tells what is wrong, without the password."""
+    """A malformed SCRAM credential. The message never contains the password."""
 
 
 def parse(text: str) -> "UserScramCredentialRecord":
-    """The record of one credential; without a salt it gets a random one. Raises InvalidCredential."""
+    """Parses a credential into its metadata record, with a random salt if none is given. Raises InvalidCredential."""
     from pykbroker.protocol.persisted.metadata.user_scram_credential_record import UserScramCredentialRecord
 
     mechanism, fields = _split(text.strip())
@@ -68,7 +68,7 @@ def _iterations(mechanism: Mechanism, name: str, text: str | None) -> int:
 
 
 def _salted_password(mechanism: Mechanism, name: str, fields: dict[str, str], salt: bytes, iterations: int) -> bytes:
-    """A password wins over a salted one, as in Kafka."""
+    """Returns the salted password. As in Kafka, `password` takes precedence over `saltedpassword`."""
     password, salted = fields.get("password"), fields.get("saltedpassword")
     if password is not None:
         if not password:

@@ -1,14 +1,13 @@
-"""SASL: bytes of the other side and the time go in, bytes and a principal come out.
+"""SASL authentication. Takes the peer's bytes and the current time, and returns response bytes and a principal.
 
-login            the order of requests on a connection until its client is known, and again later, KIP-368
-                 (SaslServerAuthenticator)
-listener         what the settings of a listener say of logins: mechanisms and users
-jaas             settings as people copy them from Kafka's documentation, read as data (JaasContext)
+login            the state machine for authentication and re-authentication, KIP-368 (SaslServerAuthenticator)
+listener         a listener's SASL settings: mechanisms and users
+jaas             parses JAAS configs without loading classes (JaasContext)
 jaas_file        the JAAS file that a system property names (ConfigFile)
-conversation     what all mechanisms have in common (SaslServer)
-plain, scram, oauthbearer   one mechanism a file (PlainSaslServer, ScramSaslServer, OAuthBearerSaslServer)
-signed_tokens    tokens that an identity provider has signed (BrokerJwtValidator)
-key_set          its public keys, from a file or by a thread over HTTP
-web_keys         which keys of a JWKS may verify a signature (jose4j)
-client           the other side: a node that logs in to another one (SaslClientAuthenticator)
+conversation     the interface of all mechanisms (SaslServer)
+plain, scram, oauthbearer   one mechanism each (PlainSaslServer, ScramSaslServer, OAuthBearerSaslServer)
+signed_tokens    validates tokens that an identity provider has signed (BrokerJwtValidator)
+key_set          loads the provider's public keys from a file, or over HTTP in a thread
+web_keys         selects the keys of a JWKS that may verify a signature (jose4j)
+client           the client side, for a node that authenticates to another node (SaslClientAuthenticator)
 """

@@ -1,4 +1,4 @@
-"""SASL on the side of who logs in: a node at another one. Kafka: SaslClientAuthenticator, ScramSaslClient."""
+"""The SASL client, with which a node authenticates to another node. Kafka: SaslClientAuthenticator, ScramSaslClient."""
 
 import base64
 import hashlib
@@ -15,14 +15,13 @@ from pykbroker.security.scram import Mechanism, random_salt
 if TYPE_CHECKING:
     from pykbroker.security.sasl.jaas import LoginModule
 
-# Yields what is sent, takes what is answered.
+# A generator that yields each SASL message to send, and receives the server's response.
 Steps: TypeAlias = "Generator[bytes, bytes, None]"
-_MOST_ITERATIONS: Final = 1_000_000  # a node that asks for more keeps this one busy
+_MOST_ITERATIONS: Final = 1_000_000  # limits the CPU time that a server's SCRAM iteration count can cost
 
 
 def log_in(mechanism: str, module: "LoginModule") -> Steps:
-    """By `username` and `password` of the JAAS setting, or by the token that it describes. Raises
-    AuthenticationFailed."""
+    """Returns the client's SASL exchange, with the credentials in the JAAS `module`. Raises AuthenticationFailed."""
     if mechanism == "OAUTHBEARER":
         return _oauthbearer(module)
     user, password = module.options.get("username"), module.options.get("password")

@@ -1,11 +1,13 @@
-"""What all mechanisms have in common. Kafka: SaslServer."""
+"""The server-side interface of all SASL mechanisms. Kafka: SaslServer."""
 
 from typing import NamedTuple, Protocol
 
 
 class Refused(Exception):
-    """The client is not who it says. `told`: what it hears, None where details would help an attacker; str() is for the
-    broker's log."""
+    """Authentication failed. str() is the reason for the broker's log.
+
+    `told` is the error message for the client, or None if details would help an attacker.
+    """
 
     def __init__(self, reason: str, told: str | None = None) -> None:
         super().__init__(reason)
@@ -13,16 +15,16 @@ class Refused(Exception):
 
 
 class Identity(NamedTuple):
-    """Who has logged in. `expires`: its token, in milliseconds since 1970; None: it has none that does."""
+    """An authenticated principal. `expires` is its token's expiry in epoch milliseconds, or None without an expiry."""
 
     principal: str
     expires: int | None = None
 
 
 class Conversation(Protocol):
-    """One login. `identity`: None until it is over."""
+    """One SASL exchange. `identity` is None until authentication succeeds."""
 
     identity: Identity | None
 
     def respond(self, message: bytes) -> bytes:
-        """Raises Refused."""
+        """Returns the response to the client's next SASL message. Raises Refused."""

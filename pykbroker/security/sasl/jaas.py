@@ -1,7 +1,7 @@
-"""JAAS settings as data: which login module stands there, with which options. No class is ever loaded.
+"""Parses JAAS configs into login module names and options. No class is ever loaded.
 
-A listener and mechanism have their own (`listener.name.NAME.MECHANISM.sasl.jaas.config`, KIP-226), or share a file with
-sections `NAME.KafkaServer` and `KafkaServer`, which Java is told of by -Djava.security.auth.login.config.
+A config is set per listener and mechanism (`listener.name.NAME.MECHANISM.sasl.jaas.config`, KIP-226), or in the section
+`NAME.KafkaServer` or `KafkaServer` of the file that -Djava.security.auth.login.config names.
 """
 
 import re
@@ -12,7 +12,7 @@ from typing import Final, NamedTuple
 from pykbroker.config.sources.jaas_text import CLASSES as CLASSES
 from pykbroker.config.sources.jaas_text import as_jaas as as_jaas
 
-# SIGNS is replaced: braces are signs in a file, and part of a word in a setting.
+# _tokens() replaces SIGNS with the punctuation characters. Braces are punctuation only in a JAAS file.
 _TOKEN: Final = r"""(?sx)
     \s+ | //[^\r\n]* | /\*.*?(?:\*/|\Z) | (?<!=)\#[^\r\n]*         # whitespace and comments
     | (?P<quoted>"(?:[^"\\]|\\.)*" | '(?:[^'\\]|\\.)*')
@@ -20,19 +20,19 @@ _TOKEN: Final = r"""(?sx)
     | (?P<word>[^\s"'SIGNS]+)
 """
 _FLAGS: Final = ("required", "requisite", "sufficient", "optional")
-# As in java.io.StreamTokenizer.
+# Backslash escapes, as in java.io.StreamTokenizer.
 _ESCAPE: Final = r"(?s)\\(?:([0-3][0-7]{2}|[0-7]{1,2})|(.))"
 _ESCAPES: Final = {"a": "\a", "b": "\b", "f": "\f", "n": "\n", "r": "\r", "t": "\t", "v": "\v"}
 
 
 class LoginModule(NamedTuple):
-    """`name`: the Java class, of which the last part says what is meant."""
+    """A JAAS login module. `name` is its Java class, of which only the simple name matters."""
 
     name: str
     options: Mapping[str, str]
 
     def __repr__(self) -> str:
-        return f"<LoginModule {told_class(self.name)}>"  # the options are passwords
+        return f"<LoginModule {told_class(self.name)}>"  # omits the options, which contain passwords
 
     @property
     def kind(self) -> str:
@@ -45,13 +45,13 @@ class _Token(NamedTuple):
 
 
 def told_class(name: str) -> str:
-    """For people. Where a quote is missing the name may be half a password."""
+    """Returns the simple class name for messages. Hides other text, which may be part of an unquoted password."""
     kind = name.rpartition(".")[2]
     return kind if kind.endswith("LoginModule") else "the login module"
 
 
 def parse_jaas(text: str) -> list[LoginModule]:
-    """The modules of one setting. Raises ValueError: what it lacks; never with a secret."""
+    """Parses a sasl.jaas.config value. Raises ValueError, whose message never contains a secret."""
     tokens = deque(_tokens(text, "=;"))
     modules = []
     while tokens:
@@ -60,7 +60,7 @@ def parse_jaas(text: str) -> list[LoginModule]:
 
 
 def parse_jaas_file(text: str) -> dict[str, list[LoginModule]]:
-    """The modules of a file by their section. Raises ValueError."""
+    """Parses a JAAS file into the login modules of each section. Raises ValueError."""
     tokens = deque(_tokens(text, "=;{}"))
     sections: dict[str, list[LoginModule]] = {}
     while tokens:
@@ -112,7 +112,7 @@ def _module(tokens: deque[_Token]) -> LoginModule:
     while tokens and tokens[0] != _Token(";", True):
         option = _take(tokens, "an option").text
         if not tokens or tokens.popleft() != _Token("=", True):
-            if options:  # what stands there may be half a password
+            if options:  # do not show `option`: it may be the rest of an unquoted password
                 raise ValueError(f"= is missing after the value of {next(reversed(options))}: does it need quotes?")
             raise ValueError(f"= is missing after {option}")
         options[option] = _take(tokens, f"the value of {option}").text

@@ -1,6 +1,6 @@
-"""The public keys of an identity provider (JWKS), from a file or over HTTP.
+"""Loads the public keys of an identity provider (JWKS), from a file or over HTTP.
 
-Only URLs that whoever starts the node has allowed are opened, as in Kafka since CVE-2025-27817.
+Only URLs that the operator has explicitly allowed are opened, as in Kafka since CVE-2025-27817.
 """
 
 import logging
@@ -41,9 +41,9 @@ from pykbroker.security.tls.context import client_context
 LOG = logging.getLogger(__name__)
 URL: Final = "sasl.oauthbearer.jwks.endpoint.url"
 ALLOWED: Final = "org.apache.kafka.sasl.oauthbearer.allowed.urls"
-_RESPONSE_TIMEOUT: Final = 10.0  # seconds that an answer may take
-_STARTUP_TIMEOUT: Final = 2.0  # seconds that the node waits for the first keys before it goes on without
-# Seconds between two looks for keys that tokens name and nobody knows.
+_RESPONSE_TIMEOUT: Final = 10.0  # seconds
+_STARTUP_TIMEOUT: Final = 2.0  # seconds that startup waits for the first keys before it continues without them
+# The minimum seconds between two fetches, which a token with an unknown key id can trigger.
 _LEAST_PAUSE: Final = 1.0
 
 
@@ -51,7 +51,7 @@ class KeySet(Protocol):
     url: str  # redacted, for messages
 
     def find(self, key_id: str | None) -> Iterator[Key]:
-        """Those that may have signed a token; all for a token that names none. Raises BadToken."""
+        """Returns the keys with this id, or all keys if `key_id` is None. Raises BadToken."""
 
 
 def check_url(url: str) -> None:
@@ -72,7 +72,7 @@ def _matching(keys: list[Key], key_id: str | None) -> Iterator[Key]:
 
 
 class FileKeySet:
-    """Read again when the file has changed."""
+    """A JWKS in a local file. It is reloaded when the file changes."""
 
     def __init__(self, url: str) -> None:
         """Raises ConfigError."""
@@ -100,8 +100,10 @@ class FileKeySet:
 
 
 class HttpKeySet:
-    """A thread looks for new keys every `refresh` seconds, and when a token names one that is not known. After a
-    failure it tries again soon, then less and less often."""
+    """A JWKS that a thread fetches every `refresh` seconds, and when a token has an unknown key id.
+
+    Failed fetches are retried with exponential backoff.
+    """
 
     def __init__(
         self,
@@ -111,7 +113,7 @@ class HttpKeySet:
         max_backoff: float,
         jaas_options: Mapping[str, str] | None = None,
     ) -> None:
-        """Has the keys, unless the provider is silent: then they come later. Raises ConfigError when it refuses."""
+        """Fetches the keys, or continues in the background if the provider is slow. Raises ConfigError on an error."""
         check_url(url)
         self.url = redact_setting(URL, url)
         # Java ignores the credentials in a URL.
@@ -122,7 +124,7 @@ class HttpKeySet:
         self._max_backoff = max_backoff
         self._keys: list[Key] = []
         self._content = b""  # the response that the keys came from
-        self._refusal = "it does not respond"  # why there are no keys
+        self._refusal = "it does not respond"  # why the last fetch returned no keys
         self._wake = threading.Event()
         heard = threading.Event()
         arguments = weakref.ref(self), self._wake, heard
@@ -141,7 +143,7 @@ class HttpKeySet:
         return _matching(keys, key_id)
 
     def refresh(self) -> float:
-        """Loads the keys; seconds until the next time."""
+        """Fetches the keys, and returns the seconds until the next fetch."""
         try:
             self._keys = self._load()
         except (OSError, ValueError, OverflowError, HTTPException) as error:
@@ -158,7 +160,7 @@ class HttpKeySet:
             with self._opener.open(self._request_url, timeout=_RESPONSE_TIMEOUT) as answer:
                 content = answer.read(MAX_KEY_SET_BYTES + 1)
         except HTTPError as error:
-            error.close()  # it holds the connection
+            error.close()  # an HTTPError keeps its connection open
             raise
         # Any client can cause a refresh, so the warnings about unchanged keys are not repeated.
         keys = self._keys if self._keys and content == self._content else parse_keys(content)
@@ -214,7 +216,7 @@ class _SameSchemeRedirects(HTTPRedirectHandler):
 
 
 def _keep_fresh(key_set: "weakref.ref[HttpKeySet]", wake: threading.Event, heard: threading.Event) -> None:
-    """At once, and until nobody needs the keys any more. `heard`: the provider has answered, or refused."""
+    """Refreshes the keys until the key set is garbage collected. Sets `heard` after each attempt."""
     pause = 0.0
     while True:
         wake.wait(pause)
@@ -229,7 +231,7 @@ def _keep_fresh(key_set: "weakref.ref[HttpKeySet]", wake: threading.Event, heard
 
 
 def _reason(error: Exception) -> str:
-    """In plain words: URLError wraps the error that says it."""
+    """Returns a readable reason for a failed fetch, unwrapping a URLError."""
     inner = getattr(error, "reason", error)
     if isinstance(inner, InvalidURL):  # its message quotes a part of the URL, which may be a password
         return "it is not a valid URL"

@@ -1,4 +1,4 @@
-"""What a listener's settings say of logins: the mechanisms, who is known by them, how long a session lasts."""
+"""A listener's SASL settings: its mechanisms, their users, and the session lifetime."""
 
 import logging
 import re
@@ -34,14 +34,14 @@ MODULES: Final = {
     OAUTHBEARER: "OAuthBearerLoginModule",
 }
 _USER: Final = "user_"
-# Who checks the tokens of OAUTHBEARER; Kafka reads it with the prefix of the mechanism alone.
+# Selects the OAUTHBEARER token validator. Kafka reads this config only with the mechanism prefix.
 _HANDLER: Final = "oauthbearer.sasl.server.callback.handler.class"
 _SIGNED: Final = "OAuthBearerValidatorCallbackHandler"
 _UNSECURED: Final = ("", "OAuthBearerUnsecuredValidatorCallbackHandler")
 
 
 class _Written(NamedTuple):
-    """A user of SCRAM who stands in the settings."""
+    """A SCRAM user that is defined in the JAAS config instead of in the metadata log."""
 
     password: str
     credential: ScramCredential
@@ -51,12 +51,12 @@ class _Written(NamedTuple):
 
 
 class SaslSettings:
-    """Implements login.SaslListener. `image`: the newest, which has the SCRAM credentials."""
+    """Implements login.SaslListener. `image` returns the latest metadata image, which has the SCRAM credentials."""
 
     def __init__(
         self, config: "ListenerConfig", image: "Callable[[], MetadataImage]", clock: Clock | None = None
     ) -> None:
-        """Waits a moment for the keys that sign tokens, where they come from elsewhere. Raises ConfigError."""
+        """Reads the settings. May block briefly to fetch the JWKS for signed tokens. Raises ConfigError."""
         self.name = config.listener
         self.mechanisms: dict[str, LoginModule | None] = {}
         self._image = image
@@ -75,7 +75,10 @@ class SaslSettings:
         return SignedTokens(config, {} if module is None else module.options, self._clock.wall_ms)
 
     def reconfigure(self, config: "ListenerConfig") -> None:
-        """For logins from now on. Raises ConfigError: all stays as it was."""
+        """Applies `config` to future authentications.
+
+        Raises ConfigError, and keeps the old settings, if it is invalid.
+        """
         self._take(config)
 
     def _take(self, config: "ListenerConfig") -> None:
@@ -116,7 +119,7 @@ class SaslSettings:
             raise ConfigError(f"oauthbearer.sasl.jaas.config: {error}") from None
 
     def users(self, mechanism: str) -> list[str]:
-        """The names that JAAS gives a password."""
+        """Returns the names of the users that the JAAS config defines for `mechanism`."""
         module = self.mechanisms[mechanism]
         options = {} if module is None or mechanism == OAUTHBEARER else module.options
         return [name.removeprefix(_USER) for name in options if name.startswith(_USER)]
@@ -158,15 +161,18 @@ class SaslSettings:
 
 
 def _handler(config: "ListenerConfig") -> str:
-    """The Java class without its package, which has changed over the years."""
+    """Returns the simple class name of the callback handler, because its package differs between Kafka versions."""
     return (config.text(_HANDLER) or "").strip().rpartition(".")[2]
 
 
 def _written_users(
     mechanisms: Mapping[str, LoginModule | None], known: Mapping[tuple[str, str], _Written]
 ) -> dict[tuple[str, str], _Written]:
-    """By mechanism and name: user_NAME="password" as for PLAIN. Credentials are slow to make: at once, so that the time
-    of a login tells nobody who is known, and never again for who is among `known` already."""
+    """Returns the SCRAM users in the JAAS configs (user_NAME="password"), by (mechanism, name).
+
+    Deriving a credential is slow, so it is done up front, where its timing cannot reveal which users exist. Unchanged
+    credentials in `known` are reused.
+    """
     result = {}
     for mechanism, module in mechanisms.items():
         if mechanism in SCRAM_MECHANISMS and module is not None:
@@ -181,7 +187,7 @@ def _written_users(
 
 
 def login_module(config: "ListenerConfig", mechanism: str) -> LoginModule | None:
-    """What JAAS says of it. Raises ConfigError."""
+    """Returns the listener's JAAS login module for `mechanism`, or None if it has none. Raises ConfigError."""
     if mechanism == "GSSAPI":
         raise ConfigError(
             f"sasl.enabled.mechanisms: listener {config.listener} enables GSSAPI (Kerberos), which pykbroker does not "

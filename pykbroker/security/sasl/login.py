@@ -1,6 +1,6 @@
-"""What a connection goes through until its client is known, and again when its session ends (KIP-368). Sans-I/O.
+"""The SASL state machine of a connection, for authentication and re-authentication (KIP-368). Sans-I/O.
 
-Kafka: SaslServerAuthenticator. A request of SASL comes in, its answer goes out; SaslSession speaks the frames.
+Kafka: SaslServerAuthenticator. It maps SASL requests to responses, and SaslSession handles the framing.
 """
 
 from collections.abc import Mapping
@@ -20,50 +20,50 @@ if TYPE_CHECKING:
 
 FOR_EVER: Final = float("inf")
 NOT_YET: Final = float("-inf")
-# Seconds between two logins on one connection; an earlier one is no login but a request in the wrong place.
+# The minimum seconds between re-authentications. An earlier SaslHandshake is treated as an unexpected request.
 _LEAST_PAUSE: Final = 1.0
 
 
 class Step(Enum):
-    """What may come next, besides the requests of who is logged in."""
+    """The authentication state, which determines what the client may send next."""
 
     VERSIONS_OR_HANDSHAKE = auto()
     HANDSHAKE = auto()
     AUTHENTICATE = auto()
-    NAKED_TOKENS = auto()  # of clients older than KIP-152
+    NAKED_TOKENS = auto()  # raw SASL tokens without a Kafka header, from clients older than KIP-152
     OTHER_MECHANISM = auto()
     LOGGED_IN = auto()
 
 
 class SaslListener(Protocol):
-    """The settings of a listener as a login sees them, those of the moment."""
+    """The current settings of a listener that authentication needs."""
 
     @property
     def name(self) -> str: ...
     @property
     def mechanisms(self) -> Mapping[str, object]:
-        """By name, in the order of the setting."""
+        """The enabled mechanisms by name, in the order of sasl.enabled.mechanisms."""
 
     @property
     def failure_delay(self) -> float:
-        """Seconds, by connection.failed.authentication.delay.ms."""
+        """connection.failed.authentication.delay.ms, in seconds."""
 
     @property
     def max_receive_size(self) -> int: ...
     def converse(self, mechanism: str) -> "Conversation": ...
     def longest_session(self, mechanism: str) -> int:
-        """Milliseconds, by connections.max.reauth.ms; 0: as long as the client likes."""
+        """Returns connections.max.reauth.ms for the mechanism. 0 means that sessions do not expire."""
 
 
 class _Before(NamedTuple):
-    """A login that another is to renew."""
+    """The mechanism and identity of the session that is being re-authenticated."""
 
     mechanism: str
     identity: Identity
 
 
 class LoginRefused(AuthenticationFailed):
-    """`response`: what the client hears before the connection is closed; None: nothing."""
+    """Authentication failed. `response`, if not None, is sent to the client before the connection is closed."""
 
     def __init__(self, reason: str, response: "Message | None" = None) -> None:
         super().__init__(reason)
@@ -71,7 +71,7 @@ class LoginRefused(AuthenticationFailed):
 
 
 class Login:
-    """`ends`: when the session of who is logged in is over, by clock.monotonic()."""
+    """The SASL state of one connection. `ends` is when its session expires, in clock.monotonic() time."""
 
     def __init__(self, listener: SaslListener, clock: "Clock") -> None:
         self._listener = listener
@@ -89,7 +89,10 @@ class Login:
         return self._mechanism
 
     def may_renew(self, now: float) -> bool:
-        """Whether a handshake of who is logged in begins another login; never in a session without an end."""
+        """Returns whether a SaslHandshake may start re-authentication now.
+
+        It never may if the session has no expiry.
+        """
         return self.ends != FOR_EVER and now - self._renewed_at >= _LEAST_PAUSE
 
     def handshake(self, request: SaslHandshakeRequest, version: int) -> SaslHandshakeResponse:
@@ -121,7 +124,7 @@ class Login:
             answer = self.token(request.auth_bytes)
         except Refused as error:
             kind = "authentication" if self._before is None else "re-authentication"
-            # Without details: nobody learns whether a user exists.
+            # The generic message does not reveal whether the user exists.
             told = (
                 f"Authentication failed during {kind} due to invalid credentials with SASL mechanism {self._mechanism}"
             )
@@ -130,7 +133,7 @@ class Login:
         return SaslAuthenticateResponse(auth_bytes=answer, session_lifetime_ms=lifetime)
 
     def token(self, data: bytes) -> bytes:
-        """The next message of the mechanism itself. Raises Refused."""
+        """Passes a SASL token from the client to the mechanism, and returns the response token. Raises Refused."""
         assert self._conversation is not None
         answer = self._conversation.respond(data)
         identity = self._conversation.identity

@@ -1,7 +1,7 @@
-"""SASL OAUTHBEARER (RFC 7628): a token says who the client is. Kafka: OAuthBearerSaslServer.
+"""SASL OAUTHBEARER (RFC 7628): authentication with a bearer token. Kafka: OAuthBearerSaslServer.
 
-Here are also the unsecured tokens that Kafka takes unless it is told otherwise: anybody can write one, so that they are
-for development alone (KIP-255, OAuthBearerUnsecuredValidatorCallbackHandler). signed_tokens.py has the others.
+This module also handles unsecured tokens, which Kafka accepts by default. Any client can forge one, so they are for
+development only (KIP-255, OAuthBearerUnsecuredValidatorCallbackHandler). See signed_tokens.py for signed tokens.
 """
 
 import base64
@@ -12,33 +12,36 @@ from typing import Any, Final
 
 from pykbroker.security.sasl.conversation import Identity, Refused
 
-# Characters of a message: a token with many groups has some ten thousand.
+# The maximum characters in a client message. A token with many groups has tens of thousands.
 _LONGEST: Final = 64 * 1024
 _NAME: Final = r"(?:[^=,\0\x80-\uffff]|=2C|=3D){1,1000}"
 _FIRST: Final = re.compile(rf"n,(?:a=({_NAME}))?,\x01((?:[A-Za-z]+=[\x21-\x7E \t\r\n]+\x01){{0,100}})\x01")
 _BEARER: Final = re.compile(r"(?i:bearer) +([-_~+/.a-zA-Z0-9]+=*)")
 _AUTH: Final = "auth"
-# By which a client says that it has understood the refusal.
+# The message with which a client acknowledges the server's error response.
 _UNDERSTOOD: Final = b"\x01"
 _OPTION: Final = "unsecuredValidator"
 
 
 class BadToken(Exception):
-    """The text is for the log, without the token. `scope`: what it lacks."""
+    """A rejected token.
+
+    The message is for the log and omits the token. `scope` is set if a required scope is missing.
+    """
 
     def __init__(self, reason: str, scope: str | None = None) -> None:
         super().__init__(reason)
         self.scope = scope
 
     def told(self) -> str:
-        """What the client hears."""
+        """Returns the JSON error response for the client."""
         if self.scope is None:
             return '{"status":"invalid_token"}'
         return f'{{"status":"insufficient_scope", "scope":"{self.scope}"}}'
 
 
 class OAuthBearerServer:
-    """`check(token)`: whose it is; raises BadToken."""
+    """The server side of OAUTHBEARER. `check(token)` returns the token's identity, or raises BadToken."""
 
     def __init__(self, check: Callable[[str], Identity]) -> None:
         self._check = check
@@ -46,7 +49,7 @@ class OAuthBearerServer:
         self.identity: Identity | None = None
 
     def respond(self, message: bytes) -> bytes:
-        """The client hears why its token is bad, and may send another one."""
+        """Authenticates the client's token. Returns a JSON error for a bad token, after which the client may retry."""
         if message == _UNDERSTOOD and self._refused is not None:
             raise Refused(str(self._refused), self._refused.told())
         self._refused = None
@@ -68,7 +71,7 @@ class OAuthBearerServer:
 
 
 def _parse(message: str) -> tuple[str | None, str]:
-    """Authorization id and token. Raises Refused."""
+    """Returns the authorization id and the token in the client's first message. Raises Refused."""
     match = _FIRST.fullmatch(message) if len(message) <= _LONGEST else None
     if match is None:
         raise Refused("Invalid OAUTHBEARER client first message")
@@ -80,7 +83,7 @@ def _parse(message: str) -> tuple[str | None, str]:
 
 
 class UnsecuredTokens:
-    """`options`: those of the JAAS setting whose names begin with unsecuredValidator."""
+    """Validates unsigned tokens, as configured by the JAAS options whose names start with unsecuredValidator."""
 
     def __init__(self, options: Mapping[str, str], wall_ms: Callable[[], int]) -> None:
         """Raises ValueError."""
@@ -120,7 +123,7 @@ class UnsecuredTokens:
         return Identity(f"User:{principal}", round(expires))
 
     def _check_scopes(self, claim: object) -> None:
-        """A text is one scope, blanks included."""
+        """Raises BadToken if a required scope is missing. A string claim is a single scope, even if it has spaces."""
         if not isinstance(claim, (str, list, type(None))):
             raise BadToken(f"the claim {self._scope_claim} of its token is not a valid scope")
         scopes = {str(each).strip() for each in (claim if isinstance(claim, list) else [claim]) if each is not None}
@@ -130,13 +133,12 @@ class UnsecuredTokens:
 
 
 def unsecured_token(options: Mapping[str, str], now: int) -> str:
-    """What a node logs in with, by the options unsecuredLogin… of its JAAS setting; `now`: seconds since 1970. Raises
-    ValueError."""
+    """Builds an unsigned token from the unsecuredLogin* JAAS options. `now` is in epoch seconds. Raises ValueError."""
     claims: dict[str, Any] = {"iat": now, "exp": now + int(options.get("unsecuredLoginLifetimeSeconds", "3600"))}
     for name, value in options.items():
         match = re.fullmatch(r"unsecuredLogin(String|Number|List)Claim_(.+)", name)
         if match is not None and match[1] == "List":
-            claims[match[2]] = value[1:].split(value[0]) if value else []  # it begins with its separator
+            claims[match[2]] = value[1:].split(value[0]) if value else []  # the first character is the separator
         elif match is not None:
             claims[match[2]] = value if match[1] == "String" else float(value)
     if options.get("unsecuredLoginPrincipalClaimName", "sub") not in claims:
@@ -149,7 +151,7 @@ def _encoded(part: Mapping[str, Any]) -> str:
 
 
 def _decoded(part: str) -> dict[str, Any]:
-    """A part of a token. Raises BadToken."""
+    """Decodes the base64url JSON header or payload of a token. Raises BadToken."""
     try:
         found = json.loads(base64.urlsafe_b64decode(part.replace("+", "-").replace("/", "_") + "=" * (-len(part) % 4)))
     except (ValueError, RecursionError):
@@ -160,7 +162,7 @@ def _decoded(part: str) -> dict[str, Any]:
 
 
 def _time(claims: Mapping[str, Any], name: str) -> float | None:
-    """Milliseconds since 1970. Raises BadToken."""
+    """Returns a time claim in epoch milliseconds, or None if it is missing. Raises BadToken."""
     value = claims.get(name)
     if value is None:
         return None

@@ -11,7 +11,7 @@ def _refused(reason: str) -> Refused:
 
 
 class PlainServer:
-    """`passwords` by user."""
+    """The server side of SASL PLAIN. `passwords` maps user names to passwords."""
 
     def __init__(self, passwords: Mapping[str, str]) -> None:
         self._passwords = passwords
@@ -28,7 +28,7 @@ class PlainServer:
         if not password:
             raise _refused("password not specified")
         expected = self._passwords.get(user)
-        # Compared for unknown users too: the time tells nobody who is known.
+        # Compare for unknown users too, so that timing does not reveal which users exist.
         is_right = hmac.compare_digest(password.encode(), (expected or "").encode())
         if expected is None or not is_right:
             reason = f"there is no user {user} for PLAIN" if expected is None else f"the password of {user} is wrong"

@@ -1,4 +1,4 @@
-"""SASL SCRAM-SHA-256 and -512 (RFC 5802), also by delegation tokens (KIP-48). Kafka: ScramSaslServer."""
+"""SASL SCRAM-SHA-256 and -512 (RFC 5802), including delegation tokens (KIP-48). Kafka: ScramSaslServer."""
 
 import base64
 import binascii
@@ -17,12 +17,12 @@ _FIRST: Final = (
     r"n,(?:a=((?:[^=,]|=2C|=3D)*))?,(n=((?:[^=,]|=2C|=3D)+),r=([\x21-\x2B\x2D-\x7E]+)((?:,[A-Za-z]+=[^\0,]+)*))"
 )
 _FINAL: Final = r"(c=([A-Za-z0-9+/=]+),r=([\x21-\x2B\x2D-\x7E]+)(?:,[A-Za-z]+=[^\0,]+)*),p=([A-Za-z0-9+/=]+)"
-_LONGEST: Final = 8 * 1024  # bytes of a message; they have some hundred
+_LONGEST: Final = 8 * 1024  # maximum bytes in a client message; a typical one has a few hundred
 _SECRET: Final = secrets.token_bytes(32)
 
 
 class Account(NamedTuple):
-    """What is known of a user, or of the owner of a token."""
+    """The SCRAM credential and identity of a user, or of a delegation token."""
 
     credential: ScramCredential
     identity: Identity
@@ -35,19 +35,19 @@ def credential_of(mechanism: Mechanism, password: str) -> ScramCredential:
 
 
 class ScramServer:
-    """`find(name, is_token)`: the account; None: there is none."""
+    """The server side of SCRAM. `find(name, is_token)` returns the account, or None if it does not exist."""
 
     def __init__(self, mechanism: Mechanism, find: Callable[[str, bool], Account | None]) -> None:
         self._mechanism = mechanism
         self._find = find
         self._account: Account | None = None
-        self._stranger = ""  # why the client will not come in, whatever its password
+        self._stranger = ""  # the failure reason if the user is unknown, raised only at the final message
         self._so_far = self._user = ""
         self._nonce = ""
         self.identity: Identity | None = None
 
     def respond(self, message: bytes) -> bytes:
-        # Expressions take half a second for all that a client may send before its login.
+        # Limit the length: the regexes take half a second on the largest message an unauthenticated client may send.
         text = message.decode("utf-8", "replace") if len(message) <= _LONGEST else ""
         return self._first(text) if self._account is None else self._final(text, self._account)
 
@@ -90,8 +90,10 @@ class ScramServer:
 
 
 def _invented(mechanism: Mechanism, user: str) -> ScramCredential:
-    """For who is unknown: the same salt each time, as a real user has. Kafka refuses the first message instead, which
-    tells anybody who is known."""
+    """Returns a fake credential for an unknown user, with a stable salt like a real user's.
+
+    Kafka rejects the first message instead, which reveals which users exist.
+    """
     digest = hmac.digest(_SECRET, f"{mechanism.name} {user}".encode(), "sha512")
     return ScramCredential(salt_of(digest), digest, digest, DEFAULT_ITERATIONS)
 

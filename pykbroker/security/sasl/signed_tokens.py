@@ -1,4 +1,4 @@
-"""Tokens that an identity provider has signed (KIP-768): BrokerJwtValidator."""
+"""Validates JWTs that an identity provider has signed (KIP-768). Kafka: BrokerJwtValidator."""
 
 import logging
 from collections.abc import Callable, Mapping
@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from pykbroker.config.listener_config import ListenerConfig
 
 LOG = logging.getLogger(__name__)
-# Times are checked here, by the clock that is passed in. So is the issuer: PyJWT 2.10.0 accepts a part of it.
+# PyJWT options. check() verifies times with the injected clock, and the issuer, since PyJWT 2.10.0 accepts a substring.
 _CHECKS: Final[Any] = {
     "require": ["exp", "iat"],
     "verify_exp": False,
@@ -26,7 +26,7 @@ _CHECKS: Final[Any] = {
 
 
 class SignedTokens:
-    """What the settings sasl.oauthbearer.* of a listener ask of a token."""
+    """Validates signed tokens according to a listener's sasl.oauthbearer.* settings."""
 
     def __init__(self, config: "ListenerConfig", jaas_options: Mapping[str, str], wall_ms: Callable[[], int]) -> None:
         """Loads the keys. Raises ConfigError."""
@@ -115,14 +115,14 @@ class SignedTokens:
         raise BadToken(f"its token is signed by none of the keys of {self._keys.url}")
 
     def _check_scopes(self, claim: object) -> None:
-        """Kafka wants them tidy, and makes nothing of them."""
+        """Raises BadToken for an empty or duplicate scope. Kafka checks this too, but does not otherwise use scopes."""
         scopes = [str(each).strip() for each in (claim if isinstance(claim, list) else [claim])]
         if "" in scopes or len(set(scopes)) < len(scopes):
             raise BadToken(f"the claim {self._scope_claim} of its token has an empty or duplicate scope")
 
 
 def _time(claims: Mapping[str, Any], name: str) -> float:
-    """Milliseconds since 1970; 0 where it is missing. Raises BadToken."""
+    """Returns a time claim in epoch milliseconds, or 0 if it is missing. Raises BadToken."""
     value = claims.get(name, 0)
     if type(value) not in (int, float) or not 0 <= value < 1e15:
         raise BadToken(f"the claim {name} of its token is not a valid time")

@@ -23,7 +23,7 @@ _ENCRYPTION_ALGORITHMS: Final = ("RSA1_5", "RSA-OAEP", "ECDH-ES", "A128", "A192"
 
 
 class Key(NamedTuple):
-    """`algorithms` never has those of another key type: an HMAC with a public key would prove nothing."""
+    """A verification key. `algorithms` fit its key type only, because anyone can forge an HMAC with a public key."""
 
     id: str | None
     algorithms: tuple[str, ...]
@@ -80,7 +80,7 @@ def _is_for_signatures(entry: object) -> bool:
 
 
 def _key(entry: Mapping[str, Any]) -> Key:
-    """Raises ValueError. As in Kafka, the key's type and size decide the algorithms, and its `alg` does not."""
+    """Parses one JWK. As in Kafka, its type and size decide the algorithms, not its `alg`. Raises ValueError."""
     kind = entry.get("kty")
     if kind not in _FIELDS:
         raise ValueError(f"needs a kty that is one of {', '.join(_FIELDS)}")

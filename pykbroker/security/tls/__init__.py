@@ -1,4 +1,4 @@
-"""TLS as Kafka's settings describe it. Pure but for reading files; sockets are network/tls_transport.py.
+"""TLS, configured with Kafka's settings. No I/O except for files. The sockets are in network/tls_transport.py.
 
 stores               keys and certificates from PEM, PKCS12 and JKS (DefaultSslEngineFactory)
 jks, pkcs12          the two formats of Java's stores
@@ -7,9 +7,9 @@ certificate          the fields of a certificate
 trust                Java's rules for trust anchors and weak algorithms (PKIXValidator)
 checked_context      an ssl.SSLContext that applies these rules after each handshake
 context              the settings of a listener → ssl.SSLContext
-ssl_factory          the context of the moment: stores are replaced while the node runs (SslFactory)
-distinguished_names  who a client certificate is about, and ssl.principal.mapping.rules (SslPrincipalMapper)
+ssl_factory          a listener's current context, reloaded when its stores change (SslFactory)
+distinguished_names  the subject of a client certificate, and ssl.principal.mapping.rules (SslPrincipalMapper)
 java_regex           the syntax of the patterns in those rules
-own_authority        certificates for people who have none, as `serve --tls` makes them
-der                  the part of ASN.1 that the others need
+own_authority        the CA and certificates that `serve --tls` generates
+der                  the part of ASN.1 that the other modules need
 """

@@ -45,6 +45,6 @@ def _check_peer(connection: ssl.SSLObject | ssl.SSLSocket) -> None:
 def _verified_chain(connection: ssl.SSLObject | ssl.SSLSocket) -> list[bytes]:
     if sys.version_info >= (3, 13):
         return connection.get_verified_chain()
-    # Older versions have the same method, but not in public.
+    # Before Python 3.13, this method exists only on the private _sslobj.
     chain = connection._sslobj.get_verified_chain()  # type: ignore[union-attr]
     return [ssl.PEM_cert_to_DER_cert(certificate.public_bytes()) for certificate in chain or ()]

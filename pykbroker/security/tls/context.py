@@ -1,4 +1,4 @@
-"""The TLS settings of a listener, as an ssl.SSLContext for those who connect to it, or for a node that connects."""
+"""Builds server and client ssl.SSLContext objects from a listener's TLS settings."""
 
 import datetime
 import logging
@@ -98,7 +98,7 @@ def _set_versions(context: ssl.SSLContext, config: "ListenerConfig") -> None:
 
 
 def _set_cipher_suites(context: ssl.SSLContext, suites: list[str]) -> None:
-    """Those of TLS 1.3 are always on: this library of Python's cannot choose among them."""
+    """Applies ssl.cipher.suites. The TLS 1.3 suites stay enabled, because Python's ssl module cannot restrict them."""
     older = [suite for suite in suites if "_WITH_" in suite]
     try:
         context.set_ciphers(":".join(map(_openssl_name, older)))
@@ -128,7 +128,8 @@ def _trust(context: CheckedContext, store: bytes | None) -> list[Certificate]:
     context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
     now = datetime.datetime.now(datetime.UTC)
     if not all(anchor.is_valid_at(now) for anchor in trusted):
-        # PeerRules checks the other dates. Otherwise OpenSSL does so first, because it also sends the peer an alert.
+        # OpenSSL would reject an expired anchor, which Java accepts. PeerRules then checks the other dates, but sends
+        # no TLS alert.
         context.verify_flags |= _NO_CHECK_TIME
     try:
         _load_anchors(context, store, anchor_file(trusted, unrestricted=is_server))
@@ -155,7 +156,7 @@ def _allow_weak_algorithms(context: ssl.SSLContext) -> None:
 
 
 def _client_key(own: Sequence[KeyStore], trusted: list[Certificate]) -> list[KeyStore]:
-    """Chooses one key. Java uses the CAs that the server names; Python cannot see them, so trusted CAs stand in."""
+    """Chooses a client key, preferably one issued by a trusted CA. Python cannot see the CAs that the server names."""
 
     def rank(store: KeyStore) -> tuple[bool, bool]:
         chain = from_pem(store.chain)
@@ -175,14 +176,14 @@ def _load_keys(
             continue
         loaded.add(chain[0].key_type)
         if len(chain) == 1:
-            # OpenSSL would add the issuers itself, and take the copies in anchor_file() for them.
+            # Complete the chain here. OpenSSL would otherwise use the modified CA copies from anchor_file().
             chain = chain_of(chain[0], trusted)
         _check_strength(context, chain, config)
         _load_key(context, store.key, chain, config)
 
 
 def _check_strength(context: ssl.SSLContext, chain: list[Certificate], config: "ListenerConfig") -> None:
-    """Rejects an own certificate that no Java peer accepts, and allows a weak one with a warning."""
+    """Raises ConfigError if Java peers would reject this node's certificate, and logs a warning if it is only weak."""
     if fault := disabled_algorithm(chain[0], is_anchor=chain[0].is_self_issued):
         raise ConfigError(f"listener {config.listener}: its certificate cannot be used: {fault}")
     problems = [text for member in chain for text in weaknesses(member, is_anchor=member.is_self_issued)]
@@ -202,7 +203,7 @@ def _load_key(context: ssl.SSLContext, key: bytes, chain: list[Certificate], con
     """Loads a PEM key. The ssl module reads keys only from files, so the key is briefly stored, encrypted."""
     encoded = load_pem_private_key(key, None).private_bytes(Encoding.DER, PrivateFormat.PKCS8, NoEncryption())
     if chain[0].key_type == "RSASSA-PSS":
-        # `cryptography` has turned it into a plain RSA key, which OpenSSL does not match with the certificate.
+        # `cryptography` loads a PSS key as plain RSA, which OpenSSL rejects for this certificate. Restore its type.
         version, _, value = der.sequence(encoded)
         encoded = der.encode(der.SEQUENCE, version.encoded, chain[0].key_algorithm, value.encoded)
     password = secrets.token_hex()

@@ -1,4 +1,4 @@
-"""Who a certificate is about: its subject as Java writes it, turned into a principal by ssl.principal.mapping.rules."""
+"""Formats a certificate's subject as Java does, and maps it to a principal with ssl.principal.mapping.rules."""
 
 import re
 from functools import cache
@@ -24,7 +24,7 @@ _RULE: Final = r"DEFAULT|RULE:((?:\\.|[^\\/])*)/((?:\\.|[^\\/])*)/([LU]?)"
 
 
 def rfc2253(name: bytes) -> str:
-    """A DER-encoded Name, the last part first: `CN=bob,O=Works\\, and Co` (X500Principal.getName)."""
+    """Formats a DER-encoded Name, last RDN first, such as `CN=bob,O=Works` (X500Principal.getName)."""
     (sequence,) = elements(name)
     parts = []
     for relative in elements(sequence.content):
@@ -51,7 +51,7 @@ def _escaped(text: str) -> str:
 
 
 class Rule(NamedTuple):
-    """RULE:pattern/replacement/[LU]; `pattern` None is DEFAULT: the name as it is."""
+    """A mapping rule, RULE:pattern/replacement/[LU]. A `pattern` of None is DEFAULT, which keeps the name unchanged."""
 
     pattern: re.Pattern[str] | None = None
     replacement: str = ""
@@ -74,7 +74,7 @@ class Rule(NamedTuple):
 
 @cache
 def parse_rules(text: str) -> tuple[Rule, ...]:
-    """Raises ValueError: what cannot be read."""
+    """Parses ssl.principal.mapping.rules. Raises ValueError for a malformed rule."""
     rules = []
     rest = text.strip().lstrip(", ") or "DEFAULT"
     while rest:
@@ -93,7 +93,7 @@ def parse_rules(text: str) -> tuple[Rule, ...]:
 
 
 def principal_of(name: str, rules: str) -> str:
-    """`User:…` by the first rule that matches. Raises ValueError when none does."""
+    """Returns the `User:…` principal from the first matching rule. Raises ValueError if no rule matches."""
     for rule in parse_rules(rules):
         if (mapped := rule.apply(name)) is not None:
             return f"User:{mapped}"
@@ -115,7 +115,7 @@ def _fill(replacement: str, match: "re.Match[str]") -> str:
         if number:
             return (match[int(number)] or "") + digits[len(number) :]
         if digits and match.re.groups:
-            return found[0]  # Kafka keeps a number that is too high as text
+            return found[0]  # Kafka keeps a reference to a nonexistent group as literal text
         raise ValueError(
             f"ssl.principal.mapping.rules: {found[0]} in {replacement} names no group; a dollar sign is \\$"
         )

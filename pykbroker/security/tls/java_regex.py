@@ -36,7 +36,7 @@ _PREDICATES: Final[dict[str, Callable[[str], object]]] = {
     "upper": str.isupper,
     "mirrored": unicodedata.mirrored,
 }
-# Categories or predicates, then further characters. Python's tables lack Other_Alphabetic, mostly vowel signs.
+# Each class is (Unicode categories or predicates, extra characters). Python lacks Other_Alphabetic, mostly vowel signs.
 _LOWER: Final = ("lower", "")
 _UPPER: Final = ("upper", "")
 _ALPHABETIC: Final = ("L Nl", "")
@@ -62,7 +62,7 @@ _JAVA: Final = {
     "javaUnicodeIdentifierStart": _ALPHABETIC,
     "javaUnicodeIdentifierPart": ("L Nl Pc Nd Mn Mc Cf", _IGNORABLE),
 }
-# The names after `Is`, and those of POSIX under the flag U.
+# The Unicode properties of \p{IsNAME}, which the POSIX classes also use if the flag U is set.
 _UNICODE: Final = {
     name: members
     for names, members in {
@@ -189,7 +189,7 @@ class _Translator:
         return _complement(members) if match[1].isupper() else members
 
     def _members(self) -> str:
-        """Reads up to the closing bracket: an intersection of unions."""
+        """Translates a character class up to its closing bracket. `&&` intersects the unions on both sides."""
         unions: list[list[str]] = [[]]
         while self._has_more():
             if any(unions) and self._take(r"\]"):

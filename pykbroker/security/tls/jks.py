@@ -1,4 +1,4 @@
-"""Java's old key store format, JKS. No well-kept library reads it; keys come out as plain PKCS #8."""
+"""Reads Java's legacy JKS key stores, for which no maintained library exists. Returns keys as unencrypted PKCS #8."""
 
 import hashlib
 import hmac
@@ -9,12 +9,12 @@ from pykbroker.security.tls.der import elements
 
 MAGIC = b"\xfe\xed\xfe\xed"
 _KEY, _CERTIFICATE = 1, 2
-_DIGEST = 20  # bytes of SHA-1, which the format uses everywhere
+_DIGEST = 20  # bytes in a SHA-1 digest, the only hash that JKS uses
 _SIGNATURE = b"Mighty Aphrodite"
 
 
 class WrongPassword(ValueError):
-    """It does not open the store, or a key in it."""
+    """The password does not decrypt the store or one of its keys."""
 
 
 class JksEntry(NamedTuple):
@@ -49,7 +49,10 @@ class _Reader:
 
 
 def read_jks(data: bytes, password: str | None, key_password: str | None) -> list[JksEntry]:
-    """Without a password its integrity is not checked, as Java does it, and keys stay closed. Raises ValueError."""
+    """Returns the entries of a JKS file. Raises ValueError.
+
+    Without `password`, the integrity check is skipped, as in Java. Without `key_password`, keys are not decrypted.
+    """
     if password is not None:
         digest = hashlib.sha1(_secret(password) + _SIGNATURE + data[:-_DIGEST]).digest()
         if not hmac.compare_digest(digest, data[-_DIGEST:]):
@@ -61,7 +64,7 @@ def _entries(reader: _Reader, key_password: str | None) -> Iterator[JksEntry]:
     version = reader.number()
     for _ in range(reader.number()):
         kind, alias = reader.number(), reader.text()
-        reader.take(8)  # when it was added
+        reader.take(8)  # skip the creation date
         key = None
         if kind == _KEY:
             closed = reader.take(reader.number())
@@ -76,7 +79,7 @@ def _entries(reader: _Reader, key_password: str | None) -> Iterator[JksEntry]:
 
 def _certificate(reader: _Reader, version: int) -> bytes:
     if version > 1:
-        reader.text()  # X.509
+        reader.text()  # skip the certificate type, "X.509"
     return reader.take(reader.number())
 
 
@@ -85,7 +88,7 @@ def _secret(password: str) -> bytes:
 
 
 def _open_key(closed: bytes, password: str) -> bytes:
-    """Sun's own cipher: a stream of digests, each of the password and the one before."""
+    """Decrypts a key with Sun's proprietary cipher, whose key stream is chained SHA-1 digests of the password."""
     (outer,) = elements(closed)
     _, wrapped = elements(outer.content)
     secret = _secret(password)

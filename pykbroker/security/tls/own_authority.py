@@ -1,7 +1,7 @@
-"""A throw-away authority in a data directory, and the broker's certificate by it: for people who have none.
+"""Generates a throw-away CA and the broker's certificate in a data directory, for users who have no certificates.
 
-Plain files: Kafka takes folders there for partitions. The authority stays as long as it lasts, so that clients that
-trust it go on; the certificate is made again when it runs out or lacks a name.
+The files are not in a subdirectory, because Kafka would take that for a partition. The CA is kept until it nears
+expiry, so that clients keep trusting it. The certificate is reissued when it nears expiry or lacks a host name.
 """
 
 import datetime
@@ -23,13 +23,13 @@ from pykbroker.security.tls.distinguished_names import rfc2253
 
 AUTHORITY: Final = "ca.pem"
 AUTHORITY_KEY: Final = "ca-key.pem"
-CERTIFICATE: Final = "server.pem"  # with its key
-BROKER_NAME: Final = "pykbroker"  # the common name in that certificate
-MAX_NAME_BYTES: Final = 64  # of a common name, by RFC 5280
-# What runs out sooner is made again at the start.
+CERTIFICATE: Final = "server.pem"  # the file also contains the private key
+BROKER_NAME: Final = "pykbroker"  # the common name in the broker's certificate
+MAX_NAME_BYTES: Final = 64  # the limit for a common name in RFC 5280
+# A certificate that expires within this time is regenerated at startup.
 _SPARE: Final = datetime.timedelta(days=30)
 _AUTHORITY_LASTS: Final = datetime.timedelta(days=3650)
-_CERTIFICATE_LASTS: Final = datetime.timedelta(days=800)  # Apple's libraries refuse more than 825
+_CERTIFICATE_LASTS: Final = datetime.timedelta(days=800)  # Apple's TLS libraries reject more than 825 days
 _CLOCKS_DIFFER: Final = datetime.timedelta(days=1)
 
 
@@ -39,7 +39,7 @@ class _Signer(NamedTuple):
 
 
 def provide_certificate(directory: str, hosts: Iterable[str], now_ms: int) -> None:
-    """server.pem for all of `hosts`, names and addresses, and ca.pem that has signed it. Raises OSError."""
+    """Ensures that `directory` has ca.pem, and a server.pem signed by it for all `hosts`. Raises OSError."""
     now = datetime.datetime.fromtimestamp(now_ms / 1000, datetime.UTC)
     names = list(dict.fromkeys(map(_name, hosts)))
     signer = _known_authority(directory, now)
@@ -64,7 +64,7 @@ def provide_client_certificate(directory: str, name: str, now_ms: int) -> str:
     signer = _known_authority(directory, now)
     if signer is None:
         raise ValueError(f"the CA in {directory} is missing or expires soon: restart the broker to get a new one")
-    # A new CA gets new files, and the name may have any character.
+    # The file name is a hash, so that it changes with the CA, and `name` may contain any character.
     digest = sha256(_pem(signer.certificate) + name.encode()).hexdigest()
     path = os.path.join(directory, f"client-{digest[:16]}.pem")
     known = _certificate(path)
@@ -75,12 +75,12 @@ def provide_client_certificate(directory: str, name: str, now_ms: int) -> str:
 
 
 def client_subject(name: str) -> str:
-    """Returns the subject of the certificate for `name`, as a principal has it. Raises ValueError."""
+    """Returns the certificate subject for `name`, in the form that principals use. Raises ValueError."""
     return rfc2253(_subject(name).public_bytes())
 
 
 def _known_authority(directory: str, now: datetime.datetime) -> _Signer | None:
-    """None where there is none that can go on."""
+    """Returns the CA stored in `directory`, or None if it is missing, invalid or about to expire."""
     certificate = _certificate(os.path.join(directory, AUTHORITY))
     try:
         with open(os.path.join(directory, AUTHORITY_KEY), "rb") as file:
@@ -93,20 +93,20 @@ def _known_authority(directory: str, now: datetime.datetime) -> _Signer | None:
 
 
 def _serves(directory: str, signer: _Signer, names: list[x509.GeneralName], now: datetime.datetime) -> bool:
-    """Whether the certificate that lies there will do."""
+    """Returns whether the stored server certificate is still valid, is signed by `signer`, and covers `names`."""
     certificate = _certificate(os.path.join(directory, CERTIFICATE))
     if certificate is None or not _lasts(certificate, now):
         return False
     try:
         certificate.verify_directly_issued_by(signer.certificate)
         has = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
-    except (InvalidSignature, ValueError, x509.ExtensionNotFound):  # somebody else's
+    except (InvalidSignature, ValueError, x509.ExtensionNotFound):  # the certificate was not issued by this CA
         return False
     return set(names) <= set(has)
 
 
 def _certificate(path: str) -> x509.Certificate | None:
-    """None for none, or a damaged one."""
+    """Loads a PEM certificate. Returns None if the file is missing or damaged."""
     try:
         with open(path, "rb") as file:
             return x509.load_pem_x509_certificate(file.read())
@@ -120,7 +120,7 @@ def _lasts(certificate: x509.Certificate, now: datetime.datetime) -> bool:
 
 def _new_authority(now: datetime.datetime) -> _Signer:
     key = ec.generate_private_key(ec.SECP256R1())
-    # Two authorities of one name would be taken for each other by who trusts both.
+    # The name is random, because a client that trusts two CAs with the same name would confuse them.
     subject = _subject(f"pykbroker's throw-away authority {x509.random_serial_number() % 1_000_000:06d}")
     usage = x509.KeyUsage(
         digital_signature=False, content_commitment=False, key_encipherment=False, data_encipherment=False,
@@ -140,7 +140,7 @@ def _sign(
     """Returns a certificate for CN=`name`. Without `hosts` it is for a client only."""
     lasts = min(_CERTIFICATE_LASTS, signer.certificate.not_valid_after_utc - now)
     issued_by = x509.AuthorityKeyIdentifier.from_issuer_public_key(signer.key.public_key())
-    # The brokers of a cluster are each other's clients.
+    # A broker's certificate also needs clientAuth, because brokers connect to each other.
     uses = x509.ExtendedKeyUsage(
         [*([ExtendedKeyUsageOID.SERVER_AUTH] if hosts else []), ExtendedKeyUsageOID.CLIENT_AUTH]
     )

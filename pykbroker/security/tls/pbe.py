@@ -31,7 +31,7 @@ _HMACS: Final = {
     f"1.2.840.113549.2.{number}": name
     for number, name in enumerate(("sha1", "sha224", "sha256", "sha384", "sha512", "sha512_224", "sha512_256"), 7)
 }
-# The cipher and the bytes of its key.
+# Maps each OID to its cipher and key size in bytes.
 _PBES2_CIPHERS: Final = {
     "2.16.840.1.101.3.4.1.2": ("AES", 16),
     "2.16.840.1.101.3.4.1.22": ("AES", 24),
@@ -44,7 +44,7 @@ _PKCS12_CIPHERS: Final = {
     "1.2.840.113549.1.12.1.5": ("RC2", 16),
     "1.2.840.113549.1.12.1.6": ("RC2", 5),
 }
-_KEY, _IV, _MAC_KEY = 1, 2, 3  # what PKCS12's key derivation is used for
+_KEY, _IV, _MAC_KEY = 1, 2, 3  # the purpose ids of PKCS12's key derivation
 
 
 class Unsupported(Exception):
@@ -52,7 +52,7 @@ class Unsupported(Exception):
 
 
 def decrypt(identifier: der.Element, data: bytes, password: str) -> bytes | None:
-    """Returns the encrypted DER sequence, or None if the password is wrong. Raises Unsupported, ValueError."""
+    """Decrypts `data` to a DER sequence. Returns None if the password is wrong. Raises Unsupported, ValueError."""
     for cipher, key, iv in _keys(identifier, password):
         padded = rc2.decrypt(key, iv, data) if cipher == "RC2" else _decrypt_cbc(cipher, key, iv, data)
         unpadder = PKCS7(8 * len(iv)).unpadder()
@@ -177,6 +177,6 @@ def _decrypt_cbc(cipher: str, key: bytes, iv: bytes, data: bytes) -> bytes:
 def _triple_des(key: bytes) -> BlockCipherAlgorithm:
     try:
         from cryptography.hazmat.decrepit.ciphers.algorithms import TripleDES
-    except ImportError:  # cryptography 42
+    except ImportError:  # cryptography 42 has TripleDES only in its old location
         from cryptography.hazmat.primitives.ciphers.algorithms import TripleDES  # type: ignore[attr-defined,no-redef,unused-ignore]
     return TripleDES((key * 2)[:24])

@@ -1,4 +1,4 @@
-"""What a TLS listener needs for each new connection; its stores can be replaced while it runs. Kafka: SslFactory."""
+"""Provides a listener's TLS context, and reloads its stores while the broker runs. Kafka: SslFactory."""
 
 import os
 import ssl
@@ -20,7 +20,7 @@ _STORES = ("ssl.keystore.location", "ssl.truststore.location")
 
 
 class SslFactory:
-    """`context` is that of the newest settings; connections keep the one that they began with."""
+    """Holds the `context` for new connections. Existing connections keep the context that they started with."""
 
     def __init__(self, config: "ListenerConfig", security_protocol: str) -> None:
         """Raises ConfigError."""
@@ -32,15 +32,18 @@ class SslFactory:
         self._take(config)
 
     def reconfigure(self, config: "ListenerConfig") -> None:
-        """Reads the stores again if a setting or a file has changed. Raises ConfigError: all stays as it was."""
+        """Reloads the stores if a setting or a file has changed. On ConfigError, the old context stays in use."""
         basis = _basis(config)
         if basis != self._basis:
             self._take(config)
             self._basis = basis
 
     def check(self, config: "ListenerConfig") -> None:
-        """Whether reconfigure() will take other settings. Raises ConfigError. Settings that stay are not looked at: a
-        file that has been damaged since must not keep people from altering others."""
+        """Raises ConfigError if reconfigure() would reject `config`.
+
+        Unchanged TLS settings are not checked, so that a store file that was damaged later does not block other
+        updates.
+        """
         if config.texts("ssl.") != self._basis[0]:
             self._make(config)
 
@@ -49,7 +52,7 @@ class SslFactory:
         return self.context.verify_mode == ssl.CERT_REQUIRED
 
     def principal(self, certificate: bytes | None) -> str:
-        """Of a client by its certificate, in DER. Raises ValueError when no rule gives it a name."""
+        """Returns the principal for a client's DER certificate. Raises ValueError if no mapping rule matches."""
         if certificate is None:
             return ANONYMOUS
         return principal_of(Certificate(certificate).subject, self._rules)
@@ -58,7 +61,7 @@ class SslFactory:
         self.context, self._chain, self._rules = self._make(config)
 
     def _make(self, config: "ListenerConfig") -> tuple[ssl.SSLContext, bytes, str]:
-        """With the chain of certificates and the rules for principals."""
+        """Returns a new context, the listener's certificate chain, and the principal mapping rules."""
         rules = str(config.get("ssl.principal.mapping.rules"))
         try:
             parse_rules(rules)
@@ -67,13 +70,13 @@ class SslFactory:
         own = keys(config)
         if self._chain and own:
             _require_same_names(self._chain, own[0].chain, config)
-        # Clients that log in by SASL are asked for certificates by a setting of their listener alone (KIP-684).
+        # A SASL_SSL listener requests certificates only if ssl.client.auth has the listener prefix (KIP-684).
         asks = self._asks_always or config.own("ssl.client.auth") is not None
         return server_context(config, asks_for_certificates=asks, own=own), own[0].chain, rules
 
 
 def _require_same_names(old: bytes, new: bytes, config: "ListenerConfig") -> None:
-    """Clients know the broker by them. Kafka: CertificateEntries.ensureCompatible."""
+    """Raises ConfigError if the new certificate changes the DN or drops a SAN (CertificateEntries.ensureCompatible)."""
     from cryptography import x509
 
     before, after = (x509.load_pem_x509_certificate(chain) for chain in (old, new))
@@ -101,7 +104,7 @@ def _alternative_names(certificate: "x509.Certificate") -> set[str]:
 
 
 def _basis(config: "ListenerConfig") -> tuple[object, ...]:
-    """All that the context hangs on: the settings, and which files they name at the moment."""
+    """Returns the ssl.* settings and the state of the store files, which reconfigure() compares to detect changes."""
     return config.texts("ssl."), *(_identity(config.get(name)) for name in _STORES)
 
 
@@ -111,5 +114,5 @@ def _identity(path: str | None) -> tuple[int, int, int] | None:
     try:
         found = os.stat(path)
     except (OSError, ValueError):
-        return None  # who reads it says so
+        return None  # the error is reported when the store is read
     return found.st_ino, found.st_size, found.st_mtime_ns

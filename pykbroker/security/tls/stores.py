@@ -1,6 +1,6 @@
-"""Keys and certificates from where Kafka's settings say: PEM texts and files, PKCS12 and JKS. All come out as PEM.
+"""Loads keys and certificates from PEM texts and files, PKCS12 and JKS, and returns them all as PEM.
 
-A store is taken for what it is: today's keytool writes PKCS12 whatever name the type has, and so does Java read it.
+As in Java, the content decides between JKS and PKCS12, because keytool now writes PKCS12 whatever the configured type.
 """
 
 import base64
@@ -39,7 +39,7 @@ _CONVERT = "convert it with keytool -importkeystore -deststoretype PKCS12"
 
 
 class KeyStore(NamedTuple):
-    """`chain`: the certificate of the key first."""
+    """A private key and its certificate chain, in PEM. The key's own certificate comes first."""
 
     key: bytes
     chain: bytes
@@ -161,7 +161,7 @@ def _content(setting: str, path: str) -> bytes:
             return file.read()
     except OSError as error:
         raise ConfigError(f"{setting}: cannot be read: {error.strerror}") from None
-    except ValueError:  # a sign that no file name may have
+    except ValueError:  # the path contains an invalid character, such as NUL
         raise ConfigError(f"{setting!r} is not a valid path") from None
 
 
@@ -176,9 +176,9 @@ def _pem_text(setting: str, content: bytes) -> str:
 
 
 def _blocks(pattern: str, text: str) -> list[bytes]:
-    """Settings have the lines of PEM joined by blanks, or by \\n as two signs."""
+    """Returns the PEM blocks in `text`, whose line breaks a setting may have replaced with spaces or escapes."""
     found = re.findall(pattern, text.replace("\\n", "\n"))
-    # An encrypted key of old OpenSSL has headers, whose lines count.
+    # Keep the line breaks of a legacy OpenSSL encrypted key, because it has header lines.
     return [
         f"{begin}\n{body if ':' in body else ''.join(body.split())}\n{end}\n".encode() for begin, body, end in found
     ]

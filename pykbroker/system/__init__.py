@@ -1,16 +1,18 @@
-"""What operating systems do differently: one small function for each, the same names for all.
+"""Hides the differences between operating systems behind small functions with common names.
 
-unix            Linux, macOS: mostly Python's own functions by another name
-windows         Windows: the calls behind them
-windows_files   what it does otherwise with open files and holes
-browser         opening a page for a person
+unix            Linux and macOS: mostly aliases of Python's own functions
+windows         the same functions for Windows
+windows_files   renaming open files, and sparse files, on Windows
+browser         opens a web page
+epoll           the type of Linux's epoll object
 paths           long paths and reserved names on Windows
-processes       starting another Python; a file for its owner alone
-ports           which ports a program gets
+processes       starts another Python, and creates private files
+ports           the rules for binding TCP ports
 runtime         the folder in which a user's processes find each other
-scratch         where short-lived data are written fastest
-terminal        encodings, colours, a closed window, the usual folder, commands to paste
-usage           what this process uses of the machine
+scratch         the fastest location for temporary data
+terminal        encodings, colours, window closing, the default data folder, shell quoting
+threads         the GIL switch interval for CPU-bound threads
+usage           the resource usage of this process
 """
 
 import sys

@@ -1,11 +1,11 @@
-"""Shows a page to the person at the terminal."""
+"""Opens a web page in the user's browser."""
 
 import os
 import sys
 
 
 def open_browser(url: str) -> bool:
-    """False in a script, and without a desktop, where a text browser would take over the terminal."""
+    """Returns whether `url` was opened. Does nothing without a TTY, or without a desktop (to avoid a text browser)."""
     import webbrowser
 
     has_desktop = sys.platform in ("win32", "darwin") or {"DISPLAY", "WAYLAND_DISPLAY", "BROWSER"} & set(os.environ)

@@ -1,10 +1,10 @@
-"""What the turn loop needs of Linux's epoll."""
+"""The type of Linux's epoll object, for code that is type-checked on all systems."""
 
 from typing import Protocol
 
 
 class Epoll(Protocol):
-    """select.epoll."""
+    """The methods of select.epoll that the network loop uses."""
 
     def fileno(self) -> int: ...
     def register(self, fd: int, eventmask: int) -> None: ...

@@ -1,7 +1,7 @@
-r"""Paths as the system takes them.
+r"""Converts paths to the form that system calls need.
 
-Windows refuses a path of 260 characters, and takes `con.x-0` for a device, unless the path begins with `\\?\`. The
-broker keeps and shows paths as the user wrote them, and wraps them in native() only where it calls the system.
+Windows rejects a path of 260 characters, and treats `con.x-0` as a device, unless the path begins with `\\?\`. The
+broker stores and shows paths as the user wrote them, and wraps them in native() only for system calls.
 """
 
 import ntpath
@@ -17,12 +17,12 @@ _DEVICE = "\\\\.\\"
 
 
 def extended(path: str) -> str:
-    """The form of a Windows path that has no limit of length and no reserved names."""
+    """Returns the extended-length form of a Windows path, which has no length limit and no reserved names."""
     path = os.fspath(path).replace("/", "\\")
     if not path or path.startswith((_EXTENDED, _DEVICE)):
         return path
     folder, name = ntpath.split(path.rstrip("\\"))
-    # Windows' abspath turns a reserved last name into the device, so that name stays out of the call.
+    # Windows' abspath() turns a reserved file name into a device, so resolve only the folder.
     if re.match(r"(?i)(con|prn|aux|nul|com\d|lpt\d)\.", name):
         whole = ntpath.join(ntpath.dirname(ntpath.abspath(ntpath.join(folder, "_"))), name)
     else:
@@ -33,7 +33,7 @@ def extended(path: str) -> str:
 
 
 def plain(path: str) -> str:
-    """A path from native(), such as the one in an OSError, as people write it."""
+    """Removes the prefix that native() added, for example from the path in an OSError."""
     if path.startswith(_EXTENDED_SHARE):
         return "\\\\" + path.removeprefix(_EXTENDED_SHARE)
     return path.removeprefix(_EXTENDED)

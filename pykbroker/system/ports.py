@@ -1,11 +1,11 @@
-"""How systems hand out TCP ports."""
+"""Differences between operating systems in binding TCP ports."""
 
 import sys
 from typing import Final
 
-# A program gets one address of a port that another program has on all addresses, and the two divide the clients.
+# Whether a program can bind one address of a port that another has bound on all addresses, and so take its clients.
 LENDS_PORTS: Final = sys.platform != "linux"
-# A socket that is bound and does not listen keeps its port from strangers, and still lets a broker listen there.
+# Whether a bound, non-listening socket reserves its port against other programs, yet lets a broker listen on it.
 CAN_RESERVE_PORTS: Final = sys.platform == "linux"
 WHY_FORBIDDEN: Final = (
     "another program has exclusive use of the port, or Windows reserves it "

@@ -1,4 +1,4 @@
-"""Starting another Python, and talking in private with the other processes of the same user."""
+"""Starts another Python, and creates the private files and sockets that one user's processes share."""
 
 import errno
 import os
@@ -16,7 +16,7 @@ if sys.platform == "win32":
 
     from pykbroker.system.paths import native
 
-    # Nothing is inherited from the folder; all rights for the system, the administrators and the owner.
+    # An SDDL ACL with no inheritance and full access for the system, the administrators and the owner.
     _OWNER_ONLY = "D:P(A;;FA;;;SY)(A;;FA;;;BA)(A;;FA;;;OW)"
     _SDDL_REVISION, _CREATE_NEW, _SHARE_READ = 1, 1, 1
 
@@ -24,15 +24,15 @@ if sys.platform == "win32":
         _fields_ = (("size", wintypes.DWORD), ("descriptor", wintypes.LPVOID), ("is_inherited", wintypes.BOOL))
 
     def python_apart(environ: Mapping[str, str]) -> tuple[str, dict[str, Any]]:
-        """This Python, and Popen's options for a child that gets no Ctrl-C and outlives this window."""
-        # A venv's python.exe only launches the real one, which has another pid: do the launcher's work here.
+        """Returns the Python executable and Popen options for a child that ignores Ctrl-C and outlives this window."""
+        # A venv's python.exe is a launcher whose child has a different pid, so start the real Python directly.
         real = getattr(sys, "_base_executable", sys.executable)
         if real != sys.executable:
             environ = {**environ, "__PYVENV_LAUNCHER__": sys.executable}
         return real, {"env": environ, "creationflags": _winapi.CREATE_NO_WINDOW | _winapi.CREATE_NEW_PROCESS_GROUP}
 
     def create_private(path: str) -> int:
-        """A descriptor for writing a new file that other users cannot open. Raises OSError."""
+        """Creates a file that other users cannot open, and returns a descriptor for writing. Raises OSError."""
         convert = ctypes.WinDLL("advapi32", use_last_error=True).ConvertStringSecurityDescriptorToSecurityDescriptorW
         descriptor = wintypes.LPVOID()
         if not convert(_OWNER_ONLY, _SDDL_REVISION, ctypes.byref(descriptor), None):
@@ -57,11 +57,11 @@ else:
         return socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
 
     def python_apart(environ: Mapping[str, str]) -> tuple[str, dict[str, Any]]:
-        """This Python, and Popen's options for a child that gets no signal from this terminal."""
+        """Returns the Python executable and Popen options for a child that gets no signals from this terminal."""
         return sys.executable, {"env": environ, "start_new_session": True}
 
     def create_private(path: str) -> int:
-        """A descriptor for writing a new file that other users cannot open. Raises OSError."""
+        """Creates a file that other users cannot open, and returns a descriptor for writing. Raises OSError."""
         return os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
 
 
@@ -77,5 +77,5 @@ def descriptors_below(folders: Iterable[str]) -> list[int]:
 
 
 def has_linux_ways() -> bool:
-    """Whether to use fork, unix sockets and /proc. With PYKBROKER_SPAWN set, Linux does as the other systems do."""
+    """Returns whether to use fork, unix sockets and /proc: only on Linux, and not if PYKBROKER_SPAWN is set."""
     return sys.platform == "linux" and not os.environ.get("PYKBROKER_SPAWN")

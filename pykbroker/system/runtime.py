@@ -9,13 +9,13 @@ VARIABLE = "PYKBROKER_RUNTIME_DIR"
 
 
 def runtime_folder() -> str:
-    """Makes the folder if need be. Raises OSError."""
+    """Returns the user's runtime folder, and creates it if necessary. Raises OSError."""
     chosen = os.environ.get(VARIABLE)
     if sys.platform == "win32":
         path = chosen or os.path.join(os.environ.get("LOCALAPPDATA") or os.path.expanduser("~"), "pykbroker-running")
         os.makedirs(path, exist_ok=True)
     else:
-        # Not by TMPDIR or XDG_RUNTIME_DIR, which differ between a terminal, an IDE and a service.
+        # TMPDIR and XDG_RUNTIME_DIR are not used, because they differ between a terminal, an IDE and a service.
         path = chosen or f"/tmp/pykbroker.{os.getuid()}"
         os.makedirs(path, 0o700, exist_ok=True)
         found = os.lstat(path)

@@ -1,4 +1,4 @@
-"""Where short-lived data are written fastest."""
+"""Chooses the fastest location for temporary data."""
 
 import os
 import shutil
@@ -7,14 +7,14 @@ import tempfile
 from contextlib import suppress
 
 IN_MEMORY = "/dev/shm" if sys.platform == "linux" else None
-ROOM = 2 << 30  # bytes that must be free in memory: a container has 64 MiB there, which one test can fill
+ROOM = 2 << 30  # bytes that must be free in /dev/shm; a container's default 64 MiB is too small for a test
 
 
 def make_scratch_folder(prefix: str) -> str:
-    """A new private folder: in memory where there is room, unless the user chose a place (TMPDIR). Raises OSError."""
+    """Creates a private temporary folder, in /dev/shm if that has room and TMPDIR is not set. Raises OSError."""
     is_chosen = os.environ.get("TMPDIR") or tempfile.gettempdir() != "/tmp"
     if IN_MEMORY and not is_chosen:
-        with suppress(OSError):  # missing or read-only in some sandboxes
+        with suppress(OSError):  # /dev/shm is missing or read-only in some sandboxes
             if shutil.disk_usage(IN_MEMORY).free >= ROOM:
                 return tempfile.mkdtemp(prefix=prefix, dir=IN_MEMORY)
     return tempfile.mkdtemp(prefix=prefix)

@@ -1,4 +1,4 @@
-"""What a person meets at a terminal: encodings, colours, a closed window, the usual folder, commands to paste."""
+"""Terminal differences between systems: encodings, colours, window closing, the default data folder, shell quoting."""
 
 import errno
 import io
@@ -18,23 +18,23 @@ if sys.platform == "win32":
 
     _kernel = ctypes.WinDLL("kernel32", use_last_error=True)
     _ESCAPES = 0x1 | 0x4  # ENABLE_PROCESSED_OUTPUT, ENABLE_VIRTUAL_TERMINAL_PROCESSING
-    _BREAK, _CLOSE, _SHUTDOWN = 1, 2, 6  # events of a console
-    # Seconds; Windows itself ends the process sooner, after five for a closed window.
+    _BREAK, _CLOSE, _SHUTDOWN = 1, 2, 6  # Windows console control events
+    # Seconds to allow for shutdown. Windows kills the process sooner: 5 s after its window is closed.
     _LONGEST_STOP = 60
 
     def choose_encodings() -> None:
-        """UTF-8 for pipes and files, where Python takes a code page that lacks most letters."""
+        """Switches stdout and stderr to UTF-8, because Python uses a limited code page for pipes and files."""
         for stream in (sys.stdout, sys.stderr):
             if isinstance(stream, io.TextIOWrapper) and not os.environ.get("PYTHONIOENCODING"):
                 stream.reconfigure(encoding="utf-8", errors="backslashreplace")
 
     def write_text(descriptor: int, data: memoryview) -> int:
-        """As os.write, whose UTF-8 a console would show in the letters of its code page. Raises OSError."""
+        """Like os.write(), but a Windows console displays the UTF-8 correctly. Raises OSError."""
         with open(descriptor, "wb", buffering=0, closefd=False) as raw:
             return raw.write(data) or 0
 
     def obeys_escapes(stream: TextIO) -> bool:
-        """A console shows escape codes as letters until it is asked to obey them."""
+        """Enables ANSI escape codes if `stream` is a console, and returns whether that succeeded."""
         if not stream.isatty():
             return False
         handle, mode = wintypes.HANDLE(msvcrt.get_osfhandle(stream.fileno())), wintypes.DWORD()
@@ -42,7 +42,7 @@ if sys.platform == "win32":
         return bool(is_console and _kernel.SetConsoleMode(handle, mode.value | _ESCAPES))
 
     def has_lost_reader(error: OSError) -> bool:
-        """The C library calls a write to a closed pipe an invalid argument."""
+        """Returns whether `error` is from writing to a closed pipe, which Windows may report as EINVAL."""
         return error.errno in (errno.EPIPE, errno.EINVAL) and error.filename is None
 
     def _on_console_event(event: int) -> bool:
@@ -57,19 +57,19 @@ if sys.platform == "win32":
 
     @cache
     def outlive_window() -> None:
-        """A closed window becomes the signal HANG_UP, and leaves the process time to stop in order."""
+        """Turns closing the console window into the HANG_UP signal, and allows time for a graceful shutdown."""
         _kernel.SetConsoleCtrlHandler(_HANDLER, True)
 
     def data_home() -> str:
-        """Where programs keep a user's data; may begin with ~."""
+        """Returns the base folder for the user's application data. It may begin with ~."""
         return os.environ.get("LOCALAPPDATA") or os.path.join("~", "AppData", "Local")
 
     def for_shell(path: str) -> str:
-        """An absolute path for cmd and PowerShell, neither of which expands ~ for a program."""
+        """Quotes an absolute path for cmd and PowerShell. Does not use ~, which neither of them expands."""
         return path if re.fullmatch(r"[\w:.\\-]+", path) else f'"{path}"'
 
     def removal_command(paths: Sequence[str]) -> str | None:
-        """None where one of the two shells would make another path of a name, in spite of its quotes."""
+        """Returns a command that deletes `paths`, or None if cmd or PowerShell could alter a path despite quotes."""
         if not all(re.fullmatch(r"[\w:.\\ ~-]+", path) for path in paths):
             return None
         return f"cmd /c rmdir /s /q {' '.join(map(for_shell, paths))}"
@@ -77,7 +77,7 @@ if sys.platform == "win32":
 else:
 
     def choose_encodings() -> None:
-        """The locale has chosen."""
+        """Does nothing, because the locale determines the encoding on Unix."""
 
     write_text = os.write
 
@@ -88,14 +88,14 @@ else:
         return isinstance(error, BrokenPipeError)
 
     def outlive_window() -> None:
-        """A process that handles SIGHUP has all the time it needs."""
+        """Does nothing, because Unix does not kill a process that handles SIGHUP."""
 
     def data_home() -> str:
-        """Where programs keep a user's data; may begin with ~."""
+        """Returns the base folder for the user's application data. It may begin with ~."""
         return os.environ.get("XDG_DATA_HOME") or os.path.join("~", ".local", "share")
 
     def for_shell(path: str) -> str:
-        """An absolute path, shortened by ~."""
+        """Quotes an absolute path for the shell, and abbreviates the home directory as ~."""
         home = os.path.expanduser("~")
         return f"~/{_quoted(path[len(home) + 1 :])}" if path.startswith(home + os.sep) else _quoted(path)
 
@@ -109,5 +109,5 @@ else:
         return quote(path)
 
     def removal_command(paths: Sequence[str]) -> str | None:
-        """None for a name that nobody can paste."""
+        """Returns a command that deletes `paths`, or None if a path has unprintable characters."""
         return f"rm -r {' '.join(map(for_shell, paths))}" if all(map(str.isprintable, paths)) else None

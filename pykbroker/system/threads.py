@@ -1,17 +1,16 @@
-"""How threads that compute share the interpreter with the event loop."""
+"""Keeps CPU-bound threads from holding the GIL for long while the event loop waits."""
 
 import sys
 import threading
 from types import TracebackType
 from typing import Final
 
-# Seconds after which such a thread lets the loop go on. Python's usual ones are for threads that do not share the
-# interpreter with a server: each of its wake-ups would wait so long.
+# The GIL switch interval, in seconds, while such a thread runs. Python's default would delay each wake-up of the loop.
 BUSY_SWITCH_INTERVAL: Final = 0.0005
 
 
 class ShortTurns:
-    """`with SHORT_TURNS:` around what a thread does; the last one to leave restores what was before the first."""
+    """A context manager that shortens the GIL switch interval. The last thread to exit restores the old interval."""
 
     __slots__ = ("_count", "_lock", "_usual")
 

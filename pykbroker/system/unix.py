@@ -1,4 +1,4 @@
-"""Linux and macOS."""
+"""The system functions for Linux and macOS."""
 
 import errno
 import fcntl
@@ -12,25 +12,25 @@ import time
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, Final
 
-assert sys.platform != "win32"  # for the type checker too, which leaves out the rest there
+assert sys.platform != "win32"  # also makes the type checker skip this module on Windows
 
 if TYPE_CHECKING:
     from pykbroker.system.epoll import Epoll
 
-# Sockets have numbers of the same row as files, and the same limit.
+# Whether sockets are file descriptors, and so count towards the open files limit.
 SOCKETS_ARE_FILES: Final = True
-# Only Linux counts by thread.
+# Only Linux reports resource usage per thread.
 _THIS_THREAD: Final = getattr(resource, "RUSAGE_THREAD", resource.RUSAGE_SELF)
 
-# A port is free again at once when its broker has gone.
+# The socket option for listeners. It lets a restarted broker bind its port again immediately.
 ALONE_ON_A_PORT: Final = socket.SO_REUSEADDR
 # Whether an open file can keep other programs from renaming or deleting it.
 FILES_CAN_BE_HELD: bool = False
 CAN_AWAIT_PIPES: Final = True
 STOP_SIGNALS: Final = (signal.SIGTERM, signal.SIGINT, signal.SIGHUP)
-# Tells of a closed terminal.
+# The signal that a process receives when its terminal is closed.
 HANG_UP: Final = signal.SIGHUP
-_AT_ONCE: Final = getattr(os, "RWF_NOWAIT", 0)  # Linux: fails rather than wait
+_AT_ONCE: Final = getattr(os, "RWF_NOWAIT", 0)  # Linux only: a read fails instead of waiting for the disk
 _UNSUPPORTED: Final = (errno.ENOTSUP, errno.EOPNOTSUPP, errno.EINVAL, errno.ENOTTY)
 _probe: Final = [bytearray(1)]
 _GONE: Final = select.POLLHUP | select.POLLERR | getattr(select, "POLLRDHUP", 0)
@@ -59,27 +59,29 @@ else:
 
 
 def open_file(path: str, flags: int, mode: int = 0o644) -> int:
-    """A descriptor that child processes do not get. Raises OSError."""
+    """Opens a file, and returns a descriptor that child processes do not inherit. Raises OSError."""
     return os.open(path, flags | os.O_CLOEXEC, mode)
 
 
 def is_held(error: OSError) -> bool:
-    """Whether another program may have the file open, so that the same call may succeed later: never, here."""
+    """Returns false, because on Unix a call never fails just because another program has the file open."""
     return False
 
 
 def check_free(path: str) -> None:
-    """A file may be renamed and deleted at any time."""
+    """Does nothing, because Unix can rename and delete a file even while it is open."""
 
 
 def make_sparse(fd: int) -> None:
-    """All files are: what is never written takes no room."""
+    """Does nothing, because files are sparse by default on Unix."""
 
 
 def is_cached(fd: int, position: int, length: int) -> bool:
-    """Whether it can be read without the disk, by two bytes: the system reads ahead of a reader, and may have stopped
-    anywhere; and the end may be there because somebody has looked at what comes next. True also where the system does
-    not tell."""
+    """Returns whether the range is probably in the page cache. Also returns true if the system cannot report that.
+
+    Probes the last byte, because read-ahead may have stopped anywhere. Also probes the middle byte, because a read of
+    the following data may have cached only the end.
+    """
     if not _AT_ONCE:
         return True
     try:
@@ -88,7 +90,7 @@ def is_cached(fd: int, position: int, length: int) -> bool:
     except BlockingIOError:
         return False
     except OSError:
-        return True  # not with this file system; and what else is wrong the reader meets
+        return True  # the file system lacks RWF_NOWAIT, or the real read will report the error
     return True
 
 
@@ -107,7 +109,7 @@ def sync_file(fd: int) -> None:
 
 
 def sync_directory(path: str) -> None:
-    """What was made, renamed or deleted in it survives a power cut. Raises OSError."""
+    """Fsyncs a directory, so that file creations, renames and deletions survive a power failure. Raises OSError."""
     fd = open_file(path, os.O_RDONLY | os.O_DIRECTORY)
     try:
         sync_file(fd)
@@ -121,18 +123,18 @@ def make_read_only(fd: int, mode: int = 0o400) -> None:
 
 
 def lock(fd: int, *, is_shared: bool = False) -> None:
-    """As Java's FileLock, until the descriptor is closed. Raises OSError at once when somebody else has it."""
+    """Locks the file until `fd` is closed, like Java's FileLock. Raises OSError if another process holds the lock."""
     fcntl.lockf(fd, (fcntl.LOCK_SH if is_shared else fcntl.LOCK_EX) | fcntl.LOCK_NB)
 
 
 def disk_space(directory: str) -> tuple[int, int]:
-    """(total, usable) bytes of the file system. Raises OSError."""
+    """Returns the (total, usable) bytes of the file system. Raises OSError."""
     stat = os.statvfs(directory)
     return stat.f_blocks * stat.f_frsize, stat.f_bavail * stat.f_frsize
 
 
 def open_files_limit() -> int:
-    """How many files this process may have open; a very large number where there is no limit."""
+    """Returns how many files this process may have open, or a very large number if there is no limit."""
     limit, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
     limit = 1 << 62 if limit == resource.RLIM_INFINITY else limit
     if sys.platform == "darwin":
@@ -144,9 +146,9 @@ def open_files_limit() -> int:
 
 
 def raise_open_files_limit() -> None:
-    """To what this process may give itself: shells begin with 1,024, or with 256 on a Mac."""
+    """Raises the soft limit of open files as far as allowed. The default is only 1,024, or 256 on macOS."""
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
-    for wanted in (hard, 65536, 10240):  # an unlimited one is refused, a number is not
+    for wanted in (hard, 65536, 10240):  # the system may reject an unlimited value but accept a finite one
         if soft == resource.RLIM_INFINITY or 0 <= wanted <= soft:
             return
         try:
@@ -157,19 +159,19 @@ def raise_open_files_limit() -> None:
 
 
 def send_file(socket_fd: int, file_fd: int, position: int, length: int) -> int:
-    """How much was sent. Raises OSError."""
+    """Sends part of a file to a socket, and returns the number of bytes sent. Raises OSError."""
     return os.sendfile(socket_fd, file_fd, position, length)
 
 
 def fresh_memory(size: int) -> memoryview:
-    """The system gives each page when it is written: a bytearray is filled with zeros first, 0.1 s for 100 MB."""
+    """Returns a buffer whose pages are allocated on first write. Zero-filling a bytearray takes 0.1 s per 100 MB."""
     import mmap
 
     return memoryview(mmap.mmap(-1, size, flags=mmap.MAP_PRIVATE | mmap.MAP_ANONYMOUS))
 
 
 def hung_up(sockets: Iterable[int]) -> list[int]:
-    """Those whose peers have gone."""
+    """Returns the sockets whose peers have disconnected."""
     poll = select.poll()
     for fd in sockets:
         poll.register(fd, _GONE)
@@ -177,7 +179,7 @@ def hung_up(sockets: Iterable[int]) -> list[int]:
 
 
 def hold_back(signals: Iterable[signal.Signals]) -> None:
-    """They come later: see let_through()."""
+    """Blocks `signals` in this thread until let_through() is called."""
     signal.pthread_sigmask(signal.SIG_BLOCK, signals)
 
 
@@ -186,23 +188,23 @@ def let_through(signals: Iterable[signal.Signals]) -> None:
 
 
 def seconds_since_boot() -> float:
-    """Also while the machine slept."""
-    # Linux has a clock of its own for what macOS and the BSDs mean by CLOCK_MONOTONIC.
+    """Returns the seconds since boot, including the time that the machine was asleep."""
+    # Linux's CLOCK_BOOTTIME corresponds to CLOCK_MONOTONIC on macOS and the BSDs.
     return time.clock_gettime(getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC))
 
 
 def user() -> str:
-    """Whose process this is, as chown takes it."""
+    """Returns the user id of this process, in the form that chown accepts."""
     return str(os.getuid())
 
 
 def times_waited() -> int:
-    """How often this thread has waited for anything but a core, for which a busy machine lets all wait."""
+    """Returns how often this thread has blocked (voluntary context switches). Waiting for a CPU does not count."""
     return resource.getrusage(_THIS_THREAD).ru_nvcsw
 
 
 def resident_bytes(pid: int) -> int:
-    """0 for a process that is gone, and where there is no /proc."""
+    """Returns the resident memory of a process, or 0 if it has exited or the system has no /proc."""
     try:
         with open(f"/proc/{pid}/status", encoding="ascii", errors="replace") as file:
             lines = (line.split() for line in file if line.startswith("VmRSS:"))

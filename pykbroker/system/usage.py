@@ -1,4 +1,4 @@
-"""What this process uses of the machine."""
+"""Reports the CPU, memory, file and disk usage of this process."""
 
 import os
 import sys
@@ -13,7 +13,7 @@ _OWN = Path("/proc/self")
 
 
 class Usage(NamedTuple):
-    """None where the system does not tell: only Linux tells all."""
+    """The resource usage of this process. A field is None if the system does not report it. Only Linux reports all."""
 
     cpu_seconds: float
     max_files: int
@@ -26,14 +26,14 @@ class Usage(NamedTuple):
 
 
 def usage() -> Usage:
-    """For a thread: listing thousands of open files takes a while."""
+    """Returns the current usage. Call it in a worker thread, because listing thousands of open files is slow."""
     found = Usage(time.process_time(), open_files_limit())
     if sys.platform == "linux":
         with suppress(OSError):  # a sandbox may hide /proc, or a part of it
             fields = (_OWN / "stat").read_bytes().rpartition(b")")[2].split()
             started, virtual, resident = map(int, fields[19:22])
             found = found._replace(virtual_bytes=virtual, resident_bytes=resident * os.sysconf("SC_PAGE_SIZE"))
-            found = found._replace(open_files=len(os.listdir(_OWN / "fd")) - 1)  # the listing itself opens one
+            found = found._replace(open_files=len(os.listdir(_OWN / "fd")) - 1)  # minus listdir()'s own descriptor
             if booted := _number(Path("/proc/stat"), b"btime"):
                 found = found._replace(started_at=booted + started / os.sysconf("SC_CLK_TCK"))
             io = _OWN / "io"

@@ -1,4 +1,4 @@
-"""Windows. Files are opened for sharing, so that they can be renamed and deleted while somebody reads them."""
+"""The system functions for Windows. Files are opened in shared mode, so they can be renamed or deleted while open."""
 
 import ctypes
 import msvcrt
@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Final
 
 from pykbroker.system.paths import native
 
-assert sys.platform == "win32"  # for the type checker too, which leaves out the rest elsewhere
+assert sys.platform == "win32"  # also makes the type checker skip this module on other systems
 
 if TYPE_CHECKING:
     from pykbroker.system.epoll import Epoll
@@ -29,21 +29,21 @@ ARRIVALS: Final = 0
 ENDS: Final = 0
 FILES_CAN_BE_HELD: bool = True
 CAN_AWAIT_PIPES: Final = False
-# The last is Ctrl-Break, and a closed window.
+# SIGBREAK is raised for Ctrl-Break, and when the console window is closed.
 STOP_SIGNALS: Final = (signal.SIGTERM, signal.SIGINT, signal.SIGBREAK)
 HANG_UP: Final = signal.SIGBREAK
-# The C library keeps no more; sockets do not count.
+# The C runtime's limit on open files. Sockets do not count towards it.
 _MOST_FILES: Final = 8192
 _READ, _WRITE = 0x80000000, 0x40000000
-_SHARE_ALL = 0x7  # reading, writing, deleting
+_SHARE_ALL = 0x7  # FILE_SHARE_READ | FILE_SHARE_WRITE | FILE_SHARE_DELETE
 _CREATE_NEW, _CREATE_ALWAYS, _OPEN_EXISTING, _OPEN_ALWAYS, _TRUNCATE = range(1, 6)
 _AT_THE_END = 38  # ERROR_HANDLE_EOF
 _LOCK_NOW, _LOCK_ALONE = 0x1, 0x2
-_WHOLE = (0xFFFFFFFF, 0x7FFFFFFF)  # as Java's FileLock: 2^63-1 bytes from the first on
+_WHOLE = (0xFFFFFFFF, 0x7FFFFFFF)  # the length to lock, as in Java's FileLock: 2^63-1 bytes (low word, high word)
 
 
 class _Overlapped(ctypes.Structure):
-    """A position in a file."""
+    """Windows' OVERLAPPED structure, used here only to pass a file offset."""
 
     _fields_ = (
         ("internal", ctypes.c_void_p),
@@ -108,7 +108,7 @@ def open_epoll() -> "Epoll | None":
 
 
 def open_file(path: str, flags: int, mode: int = 0o644) -> int:
-    """A descriptor that child processes do not get; the file may be renamed and deleted meanwhile. Raises OSError."""
+    """Returns a non-inheritable descriptor. The file can be renamed or deleted while it is open. Raises OSError."""
     access = {os.O_RDONLY: _READ, os.O_WRONLY: _WRITE, os.O_RDWR: _READ | _WRITE}[flags & 3]
     if flags & os.O_CREAT:
         how = _CREATE_NEW if flags & os.O_EXCL else _CREATE_ALWAYS if flags & os.O_TRUNC else _OPEN_ALWAYS
@@ -153,7 +153,7 @@ def write_at(fd: int, data: Buffer, position: int) -> int:
 
 
 def is_cached(fd: int, position: int, length: int) -> bool:
-    """Windows does not tell what it can read without the disk."""
+    """Returns true, because Windows does not report what is in the page cache."""
     return True
 
 
@@ -163,11 +163,11 @@ def sync_file(fd: int) -> None:
 
 
 def sync_directory(path: str) -> None:
-    """Windows has no such call, and its file system a journal of its own."""
+    """Does nothing, because Windows cannot fsync a directory, and its file system journals directory changes."""
 
 
 def delete(path: str) -> None:
-    """Also what is read-only. Raises OSError."""
+    """Deletes a file, even if it is read-only. Raises OSError."""
     try:
         os.unlink(native(path))
     except PermissionError:
@@ -176,18 +176,18 @@ def delete(path: str) -> None:
 
 
 def make_read_only(fd: int, mode: int = 0o400) -> None:
-    """Left alone: a read-only file could be neither replaced nor deleted by others."""
+    """Does nothing, because other programs could not replace or delete a read-only file on Windows."""
 
 
 def lock(fd: int, *, is_shared: bool = False) -> None:
-    """As Java's FileLock, until the descriptor is closed. Raises OSError at once when somebody else has it."""
+    """Locks the file until `fd` is closed, like Java's FileLock. Raises OSError if another process holds the lock."""
     flags = _LOCK_NOW | (0 if is_shared else _LOCK_ALONE)
     if not _kernel.LockFileEx(msvcrt.get_osfhandle(fd), flags, 0, *_WHOLE, ctypes.byref(_at(0))):
         raise _last_error()
 
 
 def disk_space(directory: str) -> tuple[int, int]:
-    """(total, usable) bytes of the file system. Raises OSError."""
+    """Returns the (total, usable) bytes of the file system. Raises OSError."""
     usage = shutil.disk_usage(native(directory))
     return usage.total, usage.free
 
@@ -197,11 +197,11 @@ def open_files_limit() -> int:
 
 
 def raise_open_files_limit() -> None:
-    """There is nothing to raise."""
+    """Does nothing, because the limit is fixed on Windows."""
 
 
 def send_file(socket_fd: int, file_fd: int, position: int, length: int) -> int:
-    """How much was sent: the bytes go through this process. Raises OSError."""
+    """Copies part of a file to a socket through a buffer, and returns the number of bytes sent. Raises OSError."""
     data = read_at(file_fd, min(length, _PIECE), position)
     sent = int(_sockets.send(socket_fd, data, len(data), 0))
     if sent < 0:
@@ -211,14 +211,14 @@ def send_file(socket_fd: int, file_fd: int, position: int, length: int) -> int:
 
 
 def fresh_memory(size: int) -> memoryview:
-    """The system gives each page when it is written."""
+    """Returns a buffer whose pages are allocated on first write."""
     import mmap
 
     return memoryview(mmap.mmap(-1, size))
 
 
 def hung_up(sockets: Iterable[int]) -> list[int]:
-    """Those whose peers have gone, without unread requests."""
+    """Returns the sockets whose peers have disconnected and that have no unread data."""
     return [one for one in sockets if _has_ended(one)]
 
 
@@ -229,20 +229,20 @@ def _has_ended(handle: int) -> bool:
 
 
 def hold_back(signals: Iterable[signal.Signals]) -> None:
-    """They cannot be held back."""
+    """Does nothing, because Windows cannot block signals."""
 
 
 def let_through(signals: Iterable[signal.Signals]) -> None:
-    """See hold_back()."""
+    """Does nothing, because Windows cannot block signals."""
 
 
 def user() -> str:
-    """Whose process this is."""
+    """Returns the name of the user that runs this process."""
     return os.environ.get("USERNAME", "this user")
 
 
 def seconds_awake() -> float:
-    """Not while the machine slept."""
+    """Returns the seconds since boot, excluding the time that the machine was asleep."""
     ticks = ctypes.c_ulonglong()
     _kernel.QueryUnbiasedInterruptTime(ctypes.byref(ticks))
     return ticks.value / 1e7
@@ -253,12 +253,12 @@ _calls = count()
 
 
 def times_waited() -> int:
-    """Not told by Windows: any slow write counts as one that has waited for the disk."""
+    """Returns a higher number on each call, so every slow write counts as a disk wait. Windows has no such counter."""
     return next(_calls)
 
 
 def resident_bytes(pid: int) -> int:
-    """0 for a process that is gone."""
+    """Returns the resident memory of a process, or 0 if it has exited."""
     handle = _kernel.OpenProcess(_QUERY, False, pid)
     if not handle:
         return 0

@@ -1,4 +1,4 @@
-"""What Windows does otherwise with files that somebody has open, and with holes in them."""
+"""Windows calls for renaming open files and for sparse files."""
 
 import ctypes
 import msvcrt
@@ -10,17 +10,17 @@ from typing import Final
 
 from pykbroker.system.paths import native
 
-assert sys.platform == "win32"  # for the type checker too, which leaves out the rest elsewhere
+assert sys.platform == "win32"  # also makes the type checker skip this module on other systems
 
-# Access denied; a sharing violation; a locked part.
+# ERROR_ACCESS_DENIED, ERROR_SHARING_VIOLATION and ERROR_LOCK_VIOLATION.
 _HELD: Final = frozenset((5, 32, 33))
-_DELETE: Final = 0x10000  # the right to rename, too
+_DELETE: Final = 0x10000  # the DELETE access right, which renaming also needs
 _SHARE_ALL: Final = 0x7
 _OPEN_EXISTING: Final = 3
 _ALSO_DIRECTORIES: Final = 0x02000000
 _INVALID: Final = wintypes.HANDLE(-1).value
 _END_OF_FILE, _RENAME = 6, 22  # FILE_INFO_BY_HANDLE_CLASS
-# Replace; also what is open for sharing, as POSIX has it; also what is read-only.
+# Rename flags: replace an existing file, even if it is open (POSIX semantics) or read-only.
 _REPLACE: Final = 0x1 | 0x2 | 0x40
 _SET_SPARSE: Final = 0x900C4
 
@@ -50,7 +50,7 @@ def _last_error(path: str | None = None) -> OSError:
 
 
 def is_held(error: OSError) -> bool:
-    """Whether another program may have the file open, so that the same call may succeed later."""
+    """Returns whether `error` may be due to another program having the file open, so that a retry may succeed."""
     return error.winerror in _HELD
 
 
@@ -63,12 +63,12 @@ def _open_to_move(path: str) -> int:
 
 
 def check_free(path: str) -> None:
-    """Whether the file may be renamed and deleted now. Raises OSError."""
+    """Raises OSError if the file cannot be renamed or deleted now."""
     _kernel.CloseHandle(_open_to_move(path))
 
 
 def replace(old: str, new: str) -> None:
-    """A file, also over one that somebody has open for sharing. Raises OSError."""
+    """Renames a file, and replaces `new` even if that is open in shared mode. Raises OSError."""
     try:
         os.replace(native(old), native(new))
     except PermissionError:
@@ -77,7 +77,7 @@ def replace(old: str, new: str) -> None:
 
 
 def _replace_shared(old: str, new: str) -> bool:
-    """False: it cannot be done, or this file system does not know how."""
+    """Renames with POSIX semantics. Returns false if that fails or the file system does not support it."""
     try:
         handle = _open_to_move(old)
     except OSError:
@@ -92,7 +92,10 @@ def _replace_shared(old: str, new: str) -> bool:
 
 
 def truncate(fd: int, length: int) -> None:
-    """Python's own writes zeros where it makes a file longer. Raises OSError."""
+    """Sets the file's length without writing zeros, which os.ftruncate() does when it extends a file.
+
+    Raises OSError.
+    """
     end = ctypes.c_longlong(length)
     handle = msvcrt.get_osfhandle(fd)
     if not _kernel.SetFileInformationByHandle(handle, _END_OF_FILE, ctypes.byref(end), ctypes.sizeof(end)):
@@ -100,6 +103,6 @@ def truncate(fd: int, length: int) -> None:
 
 
 def make_sparse(fd: int) -> None:
-    """What is never written takes no room, where the file system can do it."""
+    """Marks the file as sparse if the file system supports that, so that unwritten ranges use no disk space."""
     done = wintypes.DWORD()
     _kernel.DeviceIoControl(msvcrt.get_osfhandle(fd), _SET_SPARSE, None, 0, None, 0, ctypes.byref(done), None)

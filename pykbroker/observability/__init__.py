@@ -1,8 +1,11 @@
-"""What the broker tells people and machines about itself: log lines, counters, stalls of the loop.
+"""Logging, counters, and reports of event loop stalls.
 
-log_setup   human and JSON lines, one per event; no payloads, no secrets
-metrics     counters of connections; those of topics are in replica/topic_stats.py
-repeats     the same reason of the same client, told once
-slow        reports of what held the loop for too long
+line_writer  non-blocking writes to stdout and stderr
+log_setup    text and JSON log formats, one line per event, without payloads or secrets
+metrics      connection counters; the topic counters are in replica/topic_stats.py
+repeats      rate-limits repeated log lines about the same client
+slow         reports what blocked the event loop for too long
+time_jumps   reports machine sleep, process suspension and clock changes
+
 May import layers 0–3. Kafka: kafka.metrics, org.apache.kafka.server.metrics.
 """

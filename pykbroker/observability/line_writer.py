@@ -1,7 +1,7 @@
-"""Lines on standard output and error that hold up nobody: a pipe may have no reader, and Ctrl-S stops a terminal.
+"""Writes lines to stdout and stderr without blocking, even if a pipe is not read or Ctrl-S has paused the terminal.
 
-Until unblock() they are written at once. From then on a thread writes those that may have to wait; it lives as long as
-there are any. What finds no room is counted, and told when somebody reads again.
+Writes are synchronous until unblock() is called. After that, lines for pipes, sockets and terminals are queued for a
+thread that runs on demand. If the queue is full, lines are dropped, and their number is logged once writing resumes.
 """
 
 import atexit
@@ -17,21 +17,21 @@ from typing import ClassVar, TextIO
 from pykbroker.system import terminal
 
 LOG = logging.getLogger("pykbroker.log")
-# What waits to be read, at most.
+# The maximum size of the queued lines.
 MOST_BYTES = 1 << 20
-# Seconds that the end of the process waits for a reader.
+# Seconds to wait at process exit for the queued lines to be written.
 PATIENCE = 1.0
-# Seconds that the thread stays for the next line.
+# Seconds that the idle writer thread waits for another line before it exits.
 LINGER = 0.2
 
 
 class LineWriter:
-    """For one file, by whichever descriptors: lines come out whole and in order."""
+    """Writes whole lines, in order, to one file, pipe or terminal, which stdout and stderr may share."""
 
     may_block: ClassVar[bool] = True
 
     def __init__(self, descriptor: int, is_slow: bool) -> None:
-        """`is_slow`: a write may take for ever."""
+        """`is_slow` is true if a write to `descriptor` can block indefinitely."""
         self._descriptor = descriptor
         self._is_slow = is_slow
         self._waiting: deque[bytes] = deque()
@@ -42,7 +42,10 @@ class LineWriter:
         self._changed = Condition()
 
     def put(self, line: bytes) -> None:
-        """With its end of line. Never raises, for who logs can do nothing about it."""
+        """Writes or queues `line`, which includes its newline.
+
+        Never raises, because the caller could not handle that.
+        """
         if not self._is_slow or self.may_block:
             if self._write(line):
                 self._tell_loss()
@@ -59,11 +62,11 @@ class LineWriter:
             self._has_thread = True
         try:
             Thread(target=self._run, name="log lines", daemon=True).start()
-        except RuntimeError:  # there are too many threads: the next line tries again
+        except RuntimeError:  # too many threads; the next put() tries again
             self._has_thread = False
 
     def flush(self, deadline: float) -> None:
-        """Until all is written, or until `deadline` (time.monotonic)."""
+        """Waits until all queued lines are written, or until `deadline` (in time.monotonic() time)."""
         with self._changed:
             self._changed.wait_for(lambda: not self._waiting, max(deadline - time.monotonic(), 0))
 
@@ -93,12 +96,12 @@ class LineWriter:
             LOG.warning("%d lines of the log were lost: %s", lost, self._reason)
 
     def _write(self, line: bytes) -> bool:
-        """False: the reader has gone, the terminal is closed, or the disk is full."""
+        """Returns false if the write fails, for example because the pipe or terminal is closed or the disk is full."""
         left = memoryview(line)
         while left:
             try:
                 left = left[terminal.write_text(self._descriptor, left) :]
-            except BlockingIOError:  # whoever shares the terminal has made it so
+            except BlockingIOError:  # another process has made the shared terminal non-blocking
                 select.select([], [self._descriptor], [])
             except OSError as error:
                 self._lose(error.strerror or str(error))
@@ -110,21 +113,21 @@ _WRITERS: dict[tuple[int, int], LineWriter] = {}
 
 
 def say(text: str, stream: TextIO | None) -> None:
-    """Writes the text and an end of line to sys.stdout or sys.stderr; None: it was closed before the start."""
+    """Writes a line to sys.stdout or sys.stderr. `stream` is None if it was closed before Python started."""
     if stream is None:
         return
     try:
         descriptor = stream.fileno()
-    except OSError:  # a test's, in memory
+    except OSError:  # an in-memory stream, as in tests
         print(text, file=stream, flush=True)
         return
     _writer(descriptor).put(f"{text}\n".encode(stream.encoding, "backslashreplace"))
 
 
 def _writer(descriptor: int) -> LineWriter:
-    """The same for both streams where they are the same terminal or pipe, so that the order stays."""
+    """Returns the descriptor's writer. stdout and stderr share one if they are the same file, to keep line order."""
     found = os.fstat(descriptor)
-    # Windows numbers no pipes and consoles, so that two of them would look like one.
+    # On Windows, st_ino is 0 for all pipes and consoles, so the descriptor distinguishes them.
     key = found.st_dev, found.st_ino or -descriptor
     if key not in _WRITERS:
         is_slow = stat.S_ISFIFO(found.st_mode) or stat.S_ISSOCK(found.st_mode) or os.isatty(descriptor)
@@ -133,14 +136,17 @@ def _writer(descriptor: int) -> LineWriter:
 
 
 def unblock() -> None:
-    """From now on nobody waits for a reader: an event loop begins. After the last fork, for it may start threads."""
+    """Makes writes non-blocking.
+
+    Call it before the event loop starts but after the last fork, as writes use threads.
+    """
     if LineWriter.may_block:
         LineWriter.may_block = False
         atexit.register(flush)
 
 
 def flush() -> None:
-    """At the end of the process."""
+    """Waits briefly at process exit for the queued lines to be written."""
     deadline = time.monotonic() + PATIENCE
     for writer in _WRITERS.values():
         writer.flush(deadline)

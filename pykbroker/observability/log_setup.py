@@ -1,4 +1,4 @@
-"""Log lines on standard error: for people, or one JSON object each. Called once by the command line."""
+"""Sets up logging to stderr, as text or as one JSON object per line. The command line calls it once."""
 
 import logging
 import sys
@@ -15,7 +15,7 @@ LEVELS = ("debug", "info", "warning", "error")
 
 
 class HumanFormatter(logging.Formatter):
-    """2026-01-31 10:11:12.345 INFO  network: text"""
+    """Formats a record as `2026-01-31 10:11:12.345 INFO  network: text`."""
 
     def format(self, record: logging.LogRecord) -> str:
         stamp = time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(record.created))
@@ -45,7 +45,7 @@ class JsonFormatter(logging.Formatter):
 
 
 def one_line(text: str) -> str:
-    """Control characters shown, not obeyed: a client's name must not forge a log line."""
+    """Escapes control characters, so that text from a client cannot forge a log line."""
     return (
         text
         if text.isprintable()
@@ -57,12 +57,12 @@ class _Handler(logging.StreamHandler[TextIO]):
     def emit(self, record: logging.LogRecord) -> None:
         try:
             say(self.format(record), self.stream)
-        except Exception:  # as all handlers do: what is wrong with one line stops nobody
+        except Exception:  # as in the standard handlers, a logging error must not reach the caller
             self.handleError(record)
 
 
 def configure(level: str = "info", *, as_json: bool = False, stream: TextIO | None = None) -> None:
-    """Sends everything from `level` up to `stream` (standard error). Replaces what an earlier call set."""
+    """Logs records at `level` and above to `stream` (default: stderr). Replaces any earlier configuration."""
     handler = _Handler(stream or sys.stderr)
     handler.setFormatter(JsonFormatter() if as_json else HumanFormatter())
     handler.addFilter(Repeats(SystemClock()))

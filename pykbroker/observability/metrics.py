@@ -1,4 +1,4 @@
-"""Counters as plain ints: incremented where things happen, read by whoever shows them."""
+"""Network counters, kept as plain ints."""
 
 
 class NetworkMetrics:

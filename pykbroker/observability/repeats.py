@@ -1,7 +1,6 @@
-"""Lines about clients that do not come in: some try again every 100 ms, and would fill the log.
+"""Rate-limits log lines about rejected clients, some of which retry every 100 ms.
 
-A line is one of these when it is logged with `extra=once(host, reason)`: the same reason of the same host is told at
-most once a minute, with how often it came up meanwhile.
+A line with `extra=once(host, reason)` is logged at most once a minute per host and reason, with the number of repeats.
 """
 
 import logging
@@ -9,8 +8,8 @@ from typing import Final
 
 from pykbroker.clock import Clock
 
-QUIET: Final = 60.0  # seconds between two lines
-MANY: Final = 1000  # different ones in that time; more are counted by the metrics alone
+QUIET: Final = 60.0  # minimum seconds between two lines with the same host and reason
+MANY: Final = 1000  # maximum (host, reason) pairs to track; lines for further pairs are dropped
 _KEY: Final = "once"
 
 
@@ -27,7 +26,7 @@ class _Told:
 
 
 class Repeats(logging.Filter):
-    """Of a handler: lets each line through that says something else, or says it again after a while."""
+    """A handler filter that drops a line if the same host and reason were logged within the last QUIET seconds."""
 
     def __init__(self, clock: Clock) -> None:
         super().__init__()

@@ -1,4 +1,4 @@
-"""What held the event loop for too long, at most one line in a while."""
+"""Logs rate-limited warnings about work that blocked the event loop for too long."""
 
 import logging
 
@@ -6,11 +6,14 @@ from pykbroker.clock import Clock
 from pykbroker.observability.time_jumps import OF_THIS_PROCESS, TimeJumps
 
 LOG = logging.getLogger("pykbroker.slow")
-QUIET = 10.0  # seconds between two reports
+QUIET = 10.0  # minimum seconds between two reports
 
 
 class SlowReports:
-    """Called with who and how many seconds; counts all, reports the worst since the last report."""
+    """Counts event loop stalls, and logs the longest one since the last report.
+
+    Call it with the cause and the seconds.
+    """
 
     __slots__ = ("_clock", "_reported_at", "_since", "_time_jumps", "_worst", "count")
 
@@ -24,7 +27,7 @@ class SlowReports:
 
     def __call__(self, who: str, seconds: float) -> None:
         if self._time_jumps.will_explain(seconds):
-            return  # whatever was under way when the process was stopped is not to blame
+            return  # the process was suspended, so the running task did not cause the delay
         self.count += 1
         self._since += 1
         self._worst = max(self._worst, (seconds, who))

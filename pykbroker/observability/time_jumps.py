@@ -1,4 +1,4 @@
-"""Tells people that time has jumped: the machine slept, this process was stopped, somebody set the clock."""
+"""Logs a warning when time jumps, because the machine slept, the process was suspended, or the clock was set."""
 
 import logging
 import time
@@ -9,19 +9,19 @@ from pykbroker import system
 from pykbroker.clock import SystemClock
 
 LOG = logging.getLogger("pykbroker.time")
-# Seconds that are worth a line. Time servers correct a clock by less, and busy machines hold a process up for less.
+# The smallest jumps to log, in seconds. NTP corrections and the delays of a busy machine are smaller.
 SHORTEST_SLEEP, SHORTEST_STOP, SMALLEST_CORRECTION = 2.0, 2.0, 10.0
 _UNITS = (("d", 86_400), ("h", 3600), ("min", 60), ("s", 1))
 
 
 class Times(NamedTuple):
-    """Seconds by clocks that differ in what they leave out."""
+    """Readings, in seconds, of several clocks that count different kinds of time."""
 
-    awake: float  # stands still while the machine sleeps
-    since_boot: float  # runs on
+    awake: float  # excludes the time that the machine slept
+    since_boot: float  # includes the time that the machine slept
     wall: float
-    left_out: float  # while this process was stopped, or busy with one thing
-    cpu: float  # that this process has used
+    left_out: float  # time that SystemClock skipped while the process was suspended or its event loop was blocked
+    cpu: float  # CPU time of this process
 
 
 def read_times() -> Times:
@@ -31,7 +31,7 @@ def read_times() -> Times:
 
 
 class TimeJumps:
-    """Ask it once a second; what it has told it does not tell again."""
+    """Detects time jumps, and logs each one once. Call explain_delay() every second."""
 
     def __init__(self, read: Callable[[], Times] = read_times) -> None:
         self._read = read
@@ -39,8 +39,11 @@ class TimeJumps:
         self._stood_still_at = float("-inf")
 
     def explain_delay(self) -> bool:
-        """Logs what happened since the last time. Whether the process stood still, now or a moment ago: then it need
-        not be looked for what has held it up."""
+        """Logs any time jump since the last call.
+
+        Returns whether the process has just been suspended, in which case the caller need not look for another cause of
+        a delay.
+        """
         seen, now = self._seen, self._read()
         self._seen = now
         slept = (now.since_boot - seen.since_boot) - (now.awake - seen.awake)
@@ -67,7 +70,7 @@ class TimeJumps:
         return now.awake - self._stood_still_at < SHORTEST_STOP
 
     def will_explain(self, seconds: float) -> bool:
-        """Whether what seems to have taken so long just now has hardly worked: explain_delay() will tell why."""
+        """Returns whether a delay of `seconds` used little CPU, so that explain_delay() will report a suspension."""
         return seconds >= 2 * SHORTEST_STOP and _is_idle(self._seen, self._read(), seconds)
 
 
@@ -76,7 +79,7 @@ def _is_idle(since: Times, now: Times, seconds: float) -> bool:
 
 
 def spell(seconds: float) -> str:
-    """The two largest units: `8 h 3 min`."""
+    """Formats a duration with its two largest units, such as `8 h 3 min`."""
     rest = round(seconds)
     counts: list[tuple[int, str]] = []
     for name, size in _UNITS:
@@ -86,5 +89,5 @@ def spell(seconds: float) -> str:
     return " ".join(f"{count} {name}" for count, name in counts[:2] if count) or "0 s"
 
 
-# One for the process: each of its servers asks, and the first one that does tells.
+# Shared by all servers in the process, so that each time jump is logged only once.
 OF_THIS_PROCESS = TimeJumps()

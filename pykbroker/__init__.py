@@ -1,3 +1,3 @@
-"""pykbroker: a broker that speaks Apache Kafka's protocol, on one Trio event loop. The map is README.md beside this."""
+"""pykbroker: a Kafka-compatible broker on one Trio event loop. README.md in this directory maps the packages."""
 
 __version__ = "0.3.0"

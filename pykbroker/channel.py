@@ -1,4 +1,4 @@
-"""How a node speaks to another one: what network/node_channel.py offers to those who may not know sockets."""
+"""The interface for requests to another node, for code that must not import network/."""
 
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Protocol, TypeAlias
@@ -9,30 +9,35 @@ if TYPE_CHECKING:
 
 
 class NodeChannel(Protocol):
-    """One connection to another node, opened when first used and again after a failure.
+    """A connection to another node, opened on first use and again after a failure (see network/node_channel.py).
 
-    Implemented by network/node_channel.py. Any number of tasks may call; one request is under way at a time, in the
-    order of the calls. `timeout` is in seconds and begins with the request's turn; it includes connecting. A call that
-    ends with an exception, cancelled too, drops the connection: what is asked next does not meet an old answer.
+    Any number of tasks may call it. Requests are sent one at a time, in call order. `timeout` is in seconds, includes
+    connecting and excludes the wait for earlier requests. An exception or a cancellation drops the connection, so that
+    the next request cannot receive a stale response.
     """
 
     async def send(self, api_key: int, version: int, request: "Message", *, timeout: float) -> "Message":
-        """The decoded response. Raises NodeUnreachable, MalformedFrame."""
+        """Sends a request and returns the decoded response. Raises NodeUnreachable, MalformedFrame."""
 
     async def send_frame(self, api_key: int, version: int, body: bytes, *, timeout: float) -> memoryview:
-        """The response's body, for Fetch and Envelope. The view is valid until the next request is sent on this
-        channel: with several callers, up to one's own next checkpoint. Raises NodeUnreachable, MalformedFrame."""
+        """Sends an encoded request and returns the undecoded response body. Used for Fetch and Envelope.
+
+        The view is valid until the next request on this channel, which another task may send at the caller's next
+        checkpoint. Raises NodeUnreachable, MalformedFrame.
+        """
 
     async def api_versions(self, *, timeout: float) -> Mapping[int, tuple[int, int]]:
-        """(lowest, highest) version of each API of the node; asked once per connection. Raises NodeUnreachable,
-        MalformedFrame."""
+        """Returns the node's (min, max) version of each API, cached per connection.
+
+        Raises NodeUnreachable, MalformedFrame.
+        """
 
     def postpone(self, seconds: float) -> None:
         """Extends the timeout of the request in progress, if there is one."""
 
     def close(self) -> None:
-        """Drops the connection; who waits gets NodeUnreachable. A later request opens a new one."""
+        """Drops the connection. The request in flight raises NodeUnreachable, and the next request reconnects."""
 
 
-# (where, client id) → channel; nothing is connected yet.
+# Creates a channel from (address, client id), without connecting yet.
 Connect: TypeAlias = "Callable[[Endpoint | tuple[str, int], str], NodeChannel]"

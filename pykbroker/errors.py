@@ -1,8 +1,8 @@
-"""The exceptions that cross layers: Kafka's own errors, frames that are not Kafka's, nodes that do not answer."""
+"""Exceptions shared by all layers: Kafka errors, malformed frames, authentication failures, unreachable nodes."""
 
 
 class KafkaError(Exception):
-    """Kafka says no. `code` is an ErrorCode (int); `message` is told to the client where the API has room for it."""
+    """A Kafka protocol error. `code` is an ErrorCode. `message` is sent if the response has a field for it."""
 
     def __init__(self, code: int, message: str | None = None) -> None:
         super().__init__(code, message)
@@ -23,7 +23,7 @@ class MalformedFrame(Exception):
 
 
 class FrameTooLarge(MalformedFrame):
-    """A length prefix that is negative or above socket.request.max.bytes. `size` is what it says."""
+    """A frame's length prefix (`size`) is negative or exceeds socket.request.max.bytes."""
 
     def __init__(self, size: int, limit: int) -> None:
         super().__init__(f"frame of {size} bytes (socket.request.max.bytes={limit})")
@@ -31,13 +31,14 @@ class FrameTooLarge(MalformedFrame):
 
 
 class VersionRemoved(MalformedFrame):
-    """A request in a version that Kafka 4 no longer takes (KIP-896)."""
+    """A request uses an API version that Kafka 4 has removed (KIP-896)."""
 
 
 class AuthenticationFailed(Exception):
-    """A client did not prove who it is. The text is for the log: what it did, and what to do.
+    """A client failed to authenticate. `reason` is for the log: what the client did, and how to fix it.
 
-    `answer`: a frame that it still gets, after `delay` seconds, so that nobody can try many passwords."""
+    `answer` is a last response frame. It is sent after `delay` seconds, to slow down password guessing.
+    """
 
     def __init__(self, reason: str, answer: bytearray | None = None, delay: float = 0.0) -> None:
         super().__init__(reason)
@@ -46,7 +47,7 @@ class AuthenticationFailed(Exception):
 
 
 class TlsHandshakeFailed(AuthenticationFailed):
-    """`start`: the first bytes from the client, which may be no TLS at all."""
+    """A TLS handshake failed. `start` holds the client's first bytes, which may not be TLS at all."""
 
     def __init__(self, reason: str, start: bytes) -> None:
         super().__init__(reason)
@@ -54,8 +55,7 @@ class TlsHandshakeFailed(AuthenticationFailed):
 
 
 class NodeUnreachable(Exception):
-    """Another node cannot be connected to, has closed the connection, or did not answer in time; whether it has
-    executed the request is not known. The text names the node and what happened."""
+    """The connection to another node failed, was closed or timed out. The node may or may not have run the request."""
 
 
 def drop_traceback(error: BaseException | None) -> None:

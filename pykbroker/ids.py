@@ -1,4 +1,4 @@
-"""Names of things: Uuid, TopicPartition, TopicIdPartition, Endpoint, a principal with a token. All Kafka's own."""
+"""Kafka's identifier types: Uuid, TopicPartition, TopicIdPartition, Endpoint, and TokenPrincipal."""
 
 import base64
 import binascii
@@ -20,7 +20,7 @@ class Uuid(bytes):
     @classmethod
     def parse(cls, text: str) -> Self:
         """Inverse of str(). Raises ValueError unless text is 22 URL-safe base64 characters for 16 bytes."""
-        if not text.isascii() or "+" in text or "/" in text:  # b64decode takes the other alphabet as well
+        if not text.isascii() or "+" in text or "/" in text:  # b64decode would also accept standard base64
             raise ValueError(f"{text!r} is not a Kafka uuid: a character outside of URL-safe base64")
         try:
             raw = base64.b64decode(text + "=" * (-len(text) % 4), b"-_", validate=True)
@@ -32,7 +32,7 @@ class Uuid(bytes):
 
     @classmethod
     def random(cls) -> Self:
-        """A random (version 4) uuid; never a reserved one, and never one whose text begins with a dash, as in Kafka."""
+        """Returns a random (version 4) uuid. As in Kafka, it is never a reserved one and never starts with a dash."""
         while True:
             raw = bytearray(os.urandom(16))
             raw[6] = raw[6] & 0x0F | 0x40
@@ -51,7 +51,7 @@ DIRECTORY_LOST = Uuid(15 * b"\0" + b"\2")
 
 
 class TokenPrincipal(str):
-    """A principal who has logged in with a delegation token (KafkaPrincipal.tokenAuthenticated)."""
+    """A principal that authenticated with a delegation token (KafkaPrincipal.tokenAuthenticated)."""
 
     __slots__ = ()
 

@@ -1,5 +1,7 @@
-"""Pending[T]: the one awaitable that a sans-I/O core may complete; and how handlers leave the loop to others. Knows
-trio, so that they need not."""
+"""Pending, a future that sans-I/O code can complete, and helpers that keep handlers from blocking the event loop.
+
+Code that uses them does not have to import Trio.
+"""
 
 from collections.abc import Callable, Coroutine, Iterable
 from itertools import islice
@@ -12,20 +14,20 @@ import trio
 from pykbroker.system.threads import SHORT_TURNS
 
 T = TypeVar("T")
-# What a function gives that is asked often: the answer when it is there, which wakes no task, else a coroutine for it.
+# The return type of hot-path functions: the result if it is ready (avoiding a task switch), or else a coroutine.
 NowOrLater: TypeAlias = T | Coroutine[Any, Any, T]
 
-# Rows that a handler makes between two pauses: a few milliseconds.
+# Entries that a handler builds before it yields to the event loop. This takes a few milliseconds.
 SLICE: Final = 200
-MANY: Final = 2000  # rows that are only looked at in as long
+MANY: Final = 2000  # entries that can be scanned in a few milliseconds
 _WAITING = object()
 _GIVE_WAY: trio.lowlevel.RunVar[trio.StrictFIFOLock] = trio.lowlevel.RunVar("those who give way")
 
 
 class Pending(Generic[T]):
-    """A result that somebody will have later: completed once, from the loop's thread, awaited by any number of tasks.
+    """A future: completed once, on the event loop's thread, and awaited by any number of tasks.
 
-    Completing needs no running loop as long as nobody waits, so state machines are tested without trio.
+    If no task is waiting, completing it needs no running loop, so state machines can be tested without Trio.
     """
 
     __slots__ = ("_callbacks", "_error", "_tasks", "_value")
@@ -41,17 +43,17 @@ class Pending(Generic[T]):
         return self._value is not _WAITING or self._error is not None
 
     def complete(self, value: T) -> None:
-        """Raises RuntimeError when it is done already: completing twice is a bug; a race says try_complete."""
+        """Sets the result. Raises RuntimeError if already done, so use try_complete where a race is expected."""
         if not self.try_complete(value):
             raise RuntimeError("Pending completed twice")
 
     def fail(self, error: BaseException) -> None:
-        """Every waiter gets `error` raised. Raises RuntimeError when it is done already."""
+        """Raises `error` in every waiting task. Raises RuntimeError if already done."""
         if not self.try_fail(error):
             raise RuntimeError("Pending completed twice") from error
 
     def try_complete(self, value: T) -> bool:
-        """False, and no effect, when it is done already."""
+        """Sets the result, or returns False if already done."""
         if self.done:
             return False
         self._value = value
@@ -59,7 +61,7 @@ class Pending(Generic[T]):
         return True
 
     def try_fail(self, error: BaseException) -> bool:
-        """False, and no effect, when it is done already."""
+        """Sets the error, or returns False if already done."""
         if self.done:
             return False
         self._error = error
@@ -67,7 +69,7 @@ class Pending(Generic[T]):
         return True
 
     def result(self) -> T:
-        """The value, or the error raised. Raises RuntimeError when it is not done."""
+        """Returns the value or raises the error. Raises RuntimeError if not done yet."""
         if self._error is not None:
             raise self._error
         if self._value is _WAITING:
@@ -75,7 +77,7 @@ class Pending(Generic[T]):
         return cast(T, self._value)
 
     def add_callback(self, callback: Callable[["Pending[T]"], None]) -> None:
-        """Calls callback(self) once when done, at once if it is done now; inside complete(), so it must not raise."""
+        """Calls callback(self) on completion, or now if already done. It runs inside complete() and must not raise."""
         if self.done:
             callback(self)
         elif self._callbacks is None:
@@ -84,15 +86,15 @@ class Pending(Generic[T]):
             self._callbacks.append(callback)
 
     async def wait(self) -> T:
-        """The value, or the error raised; no checkpoint when it is done already."""
+        """Waits, then returns the value or raises the error. Is not a Trio checkpoint if already done."""
         if not self.done:
             await self._park()
         return self.result()
 
     async def wait_until(self, deadline: float) -> bool:
-        """Waits for completion until `deadline` (seconds of the broker's clock.monotonic). False: timed out.
+        """Waits until `deadline` (clock.monotonic seconds) and returns False on timeout.
 
-        Does not raise the error of fail(): ask result().
+        Does not raise the error set by fail(). Call result() for that.
         """
         if not self.done:
             with trio.CancelScope(deadline=deadline):
@@ -123,19 +125,21 @@ class Pending(Generic[T]):
 
 
 async def eventually(result: NowOrLater[T]) -> T:
-    """For who may wait."""
+    """Returns `result`, awaiting it first if it is a coroutine."""
     return cast(T, await result if isinstance(result, CoroutineType) else result)
 
 
 async def pause_after(count: int) -> None:
-    """For who makes very many rows, after each of them, `count` so far: every SLICE rows all others have their turn.
-    What is not the caller's own may be another afterwards."""
+    """Yields to the event loop after every SLICE entries. Shared state may change during the call.
+
+    Call it after each entry of a long loop, with the number of entries so far.
+    """
     if count % SLICE == 0:
         await give_way()
 
 
 async def in_turns(rows: Iterable[T]) -> list[T]:
-    """All of `rows`, which are made meanwhile: as pause_after says, without a call for each."""
+    """Collects `rows` into a list, yielding to the event loop after every SLICE entries."""
     made: list[T] = []
     left = iter(rows)
     while len(piece := list(islice(left, SLICE))) == SLICE:
@@ -146,18 +150,18 @@ async def in_turns(rows: Iterable[T]) -> list[T]:
 
 
 async def give_way() -> None:
-    """All others have their turn. Of many who give way one goes on at a time, and everybody else waits for it alone."""
+    """Yields to the event loop. Callers resume one per scheduler round, so other tasks wait for only one of them."""
     try:
         queue = _GIVE_WAY.get()
     except LookupError:
         queue = trio.StrictFIFOLock()
         _GIVE_WAY.set(queue)
     async with queue:
-        pass  # whoever is next goes on a round later
+        pass  # the next task in the queue resumes one scheduler round later
 
 
 class Turn:
-    """For who does many things that take differently long: `if turn.is_over: await turn.pass_on()` between them."""
+    """A time slice for loops with steps of uneven cost. Between steps: `if turn.is_over: await turn.pass_on()`."""
 
     SECONDS = 0.004
     __slots__ = ("_ends", "_monotonic")
@@ -171,7 +175,7 @@ class Turn:
         return self._monotonic() > self._ends
 
     async def pass_on(self) -> None:
-        """What is not the caller's own may be another afterwards."""
+        """Yields to the event loop and starts a new time slice. Shared state may change during the call."""
         await give_way()
         self._ends = self._monotonic() + self.SECONDS
 
@@ -188,17 +192,17 @@ async def in_thread(function: Callable[[], T]) -> T:
 
 
 async def compute(function: Callable[[], T], rows: int) -> T:
-    """As in_thread, but few `rows` that `function` goes through need no thread."""
+    """Runs `function` in a thread if it processes more than MANY entries (`rows`), or else inline."""
     return await in_thread(function) if rows > MANY else function()
 
 
 def compute_or_return(function: Callable[[], T], rows: int) -> NowOrLater[T]:
-    """As compute, for a handler that is a plain function."""
+    """Works like compute(), for synchronous handlers: returns a coroutine only if a thread is needed."""
     return in_thread(function) if rows > MANY else function()
 
 
 def up_to_many(counts: Iterable[int]) -> int:
-    """How many rows there are, for compute: nobody counts on when they are many."""
+    """Sums `counts` for compute(), stopping as soon as the total exceeds MANY."""
     total = 0
     for count in counts:
         total += count
@@ -208,4 +212,4 @@ def up_to_many(counts: Iterable[int]) -> int:
 
 
 async def at_once() -> None:
-    """For who may have to wait, and need not."""
+    """Does nothing. Use it where an awaitable is required but there is nothing to wait for."""

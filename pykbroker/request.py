@@ -1,4 +1,4 @@
-"""What a request is: who asks what, over which listener (RequestContext), and an answer in bytes (RawResponse)."""
+"""RequestContext (a request's header, client and listener) and RawResponse (an encoded response)."""
 
 import re
 from typing import TYPE_CHECKING, NamedTuple, TypeAlias
@@ -8,9 +8,9 @@ if TYPE_CHECKING:
     from pykbroker.quota.quota_managers import Usage
 
 ANONYMOUS = "User:ANONYMOUS"
-# Who asks for a node's own ends, as no client can be called: authorizers let it do all.
+# The principal of a node's internal requests. No client can have this name, and authorizers allow it everything.
 NODE = "Node:"
-# The security protocol of a request in an Envelope: only the broker that sends it knows how its client has come.
+# The security protocol of a request in an Envelope. Only the forwarding broker knows the client's real protocol.
 FORWARDED = ""
 _BROKERS_CLIENT_IDS = (
     r"broker-\d+-(fetcher-\d+|txn-marker-sender|why)"
@@ -19,12 +19,12 @@ _BROKERS_CLIENT_IDS = (
 
 
 def is_broker(principal: str, client_id: str | None) -> bool:
-    """Brokers use the listeners of clients too. This goes by their client ids, and must not decide any permission."""
+    """Guesses from the client id whether a request comes from a broker. Must not be used for authorization."""
     return principal == NODE or re.fullmatch(_BROKERS_CLIENT_IDS, client_id or "") is not None
 
 
 class RequestContext:
-    """Who asks what, over which listener. A new one per request; cheap, immutable by convention."""
+    """The header, principal, addresses and listener of one request. Immutable by convention."""
 
     __slots__ = (
         "api_key",
@@ -60,9 +60,11 @@ class RequestContext:
         usage: "Usage | None" = None,
         introduction: tuple[int, bytes] | None = None,
     ) -> None:
-        """`received_at` is clock.monotonic seconds; `client_host` has no slash (Kafka prints one). `usage`: what the
-        request uses of its client's quotas; None where nobody has any. `introduction`: version and body of the latest
-        ApiVersions request on the connection, which names the client's software."""
+        """`received_at` is in clock.monotonic seconds. `client_host` lacks the leading slash that Kafka prints.
+
+        `usage` tracks the request's quota usage, and is None if no quotas are configured. `introduction` is the version
+        and body of the connection's latest ApiVersions request, which names the client software.
+        """
         self.api_key = api_key
         self.api_version = api_version
         self.correlation_id = correlation_id
@@ -87,7 +89,7 @@ Part: TypeAlias = "bytes | bytearray | memoryview | FileRegion"
 
 
 class RawResponse(NamedTuple):
-    """An encoded response body (what follows the response header). `size`: sum of the lengths, -1: not counted yet."""
+    """An encoded response body, without the header. `size` is the total length of `parts`, or -1 if not computed."""
 
     parts: list[Part]
     size: int = -1

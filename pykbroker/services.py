@@ -1,4 +1,4 @@
-"""The broker as handlers see it: Services, and those of its parts that are known by what they do alone."""
+"""Services, the interface through which request handlers use the broker, and the interfaces of some of its parts."""
 
 from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping
 from typing import TYPE_CHECKING, Protocol
@@ -25,66 +25,69 @@ if TYPE_CHECKING:
 
 
 class ControllerLink(Protocol):
-    """What a broker says to its controller; the same interface near (controller_link/local.py) and far.
+    """A broker's interface to its controller, whether in the same process (controller_link/local.py) or remote.
 
-    `known` is awaited before a client gets its answer: the client may ask for what it has changed at once.
+    Await `known` before responding to a client, so that the client's next request sees its own metadata change.
     """
 
     known: Callable[[], Awaitable[None]]
 
     @property
     def controller_versions(self) -> Mapping[int, tuple[int, int]] | None:
-        """(lowest, highest) version by API of a controller elsewhere; None: this code's, or not known yet."""
+        """A remote controller's (min, max) version of each API. None if it is in-process or not known yet."""
 
     @property
     def kraft_version(self) -> int:
-        """Of the controllers' quorum, as far as known: 0 static voters, 1 dynamic ones."""
+        """The last known kraft.version of the controller quorum: 0 for static voters, 1 for dynamic voters."""
 
     async def forward(self, ctx: "RequestContext", request: "Message") -> "Message":
-        """The controller's response to a forwardable request. Raises KafkaError."""
+        """Forwards a client's request to the controller and returns the response. Raises KafkaError."""
 
     async def allocate_producer_ids(self) -> tuple[int, int]:
-        """(first producer id, number of ids) of a fresh block. Raises KafkaError."""
+        """Allocates a block of producer ids and returns (first id, count). Raises KafkaError."""
 
     async def call(self, api_key: int, request: "Message") -> "Message":
-        """A request of the broker itself, not of a client: heartbeat, AlterPartition, AssignReplicasToDirs.
+        """Sends one of the broker's own requests: BrokerHeartbeat, AlterPartition or AssignReplicasToDirs.
 
-        Raises KafkaError: what the response says of the whole request, REQUEST_TIMED_OUT when no controller answers."""
+        Raises KafkaError with the response's top-level error, or with REQUEST_TIMED_OUT if no controller responds.
+        """
 
 
 class TopicCreation(Protocol):
-    """Creates topics that clients ask for by name, and Kafka's own on first use (AutoTopicCreationManager)."""
+    """Auto-creates the topics that clients request, and internal topics on first use (AutoTopicCreationManager)."""
 
     async def create(self, ctx: "RequestContext", names: Iterable[str]) -> Collection[str]:
-        """Returns when they exist in Services.image, or cannot be created; illegal names are passed over. Those whose
-        names can never be had beside another topic's."""
+        """Creates the topics and waits until each is in Services.image or has failed. Skips invalid names.
+
+        Returns the names that collide with the name of another topic.
+        """
 
 
 class StreamsTopics(Protocol):
-    """Creates internal topics of streams groups beside their heartbeats (AutoTopicCreationManager)."""
+    """Creates the internal topics of streams groups in the background (AutoTopicCreationManager)."""
 
     def create(self, ctx: "RequestContext", topics: "Mapping[str, ConfiguredInternalTopic]", remember_ms: int) -> None:
-        """Soon; not those under way or refused lately: a refusal is remembered so many milliseconds."""
+        """Starts creating the topics, except those in progress or those that failed in the last `remember_ms`."""
 
     def errors(self, names: Iterable[str]) -> dict[str, str]:
-        """Of those refused lately: what was said."""
+        """Returns the error message for each of the topics whose creation failed recently."""
 
 
 class ProducerIds(Protocol):
-    """Hands out producer ids from blocks of the controller (RPCProducerIdManager)."""
+    """Allocates producer ids from blocks that the controller grants (RPCProducerIdManager)."""
 
     async def next(self) -> int:
-        """A producer id never given before. Raises KafkaError."""
+        """Returns an unused producer id. Raises KafkaError."""
 
 
 class Services(Protocol):
-    """The broker as handlers see it."""
+    """The interface through which request handlers use the broker."""
 
     @property
     def config(self) -> "BrokerConfig": ...
     @property
     def dynamic_config(self) -> "DynamicBrokerConfig":
-        """Where `config` comes from, and the configs of topics and groups."""
+        """The source of `config` and of the topic and group configs."""
 
     @property
     def clock(self) -> Clock: ...
@@ -94,11 +97,11 @@ class Services(Protocol):
     def cluster_id(self) -> str: ...
     @property
     def image(self) -> "MetadataImage":
-        """The current image; take it once per request, it is immutable."""
+        """The current metadata image. It is immutable, so read it once per request for a consistent view."""
 
     @property
     def authorizer(self) -> "StandardAuthorizer | None":
-        """None: everyone may do all. Handlers ask by handlers/authorization.py."""
+        """The authorizer, or None if everything is allowed. Handlers use it through handlers/authorization.py."""
 
     @property
     def replicas(self) -> "ReplicaManager": ...
@@ -110,7 +113,7 @@ class Services(Protocol):
     def share_groups(self) -> "ShareGroupService": ...
     @property
     def share_coordinator(self) -> "ShareCoordinatorService":
-        """For those who ask it over the wire."""
+        """The share coordinator, for the handlers of share group state requests."""
 
     @property
     def controller(self) -> ControllerLink: ...
@@ -130,5 +133,8 @@ class Services(Protocol):
     def streams_topics(self) -> StreamsTopics: ...
 
     def endpoint_for(self, ctx: "RequestContext", node_id: int) -> tuple[str, int]:
-        """Host and port to tell this client for a node, on the listener of the request. Raises KafkaError
-        BROKER_NOT_AVAILABLE when there is none. Without advertised.listeners: the address by which it reached us."""
+        """Returns the host and port to advertise to this client for a node, on the listener of the request.
+
+        Without advertised.listeners, this is the address that the client connected to. Raises KafkaError
+        (BROKER_NOT_AVAILABLE) if the node has no such endpoint.
+        """

@@ -7,14 +7,13 @@ ENABLED = bool(os.environ.get("PYKBROKER_VERIFY"))
 
 
 def check(condition: bool, what: str) -> None:
-    """Raises AssertionError when verification is on and `condition` is false: a bug of ours, never of a client."""
+    """Raises AssertionError if verification is on and `condition` is false. Use it for broker bugs, not bad input."""
     if ENABLED and not condition:
         raise AssertionError(f"invariant broken: {what}")
 
 
 def report_unforeseen(logger: Logger, what: str, *arguments: object) -> None:
-    """In an except clause: a bug of ours, from which the broker goes on, is logged with its traceback. When
-    verification is on it is raised again."""
+    """Logs the current exception as a broker bug, and re-raises it if verification is on. Call it in `except`."""
     logger.exception(what, *arguments)
     if ENABLED:
         raise

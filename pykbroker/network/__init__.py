@@ -1,13 +1,17 @@
-"""Sockets in, answers out: where trio lives. Requests of a connection are answered in order.
+"""The network layer: sockets, framing and TLS on Trio. Responses are sent in the order of a connection's requests.
 
-socket_server → listener → connection → dispatch (given in, not imported). turn_loop serves all connections, turns says
-who is next; a connection's own task waits where something must be waited for. Below: transport (sockets; tls_transport:
-over TLS), receive_buffer (bytes → frames, sans-I/O; guess_protocol: what is none), buffer_pool and memory_budget (what
-may be held before a frame is whole), response_writer and file_region (answers → socket; unread_responses bounds them),
-connection_limits and sweep (who may come, who must go; address_quotas: how often).
+Requests pass through socket_server → listener → connection → dispatch (injected, not imported).
 
-node_channel is the other side: our requests to other nodes, each answered before the next; node_security says how this
-node proves itself there. open_sockets lists the sockets of both sides.
+turn_loop, turns: serve all connections from one task, and choose which one is next
+transport, tls_transport: plaintext and TLS sockets
+receive_buffer, guess_protocol: split bytes into frames (sans-I/O), and recognize other protocols
+buffer_pool, memory_budget: reuse and limit the memory for incomplete requests
+response_writer, file_region, unread_responses: send responses, and limit the memory for unsent ones
+connection_limits, ip_overrides, address_quotas: limit the number and the rate of connections
+sweep: closes idle and dead connections
+node_channel, node_security: send requests to other nodes, and authenticate to them
+open_sockets, port_holder: list this process's sockets, and find the process that uses a port
+
 Imports layers 0–3 and the types of request.py and services.py only.
 Kafka: kafka.network.SocketServer, org.apache.kafka.common.network; KIP-72, KIP-402, KIP-612.
 """

@@ -1,4 +1,4 @@
-"""connection_creation_rate: the quotas of addresses, which people may give by name (ConnectionQuotas, KIP-612)."""
+"""Per-IP connection_creation_rate quotas, which may also be set for host names (ConnectionQuotas, KIP-612)."""
 
 import logging
 from collections.abc import Mapping
@@ -15,26 +15,25 @@ from pykbroker.quota.rate import Windows
 
 LOG = logging.getLogger("pykbroker.network")
 NAME: Final = "connection_creation_rate"
-_FEW: Final = 500  # addresses that are looked at in some milliseconds
+_FEW: Final = 500  # IP addresses that can be parsed in a few milliseconds
 
 
 class AddressQuotas:
-    """Loaded when somebody in the cluster has a quota."""
+    """Enforces per-IP connection rate quotas. Created only once the cluster has a quota."""
 
     def __init__(self, windows: int, window_seconds: float) -> None:
         self._rates = ConnectionRates(Windows(windows, window_seconds))
         self._known: Mapping[QuotaEntity, Mapping[str, float]] | None = None
 
     def throttle_time(self, quotas: Mapping[QuotaEntity, Mapping[str, float]], address: str, now: float) -> float:
-        """Counts a connection under the cluster's present `quotas`. When there are too many: the seconds after which it
-        is to be closed, unserved."""
+        """Records a new connection. If it exceeds the quota, returns the seconds to wait before closing it, else 0."""
         if quotas is not self._known:
             self._known = quotas
             self._learn({entity[0][1]: row[NAME] for entity, row in quotas.items() if NAME in row})
         return self._rates.throttle_time(address, now)
 
     def _learn(self, limits: dict[str | None, float]) -> None:
-        """A few addresses are known at once; names are asked for, which may take seconds."""
+        """Applies new limits: immediately for a few IP addresses, otherwise in a thread, because DNS can be slow."""
         if len(limits) <= _FEW and all(name is None or is_address(name) for name in limits):
             self._rates.limits = _by_address(limits)
         else:

@@ -1,10 +1,10 @@
-"""Receive buffers, used again: fresh memory costs page faults (about 0.1 CPU-s per GB), a used buffer none."""
+"""A pool of receive buffers. Reuse avoids the page faults of new memory (about 0.1 CPU-seconds per GB)."""
 
 from pykbroker.system import fresh_memory
 
-SMALL = 64 * 1024  # every read starts in a buffer of this size; only a running connection holds one
+SMALL = 64 * 1024  # initial buffer size of a read; idle connections hold no buffer
 MAX_POOLED_BYTES = 4 * 1024 * 1024
-_KEEP_BYTES = 8 * 1024 * 1024  # of one size class
+_KEEP_BYTES = 8 * 1024 * 1024  # free bytes kept per size class
 
 
 class BufferPool:
@@ -17,7 +17,7 @@ class BufferPool:
         self._least: dict[int, int] = {}
 
     def take(self, capacity: int) -> memoryview:
-        """A buffer of exactly `capacity` bytes (as capacity_for gives it), with old content."""
+        """Returns an uncleared buffer of exactly `capacity` bytes. `capacity` must come from capacity_for()."""
         free = self._free.get(capacity)
         if not free:
             return memoryview(bytearray(capacity)) if capacity <= MAX_POOLED_BYTES else fresh_memory(capacity)
@@ -27,7 +27,7 @@ class BufferPool:
         return buffer
 
     def give(self, buffer: memoryview) -> None:
-        """The caller keeps no view of it."""
+        """Puts a buffer back into the pool. The caller must not keep a view of it."""
         capacity = len(buffer)
         free = self._free.get(capacity)
         if free is None:
@@ -39,7 +39,7 @@ class BufferPool:
             free.append(buffer)
 
     def trim(self) -> None:
-        """Drops the buffers that nobody needed since the last trim: called by the sweep."""
+        """Frees the buffers that were not used since the last call. Called by the periodic sweep."""
         for capacity, free in self._free.items():
             del free[: self._least[capacity]]
             self._least[capacity] = len(free)
@@ -50,7 +50,7 @@ class BufferPool:
 
 
 def capacity_for(size: int) -> int:
-    """The size class that holds `size` bytes; exactly `size` above MAX_POOLED_BYTES."""
+    """Returns the smallest size class that holds `size` bytes, or `size` itself above MAX_POOLED_BYTES."""
     if size > MAX_POOLED_BYTES:
         return size
     capacity = SMALL

@@ -1,8 +1,8 @@
-"""One connection: read, dispatch in order, write. Everything that it holds is given back at its end.
+"""A client connection: reads requests, dispatches them in order and writes the responses.
 
-What needs no waiting happens in take_turn() and send_answers(), which the turn loop calls: one recv, all its frames
-handled, one send for all their answers. The connection's own task sleeps until something must be waited for: an answer
-that comes later (long poll, rebalance), a slow reader, memory. Kafka: KafkaChannel, Processor (SocketServer).
+The turn loop calls take_turn() and send_answers() for all non-blocking work: one recv, all requests in it, and one
+send. The connection's own task wakes only to wait for a delayed response (long poll, rebalance), a slow client or
+memory. Kafka: KafkaChannel, Processor (SocketServer).
 """
 
 import logging
@@ -36,34 +36,34 @@ from pykbroker.observability.metrics import NetworkMetrics
 from pykbroker.observability.repeats import once
 
 LOG = logging.getLogger("pykbroker.network")
-FLUSH_AT = 256 * 1024  # bytes of answers in memory that may wait for the end of their turn; those in files cost none
-MAX_REASON_LENGTH = 500  # characters in the log of why a client is refused
-SLOW = 0.05  # seconds; requests that hold the loop longer are reported
+FLUSH_AT = 256 * 1024  # buffered response bytes that end a turn early; file regions do not count
+MAX_REASON_LENGTH = 500  # characters logged of the reason for closing a connection
+SLOW = 0.05  # seconds; requests that block the event loop for longer are reported
 
 READING, HANDLING, WAITING, WRITING, MUTED = range(5)
 T = TypeVar("T")
 
 
-Answer = tuple[Sequence[Part], int]  # a whole response frame, length prefix included, in parts; its size
+Answer = tuple[Sequence[Part], int]  # (parts of a response frame including its length prefix, total size)
 
 
 class Suspended(Protocol):
-    """A request that may have to wait: finish() must be awaited, or it listens for ever to what it waits for."""
+    """A request whose response may be delayed. finish() must be awaited, or the request's listeners leak."""
 
     @property
     def keeps_frame(self) -> bool:
-        """It still needs the bytes of its frame."""
+        """Whether the request still needs the bytes of its frame."""
 
     @property
     def throttle_time(self) -> float:
-        """Seconds after its answer in which nothing is read from the client, which has used more than its quota."""
+        """Seconds for which to mute the connection after the response, because the client exceeded its quota."""
 
     def finish(self) -> Coroutine[Any, Any, bytearray | Answer | None]:
-        """Waits and answers. Raises MalformedFrame."""
+        """Waits for the response and returns it. Raises MalformedFrame."""
 
 
 class Session(Protocol):
-    """What dispatch keeps per connection; `name` says who it is, for log lines."""
+    """The dispatcher's state for one connection. `name` identifies the client in log lines."""
 
     @property
     def name(self) -> str: ...
@@ -73,26 +73,29 @@ class Session(Protocol):
     def caller(self) -> Caller: ...
     @property
     def may_stay(self) -> bool:
-        """False: the client has to log in, and has not yet."""
+        """False while the client still has to authenticate."""
 
     @property
     def last_request(self) -> str:
         """API, version and correlation id of the latest request, for log lines."""
 
     def begin(self, frame: memoryview, received_at: float) -> bytearray | Answer | Suspended | None:
-        """The answer, or None for no answer, or Suspended. Raises MalformedFrame: the connection must be closed."""
+        """Starts handling a request. Returns the response, None if there is none, or Suspended if it is delayed.
+
+        Raises MalformedFrame, after which the connection must be closed.
+        """
 
     def check_size(self, size: int) -> None:
         """Checks the size that an incomplete frame announces. Raises AuthenticationFailed."""
 
     def admit(self, start: memoryview, size: int) -> None:
-        """Looks at the first bytes (without prefix) of a large frame of `size` bytes. Raises MalformedFrame."""
+        """Validates the first bytes (after the length prefix) of a large frame. Raises MalformedFrame."""
 
     def authenticated(self, principal: str) -> None:
-        """Who the client is, as its connection has proven before the first request."""
+        """Sets the principal that the TLS handshake established."""
 
     def closed(self) -> None:
-        """The connection is gone, for whatever reason."""
+        """Called when the connection has closed, for any reason."""
 
 
 class SharedState:
@@ -103,7 +106,7 @@ class SharedState:
     def __init__(
         self, clock: Clock, budget: MemoryBudget, max_frame: int, on_slow: Callable[[str, float], None] | None = None
     ) -> None:
-        """`on_slow(who, seconds)` is told of who held the loop longer than SLOW."""
+        """`on_slow(description, seconds)` is called when something blocks the event loop for longer than SLOW."""
         self.clock = clock
         self.budget = budget
         self.pool = BufferPool()
@@ -111,12 +114,12 @@ class SharedState:
         self.max_frame = max_frame
         self.on_slow = on_slow
         self.metrics = NetworkMetrics()
-        # Set by who runs it; without one each connection takes its turns in its own task.
+        # Set by the SocketServer. If None, each connection is served by its own task.
         self.turn_loop: TurnLoop | None = None
 
 
 class Connection:
-    """state and last_active (seconds) are for the sweep, which may close() it."""
+    """A client connection. The sweep reads `state` and `last_active` (seconds) to decide whether to close it."""
 
     __slots__ = (
         "_begun",
@@ -148,7 +151,7 @@ class Connection:
         self._writer = ResponseWriter(transport)
         self._scope = trio.CancelScope()
         self._seat: Seat | None = None
-        # What a turn leaves to the task: a request, memory to wait for, whether there is more to do behind it, the end.
+        # State that a turn hands to the connection's task: a delayed request, a wait for memory, more input, EOF.
         self._begun: Suspended | None = None
         self._granted: trio.Event | None = None
         self._has_more = False
@@ -166,7 +169,7 @@ class Connection:
 
     @property
     def idle_since(self) -> float:
-        """Who logs in by a byte a minute is as idle as who says nothing."""
+        """The start of the idle timeout. Activity before authentication does not reset it."""
         return self.last_active if self._session.may_stay else self.opened_at
 
     @property
@@ -177,25 +180,25 @@ class Connection:
         return self._transport.fileno()
 
     def close(self, why: str) -> None:
-        """From another task: ends the connection at once; the answer under way is lost, as Kafka does it."""
+        """Closes the connection immediately, from another task. As in Kafka, a pending response is lost."""
         self.why_closed = self.why_closed or why
         self._scope.cancel()
 
     def drain(self) -> None:
-        """From another task: no further requests; ends when the current one is answered, at once when there is none."""
+        """Stops reading requests and closes the connection after the current response. Called from another task."""
         self.draining = True
         if self.state in (READING, MUTED):
             self.close("shutdown")
 
     async def run(self) -> None:
-        """Serves until the client goes, misbehaves, or close(). Never raises but for cancellation from outside."""
+        """Serves the connection until it closes. Raises nothing except an outer cancellation."""
         loop = self._shared.turn_loop
         try:
             with self._scope:
                 principal = await self._transport.handshake()
                 if principal is not None:
                     self._session.authenticated(principal)
-                    self._has_more = True  # it may have come with the end of the handshake
+                    self._has_more = True  # a request may have arrived with the end of the handshake
                 if loop is not None:
                     self._seat = loop.join(self)
                 try:
@@ -205,7 +208,7 @@ class Connection:
                     raise
         except AuthenticationFailed as error:
             self._shared.metrics.failed_authentications += 1
-            reason = str(error)[:MAX_REASON_LENGTH]  # it may quote the client, which may have much to say
+            reason = str(error)[:MAX_REASON_LENGTH]  # the reason may quote long client input
             LOG.warning("Refused %s: %s", self.name, reason, extra=once(self._session.client_host, reason))
             if isinstance(error, TlsHandshakeFailed):
                 self._note_mistake(error.start)
@@ -224,14 +227,14 @@ class Connection:
                 LOG.debug("Closed %s: %s", self.name, self.why_closed)
             if loop is not None and self._seat is not None:
                 loop.leave(self._seat)
-                self._seat = None  # which holds the connection
+                self._seat = None  # breaks the reference cycle between seat and connection
             self._buffer.close(self._shared.clock.monotonic())
             self._transport.close()
             self._session.closed()
             self._shared.metrics.connections_closed += 1
 
     async def _refuse(self, error: AuthenticationFailed) -> None:
-        """The client hears of it, late."""
+        """Sends the authentication error to the client, after the configured delay."""
         self.state = WAITING
         await trio.sleep(error.delay)
         if error.answer is not None:
@@ -247,7 +250,7 @@ class Connection:
                 else:
                     await self._take_turns()
             except MalformedFrame:
-                if not self._writer.try_flush():  # what was asked before has its answer
+                if not self._writer.try_flush():  # send the responses to earlier requests before closing
                     await self._wait_for_reader()
                 raise
             if self._begun is not None:
@@ -268,7 +271,7 @@ class Connection:
                 await self._mute(throttle_time)
 
     async def _take_turns(self) -> None:
-        """Without a turn loop: as it serves, but between two turns whoever trio chooses goes on."""
+        """Serves the connection when there is no turn loop. Trio's scheduler decides which task runs between turns."""
         while True:
             monotonic = self._shared.clock.monotonic  # SystemClock replaces it when time jumps
             began = monotonic()
@@ -282,14 +285,17 @@ class Connection:
                 await self._transport.wait_readable()
 
     def take_turn(self, now: float) -> int:
-        """Reads, and handles without waiting, until its slice is over (MORE), the socket is empty (IDLE), or the task
-        must go on (WAITS). The answers are kept back."""
+        """Reads and handles requests without blocking, and buffers the responses.
+
+        Returns MORE if the time slice ran out, IDLE if the socket is empty, or WAITS if the connection's task must take
+        over.
+        """
         self.last_active = now
         self.state = HANDLING
         buffer, writer, begin, monotonic = self._buffer, self._writer, self._session.begin, self._shared.clock.monotonic
         ends = now + SLICE
         is_drained = False
-        # What a small request does not need is not asked of the buffer: each call counts.
+        # Hot path: the conditions below avoid buffer method calls that a small request does not need.
         while True:
             while buffer.end > buffer.start and (frame := buffer.next_frame()) is not None:
                 answer = begin(frame, now)
@@ -330,7 +336,7 @@ class Connection:
             buffer.end += count
 
     def send_answers(self) -> bool:
-        """What the turn has left to send. False: the task must wait for a slow reader."""
+        """Sends the buffered responses. Returns False if the socket is full, so that the task must wait."""
         if not self._writer.try_flush():
             return False
         if not self._has_more:
@@ -338,12 +344,12 @@ class Connection:
         return True
 
     def held_the_loop(self, seconds: float) -> None:
-        """Somebody is told, where it was long."""
+        """Reports the latest request if it blocked the event loop for longer than SLOW."""
         if seconds > SLOW and self._shared.on_slow is not None:
             self._shared.on_slow(f"{self._session.last_request} of {self.name}", seconds)
 
     def _grow(self, now: float) -> bool:
-        """A larger buffer for a frame that has outgrown its own. False: memory must be waited for, unread."""
+        """Enlarges the buffer for a large frame. Returns False if reading must pause until memory is available."""
         buffer, claim = self._buffer, self._claim
         self._session.admit(memoryview(buffer.peek())[4:], buffer.needed - 4)
         budget = self._shared.budget
@@ -355,7 +361,7 @@ class Connection:
             buffer.grow()
             return True
         self._granted = trio.Event()
-        # Not a method of ours, which would keep each connection that has gone until the garbage is collected.
+        # A method of `self` here would form a reference cycle, keeping closed connections until garbage collection.
         claim.wake = self._granted.set
         self._has_more = True
         return False
@@ -367,20 +373,22 @@ class Connection:
         self._buffer.grow()
 
     async def _mute(self, seconds: float) -> None:
-        """Nothing is read from the client, and nothing that it has sent is handled."""
+        """Throttles the client: neither reads nor handles its requests for `seconds`."""
         self._buffer.lend_back(self.last_active)
         self.state = MUTED
         await trio.sleep(seconds)
         self.last_active = self._shared.clock.monotonic()
 
     async def _finish(self, suspended: Suspended) -> float:
-        """Waits for an answer; those before it have left, the buffer too where the request lets go of it. For how long
-        the client is then to be muted."""
+        """Waits for a delayed response and buffers it. Returns the seconds for which to mute the client.
+
+        First sends earlier responses, and releases the receive buffer if the request no longer needs it.
+        """
         self._begun = None
         try:
             if not self._writer.try_flush():
                 await self._wait_for_reader()
-        finally:  # also when the client has gone: what has begun must be awaited
+        finally:  # a started request must be awaited even if the client has disconnected
             if not suspended.keeps_frame:
                 self._buffer.lend_back(self.last_active)
             self.state = WAITING
@@ -394,7 +402,7 @@ class Connection:
 
     @types.coroutine
     def _watched(self, work: Coroutine[Any, Any, T]) -> Generator[Any, Any, T]:
-        """Awaits `work`, whose steps count as turns: trio gives them."""
+        """Awaits `work` and charges the time of each of its steps to this connection."""
         monotonic = self._shared.clock.monotonic
         sent = None
         while True:
@@ -416,7 +424,7 @@ class Connection:
                 raise
 
     async def _wait_for_reader(self) -> None:
-        """Until the rest of the answers has left."""
+        """Waits until all buffered responses have been sent."""
         self.state = WRITING
         unread = self._shared.unread
         unread.add(self, self._writer.held)
@@ -426,7 +434,7 @@ class Connection:
             unread.remove(self)
 
     def _tell_malformed(self, error: MalformedFrame) -> None:
-        """Where a rule tells the cause, its sentence takes the place of this line. A controller has no rules."""
+        """Logs a malformed frame, at DEBUG if a `why` rule will report the cause. Controllers have no such rules."""
         start = bytes(self._buffer.peek()[:8]) if isinstance(error, FrameTooLarge) else b""
         is_noted = JOURNAL.get() is not None if isinstance(error, VersionRemoved) else self._note_mistake(start)
         level = logging.DEBUG if is_noted else logging.INFO
@@ -437,7 +445,7 @@ class Connection:
             LOG.log(level, "Closed %s: %s", self.name, reason, extra=once(self._session.client_host, reason))
 
     def _note_mistake(self, start: bytes) -> bool:
-        """Whether a rule will tell what these first bytes mean."""
+        """Records a wrong-protocol event for the `why` rules if `start` shows one. Returns whether it did."""
         if JOURNAL.get() is None or (mistake := guess_mistake(self._session.caller, start)) is None:
             return False
         note(mistake)

@@ -1,4 +1,4 @@
-"""How many connections may come: in total, per address, per second. Sans-I/O. ConnectionQuotas; KIP-402, KIP-612."""
+"""Connection limits: total, per IP address and per second. Sans-I/O. Kafka: ConnectionQuotas; KIP-402, KIP-612."""
 
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING
@@ -10,8 +10,10 @@ UNLIMITED = 2**31 - 1  # Kafka's default of every one of these limits
 
 
 class CreationRate:
-    """Connections per second: ten seconds' worth may come at once, then each waits, but never for more than one window.
-    (QuotaUtils.boundedThrottleTime)"""
+    """Limits new connections per second, allowing a burst of ten seconds' worth.
+
+    Further connections are delayed by at most one quota window (QuotaUtils.boundedThrottleTime).
+    """
 
     def __init__(self, limit: int, windows: tuple[int, float]) -> None:
         self.limit = limit
@@ -19,7 +21,7 @@ class CreationRate:
         self._rate: Rate | None = None
 
     def pause_after_one(self, now: float) -> float:
-        """Counts a connection that was accepted; the seconds that it has to wait."""
+        """Records an accepted connection and returns the seconds by which to delay it."""
         if self.limit >= UNLIMITED:
             return 0.0
         longest = self._windows[1]
@@ -45,7 +47,7 @@ class ConnectionLimits:
         creation_rate: int = UNLIMITED,
         windows: tuple[int, float] = (11, 1.0),
     ) -> None:
-        """`windows` of quotas: their number and seconds (quota.window.num, quota.window.size.seconds)."""
+        """`windows` is (quota.window.num, quota.window.size.seconds)."""
         self.windows = windows
         self._total = total
         self._per_ip = per_ip
@@ -56,7 +58,7 @@ class ConnectionLimits:
         self.count = 0
 
     def change(self, total: int, per_ip: int, per_ip_overrides: Mapping[str, int], creation_rate: int) -> None:
-        """Other limits for the connections to come; none is closed that is there."""
+        """Sets the limits for new connections. Existing connections stay open."""
         self._total = total
         self._per_ip = per_ip
         self._overrides = dict(per_ip_overrides)
@@ -65,7 +67,7 @@ class ConnectionLimits:
 
     @property
     def is_full(self) -> bool:
-        """No listener accepts before a connection ends: new ones wait in the backlog, as with Kafka."""
+        """Whether max.connections is reached. As in Kafka, new connections then wait in the backlog."""
         return self.count >= self._total
 
     def when_free(self, callback: Callable[[], None]) -> None:
@@ -73,11 +75,11 @@ class ConnectionLimits:
         self._when_free.append(callback)
 
     def pause_after_accepting(self, now: float) -> float:
-        """Counts a connection for the creation rate; the seconds to wait before it is served."""
+        """Records a connection for the creation rate and returns the seconds to wait before serving it."""
         return self._creation_rate.pause_after_one(now)
 
     def admit(self, ip: str) -> bool:
-        """Counts a connection in; False: its address has too many, close it."""
+        """Counts a new connection, or returns False if its IP address is at its limit."""
         open_now = self._by_ip.get(ip, 0)
         if open_now >= self._overrides.get(ip, self._per_ip):
             return False
@@ -86,7 +88,7 @@ class ConnectionLimits:
         return True
 
     def forget(self, ip: str) -> None:
-        """Counts a connection out."""
+        """Removes a closed connection from the counts."""
         left = self._by_ip[ip] - 1
         if left:
             self._by_ip[ip] = left
@@ -103,7 +105,7 @@ class ConnectionLimits:
 
 
 def parse_overrides(text: str) -> dict[str, int]:
-    """ "127.0.0.1:200,host:5" as max.connections.per.ip.overrides has it. Raises ValueError that names the part."""
+    """Parses max.connections.per.ip.overrides, such as "127.0.0.1:200,host:5". Raises ValueError."""
     overrides: dict[str, int] = {}
     for part in filter(None, (piece.strip() for piece in text.split(","))):
         ip, _, number = part.rpartition(":")

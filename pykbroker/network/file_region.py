@@ -1,9 +1,8 @@
-"""A slice of a segment file as part of a response: sendfile or pread, chosen in one place.
+"""Sends a slice of a segment file as part of a response, with sendfile or pread.
 
-sendfile costs a system call of its own and leaves the bytes in the page cache; pread copies them once but lets them
-leave with the headers in one send. The border is measured by tools/bench.
-
-What is not in the page cache a thread brings there, piece by piece: the event loop would wait for the disk.
+sendfile avoids a copy but needs its own system call. pread copies the bytes, but they can be sent together with the
+headers. tools/bench measures the threshold. A thread reads data that is not in the page cache, so that the event loop
+does not block on the disk.
 """
 
 from collections.abc import Awaitable, Callable
@@ -30,24 +29,24 @@ class FileRegion(Protocol):
     def length(self) -> int: ...
 
 
-SENDFILE_FROM = 32 * 1024  # bytes; below, the region is read and leaves together with what is around it
+SENDFILE_FROM = 32 * 1024  # bytes; smaller regions are read and sent together with the adjacent parts
 
-PIECE: Final = 256 * 1024  # bytes that a thread brings at a time
+PIECE: Final = 256 * 1024  # bytes that a thread reads into the page cache at a time
 
 
 async def read_piece(file_fd: int, length: int, position: int) -> bytes:
-    """As system.read_at, by a thread where the disk is needed. Raises OSError."""
+    """Reads from a file, in a thread if the data is not in the page cache. Raises OSError."""
     if is_cached(file_fd, position, length):
         return system.read_at(file_fd, length, position)
     return await trio.to_thread.run_sync(system.read_at, file_fd, length, position)
 
 
 class FileCutShort(OSError):
-    """A segment file ended before the region that was promised to a client: the connection cannot go on."""
+    """A segment file is shorter than the region announced in a response, so the connection must be closed."""
 
 
 def read_region(region: FileRegion) -> bytes:
-    """All bytes of a small region. Raises FileCutShort, OSError."""
+    """Reads a small region into memory. Raises FileCutShort, OSError."""
     data = system.read_at(region.file.fileno(), region.length, region.position)
     if len(data) == region.length:
         return data

@@ -1,4 +1,4 @@
-"""What a client that does not speak Kafka's protocol speaks, by its first bytes: for a log line that helps."""
+"""Recognizes other protocols (HTTP, TLS, SSH, …) from a client's first bytes, for a helpful log line."""
 
 import struct
 
@@ -13,14 +13,14 @@ _REQUEST = struct.Struct(">ihhih")  # size, API key, version, correlation id, le
 
 
 def guess_protocol(start: bytes) -> str | None:
-    """A name for the protocol that begins with these bytes; None: no idea."""
+    """Returns the name of the protocol that starts with these bytes, or None if it is unknown."""
     if len(start) >= 3 and start[0] in (_TLS_HANDSHAKE, _TLS_ALERT) and start[1] == 3 and start[2] <= 4:
         return "TLS (this listener does not: set its security.protocol to PLAINTEXT or SASL_PLAINTEXT)"
     return _TEXTS.get(start[:4])
 
 
 def guess_mistake(caller: Caller, start: bytes) -> SpokeHttp | SpokeTls | SpokePlaintext | None:
-    """What to note of a connection that was refused for these first bytes."""
+    """Returns the diagnostic event for a client whose first bytes show the wrong protocol, or None."""
     protocol = guess_protocol(start) or ""
     if protocol.startswith("HTTP"):
         return SpokeHttp(caller)

@@ -1,4 +1,4 @@
-"""max.connections.per.ip.overrides by address; people write names too. Kafka: ConnectionQuotas."""
+"""Resolves the host names in max.connections.per.ip.overrides to IP addresses. Kafka: ConnectionQuotas."""
 
 import socket
 
@@ -9,12 +9,12 @@ NAME = "max.connections.per.ip.overrides"
 
 
 def has_names(text: str) -> bool:
-    """Addresses are known at once, names are asked for, which may take seconds."""
+    """Returns whether any override uses a host name, which needs a possibly slow DNS lookup."""
     return any(not is_address(host) for host in parse_overrides(text))
 
 
 def by_address(text: str) -> dict[str, int]:
-    """A name stands for all of its addresses. Raises BindError for one that has none."""
+    """Returns the limits by IP address, expanding each name to all its addresses. Raises BindError if it has none."""
     found = {}
     for host, count in parse_overrides(text).items():
         try:
@@ -27,7 +27,7 @@ def by_address(text: str) -> dict[str, int]:
 
 
 def is_address(host: str) -> bool:
-    """A number, not a name."""
+    """Returns whether `host` is an IP address rather than a name."""
     try:
         socket.inet_pton(socket.AF_INET6 if ":" in host else socket.AF_INET, host.strip("[]"))
     except OSError:

@@ -19,16 +19,16 @@ from pykbroker.observability.repeats import once
 from pykbroker.system import ports
 
 LOG = logging.getLogger("pykbroker.network")
-BACKLOG = 1024  # at least; the kernel's somaxconn bounds it
+BACKLOG = 1024  # minimum listen backlog; the kernel caps it at somaxconn
 _BURST = 64  # connections accepted between two checkpoints
 _OUT_OF_RESOURCES = frozenset((errno.EMFILE, errno.ENFILE, errno.ENOBUFS, errno.ENOMEM))
-_NO_SUCH_FAMILY = frozenset((errno.EADDRNOTAVAIL, errno.EAFNOSUPPORT))  # no IPv6 here
-_ATTEMPTS = 100  # to find a port that is free on all addresses of a name
+_NO_SUCH_FAMILY = frozenset((errno.EADDRNOTAVAIL, errno.EAFNOSUPPORT))  # the machine has no IPv6
+_ATTEMPTS = 100  # attempts to find a port that is free on all addresses of a host name
 _RETRY_AFTER = 0.1  # seconds, when the process has no file descriptors left
 
 
 class Address(NamedTuple):
-    """Both ends of a connection, as numbers: IPv4 addresses mapped into IPv6 are IPv4 here."""
+    """The IP addresses and ports of both ends of a connection. IPv4-mapped IPv6 addresses are converted to IPv4."""
 
     client_host: str
     client_port: int
@@ -37,14 +37,14 @@ class Address(NamedTuple):
 
 
 class BindError(OSError):
-    """A listener's address cannot be used; the text is one clear line."""
+    """A listener's address cannot be used. The message is a single line for the user."""
 
     def __str__(self) -> str:
         return str(self.strerror)
 
 
 class _HalfTaken(OSError):
-    """An address of the listener is taken where another was free."""
+    """The port is free on one of the listener's addresses but in use on another."""
 
     def __init__(self, host: str, port: int) -> None:
         super().__init__(errno.EADDRINUSE, os.strerror(errno.EADDRINUSE))
@@ -52,8 +52,11 @@ class _HalfTaken(OSError):
 
 
 def bind(host: str, port: int, backlog: int = BACKLOG) -> list[socket.socket]:
-    """Listening sockets for a Kafka listener: "" is every address, "localhost" both loopbacks; port 0: a free one, the
-    same on all. All or none, so that no client of a name gets through to another program. Raises BindError."""
+    """Returns listening sockets for all addresses of `host`. Raises BindError.
+
+    "" means all interfaces, and "localhost" both loopback addresses. Port 0 picks one port that is free on all of them.
+    If any address is in use, none is bound, because some clients would reach the other program.
+    """
     attempts = 1 if port else _ATTEMPTS
     while True:
         attempts -= 1
@@ -88,7 +91,7 @@ def _unlimited(host: str, now: float) -> float:
 
 
 class Listener:
-    """Owns listening sockets; keeps `connections`, the set of those that live, up to date."""
+    """Accepts connections on a listener's sockets and keeps the set of open `connections` up to date."""
 
     def __init__(
         self,
@@ -101,9 +104,12 @@ class Listener:
         open_transport: Callable[[socket.socket], Transport] = PlainTransport,
         throttle_time: Callable[[str, float], float] = _unlimited,
     ) -> None:
-        """`limits`: of all listeners together. `open_session(listener name, address)` makes what dispatch keeps per
-        connection, `open_transport` what carries its bytes. `throttle_time(host, now)`: the seconds after which a new
-        connection is closed, unserved, because its host has opened too many."""
+        """`limits` are shared by all listeners. `open_session(listener name, address)` creates the dispatcher's state
+        for a connection.
+
+        If a host exceeds its connection rate quota, `throttle_time(host, now)` returns the seconds after which its new
+        connection is closed without being served.
+        """
         self.name = name
         self.own_limits = ConnectionLimits(windows=limits.windows)
         self._sockets = sockets
@@ -133,7 +139,7 @@ class Listener:
                 accepting.start_soon(self._accept_loop, listening, connections, accepting, name=f"accept {self.name}")
 
     def close(self) -> None:
-        """No further connections; those that live go on."""
+        """Stops accepting connections. Open connections continue."""
         self._closing = True
         self._scope.cancel()
         for listening in self._sockets:
@@ -150,7 +156,7 @@ class Listener:
                 if self._closing or listening.fileno() < 0:
                     return
                 if error.errno in SHORTAGE:
-                    make_room()  # it has said what to do
+                    make_room()  # closes files, or logs how to raise the limit
                 else:
                     LOG.warning("Cannot accept on %s: %s", self.name, error)
                 await trio.sleep(_RETRY_AFTER)
@@ -158,7 +164,7 @@ class Listener:
     async def _accept_burst(self, listening: socket.socket, nursery: trio.Nursery, accepting: trio.Nursery) -> None:
         turn_loop = self._shared.turn_loop
         while turn_loop is not None and turn_loop.newcomers >= _BURST:
-            await trio.lowlevel.checkpoint()  # who comes faster than there are turns waits in the system's queue
+            await trio.lowlevel.checkpoint()  # under overload, new clients wait in the kernel's backlog
         for _ in range(_BURST):
             await self._wait_for_slot()
             try:
@@ -168,7 +174,7 @@ class Listener:
             except OSError as error:
                 if error.errno in _OUT_OF_RESOURCES or error.errno == errno.EBADF:
                     raise
-                continue  # the client has gone before it was accepted
+                continue  # the client disconnected before it was accepted
             OPEN_SOCKETS.add(client)
             if system.SOCKETS_ARE_FILES and client.fileno() >= first_spare(2) and not make_room(first_spare(2)):
                 client.close()
@@ -204,7 +210,7 @@ class Listener:
         try:
             transport = self._open_transport(client)
             connection = Connection(transport, self._open_session(self.name, address), self._shared)
-        except OSError:  # reset before we looked at it
+        except OSError:  # the client has already reset the connection
             self._limits.forget(address.client_host)
             client.close()
             return
@@ -222,7 +228,7 @@ class Listener:
 
 
 async def _keep(client: socket.socket, seconds: float) -> None:
-    """Until it may be served; the end of the listener is its end."""
+    """Delays a rate-limited connection, and closes it if the listener stops meanwhile."""
     try:
         await trio.sleep(seconds)
     except trio.Cancelled:
@@ -231,7 +237,7 @@ async def _keep(client: socket.socket, seconds: float) -> None:
 
 
 async def _close_later(client: socket.socket, seconds: float) -> None:
-    """A client that is refused at once would come again at once."""
+    """Closes a throttled connection after a delay, so that the client does not reconnect immediately."""
     try:
         await trio.sleep(seconds)
     finally:
@@ -239,9 +245,9 @@ async def _close_later(client: socket.socket, seconds: float) -> None:
 
 
 def addresses_of(host: str) -> list[tuple[int, str]]:
-    """(family, address), without asking anybody for localhost. Raises OSError."""
+    """Resolves `host` to (family, address) pairs, without DNS for localhost. Raises OSError."""
     if host in ("", "0.0.0.0"):
-        # As Java's wildcard, IPv4 and IPv6 alike: a client of localhost may come by either.
+        # Like Java's wildcard address, this covers IPv4 and IPv6, because localhost may resolve to either.
         return [(socket.AF_INET6, "::")] if socket.has_dualstack_ipv6() else [(socket.AF_INET, "0.0.0.0")]
     if host == "localhost":
         return [(socket.AF_INET, "127.0.0.1"), (socket.AF_INET6, "::1")]
@@ -250,9 +256,9 @@ def addresses_of(host: str) -> list[tuple[int, str]]:
 
 
 def _is_answered(family: int, host: str, port: int) -> bool:
-    """Whether somebody listens there, at that address or at all."""
+    """Returns whether a process already accepts connections at this address and port."""
     with socket.socket(family, socket.SOCK_STREAM) as client:
-        client.settimeout(0.05)  # this machine answers at once, but Windows takes seconds to tell a refusal
+        client.settimeout(0.05)  # local connects are immediate, but Windows takes seconds to report a refusal
         return client.connect_ex((host, port)) == 0
 
 
@@ -287,7 +293,7 @@ def _plain(host: str) -> str:
 
 
 def is_loopback(host: str) -> bool:
-    """Whether a numeric address is reached from this machine alone."""
+    """Returns whether an IP address is a loopback address."""
     return host == "::1" or _plain(host).startswith("127.")
 
 
@@ -307,7 +313,7 @@ def _explain(host: str, port: int, error: OSError) -> str:
 
 
 def _explain_use(port: int) -> tuple[str, str]:
-    """Who has the port, and what to do."""
+    """Returns a description of the process that uses the port, and advice for the user."""
     from pykbroker.network.port_holder import port_holder
 
     holder = port_holder(port)

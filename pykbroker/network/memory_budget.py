@@ -1,8 +1,8 @@
-"""Bytes of request buffers held by all connections together, bounded before they are read. Sans-I/O. KIP-72.
+"""Limits the total size of the request buffers of all connections. Sans-I/O. KIP-72.
 
-A connection that needs a larger buffer asks here first and stays unread while it waits: TCP holds its client back.
-Progress is certain: the first in the queue may overdraw the limit when nobody else does, so that one frame always
-becomes whole; to_close() names the connection to close when even that one does not move (half a frame and silence).
+A connection reserves memory here before it enlarges its buffer. It is not read while it waits, so TCP slows its client
+down. To guarantee progress, one claim at a time may exceed the limit. If that client stalls in the middle of a frame,
+to_close() selects a connection to close.
 """
 
 from collections import deque
@@ -11,19 +11,19 @@ from collections.abc import Callable
 from pykbroker.network.buffer_pool import SMALL
 from pykbroker.verify import check
 
-DEFAULT_LIMIT = 256 * 1024 * 1024  # where queued.max.request.bytes says "no limit", as it does by default
-MEMORY_WAIT_TIMEOUT = 10.0  # seconds that somebody may wait for memory before the oldest incomplete frame is given up
+DEFAULT_LIMIT = 256 * 1024 * 1024  # used if queued.max.request.bytes is unlimited, which is the default
+MEMORY_WAIT_TIMEOUT = 10.0  # seconds of waiting for memory before the oldest incomplete frame's connection is closed
 
 
 class Claim:
-    """What one connection holds of the budget, and since when (seconds) its incomplete frame is under way."""
+    """One connection's share of the budget. `since` is when its incomplete frame first took memory, in seconds."""
 
     __slots__ = ("held", "since", "waiting_for", "waiting_since", "wake")
 
     def __init__(self, wake: Callable[[], None] | None = None) -> None:
-        """`wake` is called once when a claim that take() queued has got its bytes; it must not call the budget.
+        """`wake` is called once when a queued take() is granted, and must not call the budget.
 
-        Whoever waits may set it as late as after take().
+        The caller may also set `wake` after take() has returned.
         """
         self.held = 0
         self.since = 0.0
@@ -33,7 +33,7 @@ class Claim:
 
 
 class MemoryBudget:
-    """All claims together stay within `limit` bytes, but for one claim that may overdraw it, and for hold()."""
+    """Keeps the sum of all claims within `limit` bytes, except for one overdrawn claim and for hold()."""
 
     def __init__(self, limit: int = DEFAULT_LIMIT) -> None:
         self.limit = limit
@@ -50,9 +50,9 @@ class MemoryBudget:
         return not self._queue and self.used + size <= self.limit
 
     def take(self, claim: Claim, size: int, now: float) -> bool:
-        """Gives `size` more bytes to the claim now (True), or queues it until wake() tells that it has them (False)."""
+        """Grants `size` more bytes and returns True, or queues the claim and returns False. See Claim.wake."""
         check(claim.waiting_for == 0, "a claim waits for one grant at a time")
-        if self.has_room(size) or self._overdrawn is claim:  # who may overdraw goes on until its frame is whole
+        if self.has_room(size) or self._overdrawn is claim:  # the overdrawn claim may grow until its frame is complete
             self._grant(claim, size, now)
             return True
         claim.waiting_for = size
@@ -62,7 +62,7 @@ class MemoryBudget:
         return claim.waiting_for == 0
 
     def hold(self, claim: Claim, size: int, now: float) -> None:
-        """Sets what the claim holds to `size` bytes that are there already: a small partial frame never waits."""
+        """Sets the claim to `size` bytes that are already allocated, without waiting and regardless of the limit."""
         difference = size - claim.held
         if difference > 0:
             self._grant(claim, difference, now)
@@ -72,7 +72,7 @@ class MemoryBudget:
             self._after_shrinking(claim, now)
 
     def release(self, claim: Claim, now: float) -> None:
-        """The claim gives everything back and leaves the queue."""
+        """Releases all of the claim's memory and removes it from the queue."""
         if claim.waiting_for:
             self._queue.remove(claim)
             claim.waiting_for = 0

@@ -1,7 +1,6 @@
-"""The client's side of a connection to another node: one request after the other, their responses in one buffer.
+"""The client side of a connection to another node. Kafka: NetworkClient, InterBrokerSendThread.
 
-Serialized, not pipelined, as Kafka's channels between nodes (max.in.flight 1): who needs two long requests at once
-opens two channels. Kafka: NetworkClient, InterBrokerSendThread.
+As between Kafka's nodes, only one request is in flight at a time. Concurrent requests need separate channels.
 """
 
 import errno
@@ -39,7 +38,7 @@ _INT32: Final = Struct(">i")
 
 
 class Patience(NamedTuple):
-    """Seconds for a connection to come about: at first, and at most after failures (KIP-601)."""
+    """The connection setup timeout in seconds: the initial value, and the maximum after failures (KIP-601)."""
 
     first: float = 10.0
     longest: float = 30.0
@@ -59,17 +58,17 @@ class SocketChannel:
         patience: Patience = Patience(),  # noqa: B008 - immutable
         security: NodeSecurity | None = None,
     ) -> None:
-        """`max_response`: the longest response accepted, in bytes. `security` None: always in the clear."""
+        """`max_response` is the maximum response size in bytes. If `security` is None, uses plaintext."""
         self._where = where
         self._security = security
         self.host, self.port = where[-2:]
         self._client_id = client_id
         self._max_response = max_response
         self._patience = patience
-        self._failures = 0  # to connect, one after the other
+        self._failures = 0  # consecutive connection failures
         self._turn = trio.Lock()
         self._transport: Transport | None = None
-        self._scope = trio.CancelScope()  # of the request under way
+        self._scope = trio.CancelScope()  # cancels the request in flight
         self._is_closing = False
         self._correlation_id = 0
         self._buffer = memoryview(bytearray(SMALL))
@@ -81,7 +80,7 @@ class SocketChannel:
     def __str__(self) -> str:
         return f"{self.host}:{self.port}"
 
-    # What others call (channel.NodeChannel)
+    # The public interface (channel.NodeChannel)
 
     async def send(self, api_key: int, version: int, request: Message, *, timeout: float) -> Message:
         async with self._turn:
@@ -89,7 +88,7 @@ class SocketChannel:
 
     async def send_frame(self, api_key: int, version: int, body: bytes, *, timeout: float) -> memoryview:
         try:
-            self._turn.acquire_nowait()  # a fetcher has its channel for itself: no trip through the scheduler
+            self._turn.acquire_nowait()  # avoids a task switch when uncontended, as it is for fetchers
         except trio.WouldBlock:
             await self._turn.acquire()
         try:
@@ -113,7 +112,7 @@ class SocketChannel:
         self._scope.cancel()
         self._drop()
 
-    # One request
+    # Sending one request
 
     async def _exchange(self, api_key: int, version: int, body: bytes | bytearray, timeout: float) -> Message:
         answer = bytes(await self._ask(api_key, version, body, timeout))
@@ -135,7 +134,7 @@ class SocketChannel:
             raise self._unreachable(f"authentication was rejected: {error}") from error
         except trio.ClosedResourceError:
             raise self._unreachable("closed") from None
-        except BaseException:  # cancelled too: the answer that still comes would be taken for the next one's
+        except BaseException:  # includes cancellation: a late response would be mistaken for the next one
             self._drop()
             raise
 
@@ -159,7 +158,7 @@ class SocketChannel:
         return out
 
     def _body(self, answer: memoryview, api_key: int, version: int) -> memoryview:
-        """Raises MalformedFrame when it answers another request."""
+        """Returns the response without its header. Raises MalformedFrame if the correlation id is wrong."""
         correlation_id, position = decode_response_header(answer, api_key, version)
         if correlation_id != self._correlation_id:
             raise MalformedFrame(
@@ -168,8 +167,8 @@ class SocketChannel:
         return answer[position:]
 
     async def _receive(self, transport: Transport) -> memoryview:
-        """The next frame without its length, in the buffer. Raises MalformedFrame, OSError."""
-        if VERIFY:  # who kept a view of the answer before shall notice
+        """Receives a frame and returns a view of it without the length prefix. Raises MalformedFrame, OSError."""
+        if VERIFY:  # overwrite the previous response to expose use of a stale view
             self._buffer[:] = b"\xdd" * len(self._buffer)
         await transport.wait_readable()
         have = await _receive_at_least(transport, self._buffer, 0, 4)
@@ -195,7 +194,7 @@ class SocketChannel:
         request = ApiVersionsRequest(client_software_name="pykbroker", client_software_version=__version__)
         answer = bytes(await self._ask(ApiKey.API_VERSIONS, version, request.encode(version), timeout))
         if _INT32.size <= len(answer) and answer[:2] == b"\0\x23":
-            # Too new for that node, which answers in version 0, whatever was asked (KIP-511).
+            # UNSUPPORTED_VERSION: the node is older, so retry with version 0 (KIP-511).
             answer = bytes(await self._ask(ApiKey.API_VERSIONS, version := 0, b"", timeout))
         try:
             response = ApiVersionsResponse.decode(answer, version)[0]
@@ -209,7 +208,7 @@ class SocketChannel:
     # The connection
 
     async def _connected(self) -> Transport:
-        """The connection, a new one where the other side has closed the old while it was idle. Raises OSError."""
+        """Returns the connection, reconnecting if the peer closed it while it was idle. Raises OSError."""
         if self._transport is not None and self._has_ended(self._transport):
             self._drop()
         if self._transport is None:
@@ -221,7 +220,7 @@ class SocketChannel:
         return self._transport
 
     async def _open(self, patience: float) -> None:
-        """Raises OSError, AuthenticationFailed."""
+        """Connects and authenticates. Raises OSError, AuthenticationFailed."""
         login = None if self._security is None else self._security.login_for(self._where)
         if login is None or login.tls is None:
             self._transport = await open_transport(self.host, self.port, patience)
@@ -258,7 +257,7 @@ class SocketChannel:
                 return
 
     def _has_ended(self, transport: Transport) -> bool:
-        """Nothing may come before a request is sent: the end, or what belongs to no request."""
+        """Returns whether an idle connection is unusable, because it was closed or has unexpected data."""
         try:
             transport.recv_into(self._buffer[:1])
         except BlockingIOError:
@@ -274,7 +273,7 @@ class SocketChannel:
 
 
 def connector(config: "BrokerConfig", security: NodeSecurity | None = None) -> "Connect":
-    """channel.Connect for a node with these settings; `security`: where they may change."""
+    """Returns a channel factory for this config. Pass `security` if the TLS or SASL settings can change later."""
     first, longest = config.socket_connection_setup_timeout_ms, config.socket_connection_setup_timeout_max_ms
     return partial(
         SocketChannel, patience=Patience(first / 1000, longest / 1000), security=security or NodeSecurity(config)
@@ -282,13 +281,12 @@ def connector(config: "BrokerConfig", security: NodeSecurity | None = None) -> "
 
 
 async def open_transport(host: str, port: int, patience: float = math.inf) -> PlainTransport:
-    """In the clear. Raises OSError."""
+    """Opens a plaintext connection. Raises OSError."""
     return PlainTransport(await open_socket(host, port, patience))
 
 
 async def open_socket(host: str, port: int, patience: float = math.inf) -> socket.socket:
-    """Connected to the first address of the host that accepts, each within `patience` seconds. Raises OSError, of the
-    last address."""
+    """Connects to the first address of `host` that accepts within `patience` seconds, or raises the last OSError."""
     addresses = await trio.socket.getaddrinfo(host, port, type=socket.SOCK_STREAM)
     for family, kind, protocol, _, address in addresses[:-1]:
         try:
@@ -317,7 +315,7 @@ async def _open_address(
             if error:
                 raise OSError(error, os.strerror(error)) from None
         return connection
-    except BaseException:  # cancelled too: nobody else knows the socket yet
+    except BaseException:  # includes cancellation: no other code could close the socket
         connection.close()
         raise
 
@@ -333,7 +331,7 @@ async def _send_all(transport: Transport, frame: bytearray) -> None:
 
 
 async def _receive_at_least(transport: Transport, buffer: memoryview, have: int, wanted: int) -> int:
-    """How many bytes there are then: `wanted` or more, as far as the buffer goes. Raises OSError at the end."""
+    """Receives until the buffer holds at least `wanted` bytes, and returns the count. Raises OSError at EOF."""
     while have < wanted:
         try:
             count = transport.recv_into(buffer[have:])

@@ -1,7 +1,7 @@
-"""How a node proves itself to another one: TLS and SASL by the settings of the listener that it connects to.
+"""TLS and SASL for connections to other nodes, configured by the settings of the target listener.
 
-Brokers reach each other by inter.broker.listener.name or security.inter.broker.protocol, controllers by the first of
-controller.listener.names. Kafka: ChannelBuilders.clientChannelBuilder.
+Connections to brokers use inter.broker.listener.name or security.inter.broker.protocol. Connections to controllers use
+the first of controller.listener.names. Kafka: ChannelBuilders.clientChannelBuilder.
 """
 
 import logging
@@ -28,14 +28,14 @@ LOG = logging.getLogger("pykbroker.network")
 
 
 class Login(NamedTuple):
-    """`tls` None: in the clear. `mechanism` None: without SASL."""
+    """The client-side security settings for one listener. `tls` is None without TLS, `mechanism` without SASL."""
 
     tls: ssl.SSLContext | None
     mechanism: str | None
     config: ListenerConfig
 
     def steps(self) -> "Steps":
-        """Of the mechanism, for one connection. Raises AuthenticationFailed."""
+        """Starts the SASL exchange for one connection. Raises AuthenticationFailed."""
         from pykbroker.security.sasl.client import log_in
         from pykbroker.security.sasl.listener import login_module
 
@@ -47,15 +47,14 @@ class Login(NamedTuple):
 
 
 class NodeSecurity:
-    """Logins by listener, made when first needed."""
+    """The client-side security settings of each listener, created on first use."""
 
     def __init__(self, config: "BrokerConfig") -> None:
         self._config = config
         self._logins: dict[str, Login | None] = {}
 
     def update(self, config: "BrokerConfig") -> None:
-        """Connections from now on prove themselves by these settings, and by their files as they are now; where that
-        cannot be, as before."""
+        """Reloads the settings and key files for new connections. Keeps the old ones if the new ones are invalid."""
         self._config = config
         for listener, login in self._logins.items():
             if login is not None:
@@ -69,7 +68,10 @@ class NodeSecurity:
                     )
 
     def login_for(self, where: Endpoint | tuple[str, int]) -> Login | None:
-        """None: neither TLS nor SASL. Who is no endpoint of a broker is a controller. Raises ConfigError."""
+        """Returns the security settings for a node, or None for PLAINTEXT. Raises ConfigError.
+
+        A plain (host, port) is treated as a controller's address.
+        """
         if isinstance(where, Endpoint):
             listener, protocol, is_controller = where.listener, where.security_protocol, False
         else:
@@ -93,7 +95,7 @@ class NodeSecurity:
 
 
 def _login(config: ListenerConfig, has_tls: bool, mechanism: str | None) -> Login:
-    """Raises ConfigError."""
+    """Builds a Login, loading the key files if TLS is used. Raises ConfigError."""
     if not has_tls:
         return Login(None, mechanism, config)
     from pykbroker.security.tls.context import client_context

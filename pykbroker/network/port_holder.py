@@ -1,4 +1,4 @@
-"""Who listens on a port of this machine, by /proc or by lsof. Asked only when the port is taken."""
+"""Finds the local process that listens on a port, through /proc or lsof. Used only when the port is in use."""
 
 import os
 from collections.abc import Iterable, Iterator, Sequence
@@ -8,15 +8,15 @@ from typing import NamedTuple
 _PROC = "/proc"
 _TABLES = ("net/tcp", "net/tcp6")
 _LISTENS = "0A"
-# As log directories hold it, Kafka's too.
+# The lock file in each log directory, as in Kafka.
 _LOCK = "/.lock"
-# By which Docker hands ports of the machine to containers: on Linux, on a Mac.
+# The programs that publish the ports of Docker containers, on Linux and on macOS.
 _PROXY = "docker-proxy"
 _PROXIES = (_PROXY, "com.docker.backend")
 
 
 class Holder(NamedTuple):
-    """`directories`: where the data lie, of a broker."""
+    """A process that listens on a port. `directories` are its log directories if it is a broker."""
 
     pid: int
     program: str
@@ -32,7 +32,7 @@ class Holder(NamedTuple):
 
 
 def port_holder(port: int) -> Holder | None:
-    """None also for a process of another user."""
+    """Returns the process that listens on `port`, or None if there is none or it belongs to another user."""
     return _by_proc(port) if os.path.exists(f"{_PROC}/{_TABLES[0]}") else _by_lsof(port)
 
 
@@ -42,7 +42,7 @@ def _by_proc(port: int) -> Holder | None:
         return None
     for pid in sorted(int(name) for name in os.listdir(_PROC) if name.isdigit()):
         words = _command_line(pid)
-        # Docker's is root's, whose files are not shown to users.
+        # Docker's proxy runs as root, so its open files are not readable. Match its arguments instead.
         if os.path.basename(words[0]) == _PROXY and ("-host-port", str(port)) in pairwise(words):
             return Holder(pid, _PROXY, ())
         files = list(_open_files(pid))
@@ -52,7 +52,7 @@ def _by_proc(port: int) -> Holder | None:
 
 
 def _listening(table: str, port: int) -> Iterator[str]:
-    """Inodes of the sockets that listen on the port, at whatever address."""
+    """Yields the inodes of the sockets that listen on the port, on any address."""
     try:
         with open(f"{_PROC}/{table}", encoding="ascii") as file:
             rows = [line.split() for line in file]
@@ -67,12 +67,12 @@ def _command_line(pid: int) -> list[str]:
     try:
         with open(f"{_PROC}/{pid}/cmdline", "rb") as file:
             return file.read().decode("utf-8", "replace").split("\0")
-    except OSError:  # ended in the meantime
+    except OSError:  # the process has exited
         return [""]
 
 
 def _open_files(pid: int) -> Iterator[str]:
-    """What the process has open, as far as this user may know."""
+    """Yields the open files of a process, as far as this user may read them."""
     folder = f"{_PROC}/{pid}/fd"
     try:
         names = os.listdir(folder)
@@ -81,12 +81,12 @@ def _open_files(pid: int) -> Iterator[str]:
     for name in names:
         try:
             yield os.readlink(f"{folder}/{name}")
-        except OSError:  # closed in the meantime
+        except OSError:  # the file was closed meanwhile
             continue
 
 
 def _by_lsof(port: int) -> Holder | None:
-    """As on a Mac."""
+    """Finds the process with lsof, for systems without /proc, such as macOS."""
     pids = _lines("lsof", "-nP", f"-iTCP:{port}", "-sTCP:LISTEN", "-t")
     if not pids:
         return None
@@ -96,7 +96,7 @@ def _by_lsof(port: int) -> Holder | None:
 
 
 def _lines(*command: str) -> list[str]:
-    """What it prints; nothing where there is no such program."""
+    """Runs a command and returns its output lines, or none if it is not installed or times out."""
     import subprocess
 
     try:
@@ -110,7 +110,7 @@ def _directories(files: Iterable[str]) -> tuple[str, ...]:
 
 
 def program_of(words: Sequence[str]) -> str:
-    """As its user knows it: what Python or Java runs is more than their names."""
+    """Returns the program name for a command line: "pykbroker" or "Apache Kafka" instead of python or java."""
     modules = [module for option, module in pairwise(words) if option == "-m"]
     if "pykbroker" in (*map(os.path.basename, words[:2]), *modules):
         return "pykbroker"

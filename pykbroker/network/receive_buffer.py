@@ -1,9 +1,8 @@
-"""From received bytes to whole frames, in as few copies and bytes as possible. Sans-I/O.
+"""Assembles received bytes into frames, with minimal copying and memory. Sans-I/O.
 
-A connection borrows a buffer while it runs and gives it back when it sleeps: what a sleeping connection holds is at
-most four times what has arrived, whatever its frame announces. Frames larger than the buffer are received straight into
-one that grows fourfold with the bytes that came; who has sent a large frame gets a large buffer at once.
-Kafka: NetworkReceive (which allocates what the client announces).
+A connection borrows a buffer while it is active. While idle, it holds at most four times the bytes received, whatever
+size its frame announces. The buffer of a large frame grows fourfold as the bytes arrive. After one large frame, a
+connection starts with a large buffer. Kafka: NetworkReceive (which allocates the announced size).
 """
 
 from struct import Struct
@@ -14,13 +13,16 @@ from pykbroker.network.memory_budget import Claim, MemoryBudget
 from pykbroker.verify import ENABLED as VERIFY
 
 _INT32 = Struct(">i")
-_NEXT_TO_NOTHING = 16 * 1024  # a partial frame up to this size is copied aside while its connection sleeps
+_NEXT_TO_NOTHING = 16 * 1024  # an idle connection copies a partial frame up to this size and releases its buffer
 _GROWTH = 4
-LEARNED_LIMIT = 2 * 1024 * 1024  # the largest buffer that a connection gets before its bytes have come
+LEARNED_LIMIT = 2 * 1024 * 1024  # the largest buffer allocated in advance, based on the previous frame
 
 
 class ReceiveBuffer:
-    """growth() → claim → grow(); space() → recv_into → received(n); next_frame() until None; settle(); park()."""
+    """A connection's receive buffer.
+
+    Call order: growth() → claim → grow(); space() → recv_into → received(n); next_frame() until None; settle(); park().
+    """
 
     __slots__ = ("_budget", "_claim", "_last_large", "_max_frame", "_pool", "_rest", "_view", "end", "needed", "start")
 
@@ -31,7 +33,7 @@ class ReceiveBuffer:
         self._max_frame = max_frame
         self._view: memoryview | None = None
         self._rest = b""
-        self._last_large = 0  # length of the last large frame, prefix included: the next one will be like it
+        self._last_large = 0  # length of the last large frame with its prefix, used to predict the next one
         self.start = 0
         self.end = 0
         self.needed = 0  # length of the incomplete frame at `start` with its prefix, 0: not known yet
@@ -42,21 +44,21 @@ class ReceiveBuffer:
         return len(self._rest) if self._view is None else self.end - self.start
 
     def peek(self) -> memoryview | bytes:
-        """The bytes of the incomplete frame that have arrived, with its prefix."""
+        """Returns the received bytes of the incomplete frame, including the length prefix."""
         return self._rest if self._view is None else self._view[self.start : self.end]
 
     def growth(self) -> int:
-        """Bytes to claim from the budget before the buffer may grow; 0: there is space to receive into."""
+        """Returns the bytes to claim from the budget before grow(), or 0 if the buffer still has space."""
         if self._view is None or self.end < len(self._view):
             return 0
         return self._next_capacity() - self._claim.held
 
     def grow(self) -> None:
-        """After growth() was granted: a larger buffer with the bytes of the incomplete frame."""
+        """Moves the incomplete frame to a larger buffer. The budget must have granted growth() bytes."""
         self._swap(self._pool.take(self._next_capacity()))
 
     def space(self, now: float) -> memoryview:
-        """Where to receive: up to the end of a large frame, else as much as the buffer holds."""
+        """Returns the view to receive into. For a large frame, it stops at the end of that frame."""
         view = self._view
         if view is None:
             view = self._open(now)
@@ -64,14 +66,14 @@ class ReceiveBuffer:
         if self.needed > SMALL:
             return view[end : self.start + self.needed]
         if self._last_large and len(view) > SMALL:
-            return view[end : max(self._last_large, end + SMALL)]  # not much of the frame after this one
+            return view[end : max(self._last_large, end + SMALL)]  # avoid reading far into the next frame
         return view[end:] if end else view
 
     def received(self, count: int) -> None:
         self.end += count
 
     def next_frame(self) -> memoryview | None:
-        """The next whole frame without its prefix, or None. Raises FrameTooLarge."""
+        """Returns the next complete frame without its length prefix, or None. Raises FrameTooLarge."""
         view = self._view
         if view is None:
             return None
@@ -94,23 +96,23 @@ class ReceiveBuffer:
         return view[start + 4 : stop]
 
     def lend_back(self, now: float) -> None:
-        """All frames taken so far are done with, but not answered yet: holds on to no more than what follows them."""
+        """Releases the buffer while a response is delayed, unless many unhandled bytes remain in it."""
         left = self.end - self.start
         if not left:
             self.settle(now)
         elif left <= _NEXT_TO_NOTHING:
             self._swap(memoryview(bytearray(left)))
-            if self._claim.held:  # or the next large frame would seem to have its buffer already
+            if self._claim.held:  # otherwise the next large frame would seem to have its memory already
                 self._budget.release(self._claim, now)
 
     def settle(self, now: float) -> None:
-        """All whole frames have been handled and answered: makes room, or gives the buffer back."""
+        """Discards the handled frames: moves the remaining bytes to the front, or releases the buffer if empty."""
         view = self._view
         if view is None:
             return
         left = self.end - self.start
         if VERIFY:
-            view[: self.start] = b"\xdd" * self.start  # who kept a view of a handled frame shall notice
+            view[: self.start] = b"\xdd" * self.start  # overwrite handled frames to expose use of a stale view
         if left:
             if len(view) < SMALL:
                 self._swap(self._pool.take(SMALL))
@@ -126,7 +128,10 @@ class ReceiveBuffer:
                 self._budget.release(self._claim, now)
 
     def park(self, now: float) -> None:
-        """Before the connection sleeps in the middle of a frame: holds on to no more than has arrived, and says so."""
+        """Charges an incomplete frame to the budget before the connection idles.
+
+        Copies a small one out of the buffer.
+        """
         view = self._view
         if view is None:
             return

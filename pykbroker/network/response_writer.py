@@ -1,4 +1,4 @@
-"""Answers of a burst → one send where possible; file regions in between. Bounded: what waits is at most a chunk."""
+"""Writes responses with as few send calls as possible. Reads about one CHUNK of file data into memory at a time."""
 
 import socket
 from collections.abc import Sequence
@@ -6,13 +6,13 @@ from collections.abc import Sequence
 from pykbroker.network.file_region import SENDFILE_FROM, read_region
 from pykbroker.network.transport import Bytes, Part, Transport
 
-CHUNK = 128 * 1024  # joined small parts leave at this size
+CHUNK = 128 * 1024  # small parts are joined and sent once they reach this many bytes
 BYTES = (bytes, bytearray, memoryview)
 _MSG_MORE = getattr(socket, "MSG_MORE", 0)
 
 
 class ResponseWriter:
-    """Collects the parts of answers and sends them in order. One task writes; nothing is sent behind its back."""
+    """Buffers the parts of responses and sends them in order. Used by one task, and sends only when flushed."""
 
     __slots__ = ("_parts", "_transport", "size")
 
@@ -24,7 +24,7 @@ class ResponseWriter:
 
     @property
     def held(self) -> int:
-        """Bytes of them that lie in memory."""
+        """The unsent bytes that are in memory, excluding file regions."""
         return sum(len(part) for part in self._parts if isinstance(part, BYTES))
 
     def add(self, part: Bytes) -> None:
@@ -36,9 +36,10 @@ class ResponseWriter:
         self.size += size
 
     def try_flush(self) -> bool:
-        """Sends what leaves at once without waiting, unless much of it lies in files; True: nothing is left.
+        """Sends what it can without blocking and returns whether everything was sent.
 
-        Raises FileCutShort, OSError."""
+        Sends nothing if there is much file data. Raises FileCutShort, OSError.
+        """
         parts = self._parts
         if not parts:
             return True
@@ -62,7 +63,7 @@ class ResponseWriter:
         return False
 
     def _gather(self) -> list[Bytes] | None:
-        """Everything in memory; None: it is worth sendfile, or too much at once."""
+        """Returns all parts as bytes, or None if the file regions are too large to read into memory."""
         gathered: list[Bytes] = []
         for part in self._parts:
             if isinstance(part, BYTES):
@@ -110,4 +111,4 @@ class ResponseWriter:
             if sent == len(data):
                 return
             data = memoryview(data)[sent:]
-            await self._transport.wait_writable()  # the socket is full, or others are to have their turn
+            await self._transport.wait_writable()  # the socket is full, or a TLS send stopped to let other tasks run

@@ -37,7 +37,7 @@ OpenSession = Callable[[str, str, Address], Session]
 
 
 class BoundListener:
-    """A listener that has its port, and for TLS its key, before anybody is accepted. Raises BindError, ConfigError."""
+    """A listener that is bound and has loaded its TLS key, but does not accept yet. Raises BindError, ConfigError."""
 
     __slots__ = ("endpoint", "sockets", "ssl_factory")
 
@@ -71,7 +71,7 @@ class BoundListener:
 
 
 class SocketServer:
-    """`open_session(listener, security protocol, address)` makes what dispatch keeps per connection."""
+    """Serves all listeners. `open_session(listener, security protocol, address)` creates a connection's Session."""
 
     def __init__(
         self,
@@ -81,7 +81,7 @@ class SocketServer:
         open_session: OpenSession,
         client_quotas: "Callable[[], Mapping[QuotaEntity, Mapping[str, float]]]" = dict,
     ) -> None:
-        """`client_quotas`: those of the cluster at present."""
+        """`client_quotas` returns the cluster's current quotas."""
         limit = config.queued_max_request_bytes
         budget = MemoryBudget(limit if limit > 0 else DEFAULT_LIMIT)
         self.shared = SharedState(clock, budget, config.socket_request_max_bytes, SlowReports(clock))
@@ -102,11 +102,11 @@ class SocketServer:
         self._sweeping = trio.CancelScope()
 
     def connection_counts(self) -> dict[str, int]:
-        """Open connections by listener."""
+        """Returns the number of open connections of each listener."""
         return {listener.name: listener.own_limits.count for listener in self._listeners}
 
     def update(self, config: "BrokerConfig") -> None:
-        """The limits of connections changed; at once, unless names must be looked up."""
+        """Applies changed connection limits and TLS settings. Limits with host names apply after the DNS lookup."""
         self._config = config
         self._limit_listeners(config)
         self.read_stores_again(config)
@@ -116,7 +116,7 @@ class SocketServer:
             self._limits.change(*_limits(config, by_address(config.max_connections_per_ip_overrides)))
 
     def _limit_listeners(self, config: "BrokerConfig") -> None:
-        """What single ones are allowed, beside what holds for all together."""
+        """Applies the per-listener connection limits, which apply in addition to the broker-wide ones."""
         for listener in self._listeners:
             prefix = f"listener.name.{listener.name.lower()}."
             total, rate = (
@@ -126,12 +126,12 @@ class SocketServer:
             listener.own_limits.change(total, UNLIMITED, {}, rate)
 
     def check(self, config: "BrokerConfig") -> None:
-        """Whether update() can take all of it. Raises ConfigError."""
+        """Raises ConfigError if update() could not apply the TLS settings of `config`."""
         for name, factory in self._ssl_factories.items():
             factory.check(ListenerConfig(config, name))
 
     def read_stores_again(self, config: "BrokerConfig") -> None:
-        """Keys and certificates, where a setting or a file has changed. Connections keep what they began with."""
+        """Reloads keystores and truststores whose settings or files changed. Open connections are not affected."""
         for name, factory in self._ssl_factories.items():
             try:
                 factory.reconfigure(ListenerConfig(config, name))
@@ -145,7 +145,7 @@ class SocketServer:
 
     @staticmethod
     def _overrides(config: "BrokerConfig") -> dict[str, int] | None:
-        """None for a name that means nobody: the limits stay as they are."""
+        """Resolves the per-IP overrides. Logs an error and returns None if a host name does not resolve."""
         try:
             return by_address(config.max_connections_per_ip_overrides)
         except BindError as error:
@@ -203,7 +203,7 @@ class SocketServer:
             await self._sweep.run()
 
     def stop(self, patience: float) -> None:
-        """No further connections and requests; the requests under way have `patience` seconds to be answered."""
+        """Stops accepting connections and requests. Requests in progress get `patience` seconds to complete."""
         for listener in self._listeners:
             listener.close()
         for connection in list(self.connections):
@@ -213,13 +213,13 @@ class SocketServer:
 
 
 def _named(address: Address, bound: BoundListener) -> Address:
-    """Over TLS a client is told the name that the certificate has, not the number that it stands for."""
+    """Replaces the local IP address with the listener's host name for TLS, so that it matches the certificate."""
     host = bound.endpoint.host
     return address if bound.ssl_factory is None or host in WILDCARDS else address._replace(local_host=host)
 
 
 def _ssl_factory(endpoint: "Endpoint", config: "BrokerConfig") -> "SslFactory | None":
-    """None for a listener without TLS. Raises ConfigError."""
+    """Returns the listener's SslFactory, or None if it does not use TLS. Raises ConfigError."""
     if endpoint.security_protocol not in TLS_PROTOCOLS:
         return None
     from pykbroker.security.tls.ssl_factory import SslFactory
@@ -235,10 +235,10 @@ def _open_tls(factory: "SslFactory") -> Callable[[socket.socket], Transport]:
 
 
 def _size_buffers(listening: "Sequence[socket.socket]", config: "BrokerConfig") -> None:
-    """A connection gets the buffers of the socket that accepts it.
+    """Sets the buffer sizes of the listening sockets, which accepted connections inherit.
 
-    Kafka's default stands in every server.properties and was chosen by nobody: it leaves the size to the system, whose
-    buffers grow, and large requests are up to twice as fast.
+    Kafka's default size is ignored, because nearly every server.properties contains it. The kernel's auto-tuning makes
+    large requests up to twice as fast.
     """
     for name, option in _BUFFERS.items():
         size = config.get(name)

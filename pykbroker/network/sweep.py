@@ -1,6 +1,6 @@
-"""Once a second over all connections: who is idle, who has gone while its request waits, who blocks the memory.
+"""Once a second, closes connections that are idle, have disconnected during a request, or block the memory budget.
 
-One sweep instead of a timer per connection or request. Kafka: connections.max.idle.ms (Selector.IdleExpiryManager).
+This replaces a timer per connection or request. Kafka: connections.max.idle.ms (Selector.IdleExpiryManager).
 """
 
 from collections.abc import Iterable
@@ -12,11 +12,11 @@ from pykbroker.network.connection import MUTED, READING, WAITING, WRITING, Conne
 from pykbroker.observability.time_jumps import OF_THIS_PROCESS, TimeJumps
 
 INTERVAL = 1.0  # seconds
-STALL = 0.25  # seconds that the sweep may come late before that is reported
+STALL = 0.25  # seconds; a longer delay of the sweep is reported as an event loop stall
 
 
 class Sweep:
-    """`connections` is the live set that listeners keep."""
+    """The periodic check of all connections. `connections` is the live set that the listeners update."""
 
     def __init__(
         self,
@@ -25,7 +25,7 @@ class Sweep:
         max_idle: float | None,
         time_jumps: TimeJumps = OF_THIS_PROCESS,
     ) -> None:
-        """`max_idle` in seconds; None: connections may be idle for ever."""
+        """`max_idle` is the idle timeout in seconds, or None for no timeout."""
         self._connections = connections
         self._shared = shared
         self._max_idle = max_idle
@@ -71,7 +71,7 @@ class Sweep:
                 connection.close("idle for longer than connections.max.idle.ms")
 
     def _close_gone(self, waiting: list[Connection]) -> None:
-        """A client that hung up must not keep its long poll or rebalance waiting."""
+        """Closes connections whose client disconnected during a delayed request, such as a long poll or a rebalance."""
         if not waiting:
             return
         by_fd = {connection.fileno(): connection for connection in waiting}

@@ -1,8 +1,7 @@
-"""A connection over TLS, behind the same names as a plain one. Kafka: SslTransportLayer.
+"""The TLS implementation of Transport. Kafka: SslTransportLayer.
 
-OpenSSL sees no socket: received records go to it a few at a time, and what it has encrypted leaves in one call. On a
-socket of its own it would read on for as long as a client sends records without data (renewed keys: 27 bytes for 0.1 ms
-of work), and nobody else would be served.
+OpenSSL works on memory buffers and gets a few records at a time. With direct access to the socket, it would block the
+event loop for as long as a client sends records without data (a 27-byte key update costs 0.1 ms).
 """
 
 import contextlib
@@ -17,21 +16,23 @@ from pykbroker.errors import AuthenticationFailed, TlsHandshakeFailed
 from pykbroker.network.file_region import FileCutShort, FileRegion, read_piece
 from pykbroker.network.transport import Bytes, set_options
 
-_HEADER: Final = 5  # bytes: type, version, length of the rest
+_HEADER: Final = 5  # bytes in a TLS record header: type, version, length
 _START: Final = 256  # bytes that hold the header of a request sent without TLS
-_RECORD: Final = 16 * 1024  # bytes of data, at most
-_AT_ONCE: Final = 32 * 1024  # bytes that OpenSSL gets; it keeps the memory for more
+_RECORD: Final = 16 * 1024  # maximum payload bytes of a TLS record
+_AT_ONCE: Final = 32 * 1024  # bytes passed to OpenSSL at a time, because its buffers never shrink
 _OVERHEAD: Final = 256  # bytes that encryption may add to a record
-_GROUP: Final = 32  # records that OpenSSL gets at once; no client has more than that without data
-# Bytes that are encrypted before others have their turn, which takes a tenth of a millisecond; also of a file region
-# that are read at a time.
+_GROUP: Final = 32  # records passed to OpenSSL at a time; also the limit for records without data
+# Bytes to encrypt (about 0.1 ms) before other tasks run. Also the read size for file regions.
 _SHARE: Final = 256 * 1024
-_PIECES_OF_A_FILE: Final = 4  # shares of a file after which others go on, though the client reads as fast
+_PIECES_OF_A_FILE: Final = 4  # reads of a file region between yields to the event loop, even for a fast client
 
 
 class TlsWork:
-    """What the connections of a listener share. `turn`: a step of a handshake takes a millisecond and thousands may be
-    due: whoever takes the lock lets everything else in the broker go on first."""
+    """State shared by the TLS connections of a listener.
+
+    The lock `turn` lets other tasks run before each handshake step. A step takes a millisecond, and thousands may be
+    pending.
+    """
 
     __slots__ = ("received", "turn")
 
@@ -41,7 +42,7 @@ class TlsWork:
 
 
 class TlsTransport:
-    """handshake() before all else."""
+    """A TLS connection. Call handshake() first."""
 
     __slots__ = (
         "_barren",
@@ -67,8 +68,10 @@ class TlsTransport:
         host: str | None = None,
         work: TlsWork | None = None,
     ) -> None:
-        """`principal_of`: a client's certificate, in DER, or None → who it is; `host`: on the client's side, whom it
-        wants to reach; `work`: of its listener. Raises OSError."""
+        """`principal_of` maps a client's DER certificate (or None) to its principal. Raises OSError.
+
+        `host` is the server's name, given only on the client side. `work` is the listener's shared state.
+        """
         set_options(connection)
         self._socket = connection
         self._principal_of = principal_of
@@ -76,12 +79,13 @@ class TlsTransport:
         self._incoming, self._outgoing = ssl.MemoryBIO(), ssl.MemoryBIO()
         self._tls = context.wrap_bio(self._incoming, self._outgoing, server_side=host is None, server_hostname=host)
         self._read = cast("Callable[[int, memoryview], int]", self._tls.read)
-        # Received and not with OpenSSL yet, from the header of a record on; what is to come of the record before it.
+        # `_rest`: received bytes not yet passed to OpenSSL, starting at a record header. `_body`: bytes still missing
+        # from the previous record.
         self._rest = b""
         self._body = 0
-        self._barren = 0  # records without data, of late
+        self._barren = 0  # recent records without application data
         self._has_ended = False
-        # Encrypted and not sent yet, and from how many bytes.
+        # `_sealed`: encrypted bytes not yet sent. `_taken`: their plaintext length.
         self._sealed: Bytes = b""
         self._taken = 0
 
@@ -89,8 +93,11 @@ class TlsTransport:
         return self._socket.fileno()
 
     async def handshake(self) -> str | None:
-        """Who the client is; None on its own side. Raises AuthenticationFailed, OSError, trio.ClosedResourceError."""
-        start = await self._receive_more() if self._tls.server_side else b""  # a silent client costs little memory
+        """Performs the handshake. Returns the client's principal, or None on the client side.
+
+        Raises AuthenticationFailed, OSError, trio.ClosedResourceError.
+        """
+        start = await self._receive_more() if self._tls.server_side else b""  # saves memory if no data comes
         while True:
             is_done = await self._take_step(start)
             while self._outgoing.pending or self._sealed:
@@ -110,7 +117,7 @@ class TlsTransport:
             raise AuthenticationFailed(str(error)) from error
 
     async def _take_step(self, start: bytes) -> bool:
-        """Whether it was the last one."""
+        """Runs one handshake step and returns whether the handshake is complete."""
         async with self._work.turn:
             try:
                 self._tls.do_handshake()
@@ -121,7 +128,7 @@ class TlsTransport:
         return True
 
     async def _receive_more(self) -> bytes:
-        """For the handshake; returns the first bytes. Raises ConnectionResetError when the client has gone."""
+        """Passes more handshake data to OpenSSL and returns its first bytes. Raises ConnectionResetError at EOF."""
         while True:
             try:
                 data = memoryview(self._rest)
@@ -137,8 +144,7 @@ class TlsTransport:
                 return bytes(data[:_START])
 
     def _receive(self, rest: Bytes, wanted: int) -> tuple[memoryview, bool]:
-        """`rest` and what the socket has behind it, not much more than `wanted` bytes; whether it has no more. Raises
-        OSError."""
+        """Returns `rest` plus up to about `wanted` new bytes, and whether the socket is now empty. Raises OSError."""
         received, have = self._work.received, len(rest)
         received[:have] = rest
         space = received[have : have + wanted + _OVERHEAD]
@@ -146,7 +152,7 @@ class TlsTransport:
         return received[: have + count], count < len(space)
 
     def _give(self, data: memoryview) -> memoryview:
-        """Gives OpenSSL the first records, whole or not, and returns the others."""
+        """Passes the first few records to OpenSSL, even if the last is incomplete, and returns the remaining bytes."""
         position, end, count = self._body, len(data), 0
         while position + _HEADER <= end and count < _GROUP and position < _AT_ONCE:
             position += _HEADER + (data[position + 3] << 8 | data[position + 4])
@@ -157,7 +163,7 @@ class TlsTransport:
         return data[position:]
 
     def recv_into(self, buffer: memoryview, /) -> int:
-        """All that is there, as from a plain socket."""
+        """Decrypts all available data that fits into `buffer`, with the semantics of socket.recv_into."""
         total, wanted = 0, len(buffer)
         if self._has_ended:
             return 0
@@ -184,7 +190,7 @@ class TlsTransport:
                     had = len(data)
                     data, is_drained = self._receive(data, wanted - total)
                     if len(data) == had:
-                        break  # the end, which the socket tells again and again
+                        break  # EOF, which the next read will report again
                 data = self._give(data)
         except BlockingIOError:
             if not total:
@@ -198,14 +204,13 @@ class TlsTransport:
         return total
 
     def _end_reading(self) -> None:
-        """The client has said goodbye or broken off, behind what is told first: the socket must seem to have more, or
-        nobody would ask again."""
+        """Marks EOF, and shuts down the read side so that the socket stays readable and the caller sees the EOF."""
         self._has_ended = True
-        with contextlib.suppress(OSError):  # it has gone for good
+        with contextlib.suppress(OSError):  # already disconnected
             self._socket.shutdown(socket.SHUT_RD)
 
     def send(self, data: Bytes, flags: int = 0, /) -> int:
-        """What is refused with BlockingIOError must be sent again, whatever follows it."""
+        """Encrypts and sends like socket.send. The next call must start with the bytes that were not accepted."""
         view, total = memoryview(data)[:_SHARE], 0
         try:
             while total < len(view):
@@ -219,7 +224,7 @@ class TlsTransport:
         return total
 
     def _send_sealed(self, flags: int = 0) -> None:
-        """Raises BlockingIOError while there is more."""
+        """Sends the pending encrypted bytes. Raises BlockingIOError if some remain."""
         self._sealed = sealed = self._sealed or self._outgoing.read()
         sent = self._socket.send(sealed, flags)
         if sent < len(sealed):
@@ -255,23 +260,23 @@ class TlsTransport:
                 await trio.lowlevel.checkpoint()
 
     def wake(self) -> None:
-        """Whoever waits gets trio.ClosedResourceError; closing stays with the owner."""
+        """Raises trio.ClosedResourceError in tasks that wait for the socket, without closing it."""
         if self._socket.fileno() >= 0:
             trio.lowlevel.notify_closing(self._socket)
 
     def close(self) -> None:
-        """Says goodbye, or why not, so that the client does not take the end for an attack, and waits for no answer."""
+        """Sends close_notify or a pending alert, and closes the socket without waiting for the peer's close_notify."""
         self.wake()
-        with contextlib.suppress(OSError, ValueError):  # it has not answered, or never got through
+        with contextlib.suppress(OSError, ValueError):  # no close_notify from the peer yet, or no completed handshake
             self._tls.unwrap()
         if self._outgoing.pending and not self._sealed:
-            with contextlib.suppress(OSError):  # it has gone, or reads nothing: nobody is left to hear it
+            with contextlib.suppress(OSError):  # the peer has disconnected or is not reading
                 self._socket.send(self._outgoing.read())
         self._socket.close()
 
 
 def explain(error: ssl.SSLError) -> str:
-    """For the log: what the client did, and what to do."""
+    """Describes a TLS error for the log: what the peer did, and how to fix it."""
     reason = error.reason or ""
     if isinstance(error, ssl.SSLCertVerificationError):
         return f"its certificate is not accepted: {error.verify_message}{_ADVICE.get(error.verify_code, '')}"
@@ -281,7 +286,7 @@ def explain(error: ssl.SSLError) -> str:
     return reason.lower().replace("_", " ") or str(error)
 
 
-# By OpenSSL's verification error. 26 is X509_V_ERR_INVALID_PURPOSE.
+# Advice by OpenSSL verification error code. 26 is X509_V_ERR_INVALID_PURPOSE.
 _ADVICE: Final = {
     26: ": the extended key usage of the certificate, and of each intermediate CA that is not in the trust store, "
     "must include clientAuth for a client and serverAuth for a server",

@@ -1,6 +1,6 @@
-"""The bytes of one connection: a raw non-blocking socket. TLS is tls_transport.py, behind the same names.
+"""The Transport interface and its plaintext implementation. tls_transport.py has the TLS one.
 
-Raw sockets instead of trio's SocketStream: half the CPU of a tiny request, a third of that of a large one.
+Raw non-blocking sockets need half the CPU of Trio's SocketStream for a tiny request, and a third for a large one.
 """
 
 import socket
@@ -15,11 +15,11 @@ Part = Bytes | FileRegion
 
 
 class Transport(Protocol):
-    """Try first; wait on BlockingIOError. Any other OSError: the connection is gone."""
+    """A non-blocking byte stream. On BlockingIOError, wait and retry. Any other OSError means that it is closed."""
 
     def fileno(self) -> int: ...
     async def handshake(self) -> str | None:
-        """The principal that the client has proven to be; None: it has proven nothing."""
+        """Performs the TLS handshake, if any, and returns the client's principal or None."""
 
     def recv_into(self, buffer: memoryview, /) -> int: ...
     def send(self, data: Bytes, flags: int = 0, /) -> int: ...
@@ -31,21 +31,21 @@ class Transport(Protocol):
 
 
 def set_options(connection: socket.socket) -> None:
-    """Raises OSError."""
+    """Makes the socket non-blocking and sets TCP_NODELAY and SO_KEEPALIVE. Raises OSError."""
     connection.setblocking(False)
     if connection.family != getattr(socket, "AF_UNIX", None):
         connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        # As Kafka does: a peer that vanished without a word ends, also where connections may be idle for ever.
+        # As in Kafka, keepalive detects dead peers even if there is no idle timeout.
         connection.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
 
 
 class PlainTransport:
-    """The socket itself: its methods are called without a layer between."""
+    """A plaintext connection. recv_into and send are the socket's own methods, to avoid a wrapper call."""
 
     __slots__ = ("_fd", "_socket", "recv_into", "send")
 
     def __init__(self, connection: socket.socket) -> None:
-        """Raises OSError."""
+        """Takes ownership of the socket and sets its options. Raises OSError."""
         set_options(connection)
         self._socket = connection
         self._fd = connection.fileno()
@@ -71,7 +71,7 @@ class PlainTransport:
         await sendfile_region(self._fd, region, self.wait_writable)
 
     def wake(self) -> None:
-        """Whoever waits gets trio.ClosedResourceError; closing stays with the owner."""
+        """Raises trio.ClosedResourceError in tasks that wait for the socket, without closing it."""
         if self._socket.fileno() < 0:
             return
         trio.lowlevel.notify_closing(self._fd)

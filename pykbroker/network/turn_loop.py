@@ -1,10 +1,10 @@
-"""Serves all connections from one task, in turns (turns.py): what needs no waiting costs no other task a wake.
+"""Serves all connections from one task, because waking a task per connection costs as much as a tiny request.
 
-A pass gives turns to whoever has sent something; then all their answers leave, and the rest of the broker goes on. The
-task of a connection sleeps on until something must be waited for: a wake costs as much as a tiny request.
+Each pass gives a turn (turns.py) to the connections with input, sends their responses and lets other tasks run. A
+connection's own task wakes only when it has to wait for something.
 
-One epoll of our own: each socket is registered once, edge-triggered, where trio arms it anew for every wait. Writers
-wait by trio. Without epoll (not Linux) there is no such loop, and connections take their turns in their own tasks.
+The loop has its own edge-triggered epoll for reads, because Trio re-arms a socket for every wait. Writes wait through
+Trio. Without epoll (outside Linux), each connection is served by its own task.
 """
 
 from typing import TYPE_CHECKING, Any, Final, Protocol
@@ -19,59 +19,58 @@ from pykbroker.system import ARRIVALS, ENDS, open_epoll
 if TYPE_CHECKING:
     from pykbroker.system.epoll import Epoll
 
-_BUNCH = 1024  # sockets looked at per pass
-# Seconds in which a pass looks for further requests: the way through trio and back costs as much as one or two.
+_BUNCH = 1024  # maximum epoll events per pass
+# Seconds to keep polling for requests before yielding. A round trip through Trio costs as much as one or two requests.
 _LOOKS_AGAIN: Final = 0.0003
 
-# How a turn ends: all is read and answered; the slice is over; its task must wait for something.
+# Results of a turn. IDLE: all input is handled. MORE: the time slice ran out. WAITS: the task must take over.
 IDLE: Final = 0
 MORE: Final = 1
 WAITS: Final = 2
 
 
 class Client(Protocol):
-    """A connection as it is served. Whatever its methods raise, its task gets."""
+    """A connection, as the turn loop uses it. Exceptions from its methods are re-raised in the connection's task."""
 
-    # The peer sends no more: nobody is told of it again, so all is read until the end comes.
+    # The peer has closed its side. epoll reports this only once, so the connection must read until EOF.
     peer_has_ended: bool
 
     def fileno(self) -> int: ...
     def take_turn(self, now: float) -> int:
-        """Reads, and handles without waiting; the answers are kept back."""
+        """Reads and handles requests without blocking, and buffers the responses."""
 
     def send_answers(self) -> bool:
-        """False: they don't leave without waiting."""
+        """Sends the buffered responses. Returns False if that would block."""
 
     def held_the_loop(self, seconds: float) -> None: ...
 
 
 class Seat(Account):
-    """One client of the loop."""
+    """The turn loop's state for one connection."""
 
     __slots__ = ("client", "has_asked", "task", "was_called")
 
     def __init__(self, client: Client, now: float) -> None:
         super().__init__(now)
         self.client = client
-        self.task: trio.lowlevel.Task | None = None  # None: it is awake
+        self.task: trio.lowlevel.Task | None = None  # the connection's sleeping task, or None while it is awake
         self.has_asked = False
-        self.was_called = False  # while its task was awake
+        self.was_called = False  # input arrived while the connection's task was awake
 
     def wake(self, result: "outcome.Outcome[None]") -> None:
         task, self.task = self.task, None
-        if task is not None:  # or another turn of the pass has closed it
+        if task is not None:  # None if another turn of this pass closed the connection
             trio.lowlevel.reschedule(task, result)
 
 
 def make_turn_loop(clock: Clock) -> "TurnLoop | None":
-    """None where the system has no epoll."""
+    """Returns a new TurnLoop, or None if the system has no epoll."""
     epoll = open_epoll()
     return None if epoll is None else TurnLoop(clock, epoll)
 
 
 class TurnLoop:
-    """Each client joins, is served, and leaves before its socket is closed; run() is one task of the server, close()
-    its end."""
+    """Serves connections in turns. Each one calls join(), then serve(), and leave() before it closes its socket."""
 
     __slots__ = ("_clock", "_epoll", "_is_asleep", "_seats", "_turns")
 
@@ -88,7 +87,7 @@ class TurnLoop:
         return self._turns.newcomers
 
     def join(self, client: Client) -> Seat:
-        """Raises OSError."""
+        """Registers a connection with the loop. Raises OSError."""
         fd = client.fileno()
         self._epoll.register(fd, ARRIVALS)
         seat = self._seats[fd] = Seat(client, self._clock.monotonic())
@@ -100,8 +99,10 @@ class TurnLoop:
         del self._seats[fd]
 
     async def serve(self, seat: Seat, has_more: bool) -> None:
-        """Returns when something must be waited for; raises what a turn has raised. `has_more`: there is something to
-        do already."""
+        """Sleeps while the loop serves the connection, until the connection has to wait for something.
+
+        Re-raises an exception from a turn. `has_more` means that input is already pending.
+        """
         seat.task = trio.lowlevel.current_task()
         if has_more or seat.was_called:
             self._ask(seat)
@@ -113,7 +114,7 @@ class TurnLoop:
         await trio.lowlevel.wait_task_rescheduled(abort)
 
     async def run(self) -> None:
-        """Until cancelled."""
+        """Serves connections until cancelled."""
         own = self._epoll.fileno()
         while True:
             if self._turns:
@@ -126,7 +127,7 @@ class TurnLoop:
                     pass  # _ask() woke it
                 self._is_asleep = False
             ends = self._clock.monotonic() + _LOOKS_AGAIN
-            # After a lone request there is hardly another one already.
+            # Poll again only after several requests. After a single one, another is rarely ready.
             while self._give_turns() > 1 and self._clock.monotonic() < ends:
                 pass
 
@@ -137,12 +138,12 @@ class TurnLoop:
         seat.has_asked = True
         self._turns.ask(seat)
         if self._is_asleep:
-            # There is nothing to read: trio has no other way to wake who waits for it.
+            # notify_closing is Trio's only way to wake run() while the epoll is not readable.
             self._is_asleep = False
             trio.lowlevel.notify_closing(self._epoll.fileno())
 
     def _look(self) -> None:
-        """Who has sent something, or ended."""
+        """Polls for input and EOF, and queues those connections for a turn."""
         seats = self._seats
         for fd, events in self._epoll.poll(0, _BUNCH):
             seat = seats[fd]
@@ -154,7 +155,7 @@ class TurnLoop:
                 self._ask(seat)
 
     def _give_turns(self) -> int:
-        """How many were served; 0: somebody's task is to go on."""
+        """Runs one pass. Returns the number of connections served, or 0 if a connection's task was woken."""
         self._look()
         turns, monotonic = self._turns, self._clock.monotonic
         served: list[tuple[Seat, int]] = []
@@ -195,5 +196,5 @@ class TurnLoop:
         return 0 if has_woken else len(served)
 
     def close(self) -> None:
-        """When run() and all clients have ended."""
+        """Closes the epoll. Call it after run() and all connections have ended."""
         self._epoll.close()

@@ -1,29 +1,28 @@
-"""Who of those that want a turn is next: whoever has used the least time of late. Sans-I/O.
+"""Fair scheduling of connections: the one that used the least time recently is served next. Sans-I/O.
 
-A turn ends after the request during which its SLICE ran out, and a pass of turns likewise: then the answers leave, and
-everything else in the broker goes on. So nobody waits longer than for one pass and one request of somebody else,
-however many load the broker. Kafka has threads, between which the system decides.
+A turn, and likewise a pass of turns, ends after the request during which SLICE runs out. Then the responses are sent
+and other tasks run. A client therefore waits for at most one pass and one other request, under any load. Kafka uses
+threads and leaves this to the OS.
 """
 
 from math import log2
 from operator import attrgetter
 from typing import Final, Generic, TypeVar
 
-# Seconds. A pass costs some 50 µs besides its requests, and a client waits for two of them at most without noticing.
+# The time slice in seconds. A pass has about 50 µs of overhead, and a client waits for at most two passes.
 SLICE: Final = 0.003
-HALF_LIFE: Final = 0.5  # seconds after which time used counts half: nobody is held back for what is long over
-# Seconds that everybody counts as having used: who comes for the first time is not ahead of who has waited for long.
+HALF_LIFE: Final = 0.5  # seconds after which the time that a connection used counts half
+# The minimum usage of a connection in seconds, so that new connections do not overtake long-waiting ones.
 _MIN_SECONDS: Final = 0.0005
-_FIRST_STEP: Final = 0.0002  # seconds that a task takes by guess
-_MAX_LOG2_SECONDS: Final = 8.0  # log2 of seconds; only a clock that was set back gets there
+_FIRST_STEP: Final = 0.0002  # initial estimate, in seconds, for one step of a connection's task
+_MAX_LOG2_SECONDS: Final = 8.0  # caps log2 of the usage in seconds; reached only if the clock is set back
 
 
 class Account:
-    """What one client has used. `last_turn`, `last_step`: how long its latest request held the loop, in the turn and in
-    a task that went on with it.
+    """The event loop time that one connection has used, with exponential decay.
 
-    `rank`: the logarithm of it, plus the half-lives that the clock has seen. It stays the same while all times used
-    fade alike, so that those who wait keep their order.
+    `last_turn` and `last_step` are the durations of its latest turn and of the latest step of its task. `rank` is log2
+    of the usage plus the half-lives elapsed on the clock, so decay changes neither ranks nor the queue order.
     """
 
     __slots__ = ("last_step", "last_turn", "rank")
@@ -39,7 +38,7 @@ class Account:
         self.rank = log2(max(used, _MIN_SECONDS)) + half_lives
 
     def went_on(self, seconds: float, now: float) -> None:
-        """A step of its task."""
+        """Records the duration of one step of the connection's own task."""
         self.last_step = seconds
         self.charge(seconds, now)
 
@@ -48,7 +47,7 @@ T = TypeVar("T", bound=Account)
 
 
 class Turns(Generic[T]):
-    """ask() for a turn, once until it has come; begin_pass(), then next() until None."""
+    """The queue of connections that wait for a turn. For each pass, call begin_pass(), then next() until None."""
 
     __slots__ = ("_pass_ends", "_pass_is_fresh", "_waiting")
 
@@ -62,11 +61,11 @@ class Turns(Generic[T]):
 
     @property
     def newcomers(self) -> int:
-        """Those who wait for their first turn."""
+        """The number of connections that wait for their first turn."""
         return sum(1 for who in self._waiting if not who.last_turn)
 
     def ask(self, who: T) -> None:
-        """Between two passes."""
+        """Queues a connection that is not queued yet. Call it only between passes."""
         self._waiting.append(who)
 
     def begin_pass(self, now: float) -> None:
@@ -76,16 +75,17 @@ class Turns(Generic[T]):
         self._pass_is_fresh = True
 
     def next(self, now: float) -> T | None:
-        """None: the pass is over. Whoever would outlast it, going by the last turn, begins the next one, so that the
-        answers to all before leave first."""
+        """Returns the next connection to serve, or None if the pass is over.
+
+        A connection that would overrun the pass, judging by its last turn, waits for the next pass.
+        """
         if not self._waiting or (now + self._waiting[-1].last_turn > self._pass_ends and not self._pass_is_fresh):
             return None
         self._pass_is_fresh = False
         return self._waiting.pop()
 
     def took(self, who: T, seconds: float, now: float, goes_on: bool = False) -> None:
-        """The turn is over. `goes_on`: in its task, as soon as the pass is over; by experience it takes as long as the
-        last time, which is time of this pass."""
+        """Records a finished turn. If the connection's task `goes_on`, its expected time is deducted from this pass."""
         if goes_on:
             self._pass_ends -= who.last_step
         who.last_turn = seconds

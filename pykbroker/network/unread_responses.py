@@ -1,7 +1,7 @@
-"""Bytes of answers that clients do not read, of all connections together: bounded. Sans-I/O.
+"""Limits the total memory of responses that clients have not read yet. Sans-I/O.
 
-A small question may have an answer of many megabytes. One that does not leave at once is counted here until it has
-left; above the limit, whoever has read nothing for longest is given up. (Kafka has no such bound.)
+A small request can have a response of many megabytes. Above the limit, the connection that has waited longest is
+closed. Kafka has no such limit.
 """
 
 import logging
@@ -20,15 +20,15 @@ class Reader(Protocol):
 
 
 class UnreadAnswers:
-    """`size`: of all answers under way, what lies in files aside."""
+    """Tracks unsent responses. `size` is their total bytes in memory, excluding file regions."""
 
     def __init__(self, limit: int = DEFAULT_LIMIT) -> None:
         self.limit = limit
         self.size = 0
-        self._held: dict[Reader, int] = {}  # who waits longest comes first
+        self._held: dict[Reader, int] = {}  # longest-waiting connection first
 
     def add(self, reader: Reader, size: int) -> None:
-        """An answer waits for its reader. May close others; a single answer may be as large as it is."""
+        """Adds an unsent response and closes other connections while over the limit. A single one may exceed it."""
         self._held[reader] = size
         self.size += size
         while self.size > self.limit and len(self._held) > 1:
@@ -38,5 +38,5 @@ class UnreadAnswers:
             longest.close("it does not read its response")
 
     def remove(self, reader: Reader) -> None:
-        """It has read everything, or is gone."""
+        """Stops tracking a connection that has read its responses or has closed."""
         self.size -= self._held.pop(reader, 0)

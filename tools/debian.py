@@ -13,7 +13,7 @@ SERVICE_POLICY = Path("/usr/sbin/policy-rc.d")
 
 
 def install(*packages: str) -> bool:
-    """False without apt-get or root, and when apt-get fails."""
+    """Installs the packages. Returns False if apt-get is missing or fails, or if the user is not root."""
     if not (shutil.which("apt-get") and os.geteuid() == 0):
         return False
     steps = ("apt-get", "update"), ("env", "DEBIAN_FRONTEND=noninteractive", *INSTALL, "--yes", *packages)

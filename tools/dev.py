@@ -9,7 +9,7 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-if __package__ in (None, ""):  # run as a script: the folder above tools/ is where its modules are found
+if __package__ in (None, ""):  # run as a script: make the project root importable
     sys.path[0] = str(Path(__file__).resolve().parent.parent)
 
 from tools import debian, environment

@@ -1,7 +1,7 @@
-"""Where the tests run: .venv, with everything that their verdict hangs on in exact versions.
+"""Creates .venv, the test environment, with pinned versions of everything that affects test results.
 
-pyproject.toml names the tools and clients, tools/requirements.txt also what comes along with them. pykbroker's own
-dependencies are ranges; compat_tests/install tests their lowest versions, and newest() fetches their newest.
+pyproject.toml lists the tools and clients, and tools/requirements.txt also pins their dependencies. pykbroker's own
+dependencies are ranges: compat_tests/install tests their lowest versions, and newest() fetches their newest.
 """
 
 import os
@@ -24,7 +24,8 @@ SETTINGS = ROOT / "pyproject.toml"
 PINS = ROOT / "tools" / "requirements.txt"
 RELEASE_PINS = ROOT / "tools" / "requirements-release.txt"
 OLDEST_PYTHON = "3.11"
-# What builds pykbroker, and a client's own tests from its source: else pip fetches today's for each build.
+# Tools that build pykbroker and the clients' source packages. Pinned, so that pip does not fetch the latest for each
+# build.
 BUILD_TOOLS = ("pip", "hatchling", "hatch-fancy-pypi-readme", "hatch-mypyc", "editables", "setuptools")
 # Only tools/dist.py installs these.
 RELEASE_TOOLS = ("twine", "auditwheel; sys_platform == 'linux'", "patchelf; sys_platform == 'linux'")
@@ -34,13 +35,13 @@ PIP_INSTALL = ("-m", "pip", "install", "--quiet", "--disable-pip-version-check")
 def run(
     *command: str | Path, packages: Path | None = None, root: Path = ROOT, variables: dict[str, str] | None = None
 ) -> int:
-    """Runs one step in the project or in a copy of it, echoed, and returns its exit code.
+    """Prints and runs a command in `root`, and returns its exit code.
 
-    What lies in the folder `packages` wins over .venv's.
+    Packages in the folder `packages` take precedence over those in .venv.
     """
-    print(f"+ {' '.join(map(str, command))}\n", end="", flush=True)  # in one piece: steps run side by side
-    # KAFKA_LOG_DIRS and the like of another broker's user would configure the brokers that the tests start, and
-    # PYTHONDONTWRITEBYTECODE would have each of them compile its modules anew, which is half of a start.
+    print(f"+ {' '.join(map(str, command))}\n", end="", flush=True)  # a single write, because steps run concurrently
+    # The user's KAFKA_* variables would configure the brokers that the tests start, and PYTHONDONTWRITEBYTECODE would
+    # double their startup time.
     environment = {name: value for name, value in os.environ.items() if not is_unwanted(name)}
     environment["PYTHONPATH"] = os.pathsep.join(str(path) for path in (root, packages) if path)
     return subprocess.call([str(part) for part in command], cwd=root, env=environment | (variables or {}))
@@ -60,7 +61,7 @@ def pip_install(*arguments: str | Path) -> int:
 
 
 def install() -> None:
-    """Makes .venv, unless it is there and neither pyproject.toml nor the exact versions have changed."""
+    """Creates .venv, or updates it if pyproject.toml or the pinned versions have changed."""
     stamp = VENV / ".installed"
     wanted = SETTINGS.read_text(encoding="utf-8") + PINS.read_text(encoding="utf-8")
     if PYTHON.exists() and stamp.exists() and stamp.read_text(encoding="utf-8") == wanted:
@@ -69,7 +70,7 @@ def install() -> None:
     venv.create(VENV, with_pip=True, symlinks=os.name != "nt")  # as `python -m venv` does
     if install_aiokafka_without_extensions() or pip_install("-r", PINS):
         sys.exit("installing failed: see pip's message above; a package index must be reachable")
-    # Without an index: what the exact versions lack is an error, and not fetched in today's version.
+    # --no-index turns a dependency that is missing from the pins into an error instead of a download.
     if pip_install("--no-index", "--no-build-isolation", "-e", ".[test]"):
         sys.exit("pyproject.toml and tools/requirements.txt differ: python tools/dev.py pin")
     stamp.write_text(wanted, encoding="utf-8")
@@ -100,7 +101,7 @@ def lowest_versions() -> list[str]:
 
 @contextmanager
 def newest() -> Iterator[Path | None]:
-    """A folder with what `pip install .` brings a user today; None when it fails."""
+    """Yields a temporary folder with pykbroker and its newest dependencies, or None if pip fails."""
     with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as folder:
         yield None if pip_install("--target", folder, ".") else Path(folder)
 
@@ -109,7 +110,7 @@ def pin() -> int:
     """Writes the exact versions of the test environment and of the release tools, for every Python and system."""
     with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as name:
         folder = Path(name)
-        venv.create(folder, with_pip=True)  # .venv may lack what pyproject.toml asks for
+        venv.create(folder, with_pip=True)  # separate from .venv, which may be out of date
         if run(folder / PROGRAMS / "python", "-m", "pip", "install", "--quiet", "uv"):
             return 1
         build_tools, release_tools = folder / "build.in", folder / "release.in"

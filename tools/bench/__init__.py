@@ -1,12 +1,19 @@
-"""The same client load against pykbroker and the real Kafka, alternating in one run: figures and their ratio.
+"""Benchmarks that run the same load against pykbroker and Apache Kafka, alternating, and print the ratio.
 
-suites     what is measured, against which target
-restarts   start, recovery and memory with many partitions
-kit        the test kit: start, close, leaks, a broker per test
-page       what an open page costs a saturated broker
-flood      how long a client waits during another client's large requests
-commands   the daily commands beside Kafka's tools
-loads      the client loads: raw sockets for the broker's CPU, confluent-kafka for throughput
-wire       request frames, encoded before the clock starts, and the few fields of their answers
-processes  either broker as a process: start, stop, CPU time, memory
+suites      the default suites and their targets; small, groups and neighbours hold some of them
+restarts    startup, recovery and memory with many partitions
+partitions  a clean restart with 10,000 partitions
+compaction  log compaction throughput
+cluster     three brokers: replication, failover and rolling restarts
+secured     the cost of TLS, SASL, ACLs and quotas
+kit         the test kit: start, close, leaks, a broker per test
+page        the cost of an open dashboard to a saturated broker
+flood       a client's latency during another client's large requests
+commands    pykbroker's client commands compared with Kafka's tools
+loads       load generators: raw sockets for the broker's CPU, confluent-kafka for throughput
+members     lightweight group members
+wire        pre-encoded requests, and the few response fields that are checked
+floor       a minimal Python server, as a lower bound
+processes   starts and stops either broker and reads its CPU time and memory; clusters does so for three
+report      the results table
 """

@@ -26,14 +26,14 @@ from tools.bench import (
 from tools.bench.processes import Broker, Kafka, Pykbroker, compile_pykbroker
 
 Makers = dict[str, Callable[[], Broker]]
-Starters = dict[str, Callable[[Path], Broker]]  # on a folder, new or old
-ALONE = (kit.NAME, page.NAME, commands.NAME, flood.NAME)  # each has a table of its own
+Starters = dict[str, Callable[[Path], Broker]]  # each starts a broker on a new or existing folder
+ALONE = (kit.NAME, page.NAME, commands.NAME, flood.NAME)  # suites that print their own table
 ALL = (*suites.NAMES, compaction.NAME, restarts.NAME, partitions.NAME, cluster.NAME, secured.NAME, *ALONE)
 CLUSTERS: dict[str, Callable[[Path], clusters.Brokers]] = {"pykbroker": clusters.Ours, "kafka": clusters.Real}
 
 
 class Rounds:
-    """Collects the figures of all brokers and shows them as they come; round 0 warms up and is not counted."""
+    """Collects and prints the results of all brokers. Round 0 is a warm-up and is not counted."""
 
     def __init__(self, names: list[str]) -> None:
         self.results: dict[str, dict[str, list[float]]] = {name: defaultdict(list) for name in names}
@@ -47,7 +47,7 @@ class Rounds:
 
 
 def alternate(makers: Makers, chosen: list[str], rounds: int) -> Rounds:
-    """Every suite against every broker in turn. Raises what a load raises."""
+    """Runs the chosen suites, alternating between the brokers in each round."""
     noted = Rounds(list(makers))
     if suites.START in chosen:
         print(suites.START, flush=True)
@@ -73,7 +73,7 @@ def on_fresh(start: Callable[[Path], Broker], folders: Iterator[Path]) -> Broker
 
 
 def restart_all(noted: Rounds, starters: Starters, folder: Path, rounds: int, partitions: int, megabytes: int) -> None:
-    """One broker runs at a time; the filling is not repeated."""
+    """Runs the restarts suite, one broker at a time. Each data directory is filled only once."""
     print(f"{restarts.NAME}: {partitions} partitions, {megabytes} MB", flush=True)
     suite = {
         name: restarts.Restarts(start, folder / f"restarts-{name}", partitions, megabytes)
@@ -87,7 +87,7 @@ def restart_all(noted: Rounds, starters: Starters, folder: Path, rounds: int, pa
 
 
 def start_many_partitions(noted: Rounds, starters: Starters, folder: Path, rounds: int) -> None:
-    """One broker runs at a time; the filling, which takes minutes, is not repeated."""
+    """Runs the partitions suite, one broker at a time. The topics are created only once, which takes minutes."""
     print(partitions.NAME, flush=True)
     suite = {name: partitions.Partitions(start, folder / f"partitions-{name}") for name, start in starters.items()}
     for number in range(rounds + 1):
@@ -110,7 +110,7 @@ def compact_all(noted: Rounds, starters: Starters, folder: Path, rounds: int, me
 
 
 def cluster_all(noted: Rounds, folders: Iterator[Path], rounds: int) -> None:
-    """One cluster runs at a time, from its start to its end; nothing warms up that a user would not."""
+    """Runs the cluster suite with a new cluster for each round, one cluster at a time and without a warm-up."""
     print(cluster.NAME, flush=True)
     for number in range(1, rounds + 1):
         for name in noted.results:
@@ -132,7 +132,7 @@ def secure_all(noted: Rounds, folders: Iterator[Path], rounds: int) -> None:
 
 
 def kit_table(rounds: int) -> str:
-    """A table of its own, since Kafka has nothing to compare."""
+    """Runs the test kit suite and returns its table. Kafka has no equivalent to compare with."""
     print(kit.NAME, flush=True)
     noted = Rounds(["pykbroker"])
     for number in range(1, rounds + 1):
@@ -150,7 +150,7 @@ def page_table(rounds: int, connections: int) -> str:
 
 
 def commands_table(rounds: int, only: str | None) -> str:
-    """Our commands and Kafka's tools speak to the same pykbroker, so that only the clients differ."""
+    """Runs pykbroker's commands and Kafka's tools against the same broker, so that only the clients differ."""
     print(commands.NAME, flush=True)
     noted = Rounds([only] if only else ["pykbroker", "kafka"])
     with tempfile.TemporaryDirectory(prefix="pykbroker-bench-") as folder:

@@ -1,6 +1,6 @@
-"""What three brokers cost and how they bear it when one goes: start, memory, acks=all, SIGKILL of a leader, restarts.
+"""Benchmarks a three-broker cluster: startup, memory, acks=all throughput, leader failover and rolling restarts.
 
-Every round starts the cluster anew.
+Each round starts a new cluster.
 """
 
 import json
@@ -22,11 +22,11 @@ from tools.bench.wire import Wire, batch_of, create_topic_error, create_topic_fr
 NAME = "cluster"
 Figures = dict[str, float]
 PARTITIONS = 6
-WINDOW = 2  # requests under way at each leader of a partition
+WINDOW = 2  # requests in flight per partition
 MEGABYTES, SMALL_MEGABYTES = 100, 10
 SMALL = 16  # records of a small batch
-SETTLE = 2.0  # seconds before memory is looked at, and between kills
-PAUSE = 0.005  # seconds between two records of the load that sees brokers come and go
+SETTLE = 2.0  # seconds to wait before measuring memory, and around a kill
+PAUSE = 0.005  # seconds between records during the failover and restart measurements
 START, MEMORY = "cluster: first acks=all record on three replicas, s", "cluster: memory of all processes (Pss), MB"
 FAILOVER = "cluster: SIGKILL of a leader to the next record, s"
 RAW, SMALL_RAW, CLIENT = (
@@ -44,7 +44,7 @@ TARGETS = {
     CLIENT: "≥ 0.8",
     FAILED: "≤ 0 records",
 }
-# The same for both: clients that notice quickly.
+# Short reconnect backoffs, so that the client reacts quickly to a failover. Used for both clusters.
 CLIENT_SETTINGS: Final[dict[str, Any]] = {
     "enable.idempotence": True,
     "linger.ms": 1,
@@ -57,7 +57,7 @@ CLIENT_SETTINGS: Final[dict[str, Any]] = {
 
 
 def round_of(make: Callable[[], Brokers]) -> Figures:
-    """All figures of one cluster, from its start to its end."""
+    """Starts a cluster, runs all measurements, stops it and returns the results."""
     brokers = make()
     figures: Figures = {}
     try:
@@ -71,7 +71,7 @@ def round_of(make: Callable[[], Brokers]) -> Figures:
 
 
 def started(brokers: Brokers) -> Figures:
-    """All three unfenced, or the topic could not have its replicas."""
+    """Measures the time to the first record on three replicas, which needs all brokers unfenced, and idle memory."""
     topic = new_topic(brokers, "first", partitions=1)
     frame = produce_frame(topic, 0, batch_of(1, 10), acks=-1)
     _until(lambda: any(_is_taken(address, frame) for address in brokers.addresses), "a first record")
@@ -89,7 +89,7 @@ def new_topic(brokers: Brokers, name: str, partitions: int = PARTITIONS) -> str:
 
 
 def _until(condition: Callable[[], bool], what: str) -> None:
-    """Raises RuntimeError."""
+    """Polls until `condition` is true. Raises RuntimeError after LOAD_TIMEOUT."""
     deadline = time.monotonic() + LOAD_TIMEOUT
     while not condition():
         if time.monotonic() > deadline:
@@ -102,7 +102,7 @@ def _is_taken(address: tuple[str, int], frame: bytes) -> bool:
         return produce_error(wire.ask(frame)) == 0
 
 
-# How fast
+# Throughput
 
 
 def produced(brokers: Brokers) -> Figures:
@@ -110,7 +110,7 @@ def produced(brokers: Brokers) -> Figures:
     for figure, records, megabytes in ((RAW, RECORDS_PER_BATCH, MEGABYTES), (SMALL_RAW, SMALL, SMALL_MEGABYTES)):
         topic = new_topic(brokers, f"raw-{records}")
         await_all_in_sync(brokers)
-        raw_produce(brokers, topic, records, SMALL_MEGABYTES)  # warms up
+        raw_produce(brokers, topic, records, SMALL_MEGABYTES)  # warm-up
         cpu = brokers.cpu_seconds()
         seconds = raw_produce(brokers, topic, records, megabytes)
         figures[figure] = megabytes / seconds
@@ -124,7 +124,7 @@ def produced(brokers: Brokers) -> Figures:
 
 
 def raw_produce(brokers: Brokers, topic: str, records: int, megabytes: int) -> float:
-    """Seconds until all is acknowledged by all replicas; a connection for each partition."""
+    """Produces with acks=all over one connection per partition, and returns the elapsed seconds."""
     batch = batch_of(records)
     where = leaders(brokers, topic)
     count = max(megabytes * RECORDS_PER_BATCH // records, WINDOW * PARTITIONS)
@@ -154,7 +154,7 @@ def metadata(brokers: Brokers) -> Any:
 
 
 def leaders(brokers: Brokers, topic: str) -> Mapping[int, tuple[str, int]]:
-    """By partition."""
+    """Returns the address of each partition's leader."""
     partitions = metadata(brokers).topics[topic].partitions
     return {number: brokers.addresses[each.leader - 1] for number, each in partitions.items()}
 
@@ -168,11 +168,11 @@ def await_all_in_sync(brokers: Brokers) -> None:
     _until(are_in_sync, "replicas in sync")
 
 
-# How it bears it
+# Failover and restarts
 
 
 class Watch(threading.Thread):
-    """A client that produces all the time, into all partitions, and notes when what was acknowledged."""
+    """A thread that continuously produces to all partitions and records the time of each acknowledgement."""
 
     def __init__(self, brokers: Brokers, topic: str) -> None:
         super().__init__(daemon=True)
@@ -204,7 +204,7 @@ class Watch(threading.Thread):
         self.retries = {name: row["txretries"] for name, row in rows.items()}
 
     def next_after(self, partition: int, since: float) -> float:
-        """When something was acknowledged after that."""
+        """Waits for the partition's first acknowledgement after `since` and returns its time."""
         _until(lambda: self.times[partition][-1] > since, f"record in partition {partition}")
         return next(each for each in self.times[partition] if each > since)
 
@@ -234,7 +234,7 @@ def watching(brokers: Brokers, topic: str) -> Iterator[Watch]:
 
 
 def failed_over(brokers: Brokers) -> Figures:
-    """The same client, which knows the leaders; what counts is the last of the partitions that the dead one led."""
+    """Kills a leader and measures the time until all its partitions accept records again from a running producer."""
     victim = brokers.restartable[-1]
     with watching(brokers, "failover") as watch:
         led = [
@@ -242,7 +242,7 @@ def failed_over(brokers: Brokers) -> Figures:
         ]
         killed = time.monotonic()
         brokers.kill(victim)
-        # What was sent before may still be acknowledged.
+        # Skip 20 ms, because records sent before the kill may still be acknowledged.
         away = max(watch.next_after(partition, killed + 0.02) for partition in led) - killed
         time.sleep(SETTLE)
         brokers.start_one(victim)
@@ -251,7 +251,7 @@ def failed_over(brokers: Brokers) -> Figures:
 
 
 def restarted(brokers: Brokers) -> Figures:
-    """One after the other; the client is told nothing."""
+    """Performs a rolling restart and measures its effect on a running producer."""
     with watching(brokers, "restarts") as watch:
         before = time.monotonic()
         for number in brokers.restartable:

@@ -1,4 +1,4 @@
-"""Three brokers of either kind as processes: started, killed, stopped in order, started again; their CPU and memory."""
+"""Runs three pykbroker or Kafka brokers as processes: start, stop, kill, and their CPU time and memory."""
 
 import os
 import signal
@@ -20,11 +20,14 @@ SETTINGS = {
     "transaction.state.log.num.partitions": "10",
 }
 STOPS_WITHIN = 60  # seconds
-IN_MB = 1024  # kB, as /proc tells
+IN_MB = 1024  # kB per MB; /proc reports kB
 
 
 class Brokers(ABC):
-    """`restartable`: those that do not take the only controller with them. `started`: monotonic seconds."""
+    """A running cluster. `started` is its start time, in monotonic seconds.
+
+    `restartable` lists the brokers that can stop without taking down the only controller.
+    """
 
     restartable: Sequence[int] = ()
 
@@ -38,28 +41,28 @@ class Brokers(ABC):
 
     @abstractmethod
     def pids(self) -> list[int]:
-        """Of all processes."""
+        """Returns the ids of all processes of the cluster."""
 
     @abstractmethod
     def kill(self, number: int) -> None: ...
 
     @abstractmethod
     def stop_one(self, number: int) -> None:
-        """In order."""
+        """Shuts down one broker gracefully."""
 
     @abstractmethod
     def start_one(self, number: int) -> None:
-        """Returns when it serves."""
+        """Starts one broker and waits until it is ready."""
 
     @abstractmethod
     def stop(self) -> None: ...
 
     def cpu_seconds(self) -> float:
-        """Of all processes that live (clock_getcpuclockid on Linux)."""
+        """Returns the total CPU time of the running processes (clock_getcpuclockid on Linux)."""
         return sum(time.clock_gettime(~pid << 3 | 2) for pid in self.pids())
 
     def memory_mb(self) -> float:
-        """Of all processes, what they share counted once (Pss on Linux)."""
+        """Returns the total memory of the processes, counting shared pages once (Pss on Linux)."""
         return sum(kilobytes(f"/proc/{pid}/smaps_rollup", "Pss") for pid in self.pids()) / IN_MB
 
     def resident_mb(self) -> float:
@@ -88,7 +91,7 @@ class Ours(Brokers):
         return with_children(self.process.pid)
 
     def kill(self, number: int) -> None:
-        """As a crash would: the console is not told."""
+        """Kills a broker directly, bypassing the supervisor, to simulate a crash."""
         (pid,) = (row["pid"] for row in ask(str(self.directory), "status")["brokers"] if row["broker"] == number)
         os.kill(pid, signal.SIGKILL)
 
@@ -110,7 +113,7 @@ class Ours(Brokers):
 
 
 class Real(Brokers):
-    """Apache Kafka: a broker that is the controller too, and two brokers. Formatting does not count."""
+    """An Apache Kafka cluster: one combined node and two brokers. Its startup time excludes formatting."""
 
     restartable = (2, 3)
 
@@ -141,7 +144,7 @@ class Real(Brokers):
 
 
 def with_children(pid: int) -> list[int]:
-    """The process and all that descend from it."""
+    """Returns `pid` and the ids of all its descendants."""
     children: dict[int, list[int]] = {}
     for path in Path("/proc").glob("[0-9]*/stat"):
         with suppress(OSError):

@@ -1,4 +1,4 @@
-"""How long each daily command takes beside Kafka's tool, from the start of its process to the end."""
+"""Compares the total run time of each pykbroker client command with that of Kafka's equivalent tool."""
 
 import subprocess
 import sys
@@ -15,7 +15,7 @@ _GROUPS = "consumer.group.ConsumerGroupCommand"
 
 
 def _steps(name: str, many: int) -> list[tuple[str, int, str, str | None]]:
-    """The title, lines of input, our command and Kafka's."""
+    """Returns (title, input lines, pykbroker's command, Kafka's command) for each step."""
     write, read = f"ConsoleProducer --topic {name}", f"consumer.ConsoleConsumer --topic {name} --from-beginning"
     reset = f"{_GROUPS} --reset-offsets --group {name} --topic {name} --to-earliest --execute"
     return [
@@ -35,7 +35,7 @@ def _steps(name: str, many: int) -> list[tuple[str, int, str, str | None]]:
 
 
 def measure(bootstrap: str, *, with_java: bool, many: int = 100_000) -> Figures:
-    """Seconds of our commands, or of Kafka's tools, with records of 100 bytes."""
+    """Returns the seconds that each of pykbroker's commands (or Kafka's tools) takes, with 100-byte records."""
     figures = {}
     with tempfile.TemporaryDirectory() as folder:
         for title, lines, ours, theirs in _steps(f"bench-{uuid.uuid4().hex[:8]}", many):

@@ -1,8 +1,7 @@
-"""How fast a broker compacts: a topic is filled while it is not due, then made due and watched until it is clean.
+"""Measures log compaction throughput: fills a topic, lowers min.cleanable.dirty.ratio and waits for the cleaner.
 
-The clock runs from the change of the topic's config until the cleaner's checkpoint has the topic: on either side that
-is one cleaning by one thread, map and copy and swap, and at most one back-off of 50 ms. Before it starts all that was
-written is on disk, so that nobody's cleaning waits for the filling. Both get the same bytes.
+The time runs from the config change until the topic appears in the cleaner's checkpoint. For both brokers this is one
+cleaning by one thread, plus at most one 50 ms backoff. Both get the same data, which is flushed to disk beforehand.
 """
 
 import os
@@ -26,7 +25,7 @@ from tools.bench.wire import Wire, produce_error, produce_frame
 
 NAME = "compaction"
 Figures = dict[str, float]
-BATCH_SIZE = 16_384  # as Kafka's producers fill them
+BATCH_SIZE = 16_384  # the default batch.size of Kafka's producer
 SEGMENT_SIZE = 32 * 1024 * 1024
 KEYS = 20_000
 COMPACTION_TIMEOUT = 300  # seconds
@@ -38,7 +37,7 @@ TARGETS = {f"compaction: {name}, MB/s": "≥ 0.7" for name in SIZES}
 
 
 class Compaction:
-    """`make(folder)` starts a broker on a new directory in `folder`, which serves all rounds."""
+    """The compaction suite. `make(folder)` starts the broker that is used for all rounds."""
 
     def __init__(self, make: Callable[[Path], Broker], folder: Path, megabytes: int) -> None:
         self.folder = folder
@@ -64,7 +63,7 @@ class Compaction:
         return figures
 
     def _fill(self, topic: str, size: int) -> float:
-        """Megabytes that are to be cleaned. Raises RuntimeError."""
+        """Creates and fills a compacted topic. Returns the megabytes in its closed segments. Raises RuntimeError."""
         config = {"cleanup.policy": "compact", "segment.bytes": str(SEGMENT_SIZE), "min.cleanable.dirty.ratio": "1"}
         self.admin.create_topics([NewTopic(topic, 1, 1, config=config)])[topic].result()
         written = 0
@@ -78,7 +77,7 @@ class Compaction:
         return written // SEGMENT_SIZE * SEGMENT_SIZE / 1_000_000
 
     def _batches(self, size: int) -> Iterator[bytes]:
-        """Made once for all brokers and rounds: for small records that takes longer than the rest."""
+        """Yields the batches from a file shared by all brokers and rounds, because building small records is slow."""
         path = self.folder.parent / f"batches-{size}"
         if not path.exists():
             with path.open("wb") as file:
@@ -106,7 +105,7 @@ class Compaction:
 
 
 def batches(size: int) -> Iterator[bytes]:
-    """Endless: random keys, values of `size` bytes."""
+    """Yields batches endlessly, with random keys and values of `size` bytes."""
     random = Random(size)
     value = random.randbytes(size)
     count = BATCH_SIZE // (size + 20)

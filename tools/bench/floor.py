@@ -1,8 +1,7 @@
-"""What bounds a figure: a bare server in Python that does no more for a request than must be done.
+"""A minimal Python server that does the least possible work per request, as a lower bound for the benchmarks.
 
-Like pykbroker it reads a frame, writes that of a Produce behind the others with a checksum, and answers, from one epoll
-loop; a Fetch gets the next Produce, read from the file. It knows nothing of the rest.
-`python -m tools.bench.floor FILE` is that server.
+One epoll loop reads each frame and sends a fixed response. A Produce is checksummed and appended to a file, and a Fetch
+returns the new bytes of that file. Run it with `python -m tools.bench.floor FILE`.
 """
 
 import os
@@ -34,7 +33,7 @@ def bare_server() -> Iterator[Broker]:
 
 
 def serve(path: str) -> None:
-    """Until killed."""
+    """Serves requests until the process is killed."""
     listener = socket.create_server(("127.0.0.1", 0))
     print(f"127.0.0.1:{listener.getsockname()[1]}", flush=True)
     file, position = os.open(path, os.O_CREAT | os.O_RDWR), 0
@@ -65,7 +64,7 @@ def serve(path: str) -> None:
                 if waiting and fetched < position:
                     fetched += waiting.pop().send(os.pread(file, position - fetched, fetched))
             except ConnectionError:
-                size = 0  # a client that goes while its last answer is under way
+                size = 0  # the client disconnected with a response in flight
             if not size:
                 clients.pop(fd).close()
 

@@ -1,4 +1,4 @@
-"""Groups and transactions: how soon members that waste no time are stable, and what commits cost."""
+"""Benchmarks groups and transactions: the time until a group is stable, and the cost of commits."""
 
 import selectors
 import statistics
@@ -42,7 +42,7 @@ M = TypeVar("M", bound=Member)
 
 
 def groups(broker: Broker) -> dict[str, float]:
-    """Each with a group, a topic and a transactional id of its own."""
+    """Runs all group and transaction measurements, with new groups, a new topic and a new transactional id."""
     topic = loads.new_topic(broker.address, PARTITIONS)
     _settle_offsets_topic(broker, topic)
     commits, commit_cpu = offset_commits(broker, topic)
@@ -57,14 +57,14 @@ def groups(broker: Broker) -> dict[str, float]:
 
 
 def stable_groups(broker: Broker, topic: str, times: int = 5) -> dict[str, float]:
-    """The median of some groups, as one takes but milliseconds; the broker's CPU is that of all of them."""
+    """Measures the time until a new group is stable, as the median of `times` groups, and the broker's CPU time."""
     figures: dict[str, float] = {}
     for size in (10, 50):
         cpu = broker.cpu_seconds()
         taken = [until_stable(broker, Classic.team(_name(), size), is_stable_generation) for _ in range(times)]
         figures[f"groups: {size} classic members stable, s"] = statistics.median(taken)
         figures[f"groups: CPU ms per {size} classic members"] = (broker.cpu_seconds() - cpu) / times * 1000
-    # Both with their defaults: Kafka's interval between two assignments is a second.
+    # First with the default settings, under which Kafka computes at most one assignment per second.
     team = Consumer.team(_name(), topic, PARTITIONS)
     figures["groups: 10 KIP-848 members stable, s"] = until_stable(broker, team, is_spread)
     taken = []
@@ -80,7 +80,10 @@ def _name() -> str:
 
 
 def first_group(broker: Broker, size: int) -> float:
-    """Seconds until all members of a group are stable on a broker that never had one: what a test waits for."""
+    """Returns the seconds until the first group of a new broker is stable.
+
+    A test with a fresh broker waits this long.
+    """
     started = time.monotonic()
     with Wire(broker.address) as wire:
         asked = frame(ApiKey.FIND_COORDINATOR, FIND, FindCoordinatorRequest(coordinator_keys=["first"]))
@@ -98,7 +101,7 @@ def _coordinator_error(answer: memoryview) -> int:
 
 
 def until_stable(broker: Broker, team: Sequence[M], is_stable: Callable[[Sequence[M]], bool]) -> float:
-    """Seconds from the first request until all are members of one stable group, on connections that are served."""
+    """Returns the seconds from the first join until the group is stable, excluding connection setup."""
     with ExitStack() as stack:
         wires = [stack.enter_context(Wire(broker.address)) for _ in team]
         for wire in wires:
@@ -111,7 +114,7 @@ def until_stable(broker: Broker, team: Sequence[M], is_stable: Callable[[Sequenc
 
 
 def _exchange(team: Sequence[Member], wires: Sequence[Wire], under_way: set[int], is_over: Callable[[], bool]) -> float:
-    """`under_way`: whose answers are to come."""
+    """Drives the members until is_over() and returns the seconds. `under_way` tracks those awaiting a response."""
     paused: deque[tuple[float, int]] = deque()
     with selectors.DefaultSelector() as selector:
         for number, wire in enumerate(wires):
@@ -139,7 +142,7 @@ def _exchange(team: Sequence[Member], wires: Sequence[Wire], under_way: set[int]
 
 
 def _leave(team: Sequence[Member], wires: Sequence[Wire], under_way: set[int]) -> None:
-    """The next round shall not be disturbed by sessions that end."""
+    """Makes all members leave, so that their expiring sessions do not disturb the next round."""
     for member, wire in zip(team, wires, strict=True):
         wire.send(member.farewell())
     for number, wire in enumerate(wires):
@@ -148,7 +151,7 @@ def _leave(team: Sequence[Member], wires: Sequence[Wire], under_way: set[int]) -
 
 
 def _without_interval(broker: Broker, group: str) -> str:
-    """The group, whose assignment may be made anew at any time."""
+    """Sets the group's consumer.assignment.interval.ms to 0, waits until it applies, and returns the group id."""
     with Wire(broker.address) as wire:
         if error := alter_config_error(wire.ask(alter_config_frame(_GROUP_CONFIGS, group, _INTERVAL, "0"))):
             raise RuntimeError(f"the group's config was not altered: error {error}")
@@ -167,7 +170,7 @@ def _commit_frame(group: str, topic: str) -> bytes:
 
 
 def _settle_offsets_topic(broker: Broker, topic: str) -> None:
-    """Its coordinators are there, for every group."""
+    """Creates the offsets topic and waits until its coordinators accept commits."""
     with Wire(broker.address) as wire:
         wire.ask(frame(ApiKey.FIND_COORDINATOR, FIND, FindCoordinatorRequest(coordinator_keys=["first"])))
     deadline = time.monotonic() + loads.LOAD_TIMEOUT
@@ -186,7 +189,7 @@ def _commit_error(answer: memoryview) -> int:
 
 
 def offset_commits(broker: Broker, topic: str, seconds: float = 3, connections: int = 20) -> tuple[float, float]:
-    """Per second from 20 connections, and the broker's CPU seconds for each."""
+    """Returns the offset commits per second and the broker's CPU seconds per commit."""
     frames = [_commit_frame(f"committer-{number}", topic) for number in range(connections)]
     cpu = broker.cpu_seconds()
     with broker.ahead():
@@ -195,7 +198,7 @@ def offset_commits(broker: Broker, topic: str, seconds: float = 3, connections: 
 
 
 def transact(broker: Broker, topic: str, seconds: float = 4) -> tuple[float, float]:
-    """Begin, produce, commit over and over by one producer of confluent-kafka; CPU seconds of the broker for each."""
+    """Returns the transactions per second of one confluent-kafka producer, and the broker's CPU seconds for each."""
     from confluent_kafka import Producer
 
     producer = Producer({"bootstrap.servers": broker.bootstrap, "transactional.id": _name(), "linger.ms": 0})

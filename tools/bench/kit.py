@@ -1,4 +1,4 @@
-"""What the test kit costs: a broker's start and end, what many in a row leave behind, and one per test in pytest."""
+"""Benchmarks the test kit: a broker's start and close, resource leaks over many brokers, and the pytest fixture."""
 
 import gc
 import os
@@ -16,7 +16,7 @@ from tools.bench.wire import Wire, batch_of, create_topic_frame, produce_error, 
 
 NAME = "kit"
 Figures = dict[str, float]
-WARM_UP = 20  # brokers that import modules and fill caches
+WARM_UP = 20  # brokers started before measuring, to import modules and fill caches
 FIRST, CLOSE = "kit: start to the first record, ms", "kit: close with a client connected, ms"
 CPU = "kit: CPU time of both, ms"
 MEMORY, THREADS = "1,000 kits: memory blocks left by each", "1,000 kits: threads left"
@@ -38,7 +38,7 @@ async def _data_directory(kit: LocalCluster) -> str:
 
 
 def one_life() -> Figures:
-    """A broker starts, a client creates a topic and writes to it, and the broker is closed under the client."""
+    """Times one broker: starts it, produces a record to a new topic, and closes it with the client still connected."""
     create, produce = create_topic_frame("orders", 1), produce_frame("orders", 0, batch_of(1, 10), acks=-1)
     cpu, started = time.process_time(), time.perf_counter()
     with KafkaBroker() as kafka:
@@ -66,7 +66,7 @@ def _lives(count: int) -> Figures:
 
 
 def _held() -> Figures:
-    """Descriptors are counted before the garbage collector can close any."""
+    """Counts threads, descriptors and memory blocks. Descriptors are counted before garbage collection closes any."""
     held = {THREADS: threading.active_count(), DESCRIPTORS: len(os.listdir("/dev/fd"))}
     gc.collect()
     return {**held, MEMORY: sys.getallocatedblocks()}

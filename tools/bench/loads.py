@@ -1,4 +1,4 @@
-"""Client loads. Raw ones send frames encoded beforehand, so that two cores suffice for the load and the broker."""
+"""Load generators. The raw ones send pre-encoded frames, so that two cores suffice for the load and the broker."""
 
 import select
 import socket
@@ -22,14 +22,14 @@ from tools.bench.wire import (
     produce_frame,
 )
 
-RECORDS_PER_BATCH = 1000  # of 1 kB: as large as max.message.bytes allows
-CONNECTIONS = 4  # of the raw producer and fetcher; a partition for each
-WINDOW = 2  # requests under way on each
+RECORDS_PER_BATCH = 1000  # 1 kB records; the most that max.message.bytes allows
+CONNECTIONS = 4  # connections of the raw producer and fetcher, one per partition
+WINDOW = 2  # requests in flight per connection
 LOAD_TIMEOUT = 60  # seconds
 
 
 def new_topic(address: Address, partitions: int) -> str:
-    """A topic whose partitions all have a leader."""
+    """Creates a topic, writes one record to each partition to wait for its leader, and returns the topic's name."""
     topic = f"bench-{uuid.uuid4().hex[:8]}"
     probe = batch_of(1, 10)
     with Wire(address) as wire:
@@ -41,7 +41,7 @@ def new_topic(address: Address, partitions: int) -> str:
 
 
 def _until_accepted(wire: Wire, produce: bytes) -> None:
-    """Real brokers follow their controller a moment later."""
+    """Retries a Produce until it succeeds, because Kafka's brokers learn of a new topic with a delay."""
     deadline = time.monotonic() + LOAD_TIMEOUT
     while error := produce_error(wire.ask(produce)):
         if time.monotonic() > deadline:
@@ -49,20 +49,20 @@ def _until_accepted(wire: Wire, produce: bytes) -> None:
 
 
 def first_record(address: Address) -> None:
-    """One record of an auto-created topic, acknowledged."""
+    """Auto-creates a topic and produces one record to it with acks=all."""
     with Wire(address) as wire:
         wire.ask(metadata_frame("first"))
         _until_accepted(wire, produce_frame("first", 0, batch_of(1, 10), acks=-1))
 
 
 def await_record(address: Address, topic: str, partition: int) -> None:
-    """One record of a partition that may not have its leader yet, acknowledged."""
+    """Produces one record with acks=all, retrying until the partition has a leader."""
     with Wire(address) as wire:
         _until_accepted(wire, produce_frame(topic, partition, batch_of(1, 10), acks=-1))
 
 
 def raw_produce(address: Address, topic: str, megabytes: int) -> float:
-    """Seconds to produce 1 kB records in batches of 1 MB, acknowledged by the leader."""
+    """Produces 1 kB records in 1 MB batches with acks=1, and returns the elapsed seconds."""
     batch = batch_of(RECORDS_PER_BATCH)
     frames = [produce_frame(topic, partition, batch) for partition in range(CONNECTIONS)]
     answers = [bytes(16)] * CONNECTIONS
@@ -83,7 +83,7 @@ def raw_produce(address: Address, topic: str, megabytes: int) -> float:
 
 
 def raw_fetch(address: Address, topic: str, megabytes: int) -> float:
-    """Seconds to read what new_topic and raw_produce wrote, a batch of 1 MB per request."""
+    """Fetches what raw_produce wrote, one 1 MB batch per request, and returns the elapsed seconds."""
     size = len(batch_of(RECORDS_PER_BATCH))
     with ExitStack() as stack:
         wires = [stack.enter_context(Wire(address)) for _ in range(CONNECTIONS)]
@@ -108,7 +108,7 @@ def _expect(answer: memoryview, size: int) -> None:
 
 
 def tiny_requests(address: Address, frames: Sequence[bytes], connections: int, seconds: float) -> tuple[int, float]:
-    """Requests answered and seconds: each connection has one request in flight, over and over, from one epoll loop."""
+    """Keeps one request in flight on each connection for `seconds`. Returns (responses, elapsed seconds)."""
     poller = select.epoll()
     buffer = bytearray(4096)
     sockets: dict[int, tuple[socket.socket, bytes]] = {}
@@ -136,7 +136,7 @@ def tiny_requests(address: Address, frames: Sequence[bytes], connections: int, s
 
 
 def confluent_produce(bootstrap: str, topic: str, megabytes: int) -> float:
-    """Seconds for confluent-kafka to produce 1 kB records in large batches and have them acknowledged."""
+    """Produces 1 kB records in large batches with confluent-kafka, and returns the seconds until all are acked."""
     from confluent_kafka import Producer
 
     settings = {"linger.ms": 20, "batch.size": 1_000_000, "queue.buffering.max.messages": 200_000}
@@ -156,7 +156,7 @@ def confluent_produce(bootstrap: str, topic: str, megabytes: int) -> float:
 
 
 def confluent_consume(bootstrap: str, topic: str, partitions: int, megabytes: int) -> float:
-    """Seconds from the first record for confluent-kafka to read the topic from its start."""
+    """Consumes the whole topic with confluent-kafka, and returns the seconds from the first record to the last."""
     from confluent_kafka import OFFSET_BEGINNING, Consumer, TopicPartition
 
     settings: dict[str, Any] = {"fetch.message.max.bytes": 1_048_576, "queued.max.messages.kbytes": 262_144}

@@ -1,7 +1,7 @@
-"""Members of groups that cost little themselves: frames spliced from templates, answers read by position.
+"""Lightweight group members that build requests from templates and read response fields at fixed positions.
 
-Only what few of them hear is decoded as a whole: the list of members, and assignments. A member says the next thing as
-soon as it is answered; once it has nothing to say it beats, PAUSE after the answer to the last beat.
+Only member lists and assignments are fully decoded. A member sends its next request as soon as it has a response. An
+idle member sends a heartbeat PAUSE seconds after the previous response.
 """
 
 import struct
@@ -23,26 +23,26 @@ from pykbroker.protocol.messages.leave_group import LeaveGroupRequest, MemberIde
 from pykbroker.protocol.messages.sync_group import SyncGroupRequest, SyncGroupRequestAssignment
 from tools.bench.wire import frame
 
-JOIN, SYNC, HEARTBEAT, LEAVE, BEAT = 9, 5, 4, 5, 1  # versions, all flexible
+JOIN, SYNC, HEARTBEAT, LEAVE, BEAT = 9, 5, 4, 5, 1  # API versions, all flexible
 PAUSE: Final = 0.001  # seconds
-_BODY: Final = 5  # bytes before the body of an answer: correlation id, tagged fields
+_BODY: Final = 5  # size of a response header: correlation id, tagged fields
 _ERROR_AND_NUMBER: Final = struct.Struct(">5x4xhi")  # header, throttle time; error code, generation
 _LEAVE_EPOCH: Final = -1
 _LATER: Final = frozenset(
     (ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, ErrorCode.COORDINATOR_NOT_AVAILABLE, ErrorCode.NOT_COORDINATOR)
 )
-# Holes in the templates: a member id as long as both brokers make it, a generation that nobody reaches.
+# Placeholders in the templates: a member id of the length that both brokers generate, and an unreachable generation.
 _ID: Final = "?" * len(f"bench-{uuid.UUID(int=0)}")
 _GENERATION: Final = b"#gen"
 
 
 def error_of(answer: memoryview) -> int:
-    """Of JoinGroup, SyncGroup and the heartbeats."""
+    """Returns the error code of a JoinGroup, SyncGroup or heartbeat response."""
     return int.from_bytes(answer[9:11], "big", signed=True)
 
 
 def _short_text(answer: memoryview, at: int) -> tuple[bytes, int]:
-    """A compact string of less than 127 bytes, empty for null, and the position behind it."""
+    """Reads a compact string of less than 127 bytes (empty for null). Returns it and the position after it."""
     end = at + max(answer[at], 1)
     return bytes(answer[at + 1 : end]), end
 
@@ -52,19 +52,19 @@ class Member(ABC):
 
     @abstractmethod
     def says(self) -> bytes:
-        """The next request."""
+        """Returns the member's next request."""
 
     @abstractmethod
     def hear(self, answer: memoryview) -> bool:
-        """False: there is nothing to say but a heartbeat, or the same once more. Raises RuntimeError."""
+        """Handles a response. Returns False if the next request is only a heartbeat or a retry. Raises RuntimeError."""
 
     @abstractmethod
     def farewell(self) -> bytes:
-        """Leaves the group."""
+        """Returns the request with which the member leaves the group."""
 
 
 class Templates:
-    """Requests of the members of one classic group; made before the clock starts."""
+    """Request templates for the members of one classic group, encoded before timing starts."""
 
     def __init__(self, group: str) -> None:
         self.group = group
@@ -95,7 +95,7 @@ class Templates:
         )
 
     def join(self, member_id: bytes) -> bytes:
-        """Raises RuntimeError."""
+        """Returns a JoinGroup request with this member id. Raises RuntimeError if the id has an unexpected length."""
         if len(member_id) != len(_ID):
             raise RuntimeError(f"a member id of {len(member_id)} bytes where {len(_ID)} were expected: {member_id!r}")
         return self._again.replace(_ID.encode(), member_id)
@@ -109,7 +109,7 @@ class Templates:
 
 
 class Classic(Member):
-    """`members` are those that the leader has heard of."""
+    """A member of a classic group. Only the leader has a non-empty `members` list."""
 
     def __init__(self, templates: Templates) -> None:
         self.group = templates.group
@@ -148,7 +148,7 @@ class Classic(Member):
         return True
 
     def _joined(self, answer: memoryview) -> tuple[bytes, bytes]:
-        """The leader and who is told."""
+        """Returns the leader's id and this member's id from a JoinGroup response."""
         at = _ERROR_AND_NUMBER.size
         for _ in ("protocol type", "protocol name"):
             _, at = _short_text(answer, at)
@@ -171,7 +171,7 @@ class Classic(Member):
 
 
 class Consumer(Member):
-    """Tells everything when it joins, then what has changed; an assignment it acknowledges at once, as clients do."""
+    """A KIP-848 member. Like real clients, it sends only changed fields and acknowledges assignments immediately."""
 
     def __init__(self, group: str, topic: str) -> None:
         self.group = group
@@ -186,7 +186,7 @@ class Consumer(Member):
 
     @property
     def load(self) -> int:
-        """Partitions that it has."""
+        """The number of partitions that the member owns."""
         return sum(len(row.partitions) for row in self.owned)
 
     def _beat(self, **news: Any) -> bytes:
@@ -219,7 +219,7 @@ class Consumer(Member):
 
 
 def is_stable_generation(team: Sequence[Classic]) -> bool:
-    """All have their assignment of one generation, which the leader made for all."""
+    """Returns whether all members have synced the same generation, and its leader saw all of them."""
     first = team[0].generation
     if any(member.step != "beat" or member.generation != first for member in team):
         return False
@@ -227,5 +227,5 @@ def is_stable_generation(team: Sequence[Classic]) -> bool:
 
 
 def is_spread(team: Sequence[Consumer]) -> bool:
-    """Each has one partition; there are as many partitions as members."""
+    """Returns whether each member owns exactly one partition."""
     return all(member.load == 1 for member in team)

@@ -1,7 +1,7 @@
-"""How long a client waits for one record while others load the broker as fast as they can.
+"""Measures one producer's latency while other producers saturate the broker.
 
-As a program, `python -m tools.bench.neighbours BOOTSTRAP TOPIC SECONDS COUNT`, it is those others. They have a session
-of their own, for Linux shares the cores between sessions: broker and neighbour get theirs as from other terminals.
+`python -m tools.bench.neighbours BOOTSTRAP TOPIC SECONDS COUNT` runs those other producers. They get their own process
+session, because Linux divides CPU time between sessions, as it would between separate terminals.
 """
 
 import os
@@ -17,7 +17,7 @@ from tools.bench.wire import Wire, batch_of, produce_frame
 
 LOADERS = (1, 16)
 RECORD = b"x" * 100
-PAUSE = 0.01  # seconds between two records of the neighbour
+PAUSE = 0.01  # seconds between the records of the measured producer
 SETTLE = 2.0  # seconds until all loaders are at full speed
 TARGETS = {f"neighbour of {count} at full speed: p99, ms": "≤ 50 ms" for count in LOADERS}
 
@@ -32,7 +32,7 @@ def neighbours(broker: Broker) -> dict[str, float]:
 
 
 def waits(broker: Broker, count: int, seconds: float = 5) -> list[float]:
-    """Milliseconds until each record was acknowledged."""
+    """Returns the latency in milliseconds of each record produced while `count` other producers load the broker."""
     loaded, quiet = loads.new_topic(broker.address, 4), loads.new_topic(broker.address, 1)
     command = [sys.executable, "-m", "tools.bench.neighbours", broker.bootstrap, loaded, str(SETTLE + seconds + 1)]
     loaders = subprocess.Popen([*command, str(count)], cwd=ROOT, stderr=subprocess.DEVNULL, start_new_session=True)
@@ -54,7 +54,7 @@ def waits(broker: Broker, count: int, seconds: float = 5) -> list[float]:
 
 
 def load(bootstrap: str, topic: str, seconds: float) -> None:
-    """librdkafka with its defaults, which sends as much as there is room for."""
+    """Produces as fast as possible for `seconds`, with librdkafka's default settings."""
     from confluent_kafka import Producer
 
     producer = Producer({"bootstrap.servers": bootstrap})

@@ -1,8 +1,8 @@
-"""What an open page costs a broker that is saturated with small requests. Needs Linux, two cores and Chromium.
+"""Measures what an open dashboard costs a broker saturated with small requests. Needs Linux, two cores and Chromium.
 
-A core's speed may wander by more than the page costs. So two brokers, of which one never has its page opened, bear the
-same load at the same time, and swap their cores five times a second. Where browser and load take a part of those cores,
-what the page asks each second weighs more than it does for a user.
+A core's speed can vary by more than this cost. Two brokers therefore run under the same load, only one with its
+dashboard open, and swap cores five times a second. The result overstates the cost if the browser and the load generator
+share those cores.
 """
 
 import os
@@ -30,7 +30,7 @@ from tools.bench.wire import Wire, batch_of, connect, frame, metadata_frame, pro
 NAME = "page"
 OPEN, CLOSED = "page open", "page closed"
 GROUP = "bench"
-# The address of each view, and an element that is there once it shows the load.
+# The URL fragment of each view, and a CSS selector that matches once the view shows data.
 VIEWS = {
     "now": ("now", "main a[href^='#topic?']"),
     "topic": ("topic?name={topic}", ".records tbody tr"),
@@ -40,14 +40,14 @@ VIEWS = {
 RATE = "requests per CPU second"
 TARGETS = {f"{view}: {RATE}": "≥ 0.9" for view in VIEWS}
 PARTITIONS = 10
-IN_FLIGHT = 8000  # requests of all connections, so that the broker has work while the browser has the load's core
-BURSTS = 2  # under way on each connection
-MAX_BURST_REQUESTS = 500  # requests that the buffers of a socket take at once
-PAUSE = 0.005  # seconds in which answers gather, so that the load needs few system calls
+IN_FLIGHT = 8000  # requests in total; keeps the broker busy while the browser uses the load generator's core
+BURSTS = 2  # bursts in flight per connection
+MAX_BURST_REQUESTS = 500  # the most requests that fit into a socket's buffers
+PAUSE = 0.005  # seconds between reads; letting responses accumulate saves system calls
 WARM_UP = 1.0  # seconds
-SECONDS = 18.0  # a multiple of the page's intervals
-SWAP = 0.2  # seconds
-FIND, COMMIT = 4, 8  # versions
+SECONDS = 18.0  # duration of a measurement, a multiple of the dashboard's polling intervals
+SWAP = 0.2  # seconds between core swaps
+FIND, COMMIT = 4, 8  # API versions
 
 
 class Run(NamedTuple):
@@ -78,7 +78,7 @@ class Loaded:
             self._poller.register(connection, select.EPOLLIN)
 
     def _requests(self) -> list[tuple[bytes, int]]:
-        """Each frame with the size of its answer, by which the load counts answers without reading them."""
+        """Returns each request with the size of its response, so that responses can be counted without parsing."""
         rows = [OffsetCommitRequestPartition(partition_index=0, committed_offset=1)]
         commit = OffsetCommitRequest(
             group_id=GROUP, topics=[OffsetCommitRequestTopic(name=self.topic, partitions=rows)]
@@ -90,7 +90,7 @@ class Loaded:
             return [(one, 4 + len(wire.ask(one))) for one in frames]
 
     def run(self, seconds: float) -> Run:
-        """Counts what is answered within `seconds`, and then waits for the rest."""
+        """Runs the load and counts the responses within `seconds`, then waits for the outstanding ones."""
         cpu, began = self.broker.cpu_seconds(), time.monotonic()
         buffer, answered, run = bytearray(1 << 18), 0, None
         missing = dict.fromkeys(self._connections, BURSTS * self._answers_size)

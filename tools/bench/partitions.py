@@ -1,4 +1,4 @@
-"""What 10,000 partitions, a record in each, cost a broker that is stopped in order and started again."""
+"""Benchmarks a clean restart of a broker that has 10,000 partitions with one record each."""
 
 import time
 from collections.abc import Callable
@@ -11,15 +11,15 @@ from tools.bench.wire import Wire, fetch_frame
 NAME = "partitions"
 Figures = dict[str, float]
 TOPICS = 10
-PARTITIONS = 1000  # of each: Kafka's controller makes no more than 10,000 records of one request
-SETTLE = 2.0  # seconds before memory is looked at
+PARTITIONS = 1000  # per topic, because Kafka's controller allows at most 10,000 records per request
+SETTLE = 2.0  # seconds to wait before measuring memory
 READY, FIRST = "10,000 partitions: start to the ready line, s", "10,000 partitions: first record and fetch, s"
 MEMORY, STOP = "10,000 partitions: memory, MB", "10,000 partitions: stop, s"
 TARGETS = {READY: "≤ 0.1", FIRST: "≤ 0.1", MEMORY: "≤ 0.25", STOP: "≤ 0.1"}
 
 
 class Partitions:
-    """`make(folder)` starts a broker on a directory, new or old. Every round starts what the one before stopped."""
+    """The partitions suite. Each round restarts a broker on the same directory, with `make(folder)`."""
 
     def __init__(
         self, make: Callable[[Path], Broker], folder: Path, topics: int = TOPICS, each: int = PARTITIONS

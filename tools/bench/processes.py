@@ -15,19 +15,21 @@ from tools.oracle import cluster
 
 ROOT = Path(__file__).resolve().parents[2]
 PROCESS_TIMEOUT = 300  # seconds that a broker may take to start or to stop
-# Both get the same where Kafka's defaults would not do for a small machine.
+# Settings for both brokers, replacing Kafka defaults that do not suit a small machine.
 SETTINGS = {"group.initial.rebalance.delay.ms": "0", "offsets.topic.num.partitions": "10"}
 
 
 def compile_pykbroker() -> None:
-    """As pip install leaves it, whatever PYTHONDONTWRITEBYTECODE says: to compile at every start is half of one."""
+    """Compiles pykbroker to bytecode, as pip install does. Without bytecode, compiling takes half the startup time."""
     if not compileall.compile_dir(ROOT / "pykbroker", quiet=1):
         raise RuntimeError("pykbroker cannot be compiled")
 
 
 def launch(command: list[str]) -> subprocess.Popen[str]:
-    """A pykbroker in a session of its own, as Kafka gets one: Linux shares the cores between sessions, and within that
-    of many clients the broker's one thread would get next to nothing."""
+    """Starts pykbroker in its own process session, like Kafka.
+
+    Linux divides CPU time between sessions. In the session of many clients, the broker's one thread would starve.
+    """
     environment = {name: value for name, value in os.environ.items() if name != "PYKBROKER_VERIFY"}
     return subprocess.Popen(
         command, cwd=ROOT, stdout=subprocess.PIPE, text=True, env=environment, start_new_session=True
@@ -35,10 +37,10 @@ def launch(command: list[str]) -> subprocess.Popen[str]:
 
 
 class Broker:
-    """A running broker: its pid and address, and how long it took until it served.
+    """A running broker: its pid, address and startup time.
 
-    `realtime`: short loads run before everything else on the machine, which takes root. Otherwise a broker of one
-    thread gets a smaller share of a busy machine than one of many.
+    If `realtime` is set, short loads run with real-time priority, which needs root. Otherwise a single-threaded broker
+    gets a smaller share of a busy machine than a multi-threaded one.
     """
 
     realtime = False
@@ -54,15 +56,15 @@ class Broker:
         return host, int(port)
 
     def cpu_seconds(self) -> float:
-        """User and system time so far, of all its threads, to the nanosecond (clock_getcpuclockid on Linux)."""
+        """Returns the user and system time of all the broker's threads (clock_getcpuclockid on Linux)."""
         return time.clock_gettime(~self.pid << 3 | 2)
 
     def memory_mb(self) -> float:
-        """Resident memory now."""
+        """Returns the current resident memory."""
         return self._status("VmRSS")
 
     def peak_memory_mb(self) -> float:
-        """The most resident memory since forget_peak()."""
+        """Returns the peak resident memory since forget_peak()."""
         return self._status("VmHWM")
 
     def forget_peak(self) -> None:
@@ -70,7 +72,7 @@ class Broker:
 
     @contextmanager
     def ahead(self) -> Iterator[None]:
-        """For as long as a short load lasts, where `realtime` says so. Raises PermissionError."""
+        """Gives the broker and this process real-time priority, if `realtime` is set. Raises PermissionError."""
         if not self.realtime:
             yield
             return
@@ -81,9 +83,9 @@ class Broker:
             self._schedule(os.SCHED_OTHER, 0)
 
     def _schedule(self, policy: int, priority: int) -> None:
-        """All threads of the broker, and the load."""
+        """Sets the scheduling policy of all the broker's threads and of the calling thread."""
         for task in Path(f"/proc/{self.pid}/task").iterdir():
-            with suppress(ProcessLookupError):  # threads come and go
+            with suppress(ProcessLookupError):  # the thread may have exited
                 os.sched_setscheduler(int(task.name), policy, os.sched_param(priority))
         os.sched_setscheduler(0, policy, os.sched_param(priority))
 
@@ -122,7 +124,7 @@ class Pykbroker(Broker):
 
 
 def end(process: subprocess.Popen[Any], number: signal.Signals = signal.SIGTERM) -> None:
-    """Returns when it has gone."""
+    """Sends a signal to the process and waits for it to exit."""
     process.send_signal(number)
     process.wait(PROCESS_TIMEOUT)
     if process.stdout is not None:

@@ -1,4 +1,4 @@
-"""The medians of both brokers, their ratio, and whether the target is reached."""
+"""Formats the results: each broker's median, their ratio, and whether the target is reached."""
 
 import statistics
 from collections.abc import Mapping, Sequence
@@ -7,7 +7,7 @@ Results = Mapping[str, Mapping[str, Sequence[float]]]  # broker → figure → a
 
 
 def table(results: Results, targets: Mapping[str, str]) -> str:
-    """The first broker is ours; the ratio is ours to the second's, where there is one."""
+    """Returns the results as a table. The ratio is the first broker's median divided by the second's."""
     names = list(results)
     lines = [
         f"{'median of the counted rounds':46}" + "".join(f"{name:>13}" for name in names) + f"{'ratio':>8}  target"
@@ -26,7 +26,7 @@ def table(results: Results, targets: Mapping[str, str]) -> str:
 
 
 def verdict(target: str, ours: float, ratio: float | None) -> str:
-    """ "reached" or "missed"; a target with a unit is about our own figure."""
+    """Returns "reached" or "missed". A target with a unit applies to pykbroker's value, otherwise to the ratio."""
     sign, limit, *unit = target.split()
     value = ours if unit else ratio
     if value is None:

@@ -1,7 +1,7 @@
-"""What a broker's start costs when its directory holds many partitions: after a clean stop, after SIGKILL; its memory.
+"""Measures startup time and memory with many partitions, after a clean shutdown and after SIGKILL.
 
-Each broker fills a directory once and is killed; every round restores a copy of that, so that all rounds recover the
-same: every segment that was never flushed.
+Each broker fills a directory once and is killed. Every round restores a copy of it, so that all rounds recover the same
+unflushed segments.
 """
 
 import subprocess
@@ -17,16 +17,16 @@ from tools.bench.wire import Wire, batch_of, produce_error, produce_frame
 
 NAME = "restarts"
 Figures = dict[str, float]
-RECORDS_PER_BATCH = 100  # of 1 kB
+RECORDS_PER_BATCH = 100  # 1 kB records
 BATCHES_PER_MB = 10
-SETTLE = 2.0  # seconds before memory is looked at
+SETTLE = 2.0  # seconds to wait before measuring memory
 AFTER_KILL, AFTER_STOP = "restarts: recovery after SIGKILL, s", "restarts: start after a clean stop, s"
 MEMORY = "restarts: memory after a clean start, MB"
 TARGETS = {AFTER_KILL: "≤ 0.5", AFTER_STOP: "≤ 0.5", MEMORY: "≤ 0.25"}
 
 
 class Restarts:
-    """`make(folder)` starts a broker on a directory in `folder`, new or old."""
+    """The restarts suite. `make(folder)` starts a broker on a new or existing directory in `folder`."""
 
     def __init__(self, make: Callable[[Path], Broker], folder: Path, partitions: int, megabytes: int) -> None:
         self.make = make
@@ -37,7 +37,7 @@ class Restarts:
         self.topic = ""
 
     def fill(self) -> Figures:
-        """Leaves a killed broker's directory."""
+        """Fills a broker with data and kills it, leaving the directory that each round recovers."""
         broker = self.make(self.killed)
         try:
             started = time.monotonic()
@@ -51,7 +51,7 @@ class Restarts:
 
     def round(self) -> Figures:
         subprocess.run(["rm", "-rf", self.work], check=True)
-        # cp keeps holes: Kafka's preallocated indexes would be gigabytes without.
+        # cp keeps files sparse. Kafka's preallocated indexes would otherwise take gigabytes.
         subprocess.run(["cp", "-a", self.killed, self.work], check=True)
         subprocess.run(["sync", "-f", self.work], check=True)
         recovered = self.start()
@@ -64,7 +64,7 @@ class Restarts:
             clean[1].stop()
 
     def start(self) -> tuple[float, Broker]:
-        """Seconds from the process' start until the last partition acknowledged a record."""
+        """Starts a broker. Returns the seconds until its last partition acknowledged a record, and the broker."""
         started = time.monotonic()
         broker = self.make(self.work)
         for partition in (0, self.partitions - 1):
@@ -73,7 +73,7 @@ class Restarts:
 
 
 def write(address: tuple[str, int], topic: str, partitions: int, megabytes: int) -> None:
-    """Batches of 100 kB, one partition after the other. Raises RuntimeError."""
+    """Produces 100 kB batches to the partitions, round-robin. Raises RuntimeError."""
     batch = batch_of(RECORDS_PER_BATCH)
     with ExitStack() as stack:
         wires = [stack.enter_context(Wire(address)) for _ in range(CONNECTIONS)]

@@ -1,8 +1,7 @@
-"""What security costs a broker: data and tiny requests over TLS, checked by an authorizer, the latter also under a
-quota, and logins.
+"""Measures the cost of security: TLS with an authorizer, tiny requests under a quota, and authentication.
 
-Both kinds get the same server.properties, the same key of P-256, and TLS 1.3. A client of a login goes at once, so that
-nothing but the handshakes is counted, and one request that tells their end.
+Both brokers get the same server.properties, a P-256 key and TLS 1.3. To measure authentication, a client disconnects as
+soon as a response confirms the handshake.
 """
 
 import ssl
@@ -54,17 +53,17 @@ TARGETS: Final = {
 }
 MEGABYTES: Final = 200
 LOGINS: Final = 300
-CONNECTIONS: Final = 50  # of tiny requests
+CONNECTIONS: Final = 50  # connections that send tiny requests
 SECONDS: Final = 3
 MECHANISM: Final = "SCRAM-SHA-512"
 USER, PASSWORD = "alice", "alice-secret"
 JAAS: Final = "org.apache.kafka.common.security.scram.ScramLoginModule required"
-QUOTA: Final = 1e12  # bytes a second: it is counted, and holds nobody up
+QUOTA: Final = 1e12  # bytes per second; high enough that usage is tracked but never throttled
 _ASK: Final = frame(ApiKey.API_VERSIONS, 0, ApiVersionsRequest())
 
 
 class SecuredBroker(Broker):
-    """`start(server.properties)` gives the process, and when it began."""
+    """A broker with TLS and SASL listeners. `start(server.properties)` returns its process and start time."""
 
     def __init__(self, folder: Path, start: "Callable[[Path], tuple[subprocess.Popen[Any], float]]") -> None:
         folder.mkdir(parents=True)
@@ -93,7 +92,7 @@ class SecuredBroker(Broker):
         self._introduce()
 
     def _introduce(self) -> None:
-        """The user, and what the authorizer has to look at."""
+        """Creates the SCRAM user, and an ACL so that the authorizer has something to check."""
         admin = AdminClient({"bootstrap.servers": self.bootstrap})
         credential = ScramCredentialInfo(ScramMechanism.SCRAM_SHA_512, 4096)
         user = UserScramCredentialUpsertion(USER, credential, PASSWORD.encode())
@@ -149,7 +148,7 @@ def round_of(broker: SecuredBroker) -> dict[str, float]:
 
 
 def _change_quota(broker: SecuredBroker, change: OpData) -> None:
-    """Of every user."""
+    """Sets or removes the default user quota."""
     everybody = EntryData(entity=[EntityData(entity_type="user", entity_name=None)], ops=[change])
     with Wire(broker.address) as wire:
         answer = wire.ask(frame(ApiKey.ALTER_CLIENT_QUOTAS, 1, AlterClientQuotasRequest(entries=[everybody])))

@@ -1,4 +1,4 @@
-"""Many small requests, as services send them all day: what the broker spends on each, and how soon a record arrives."""
+"""Benchmarks small requests: the broker's CPU time per request, and end-to-end latency."""
 
 import statistics
 import time
@@ -14,9 +14,9 @@ from tools.bench.members import PAUSE, Classic
 from tools.bench.processes import Broker
 from tools.bench.wire import METADATA_VERSION, Wire, batch_of, fetch_frame, frame, produce_frame
 
-API_VERSIONS, FIND = 3, 4  # versions
+API_VERSIONS, FIND = 3, 4  # API versions
 MANY = 50  # connections
-PER_SECOND = 500  # records, end to end
+PER_SECOND = 500  # records per second in the latency measurement
 TARGETS = {
     f"small: Produce, {MANY} connections, CPU us": "≤ 1.0",
     "small: Produce, 1 connection, CPU us": "≤ 1.0",
@@ -29,8 +29,7 @@ TARGETS = {
 
 
 def small(broker: Broker, seconds: float = 1.5) -> dict[str, float]:
-    """CPU microseconds of the broker for each request, one under way on each connection; and those of a bare server,
-    which bound them."""
+    """Measures CPU microseconds per request, for the broker and for the minimal server of floor.py."""
     topic = loads.new_topic(broker.address, 10)
     batch = batch_of(1, 10)
     produce = [produce_frame(topic, partition, batch) for partition in range(10)]
@@ -58,7 +57,7 @@ def _cpu(broker: Broker, frames: list[bytes], connections: int, seconds: float) 
 
 
 def _heartbeat(broker: Broker) -> bytes:
-    """Of the only member of a group, which is stable."""
+    """Creates a stable group with one member and returns that member's Heartbeat request."""
     (member,) = Classic.team(f"small-{uuid.uuid4().hex[:8]}", 1)
     with Wire(broker.address) as wire:
         wire.ask(frame(ApiKey.FIND_COORDINATOR, FIND, FindCoordinatorRequest(coordinator_keys=[member.group])))
@@ -72,7 +71,7 @@ def _heartbeat(broker: Broker) -> bytes:
 
 
 def latency(broker: Broker, seconds: float = 4) -> dict[str, float]:
-    """From the moment a record is sent until a fetch that waits for it has it; and the same of a bare server."""
+    """Measures the time from Produce to the response of a waiting Fetch, for the broker and for floor.py's server."""
     topic = loads.new_topic(broker.address, 1)
     with bare_server() as bare:
         taken = {"": _arrivals(broker, topic, seconds), " bare,": _arrivals(bare, topic, seconds)}
@@ -84,7 +83,7 @@ def latency(broker: Broker, seconds: float = 4) -> dict[str, float]:
 
 
 def _arrivals(broker: Broker, topic: str, seconds: float) -> list[float]:
-    """Milliseconds that each record took; the next record comes in time."""
+    """Produces PER_SECOND records a second and returns the end-to-end latency of each, in milliseconds."""
     produce = produce_frame(topic, 0, batch_of(1, 10))
     taken = []
     with Wire(broker.address) as producer, Wire(broker.address) as consumer, broker.ahead():

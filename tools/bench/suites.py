@@ -1,4 +1,4 @@
-"""What is measured. A suite takes a broker, puts a load on it and returns figures; targets are those of the project."""
+"""The default benchmark suites and their targets. A suite puts a load on a broker and returns measurements."""
 
 import time
 from collections.abc import Callable
@@ -8,7 +8,7 @@ from tools.bench.processes import Broker
 from tools.bench.wire import batch_of, produce_frame
 
 Figures = dict[str, float]
-# Asked of pykbroker: as ratio to Kafka; where a unit follows, as it is. "≤" for costs, "≥" for speeds.
+# pykbroker's targets: a ratio to Kafka, or an absolute value if a unit follows. "≤" for costs, "≥" for speeds.
 TARGETS = {
     "start: to the ready line, s": "≤ 0.4 s",
     "start: to the first acknowledged record, s": "≤ 0.5 s",
@@ -25,11 +25,11 @@ TARGETS = {
     **groups.TARGETS,
 }
 MEGABYTES = 400
-SETTLE = 1.0  # seconds before idle memory is looked at
+SETTLE = 1.0  # seconds to wait before measuring idle memory
 
 
 def start(make: Callable[[], Broker]) -> Figures:
-    """A new broker, its first record, its memory when it has nothing to do, its first group; one for a large group."""
+    """Measures a new broker: startup time, first record, idle memory and first group (of 10 and of 50 members)."""
     large = make()
     try:
         large_group = groups.first_group(large, 50)
@@ -54,7 +54,7 @@ def start(make: Callable[[], Broker]) -> Figures:
 
 
 def data(broker: Broker) -> Figures:
-    """1 kB records in batches of 1 MB by raw sockets, then read back: what the broker spends on each GB."""
+    """Measures CPU time and throughput for producing and fetching 1 MB batches over raw sockets."""
     topic = loads.new_topic(broker.address, loads.CONNECTIONS)
     figures: Figures = {}
     for name, load in (("produce", loads.raw_produce), ("fetch", loads.raw_fetch)):
@@ -67,7 +67,7 @@ def data(broker: Broker) -> Figures:
 
 
 def tiny(broker: Broker, seconds: float = 4, connections: int = 50, partitions: int = 10) -> Figures:
-    """One record of ten bytes per request, one request in flight on each of 50 connections."""
+    """Measures the rate of Produce requests with one 10-byte record, with one in flight per connection."""
     topic = loads.new_topic(broker.address, partitions)
     batch = batch_of(1, 10)
     frames = [produce_frame(topic, partition, batch) for partition in range(partitions)]
@@ -105,7 +105,7 @@ NAMES = (START, *LOADS)
 
 
 def measure(suite: str, broker: Broker) -> Figures:
-    """One round of a load, with the broker's peak memory."""
+    """Runs one round of a suite and adds the broker's peak memory to its results."""
     broker.forget_peak()
     figures = LOADS[suite](broker)
     return {**figures, f"{suite}: peak memory, MB": broker.peak_memory_mb()}

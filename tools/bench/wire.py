@@ -1,4 +1,4 @@
-"""Request frames, encoded before the clock starts, and a connection that wastes no time on their answers."""
+"""Pre-encoded request frames and a minimal blocking connection, to keep the load generator cheap."""
 
 import socket
 import ssl
@@ -38,12 +38,12 @@ METADATA_VERSION = 12
 CREATE_TOPICS_VERSION = 7
 ALTER_CONFIGS_VERSION = 1
 DESCRIBE_CONFIGS_VERSION = 4
-FLEXIBLE_BODY = 5  # bytes before the body of an answer: correlation id, tagged fields
+FLEXIBLE_BODY = 5  # size of a flexible response header: correlation id, tagged fields
 RECORD_SIZE = 1000
 
 
 def frame(api_key: ApiKey, version: int, request: Message) -> bytes:
-    """A request frame with its length prefix."""
+    """Encodes a request with its header and length prefix."""
     out = bytearray(4)
     encode_request_header(out, api_key, version, 1, "bench")
     request.encode_into(out, version)
@@ -63,7 +63,7 @@ def produce_frame(topic: str, partition: int, batch: bytes, acks: int = 1) -> by
 
 
 def fetch_frame(topic: str, partition: int, offset: int, max_bytes: int) -> bytes:
-    """Fetch without a session of at most `max_bytes`, answered as soon as there is something."""
+    """Returns a sessionless Fetch for up to `max_bytes`, which completes as soon as there is any data."""
     asked = FetchPartition(partition=partition, fetch_offset=offset, partition_max_bytes=max_bytes)
     topics = [FetchTopic(topic=topic, partitions=[asked])]
     request = FetchRequest(max_wait_ms=500, min_bytes=1, max_bytes=max_bytes, topics=topics)
@@ -71,7 +71,7 @@ def fetch_frame(topic: str, partition: int, offset: int, max_bytes: int) -> byte
 
 
 def metadata_frame(topic: str) -> bytes:
-    """Metadata of one topic, which creates it."""
+    """Returns a Metadata request for one topic, which auto-creates the topic."""
     return frame(ApiKey.METADATA, METADATA_VERSION, MetadataRequest(topics=[MetadataRequestTopic(name=topic)]))
 
 
@@ -88,7 +88,7 @@ def create_topic_frame(
 
 
 def alter_config_frame(resource_type: int, resource: str, name: str, value: str) -> bytes:
-    """Sets one config."""
+    """Returns an IncrementalAlterConfigs request that sets one config."""
     rows = [AlterableConfig(name=name, config_operation=0, value=value)]
     resources = [AlterConfigsResource(resource_type=resource_type, resource_name=resource, configs=rows)]
     request = IncrementalAlterConfigsRequest(resources=resources)
@@ -101,7 +101,7 @@ def describe_config_frame(resource_type: int, resource: str, name: str) -> bytes
 
 
 def produce_error(answer: bytes | memoryview) -> int:
-    """The error code of the only partition of a Produce answer."""
+    """Returns the error code of the only partition in a Produce response."""
     response, _ = ProduceResponse.decode(answer, PRODUCE_VERSION, FLEXIBLE_BODY)
     return response.responses[0].partition_responses[0].error_code
 
@@ -117,13 +117,13 @@ def alter_config_error(answer: bytes | memoryview) -> int:
 
 
 def config_value(answer: bytes | memoryview) -> str | None:
-    """Of the only config of a DescribeConfigs answer."""
+    """Returns the value of the only config in a DescribeConfigs response."""
     response, _ = DescribeConfigsResponse.decode(answer, DESCRIBE_CONFIGS_VERSION, FLEXIBLE_BODY)
     return response.results[0].configs[0].value
 
 
 class TlsAddress(NamedTuple):
-    """Of a listener that takes TLS."""
+    """The address of a TLS listener, with the client's SSL context."""
 
     host: str
     port: int
@@ -134,7 +134,7 @@ Address: TypeAlias = tuple[str, int] | TlsAddress
 
 
 def connect(address: Address) -> socket.socket:
-    """Blocking."""
+    """Opens a blocking connection, with TLS for a TlsAddress."""
     connection = socket.create_connection((address[0], address[1]), timeout=60)
     connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
     if isinstance(address, TlsAddress):
@@ -143,7 +143,7 @@ def connect(address: Address) -> socket.socket:
 
 
 class Wire:
-    """A blocking connection; answers are received into one buffer that is used again and again."""
+    """A blocking connection that receives all responses into one reused buffer."""
 
     def __init__(self, address: Address) -> None:
         self._socket = connect(address)
@@ -156,14 +156,13 @@ class Wire:
         self._socket.close()
 
     def fileno(self) -> int:
-        """For selectors."""
         return self._socket.fileno()
 
     def send(self, request: bytes) -> None:
         self._socket.sendall(request)
 
     def receive(self) -> memoryview:
-        """The next answer without its length prefix, valid until the next call."""
+        """Returns the next response without its length prefix. The view is valid until the next call."""
         self._fill(4)
         size = int.from_bytes(self._buffer[:4], "big")
         if size > len(self._buffer):
@@ -172,7 +171,7 @@ class Wire:
         return self._buffer[:size]
 
     def receive_only(self) -> memoryview:
-        """The same when no other answer is under way: with one system call for a short one."""
+        """Works like receive() if only one response is in flight, and needs one system call for a short response."""
         count = self._receive_into(self._buffer)
         while count < 4:
             count += self._receive_into(self._buffer[count:4])

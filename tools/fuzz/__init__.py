@@ -1,7 +1,7 @@
-"""Mutation fuzzers over the golden frames of the real Kafka: decoders, the whole broker, what lies on disk.
+"""Mutation fuzzers based on frames recorded from Apache Kafka, for the decoders, the broker and its data files.
 
     python -m tools.fuzz decoders|records|broker|disk [--seed 1] [--inputs 10000] [--memory 512]
 
-Each finding is printed as one JSON line with its input; exit code 1 when there is one. A seed finds the same again.
-corpus (what is mutated) → mutate (how, by seed) → a target (what it is given to, what must hold).
+Each finding is printed as a JSON line with its input, and makes the exit code 1. A seed reproduces its findings.
+corpus.py has the inputs, mutate.py and fields.py change them, and each target's module checks the results.
 """

@@ -1,8 +1,7 @@
-"""The whole broker in this process against damaged requests: it answers as Kafka may, or closes; it goes on.
+"""Fuzzes an in-process broker with mutated requests. It must respond validly or close the connection, and survive.
 
-Time runs faster here, so that long polls and rebalances cost little. A finding is a failed handler (what was not
-raised as Kafka's error is logged with its traceback), an answer that cannot be decoded, a stall, a crash, or memory
-beyond the limit.
+The clock is accelerated, so that long polls and rebalances are cheap. A finding is an unexpected exception in a
+handler, an undecodable response, a stall, a crash, or memory use above the limit.
 """
 
 import logging
@@ -35,17 +34,17 @@ from tools.fuzz.mutate import Mutator
 from tools.fuzz.records import produced
 
 TOPICS = ("topic-a", "topic-b")
-LIFE = 2000  # inputs until a fresh broker takes over: what they left behind must not hide what comes
-RESPONSE_TIMEOUT = 1.0  # seconds until a client that waits hangs up
-RATE = 20.0  # seconds that pass in one; not all at once, as threads that write to the disk need real ones
-IN_MEMORY = "/dev/shm" if os.path.isdir("/dev/shm") else None  # nobody pulls the plug here
+LIFE = 2000  # inputs per broker; a fresh broker keeps accumulated state from hiding bugs
+RESPONSE_TIMEOUT = 1.0  # seconds after which the fuzzer stops waiting for a response
+RATE = 20.0  # virtual seconds per real second; limited because disk threads need real time
+IN_MEMORY = "/dev/shm" if os.path.isdir("/dev/shm") else None  # the data need not be durable
 MAX_SESSION_MS = 1_800_000
 EPOCH_MS = 1_700_000_000_000
 SETTINGS = {"group.initial.rebalance.delay.ms": "0", "log.cleaner.enable": "false", "num.partitions": "1"}
 
 
 class VirtualClock:
-    """The broker's time is the loop's; readable from any thread."""
+    """A Clock that follows Trio's MockClock. It can be read from any thread."""
 
     advancement = None
 
@@ -60,7 +59,7 @@ class VirtualClock:
 
 
 class Complaints(logging.Handler):
-    """Collects what the broker logs as an error of its own."""
+    """Collects the errors and tracebacks that the broker logs."""
 
     def __init__(self) -> None:
         super().__init__(logging.WARNING)
@@ -87,7 +86,7 @@ class Sources:
         self._fields = FieldMutator(self._random)
 
     def next(self) -> bytes:
-        """Half of them well-formed nonsense, half of them damaged; of these a tenth in the header too."""
+        """Returns an input with mutated fields or mutated bytes. A tenth of byte mutations include the header."""
         if self._random.random() < 0.5:
             return self._nonsense(self._random.choice(self._aimed))
         frame = self._random.choice(self._frames)
@@ -98,7 +97,7 @@ class Sources:
         try:
             body = bytes(self._fields.mutate(frame.request).encode(frame.version))
         except (KafkaError, ValueError, TypeError, AttributeError):
-            return frame.data  # what cannot be said in this version
+            return frame.data  # the mutated request cannot be encoded in this version
         return frame.data[: frame.body] + body
 
 
@@ -113,7 +112,7 @@ class Target:
         return self._dispatcher.open_session("PLAINTEXT", "PLAINTEXT", ("127.0.0.1", 50000), ("127.0.0.1", 9092))
 
     async def feed(self, frame: bytes, patience: float = RESPONSE_TIMEOUT) -> bytes | None:
-        """The answer; None: none, or the connection was closed. Raises Stall."""
+        """Sends a frame and returns the response, or None if there is none or the connection closed. Raises Stall."""
         view = memoryview(bytearray(frame))
         try:
             with trio.move_on_after(patience):
@@ -147,7 +146,7 @@ def _read(part: Any) -> bytes:
 
 
 def decoded(frame: bytes, key: int, version: int) -> Message:
-    if key == ApiKey.API_VERSIONS and frame[4:6] == b"\0\x23":  # to an unknown version it answers in version 0
+    if key == ApiKey.API_VERSIONS and frame[4:6] == b"\0\x23":  # UNSUPPORTED_VERSION is always sent in version 0
         version = 0
     _, position = decode_response_header(frame, key, version)
     response, end = response_class(key).decode(frame, version, position)
@@ -198,7 +197,7 @@ async def create_topics(target: Target) -> dict[str, Uuid]:
 
 
 async def join_group(target: Target) -> str:
-    """The member's id; it is alone in generation 1."""
+    """Joins the group as its only member, in generation 1, and returns the member id."""
     await target.ask(FindCoordinatorRequest(coordinator_keys=[GROUP]), 4)
     protocols = [JoinGroupRequestProtocol(name="range", metadata=b"")]
     request = JoinGroupRequest(

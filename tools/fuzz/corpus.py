@@ -1,4 +1,4 @@
-"""What is mutated: golden requests of the real Kafka, and the same aimed at topics and groups that exist."""
+"""The fuzzers' seed inputs: golden requests from Apache Kafka, as recorded and rewritten to name existing resources."""
 
 from collections.abc import Iterator, Mapping
 from functools import cache
@@ -20,8 +20,8 @@ GROUP_FIELDS = frozenset(("group_id", "key"))
 DESTRUCTIVE = (ApiKey.CREATE_TOPICS, ApiKey.DELETE_TOPICS, ApiKey.LEAVE_GROUP, ApiKey.DELETE_GROUPS)
 TRANSACTIONAL_ID = "transaction"
 MAY_BE_PLAIN = ("ProduceRequest", "InitProducerIdRequest")
-DOOMED = "doomed"  # topic and group that these are about, so that the others stay
-# What would be refused before anything interesting happens, were it as random as recorded.
+DOOMED = "doomed"  # the topic and group name for DESTRUCTIVE requests, so that the others survive
+# Valid values for fields whose random golden values would get the request rejected too early.
 HARMLESS: dict[str, Any] = {
     "session_id": 0,
     "current_leader_epoch": -1,
@@ -49,7 +49,7 @@ HARMLESS: dict[str, Any] = {
 
 
 class Frame(NamedTuple):
-    """A request frame without its length prefix; the first `body` bytes are its header; `request`: decoded."""
+    """A request frame without its length prefix. `body` is the offset of its body, `request` the decoded body."""
 
     data: bytes
     body: int
@@ -58,7 +58,7 @@ class Frame(NamedTuple):
 
 
 def recorded() -> Iterator[Frame]:
-    """Requests that stock clients sent."""
+    """Yields the requests recorded from real clients."""
     for path in sorted(golden_path("conversations").glob("*.jsonl.gz")):
         for line in golden_lines(f"conversations/{path.name}"):
             if line.get("kind") == "request" and line["key"] in SERVED:
@@ -67,7 +67,7 @@ def recorded() -> Iterator[Frame]:
 
 @cache
 def vectors(name: str) -> list[dict[str, Any]]:
-    """Golden requests of one API."""
+    """Returns the golden requests of one API."""
     return [line for line in golden_lines(f"wire/{name}.jsonl.gz") if line["kind"] == "request"]
 
 
@@ -90,13 +90,13 @@ def header_of(key: int, version: int) -> bytes:
 
 
 def plain() -> list[Frame]:
-    """Every served API in every version, each as recorded."""
+    """Returns the unmodified golden and recorded requests of every supported API and version."""
     found = [framed(line, bytes.fromhex(line["hex"])) for line in served_vectors()]
     return list(dict.fromkeys([*found, *recorded()]))
 
 
 def aimed(topics: Mapping[str, Uuid], batches: list[bytes], member_id: str) -> list[Frame]:
-    """The golden requests, but about these topics and one group with this member, with real batches to produce."""
+    """Returns the golden requests, rewritten to use the given topics, record batches and group member."""
     found = []
     aim = Aim(topics, batches, member_id)
     for line in served_vectors():
@@ -107,13 +107,13 @@ def aimed(topics: Mapping[str, Uuid], batches: list[bytes], member_id: str) -> l
         try:
             frame = framed(line, bytes(request.encode(line["version"])))
         except (KafkaError, AttributeError, TypeError):
-            continue  # aimed at something that this version cannot say
+            continue  # the rewritten request cannot be encoded in this version
         found.append(frame._replace(version=line["version"], request=request))
     return found
 
 
 class Aim:
-    """Rewrites messages in place; takes topics and batches in turn."""
+    """Rewrites requests in place to name existing resources, cycling through the topics and batches."""
 
     def __init__(self, topics: Mapping[str, Uuid], batches: list[bytes], member_id: str) -> None:
         self._topics = list(topics.items())
@@ -129,7 +129,7 @@ class Aim:
         for field in slots:
             value = getattr(struct, field)
             if not value or value == -1:
-                continue  # perhaps a field that this version does not have
+                continue  # keep defaults, because this version may lack the field
             if isinstance(value, Struct):
                 self.at(value, only)
             elif field in HARMLESS:

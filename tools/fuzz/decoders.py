@@ -1,4 +1,4 @@
-"""Every decoder of the protocol against damaged bytes: MalformedFrame or a message, nothing else, at once."""
+"""Fuzzes every protocol decoder. Each must quickly return a message or raise MalformedFrame or KafkaError."""
 
 from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple
@@ -23,7 +23,7 @@ class Sample(NamedTuple):
 
 
 def samples() -> list[Sample]:
-    """All golden messages of the wire and of logs, with their decoders; headers and frames of records too."""
+    """Returns all golden wire and log messages, headers and framed records, each with its decoder."""
     found = []
     for folder in ("wire", "persist"):
         for path in sorted(golden_path(folder).glob("*.jsonl.gz")):
@@ -61,12 +61,12 @@ def _decoder(message: type[Message], version: int) -> Decode:
 
 
 def _encodes(message: Message, version: int) -> None:
-    """What could be decoded can be encoded: answers and records repeat what clients said."""
+    """Checks that a decoded message can be encoded again, because responses and records echo client input."""
     message.encode(version)
 
 
 def _parse_any(raw: bytes) -> None:
-    """Framed records, whatever log they claim to be of."""
+    """Tries to parse the bytes as a metadata record, a group record key and a transaction record key."""
     failures = 0
     for parse in (parse_record, lambda data: parse_key("group", data), lambda data: parse_key("transaction", data)):
         try:

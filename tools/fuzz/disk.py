@@ -1,4 +1,4 @@
-"""A data directory with a damaged file: the broker serves what is left, or says in one line why it cannot start."""
+"""Fuzzes the data directory. With a damaged file, the broker must either start or raise a clear StartError."""
 
 import logging
 import shutil
@@ -49,7 +49,7 @@ def run(seed: int, inputs: int) -> Iterator[Finding]:
 
 
 def damage(mutator: Mutator, folder: Path) -> tuple[str, bytes]:
-    """One file changed, emptied, lengthened or gone; its name and what became of it."""
+    """Mutates, empties, extends or deletes one random file. Returns its name and new content."""
     path = mutator.random.choice(sorted(p for p in folder.rglob("*") if p.is_file() and p.name not in NOT_OURS))
     way = mutator.random.randrange(10)
     if way == 0:
@@ -72,7 +72,7 @@ def _broker(clock: VirtualClock, folder: Path) -> Broker:
 
 
 async def _fill(clock: VirtualClock, folder: Path, killed: Path) -> None:
-    """Topics with records, a group with offsets; copied to `killed` as it is while the broker runs."""
+    """Writes records and offsets to `folder`, and copies it to `killed` while the broker runs, to simulate a crash."""
     broker = _broker(clock, folder)
     ready = trio.Event()
     async with trio.open_nursery() as nursery:
@@ -89,14 +89,14 @@ async def _fill(clock: VirtualClock, folder: Path, killed: Path) -> None:
 
 
 async def _start(clock: VirtualClock, folder: Path) -> list[str]:
-    """What went wrong that should not."""
+    """Starts a broker on `folder`, sends a few requests, and returns the unexpected errors."""
     complaints = Complaints()
     logging.getLogger().addHandler(complaints)
     errors: list[str] = []
     try:
         await _serve_once(_broker(clock, folder))
     except* StartError:
-        pass  # one clear line
+        pass  # a clean failure to start is acceptable
     except* Exception as group:
         errors = [repr(error) for error in _leaves(group)]
     finally:

@@ -1,4 +1,4 @@
-"""Mutations of decoded messages: well-formed requests that say what no client would, so that handlers are reached."""
+"""Mutates the fields of decoded messages, so that requests still decode and unusual values reach the handlers."""
 
 import copy
 import random
@@ -23,7 +23,7 @@ class FieldMutator:
 
     def __init__(self, rng: random.Random) -> None:
         self._random = rng
-        self._may_repeat = True  # once in a message: what is nested would multiply
+        self._may_repeat = True  # repeat only one list per message, because nested repeats would multiply
 
     def mutate(self, message: Message) -> Message:
         changed = copy.deepcopy(message)
@@ -71,7 +71,7 @@ class FieldMutator:
 
 
 def places(struct: Struct) -> Iterator[tuple[Struct, str]]:
-    """Every field of a message and of the structs in it (of long lists: the first few)."""
+    """Yields (struct, field name) for every field, recursively. Visits only the first four items of a list."""
     for each in type(struct).__mro__:
         for field in getattr(each, "__slots__", ()):
             if field == "unknown_tags":

@@ -1,4 +1,4 @@
-"""What a fuzzer found: an input and what it broke. Limits that make silent harm visible."""
+"""The Finding type, and the time and memory limits that turn stalls and excessive allocations into findings."""
 
 import json
 import resource
@@ -8,7 +8,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import NamedTuple
 
-STALL = 1.0  # CPU seconds that one small input may hold the loop
+STALL = 1.0  # CPU seconds for which one input may block the event loop
 SHOWN = 65_536  # bytes of an input that are printed
 
 
@@ -27,7 +27,7 @@ class Stall(Exception):
 
 @contextmanager
 def stopwatch(what: str) -> Iterator[None]:
-    """Raises Stall. CPU time: a busy machine is nobody's fault."""
+    """Raises Stall if the block takes longer than STALL. Measures CPU time, so a busy machine does not matter."""
     start = time.thread_time()
     yield
     seconds = time.thread_time() - start
@@ -36,7 +36,7 @@ def stopwatch(what: str) -> Iterator[None]:
 
 
 def limit_memory(mebibytes: int) -> None:
-    """From now on the address space may grow by this much, no more: what exceeds it is a MemoryError, a finding."""
+    """Limits further growth of the address space, so that an excessive allocation raises MemoryError."""
     pages = int(Path("/proc/self/statm").read_text().split()[0])
     limit = pages * resource.getpagesize() + mebibytes * 1024 * 1024
     resource.setrlimit(resource.RLIMIT_AS, (limit, limit))

@@ -1,9 +1,9 @@
-"""Seeded mutations of bytes: what broken clients, broken networks and attackers make of a frame."""
+"""Seeded byte mutations that imitate broken clients, broken networks and attackers."""
 
 import random
 from collections.abc import Callable, Sequence
 
-# What a length or count could be replaced by: maxima, minima, neighbours; int16, int32, int64 and varint.
+# Boundary values to write over a length or count, as int16, int32, int64 and varint.
 LIES = [
     bytes.fromhex(text)
     for text in (
@@ -17,7 +17,7 @@ MAX_PIECE_BYTES = 64
 
 
 class Mutator:
-    """The same seed gives the same inputs."""
+    """Mutates bytes randomly. The same seed gives the same mutations."""
 
     def __init__(self, seed: int, corpus: Sequence[bytes]) -> None:
         self.random = random.Random(seed)
@@ -37,7 +37,7 @@ class Mutator:
         ]
 
     def mutate(self, data: bytes, keep: int = 0) -> bytes:
-        """Between one and MAX_MUTATIONS mutations behind the first `keep` bytes."""
+        """Applies one to MAX_MUTATIONS mutations, leaving the first `keep` bytes unchanged."""
         changed = bytearray(data[keep:])
         for _ in range(self.random.randint(1, MAX_MUTATIONS)):
             self.random.choice(self._ways)(changed)
@@ -64,7 +64,7 @@ class Mutator:
         data[at : at + len(lie)] = lie
 
     def _neighbour(self, data: bytearray) -> None:
-        """A number becomes one more or one less: counts and lengths that are nearly right."""
+        """Adds 1 or -1 to a random byte, to produce off-by-one counts and lengths."""
         if data:
             at = self.random.randrange(len(data))
             data[at] = (data[at] + self.random.choice((-1, 1))) % 256
@@ -81,7 +81,7 @@ class Mutator:
         data[start:start] = data[start:stop] * self.random.choice((1, 1, 2, 50))
 
     def _splice(self, data: bytearray) -> None:
-        """Goes on as another frame does."""
+        """Replaces the end of the frame with the end of another frame."""
         other = self.random.choice(self._corpus)
         at = self._at(data)
         data[at:] = other[min(at, len(other)) :]

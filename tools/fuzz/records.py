@@ -1,7 +1,7 @@
-"""Record batches, damaged: reading and validating them raises Kafka's errors or works, in no more memory than allowed.
+"""Fuzzes record batches. Reading and validating one must succeed or raise a Kafka error, within the memory limit.
 
-What is accepted and not compressed must be readable afterwards, or a consumer would meet what the producer did.
-(Of compressed records that it stores as they came, Kafka looks at some fields only; we accept exactly what it accepts.)
+An accepted uncompressed batch must also be readable afterwards. Compressed batches are exempt, because Kafka validates
+only some of their fields and pykbroker accepts exactly what Kafka accepts.
 """
 
 from collections.abc import Iterator
@@ -21,26 +21,26 @@ from tools.fuzz.mutate import Mutator
 CRC_AT, CRC_UNTIL = 17, 21
 LENGTH_AT, LENGTH_UNTIL = 8, 12
 MAGIC_AT, ATTRIBUTES_AT = 16, 22
-NOT_PLAIN = 0x30  # transactional, control
-MAX_BATCH_BYTES = 4000  # bytes of a batch: larger ones only make it slower
+NOT_PLAIN = 0x30  # the transactional and control attribute bits
+MAX_BATCH_BYTES = 4000  # larger batches would only slow down fuzzing
 NOW = 1_700_000_000_000
 
 
 @cache
 def batches() -> list[bytes]:
-    """Golden batches of all magics, codecs and kinds."""
+    """Returns the golden batches of all magic values, codecs and kinds."""
     found = [bytes.fromhex(line["hex"]) for line in golden_lines("records/batches.jsonl.gz")]
     return [batch for batch in found if len(batch) <= MAX_BATCH_BYTES]
 
 
 @cache
 def produced() -> list[bytes]:
-    """Those that a producer without transactions may send."""
+    """Returns the golden batches that a non-transactional producer may send."""
     return [batch for batch in batches() if batch[MAGIC_AT] == CURRENT_MAGIC and not batch[ATTRIBUTES_AT] & NOT_PLAIN]
 
 
 def damaged(mutator: Mutator, corpus: list[bytes]) -> bytes:
-    """Most of them with a length and a checksum that hold, so that what lies behind these is reached."""
+    """Returns a mutated batch, usually with a corrected length and CRC so that it passes the first checks."""
     keep = mutator.random.choice((0, LENGTH_UNTIL, CRC_UNTIL, HEADER_SIZE, HEADER_SIZE, HEADER_SIZE))
     data = bytearray(mutator.mutate(mutator.random.choice(corpus), keep))
     if keep and len(data) >= HEADER_SIZE:
@@ -50,7 +50,7 @@ def damaged(mutator: Mutator, corpus: list[bytes]) -> bytes:
 
 
 def configs() -> list[TopicConfig]:
-    """Topics that store as produced, recompress, stamp, or want keys."""
+    """Returns topic configs that cover the validator's paths: default, recompression, LogAppendTime, compaction."""
     found = [TopicConfig() for _ in range(5)]
     found[1].__dict__.update(compression_type="zstd")
     found[2].__dict__.update(message_timestamp_type="LogAppendTime")
@@ -60,13 +60,13 @@ def configs() -> list[TopicConfig]:
 
 
 def read(data: bytes, config: TopicConfig) -> None:
-    """All batches and all their records. Raises KafkaError."""
+    """Reads all records of all batches. Raises KafkaError."""
     for position, _ in iterate_frames(data):
         list(iterate_records(data, position, max_decompressed=config.max_message_bytes))
 
 
 def produce(data: bytes, config: TopicConfig) -> None:
-    """As the broker does it. Raises KafkaError."""
+    """Validates a batch as a Produce request would, and checks that the result is readable. Raises KafkaError."""
     check_one_batch(memoryview(data), 9)
     result = validate_and_stamp(
         bytearray(data),

@@ -8,12 +8,12 @@ from tools.generate import apis, configs, enums, errors, features, messages, rec
 
 ROOT = Path(__file__).resolve().parents[2]
 SPECS = ROOT / "protocol_specs"
-# Folders in which everything but what we generate is stale.
+# Folders that hold only generated files. Any other module in them is stale.
 FOLDERS = ("messages", "embedded", "persisted")
 
 
 def expected() -> dict[str, str]:
-    """Path below the root → text, of every generated file."""
+    """Returns the text of every generated file, by path relative to the project root."""
     generators: tuple[Callable[[Path], dict[str, str]], ...] = (
         messages.generate,
         apis.generate,
@@ -30,7 +30,7 @@ def expected() -> dict[str, str]:
 
 
 def stale(files: dict[str, str]) -> list[Path]:
-    """Generated modules whose spec is gone."""
+    """Returns the generated modules whose spec no longer exists."""
     folders = [ROOT / "pykbroker" / "protocol" / name for name in FOLDERS]
     found = (path for folder in folders for path in folder.rglob("*.py"))
     return [path for path in found if path.relative_to(ROOT).as_posix() not in files]

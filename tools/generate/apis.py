@@ -1,4 +1,4 @@
-"""Emit protocol/apis.py: what every API key is, without importing its message."""
+"""Generates protocol/apis.py, which describes every API key without importing its messages."""
 
 from pathlib import Path
 

@@ -47,7 +47,7 @@ class Config(NamedTuple):
 
 
 def parse_file(path: Path) -> dict[str, list[Config]]:
-    """The configs of one spec file, by kind."""
+    """Parses one spec file and returns its configs by kind."""
     kinds: dict[str, list[Config]] = {}
     current: list[Config] | None = None
     head = ""
@@ -105,7 +105,7 @@ def parse_line(line: str, doc: str) -> Config:
 
 
 def parse_reason(name: str, tokens: list[str]) -> str:
-    """The words in parentheses behind `inert`; taken from the tokens."""
+    """Removes the parenthesized reason that follows `inert` from `tokens`, and returns it."""
     if not tokens or not tokens[0].startswith("("):
         raise SpecError(f"{name}: inert must be followed by its reason in parentheses")
     return tokens.pop(0).strip("()")
@@ -150,7 +150,7 @@ def number(text: str) -> int | float:
 
 
 def merge(first: tuple[Any, ...] | None, second: tuple[Any, ...]) -> tuple[Any, ...]:
-    """`{a, b} nonempty` is one check of a list: ("in_nonempty", a, b)."""
+    """Combines two validators of one config: `{a, b} nonempty` becomes ("in_nonempty", a, b)."""
     if first is None:
         return second
     if first[0] == "in" and second == ("nonempty",):
@@ -159,7 +159,7 @@ def merge(first: tuple[Any, ...] | None, second: tuple[Any, ...]) -> tuple[Any, 
 
 
 def load_specs(folder: Path = SPECS) -> dict[str, list[Config]]:
-    """All configs by kind: broker, topic, group, client_metrics, quota_…"""
+    """Returns all configs by kind: broker, topic, group, client_metrics, quota_…"""
     kinds: dict[str, list[Config]] = {}
     for path in sorted(folder.glob("*.spec")):
         kinds.update(parse_file(path))
@@ -171,7 +171,7 @@ def attribute(name: str) -> str:
 
 
 def generate() -> dict[str, str]:
-    """The text of every generated file by its path below the project's root."""
+    """Returns the text of every generated config module, by path relative to the project root."""
     kinds = load_specs()
     topic_config = emit_class("TopicConfig", "topic", kinds["topic"], "TopicValues")
     topic_config += "\n\n" + emit_class("GroupConfig", "group", kinds["group"], "GroupValues")
@@ -261,7 +261,7 @@ def emit_definitions(kinds: dict[str, list[Config]]) -> str:
 
 
 def literal(default: Any) -> Any:
-    """Constants only: a tuple is stored in the .pyc as it is, a list is built at every import."""
+    """Converts a list default to a tuple, which is a constant in the .pyc and need not be built on import."""
     return tuple(default) if isinstance(default, list) else default
 
 

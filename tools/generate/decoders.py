@@ -1,7 +1,7 @@
-"""Emit decoders: one function per struct that reads a list of them, one `decode` per message.
+"""Generates decoders: a `decode` method per message, and a function per struct that reads a list of that struct.
 
-Runs of fixed-width fields are one precompiled struct, and take the length of the string behind them along. Explicit
-checks stand where a slice would be silently short; everything else is caught by `decode` as IndexError or struct.error.
+Consecutive fixed-width fields and a following length are read with one precompiled struct. Bounds are checked only
+where a slice could be silently short. `decode` catches other truncations as IndexError or struct.error.
 """
 
 from contextlib import AbstractContextManager
@@ -32,7 +32,7 @@ class DecoderEmitter:
         self.out = source
         self.names = names
         self.layouts = layouts
-        self.view = view  # the buffer is a memoryview, because some field is a slice of it
+        self.view = view  # whether to decode from a memoryview, because a field is a slice of the buffer
         self.message: Message
         self.flexible = False
         self.known = frozenset[int]()
@@ -79,7 +79,7 @@ class DecoderEmitter:
         out()
 
     def bodies(self, struct: Struct, target: str, checked: bool) -> None:
-        """The code for classic and for flexible versions, under a branch where the struct has both."""
+        """Emits the code for the classic and the flexible versions, with a branch if the struct has both."""
         classic, flexible = halves(struct, self.message.flexible_from)
         out = self.out
         for versions, is_flexible in ((classic, False), (flexible, True)):
@@ -100,7 +100,8 @@ class DecoderEmitter:
         out, name = self.out, self.names[id(struct)]
         least = minimal_size(struct, self.known, self.flexible)
         total = f"count * {least}" if least > 1 else "count"
-        # Nobody asks about so much at once; objects and answers would cost far more than the bytes of the request.
+        # Limit the array size in requests: the objects and responses would cost far more memory than the request's
+        # bytes.
         limit = f" or count > {MAX_ELEMENTS:_}" if self.message.name.endswith("Request") else ""
         with out.block(f"if not 0 <= {total} <= size - pos{limit}:"):
             out(f'raise bad_count("{name}", count, pos)')
@@ -162,7 +163,7 @@ class DecoderEmitter:
         self.run.append((FIXED[field.type][0], place))
 
     def flush(self) -> None:
-        """Emit the pending run as one unpack."""
+        """Emits the pending fixed-width fields as one unpack call."""
         if not self.run:
             return
         out = self.out
@@ -200,7 +201,10 @@ class DecoderEmitter:
             self.content(field, place, "n - 1" if compact else "n")
 
     def nullable(self, field: Field, place: str, known: frozenset[int], is_null: str) -> AbstractContextManager[None]:
-        """The null case; what is emitted under it is the other one. Nothing where null is refused anyway."""
+        """Emits the branch for null, if the field is nullable.
+
+        Returns the context in which to emit the non-null case.
+        """
         nulls = field.null_in & known
         out = self.out
         if not nulls:
@@ -215,7 +219,7 @@ class DecoderEmitter:
         return out.nested()
 
     def content(self, field: Field, place: str, count: str) -> None:
-        """The bytes, string or elements behind a length that is not null."""
+        """Emits the code that reads a non-null field's bytes, string or elements after its length."""
         out = self.out
         if field.array and field.struct is not None:
             out(f"{place}, pos = _read_{snake(self.names[id(field.struct)])}(buf, pos, version, {count})")

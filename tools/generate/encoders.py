@@ -1,7 +1,7 @@
-"""Emit encoders: one function per struct that appends a list of them, one `encode_into` per message.
+"""Generates encoders: an `encode_into` method per message, and a function per struct that writes a list of it.
 
-Runs of fixed-width fields, and the classic length of a string behind them, are one precompiled struct. A field that
-does not exist in the version must have its default or be ignorable.
+Consecutive fixed-width fields and a following non-compact length are written with one precompiled struct. A field that
+does not exist in the version must have its default value or be ignorable.
 """
 
 from contextlib import AbstractContextManager
@@ -131,7 +131,7 @@ class EncoderEmitter:
                 self.variable(field, place, known, tagged=False)
 
     def flush(self) -> None:
-        """Emit the pending run as one pack."""
+        """Emits the pending fixed-width fields as one pack call."""
         if not self.run:
             return
         layout = [code for code, _ in self.run]
@@ -162,7 +162,7 @@ class EncoderEmitter:
             self.filled(field, place)
 
     def filled(self, field: Field, place: str) -> None:
-        """Length and content of what is not null."""
+        """Emits the code that writes a non-null field's length and content."""
         text = field.type == "string" and not field.array
         if text:
             self.out(f"raw = {place}.encode()")
@@ -171,7 +171,10 @@ class EncoderEmitter:
         self.content(field, place)
 
     def take(self, field: Field, place: str) -> str:
-        """Into a local variable, which mypy can narrow; it is called as the attribute where that name is free."""
+        """Emits an assignment of the field to a local variable, so that mypy can narrow it.
+
+        Returns the variable's name.
+        """
         local = attribute(field)
         if local in LOCALS:
             local += "_"
@@ -179,7 +182,10 @@ class EncoderEmitter:
         return local
 
     def nullable(self, field: Field, local: str, known: frozenset[int], null: str) -> AbstractContextManager[None]:
-        """The case of null; what is emitted under it is the other one. A version may not know null."""
+        """Emits the branch for null, which raises in non-nullable versions.
+
+        Returns the context for the non-null case.
+        """
         nulls = field.null_in & known
         refuse = f'raise unsupported_null("{self.struct}", "{attribute(field)}", version)'
         out = self.out

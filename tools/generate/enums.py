@@ -1,4 +1,4 @@
-"""Parse enums.spec and emit protocol/enums.py: enums, what else Kafka says of their members, sets and constants."""
+"""Generates protocol/enums.py from enums.spec: enums, the attributes of their members, sets and constants."""
 
 import json
 import re
@@ -11,7 +11,7 @@ from tools.generate.notation import SpecError
 Scalar = str | int | bool
 NUMBERS = ("code", "id", "value", "type")
 WORD = re.compile(r'"(?:[^"\\]|\\.)*"|\S+')
-# Columns that say nothing new: which member is UNKNOWN, the name again, the versions that the record's class has.
+# Columns that are not generated, because they are redundant: the UNKNOWN flag, the name again, a record's versions.
 SILENT = frozenset(
     (
         "isUnknown", "controlRecordKeySize", "toLowerCaseString", "rate", "highestSupportedVersion",
@@ -22,7 +22,7 @@ SILENT = frozenset(
 
 class Enum(NamedTuple):
     kafka_name: str
-    name: str  # in Python
+    name: str  # the name in Python
     columns: list[str]
     members: list[tuple[str, dict[str, Scalar]]]
 
@@ -33,7 +33,7 @@ class Enum(NamedTuple):
 
 
 class Table(NamedTuple):
-    """`sets` (member: words) or `constants` (name: scalar)."""
+    """A `sets` section (member → words) or a `constants` section (name → scalar) of enums.spec."""
 
     kafka_name: str
     name: str
@@ -141,7 +141,7 @@ def literal(value: Scalar) -> str:
 
 
 def wrap(text: str) -> str:
-    """Break texts that make a line longer than 120 characters."""
+    """Splits the string literals in lines that are longer than 120 characters."""
     lines: list[str] = []
     for line in text.splitlines():
         if len(line) <= 120:

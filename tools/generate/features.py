@@ -14,7 +14,7 @@ Cell = str | int | bool | None
 
 class Level(NamedTuple):
     level: int
-    bootstrap: str  # the metadata.version by name that makes this level the default
+    bootstrap: str  # the name of the metadata.version from which this level is the default
     needs: dict[str, int]
 
 
@@ -33,7 +33,7 @@ class FeatureSpecs(NamedTuple):
     others: list[Feature]
 
     def default_level(self, feature: Feature, version: str) -> int:
-        """The highest level that this metadata.version brings by default."""
+        """Returns the feature's default level at this metadata.version."""
         order = [row["version"] for row in self.table]
         known = order[: order.index(version) + 1]
         return max(level.level for level in feature.levels if level.bootstrap in known)

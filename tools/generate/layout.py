@@ -1,4 +1,4 @@
-"""What decoders and encoders share: version conditions, groups of fields, struct formats, Python types and defaults."""
+"""Helpers for the decoder and encoder generators: version conditions, field groups, struct formats, defaults."""
 
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, contextmanager
@@ -42,7 +42,7 @@ class Source:
 
 
 def attribute(field: Field) -> str:
-    """The field's name in Python."""
+    """Returns the field's Python attribute name."""
     name = snake(field.name)
     if name in RESERVED or iskeyword(name):
         raise ValueError(f"a field may not be called {field.name}: {name} means something else in its class")
@@ -58,7 +58,7 @@ def is_compact(field: Field, flexible: bool) -> bool:
 
 
 def condition(wanted: frozenset[int], known: frozenset[int]) -> str | None:
-    """Python that is true for the versions `wanted` of those that are possible here; None where it always is."""
+    """Returns a Python condition that selects the `wanted` versions among the `known` ones, or None if it is all."""
     wanted &= known
     if wanted == known:
         return None
@@ -88,19 +88,19 @@ def absent_fields(struct: Struct, known: frozenset[int]) -> list[Field]:
 
 
 def groups(fields: list[Field], known: frozenset[int]) -> Iterator[tuple[frozenset[int], list[Field]]]:
-    """Runs of neighbouring fields that exist in the same versions."""
+    """Yields the groups of consecutive fields that exist in the same versions."""
     for versions, members in groupby(fields, key=lambda field: field.present & known):
         yield versions, list(members)
 
 
 def halves(struct: Struct, flexible_from: int) -> tuple[frozenset[int], frozenset[int]]:
-    """The struct's versions before and from the first flexible one: two bodies of code."""
+    """Splits the struct's versions into the classic (non-flexible) ones and the flexible ones."""
     classic = frozenset(v for v in struct.used_in if v < flexible_from)
     return classic, struct.used_in - classic
 
 
 def minimal_size(struct: Struct, known: frozenset[int], flexible: bool) -> int:
-    """Bytes that every element takes in all of these versions: what bounds an array's count."""
+    """Returns the minimum encoded size of the struct in these versions. Decoders use it to validate array counts."""
     size = 1 if flexible else 0
     for field in plain_fields(struct, known):
         if field.present >= known:
@@ -138,7 +138,7 @@ def is_null_default(field: Field) -> bool:
 
 
 def default_value(field: Field, names: dict[int, str]) -> str:
-    """A fresh default, as an expression."""
+    """Returns a Python expression that creates the field's default value."""
     if is_null_default(field):
         return "None"
     if field.array:
@@ -161,7 +161,7 @@ def default_value(field: Field, names: dict[int, str]) -> str:
 
 
 def differs_from_default(field: Field, value: str) -> str:
-    """An expression that is true when `value` is not the field's default."""
+    """Returns a Python expression that is true if `value` differs from the field's default."""
     if is_null_default(field):
         return f"{value} is not None"
     null = f"{value} is None or " if field.null_in else ""
@@ -178,12 +178,12 @@ def differs_from_default(field: Field, value: str) -> str:
 
 
 def struct_constant(layout: list[str], direction: str) -> str:
-    """The name of a precompiled struct's method, e.g. _unpack_ihq."""
+    """Returns the name for a precompiled struct's method, such as _unpack_ihq."""
     return f"_{direction}_{''.join('o' if code == '?' else code for code in layout)}"
 
 
 def holds_records(message: Message) -> bool:
-    """Whether decoding must keep slices of the caller's buffer."""
+    """Returns whether the message has a records field, which is decoded as a slice of the caller's buffer."""
 
     def search(struct: Struct) -> bool:
         return any(f.type == "records" or (f.struct is not None and search(f.struct)) for f in struct.fields)

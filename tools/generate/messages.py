@@ -1,4 +1,4 @@
-"""Emit the modules of messages: classes with written-out __init__, their decoders and encoders."""
+"""Generates the message modules: classes with an explicit __init__, a decoder and an encoder."""
 
 import re
 from pathlib import Path
@@ -26,7 +26,7 @@ FOLDERS = {
     "persisted/raft": "persisted/raft",
     "persisted/storage": "persisted/storage",
 }
-# Where generated code finds its helpers; a module imports what its text mentions.
+# The helpers of generated code, by module. A generated module imports only those that it uses.
 HELPERS = {
     "pykbroker.ids": ("ZERO_UUID", "Uuid"),
     "pykbroker.protocol.arrays": (
@@ -50,7 +50,7 @@ def header(origin: str) -> str:
 
 
 class ModuleEmitter:
-    """One spec file → one module."""
+    """Generates the module for one spec file."""
 
     def __init__(self, spec: SpecFile) -> None:
         self.spec = spec
@@ -59,7 +59,7 @@ class ModuleEmitter:
         self.layouts: set[tuple[str, ...]] = set()
         for message in spec.messages:
             for struct in [message.body, *message.structs.values()]:
-                # What no valid version has gets no attribute (ShareFetch v0 once had one such field).
+                # Drop fields that exist in no valid version, such as one that only ShareFetch v0 had.
                 struct.fields = [field for field in struct.fields if field.present]
 
     def text(self) -> str:
@@ -85,8 +85,11 @@ class ModuleEmitter:
         return "/".join(parts[parts.index("protocol_specs") + 1 :])
 
     def name_structs(self) -> list[tuple[Message, Struct]]:
-        """Every struct that gets a class, innermost first. Two messages of a file share a struct that is the same in
-        both; else the later one's is called after its message."""
+        """Assigns class names and returns the structs, innermost first.
+
+        Identical structs with the same name share a class. If they differ, the later one is prefixed with its message's
+        name.
+        """
         taken: dict[str, tuple[Message, Struct]] = {}
         order: list[tuple[Message, Struct]] = []
 
@@ -177,7 +180,7 @@ class ModuleEmitter:
 
 
 def same_struct(one: Struct, other: Struct) -> bool:
-    """The same fields in the same versions, all the way down."""
+    """Returns whether two structs have the same fields in the same versions, recursively."""
     if one.used_in != other.used_in or len(one.fields) != len(other.fields):
         return False
     for mine, theirs in zip(one.fields, other.fields, strict=True):
@@ -199,7 +202,7 @@ def module_name(path: Path) -> str:
 
 
 def generate(specs: Path) -> dict[str, str]:
-    """Path of each generated module → its text."""
+    """Returns the text of every generated message module, by path."""
     files: dict[str, str] = {}
     for source, target in FOLDERS.items():
         folder = f"pykbroker/protocol/{target}"

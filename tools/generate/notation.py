@@ -16,13 +16,13 @@ PRIMITIVES = frozenset(
     ("bool", "int8", "int16", "uint16", "int32", "uint32", "int64", "float64", "uuid", "string", "bytes", "records")
 )
 RANGE = re.compile(r"(\d+)(\+|-(\d+))?$")
-# Above every version that exists: the upper end of `3+`.
+# The upper bound of an open version range such as `3+`.
 OPEN = 32767
 NEVER = frozenset[int]()
 
 
 class SpecError(Exception):
-    """A spec that does not follow the grammar; the text names file and line."""
+    """A spec does not follow the grammar. The message names the file."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -40,8 +40,8 @@ class Field:
     type: str  # a primitive, or the name of a struct
     array: bool = False
     entity: str | None = None
-    versions: Versions | None = None  # None: wherever its struct is
-    nullable: Versions | None = None  # None: never
+    versions: Versions | None = None  # None: all versions of the enclosing struct
+    nullable: Versions | None = None  # the versions in which it may be null; None: never
     tag: int | None = None
     default: str | None = None
     ignorable: bool = False
@@ -68,7 +68,7 @@ class Message:
     kind: str  # request response header metadata coordinator-key coordinator-value data
     key: int | None
     versions: Versions
-    flexible_from: int  # OPEN: never
+    flexible_from: int  # the first flexible version, or OPEN if there is none
     body: Struct
     structs: dict[str, Struct]
     unstable: int | None = None
@@ -82,13 +82,13 @@ class Message:
 class Api:
     key: int
     name: str
-    versions: Versions | None  # None: no version is left
+    versions: Versions | None  # None: Kafka has removed all versions
     flexible_from: int
     unstable: int | None
     listeners: list[str]
     cluster_action: bool
     forwardable: bool
-    response_header: int | None  # the one header version of its responses, where Kafka makes an exception
+    response_header: int | None  # a fixed response header version, as for ApiVersions
     request: Message | None = None
     response: Message | None = None
 
@@ -101,7 +101,7 @@ class SpecFile:
 
 
 def parse_versions(text: str) -> Versions | None:
-    """`3+`, `2-5`, `4`; None when text is no range."""
+    """Parses a version range such as `3+`, `2-5` or `4`. Returns None if `text` is not a range."""
     match = RANGE.match(text)
     if match is None:
         return None
@@ -146,7 +146,7 @@ def parse_field(text: str) -> Field:
 
 
 def parse_body(lines: list[tuple[int, str]]) -> tuple[Struct, dict[str, Struct]]:
-    """Indented field lines → the struct of the message, and every struct below it by name."""
+    """Parses indented field lines. Returns the message's struct, and all nested structs by name."""
     top = Struct("")
     structs: dict[str, Struct] = {}
     stack: list[tuple[int, Struct]] = [(0, top)]
@@ -188,7 +188,7 @@ def resolve(message: Message) -> None:
 def make_message(
     name: str, kind: str, key: int | None, words: list[str], lines: list[tuple[int, str]], unstable: int | None = None
 ) -> Message:
-    """`words`: what follows the name on the head line: versions [flex N+]."""
+    """Builds a Message. `words` is the head line after the name: VERSIONS [flex N+]."""
     versions = parse_versions(words[0])
     if versions is None:
         raise SpecError(f"{name}: no versions in {words}")
@@ -233,7 +233,7 @@ def parse_api(words: list[str]) -> Api:
 
 
 def sections(text: str) -> Iterator[tuple[list[str], list[tuple[int, str]]]]:
-    """Each unindented line, in words, with the (indent, text) lines below it."""
+    """Yields the words of each unindented line, with the (indent, text) of the lines below it."""
     head: list[str] = []
     lines: list[tuple[int, str]] = []
     for raw in text.splitlines():
@@ -298,7 +298,7 @@ def parse_file(path: Path) -> SpecFile:
 
 
 def parse_folder(folder: Path) -> list[SpecFile]:
-    """Every .spec of a folder, in the order of the names."""
+    """Parses every .spec file in a folder, sorted by name."""
     return [parse_file(path) for path in sorted(folder.glob("*.spec"))]
 
 
@@ -309,5 +309,5 @@ def snake(name: str) -> str:
 
 
 def camel(name: str) -> str:
-    """The name in the JSON form: Kafka's with a small first letter."""
+    """Returns the field name used in JSON: Kafka's name with a lowercase first letter."""
     return name[0].lower() + name[1:]

@@ -1,4 +1,4 @@
-"""Emit protocol/record_types.py: in which module each persisted and embedded message is, and its record type."""
+"""Generates protocol/record_types.py: the module and the record type of each persisted or embedded message."""
 
 from pathlib import Path
 

@@ -9,7 +9,7 @@ from tools.generate.notation import Field, SpecFile, parse_folder
 
 
 def generate(specs: Path) -> dict[str, str]:
-    """The layout is read by pykbroker/protocol/schema.py."""
+    """Returns schemas.json by path, in the layout that pykbroker/protocol/schema.py reads."""
     lines: list[str] = []
     removed: dict[str, int] = {}
     for source, target in FOLDERS.items():

@@ -1,1 +1,1 @@
-"""A container image that stands in for apache/kafka, a compose example and a systemd unit."""
+"""A container image that can replace apache/kafka, a Compose example and a systemd unit."""

@@ -1,4 +1,4 @@
-"""The archive of Kafka's classes that the JVMs of tests share (JEP 350), made once by a Kafka that starts and stops."""
+"""Creates the class data sharing archive (JEP 350) that speeds up the tests' JVMs, by running Kafka once."""
 
 import fcntl
 import os
@@ -11,7 +11,7 @@ from tools.oracle.jars import HOME, SMALL, VERSION, OracleError, class_archive, 
 
 
 def make(version: str = VERSION) -> None:
-    """Unless there is one of these jars and this JVM. Raises OracleError, and OSError."""
+    """Creates the archive, unless one exists for these jars and this JVM. Raises OracleError, OSError."""
     made_of = _made_of(version)
     archive = class_archive(version)
     stamp = archive.with_suffix(".of")
@@ -22,12 +22,12 @@ def make(version: str = VERSION) -> None:
         with tempfile.TemporaryDirectory(dir=HOME, prefix="classes-") as folder:
             _record(Path(folder), Path(folder) / archive.name, version)
             stamp.unlink(missing_ok=True)
-            os.rename(Path(folder) / archive.name, archive)  # whole or not at all: a JVM crashes on half of one
+            os.rename(Path(folder) / archive.name, archive)  # atomic, because a partial archive crashes the JVM
         stamp.write_text(made_of)
 
 
 def _made_of(version: str) -> str:
-    """The jars as they lie there (the JVM looks at their times), and which JVM."""
+    """Returns a fingerprint of the JVM and the jars, including their modification time, which the JVM checks."""
     java = Path(shutil.which("java") or "java").resolve()
     release = java.parent.parent / "release"
     folder = jars(version)

@@ -21,13 +21,13 @@ START_SECONDS = 90
 STOP_SECONDS = 30
 ATTEMPTS = 3  # a free port may be taken by another program before Kafka binds it
 IN_USE = "Address already in use"
-FULL_HEAP = "1g"  # of kafka-server-start.sh
+FULL_HEAP = "1g"  # the default of kafka-server-start.sh
 
 
 class Node:
-    """One Kafka process with a server.properties; `folder` keeps what it prints.
+    """One Kafka process. Its output goes to a file in `folder`.
 
-    With less than the full heap it is one of a test's, which is to start soon: see brief(). `options`: of the JVM.
+    `options` are JVM options. By default, a node without FULL_HEAP is tuned for fast startup: see brief().
     """
 
     def __init__(
@@ -53,7 +53,7 @@ class Node:
         return self.process.pid
 
     def await_port(self, patience: float = START_SECONDS) -> float:
-        """Seconds from the start of the process until it accepts connections. Raises OracleError."""
+        """Waits until the node accepts connections, and returns the seconds since its start. Raises OracleError."""
         host = first_host(read_properties(self.properties))
         while time.monotonic() - self.started < patience:
             if self.process.poll() is not None:
@@ -66,7 +66,7 @@ class Node:
         raise OracleError(f"port {self.port} did not open in {patience:g} s, see {self.output}")
 
     def stop(self, patience: float = STOP_SECONDS) -> None:
-        """SIGTERM; SIGKILL for one that does not heed it."""
+        """Sends SIGTERM, and SIGKILL if the process has not exited after `patience` seconds."""
         self.process.send_signal(signal.SIGTERM)
         try:
             self.process.wait(patience)
@@ -106,7 +106,7 @@ def up(
     version: str = VERSION,
     patience: float = START_SECONDS,
 ) -> Cluster:
-    """Starts a cluster with its data in `folder`, formatted where it is new; port 0: free ports. Raises OracleError."""
+    """Starts a cluster in `folder`, formatting new directories. Port 0 picks free ports. Raises OracleError."""
     for attempt in range(1, ATTEMPTS + 1):
         ports = free_ports(brokers + 1) if port == 0 else [*range(port, port + brokers), port + 100]
         try:
@@ -146,7 +146,7 @@ def _start(
 
 
 def node_properties(number: int, port: int, controller_port: int, brokers: int, data: Path) -> dict[str, str]:
-    """A server.properties for a small machine: few partitions of the internal topics, no rebalance delay."""
+    """Returns broker settings for a small machine: small internal topics and no initial rebalance delay."""
     listener, controller = f"PLAINTEXT://{HOST}:{port}", f"CONTROLLER://{HOST}:{controller_port}"
     combined = number == 1
     replicas = str(min(3, brokers))
@@ -174,7 +174,7 @@ def node_properties(number: int, port: int, controller_port: int, brokers: int, 
 
 
 def jvm_options(heap: str, version: str = VERSION) -> tuple[str, ...]:
-    """What is measured has the full heap, and runs as by Kafka's own scripts."""
+    """Returns JVM options: G1 as in Kafka's scripts for FULL_HEAP (benchmarks), otherwise those for fast startup."""
     return ("-XX:+UseG1GC",) if heap == FULL_HEAP else brief(version)
 
 
@@ -193,14 +193,14 @@ def first_port(properties: Mapping[str, str]) -> int:
 
 
 def first_host(properties: Mapping[str, str]) -> str:
-    """Loopback where the listener has none."""
+    """Returns the host of the first listener, or the loopback address if it has none."""
     return properties["listeners"].split(",")[0].partition("://")[2].rsplit(":", 1)[0] or HOST
 
 
 def format_storage(
     properties: Path, cluster_id: str = CLUSTER_ID, options: Iterable[str] = (), version: str = VERSION
 ) -> None:
-    """kafka-storage format. Raises OracleError."""
+    """Runs `kafka-storage format`. Raises OracleError."""
     arguments = ("format", "-t", cluster_id, "-c", str(properties), *options)
     command = java("kafka.tools.StorageTool", *arguments, version=version)
     done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)

@@ -1,6 +1,6 @@
-"""Kafka's jars, fetched once with Maven from the pom beside this file, and command lines that run their classes.
+"""Downloads Kafka's jars once with Maven (see pom.xml), and builds the command lines that run their classes.
 
-Every function takes the version of Kafka; by default it is $KAFKA_VERSION, else the newest that is known here.
+The Kafka version defaults to $KAFKA_VERSION, or else to the newest in VERSIONS.
 """
 
 import fcntl
@@ -15,20 +15,20 @@ from pathlib import Path
 VERSIONS = ("4.4.0", "4.3.1")
 VERSION = os.environ.get("KAFKA_VERSION") or VERSIONS[0]
 POM = Path(__file__).resolve().parent / "pom.xml"
-# Kafka's own tests, and what runs them.
+# The pom for Kafka's own test suites and their runner.
 SUITES = POM.with_name("suites.xml")
 HOME = Path(os.environ.get("KAFKA_ORACLE") or Path.home() / ".cache" / "kafka-oracle")
 ATTEMPTS = 2  # a download may fail once
-# For JVMs that live for seconds: with the first compiler tier and the serial collector they take a third less CPU time.
+# JVM options that save a third of the CPU time of a short-lived process.
 SMALL = ("-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC")
 
 
 class OracleError(Exception):
-    """The real Kafka cannot be fetched or started; the text says what to look at."""
+    """Apache Kafka cannot be downloaded or started."""
 
 
 def jars(version: str = VERSION, pom: Path | None = None) -> Path:
-    """The folder of the jars that pom.xml names; fetches them when they are not there. Raises OracleError."""
+    """Returns the folder with the jars of the pom, downloading them if needed. Raises OracleError."""
     pom = pom or POM
     folder = HOME / f"jars-{version}-{hashlib.sha256(pom.read_bytes()).hexdigest()[:12]}"
     if folder.is_dir():
@@ -42,7 +42,7 @@ def jars(version: str = VERSION, pom: Path | None = None) -> Path:
 
 
 def _fetch(folder: Path, version: str, pom: Path) -> None:
-    """Fills a temporary folder and renames it, so that half a download is never taken for the whole."""
+    """Downloads into a temporary folder and renames it, so that a partial download is never used."""
     if not shutil.which("mvn"):
         raise OracleError("Maven (mvn) is not installed: it fetches Kafka's jars")
     with tempfile.TemporaryDirectory(dir=HOME, prefix="fetching-") as temporary:
@@ -58,20 +58,22 @@ def _fetch(folder: Path, version: str, pom: Path) -> None:
 
 
 def class_archive(version: str) -> Path:
-    """Kafka's classes as a JVM has them in memory (JEP 350), made by class_archive.py."""
+    """Returns the path of the class data sharing archive (JEP 350) that class_archive.py creates."""
     return HOME / f"classes-{version}.jsa"
 
 
 def brief(version: str = VERSION) -> tuple[str, ...]:
-    """Options of a JVM that lives for seconds. The archive of classes halves what it still takes; a JVM that does not
-    find it there, or does not know it, goes without and is silent."""
+    """Returns JVM options for a short-lived process.
+
+    The class archive halves the startup cost. The JVM silently ignores an archive that is missing or incompatible.
+    """
     return (*SMALL, f"-XX:SharedArchiveFile={class_archive(version)}", "-Xlog:cds=off", "-Xlog:cds+dynamic=off")
 
 
 def java(
     name: str, *arguments: str, heap: str = "512m", options: tuple[str, ...] | None = None, version: str = VERSION
 ) -> list[str]:
-    """The command that runs a class of the jars, as briefly as possible unless told otherwise. Raises OracleError."""
+    """Returns the command that runs a class of the jars, by default tuned for fast startup. Raises OracleError."""
     if not shutil.which("java"):
         raise OracleError("Java is not installed: the real Kafka and its tools need it")
     quiet = "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn"

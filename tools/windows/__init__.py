@@ -1,5 +1,5 @@
-"""A test bed for Windows on Linux: Windows' own Python under Wine. `python tools/dev.py windows` makes and uses it.
+"""Runs Python for Windows under Wine, to test Windows on Linux. `python tools/dev.py windows` creates and uses it.
 
-wine   where the bed lies, and how programs run in it
-make   builds the bed from Debian's Wine, a CPython from Maven Central and wheels from PyPI
+wine   the location of the Wine environment, and how to run programs in it
+make   builds the environment from Debian's Wine, a CPython from Maven Central and wheels from PyPI
 """

@@ -1,4 +1,4 @@
-"""Where the test bed lies ($PYKBROKER_WINDOWS_BED), and how programs run in it."""
+"""The location of the Wine environment ($PYKBROKER_WINDOWS_BED), and how to run programs in it."""
 
 import os
 import signal
@@ -11,13 +11,13 @@ from pathlib import Path
 HOME = Path(os.environ.get("PYKBROKER_WINDOWS_BED") or Path.home() / ".cache" / "pykbroker-windows").absolute()
 PYTHON = HOME / "python"
 PREFIX = HOME / "prefix"
-# Written last, so that half a bed is never used. It says what the bed was made of.
+# Holds a hash of the build's inputs. It is written last, so that an incomplete environment is never used.
 STAMP = HOME / "made-of"
 SECONDS = 300
 
 
 class BedError(Exception):
-    """The test bed cannot be made or started; the text says why."""
+    """The Wine environment cannot be created or started."""
 
 
 def is_there() -> bool:
@@ -25,17 +25,17 @@ def is_there() -> bool:
 
 
 def path(on_linux: Path) -> str:
-    """The name by which a Windows program finds a file of this machine."""
+    """Converts a Linux path to its Windows path under Wine."""
     return "Z:" + str(on_linux.absolute()).replace("/", "\\")
 
 
 def python(*arguments: str) -> list[str]:
-    """A command for Windows' Python. Give it pipes or a terminal: under Wine it cannot start with a file as output."""
+    """Returns a command for Windows' Python. Its output must be a pipe or a terminal: it cannot start with a file."""
     return ["wine", str(PYTHON / "python.exe"), *arguments]
 
 
 def environment() -> dict[str, str]:
-    """Without a screen, and without the variables that are meant for Linux's Python."""
+    """Returns the environment variables for Wine, without a display and without those meant for Linux's Python."""
     foreign = ("PYTHON", "PYTEST", "WINE", "XDG_", "DISPLAY", "WAYLAND")
     kept = {name: value for name, value in os.environ.items() if not name.startswith(foreign)}
     # Wine would offer to download .NET and a browser, write menu entries, and open a debugger after a crash.
@@ -45,7 +45,7 @@ def environment() -> dict[str, str]:
 
 @contextmanager
 def locked() -> Iterator[None]:
-    """One run at a time uses the bed, because the end of its server ends every program in it."""
+    """Locks the Wine environment for one run, because stopping its server ends every program in it."""
     import fcntl  # tools/dev.py imports this module on every system
 
     HOME.mkdir(parents=True, exist_ok=True)
@@ -56,9 +56,9 @@ def locked() -> Iterator[None]:
 
 @contextmanager
 def server() -> Iterator[None]:
-    """Wine's server as a child process, for a caller that has locked the bed. No Windows program outlives it."""
+    """Runs wineserver, and ends all Windows programs on exit. The caller must hold locked()."""
     PREFIX.mkdir(exist_ok=True)
-    # Should the caller be killed, the server ends by itself a minute after its last program.
+    # If the caller is killed, the server exits a minute after its last program.
     with subprocess.Popen(["wineserver", "--foreground", "--persistent=60"], env=environment()) as process:
         try:
             _await_server(process)
@@ -70,7 +70,7 @@ def server() -> Iterator[None]:
 
 
 def _await_server(process: subprocess.Popen[bytes]) -> None:
-    """A program that finds no server starts one of its own, which nobody would end."""
+    """Waits for wineserver's socket. A program started earlier would launch a second server that is never stopped."""
     deadline = time.monotonic() + SECONDS
     while not Path(f"/proc/{process.pid}/cwd/socket").is_socket():
         if process.poll() is not None or time.monotonic() > deadline:

@@ -1,4 +1,4 @@
-"""Kafka's scripts that health checks and init steps call. Each of the others says what to use in its place."""
+"""Replacements for the Kafka scripts that health checks and init steps call. Other scripts print an alternative."""
 
 import sys
 from argparse import Namespace
@@ -90,7 +90,7 @@ def _parser(script: str) -> Parser:
 
 
 def _connect(options: Namespace) -> KafkaAdminClient:
-    """Keeps trying as long as Kafka's tools do: an init step often starts before its broker."""
+    """Connects, retrying for as long as Kafka's tools do, because an init step often starts before its broker."""
     settings = client_config.read(options.command_config)
     patience = settings.get("default.api.timeout.ms", "60000")
     if not patience.isdecimal():

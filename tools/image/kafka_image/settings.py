@@ -1,4 +1,4 @@
-"""What apache/kafka does to the environment before Kafka sees it: defaults and listeners."""
+"""Applies the defaults and listener settings of the apache/kafka image to the environment."""
 
 import os
 import re
@@ -11,7 +11,7 @@ from pykbroker.config.errors import ConfigError
 from pykbroker.config.parse import given
 
 MOUNTED = "/mnt/shared/config/server.properties"
-# Containers without a CLUSTER_ID form one cluster because all of them take this one.
+# The default cluster id of apache/kafka. It lets containers without a CLUSTER_ID form one cluster.
 USUAL_CLUSTER_ID = "5L6g3nShT-eMCtK--X86sw"
 _WITHOUT_SETTINGS = {
     "KAFKA_LISTENERS": "PLAINTEXT://:9092,CONTROLLER://:9093",
@@ -33,23 +33,23 @@ _LOG_LEVELS = {
 class Node(NamedTuple):
     id: str
     is_broker: bool
-    options: list[str]  # of `pykbroker serve`
+    options: list[str]  # options for `pykbroker serve`
 
 
 def prepare(environ: MutableMapping[str, str]) -> Node:
-    """Completes the environment. Raises ConfigError."""
+    """Adds the image's defaults to `environ` and returns the node's id, role and options. Raises ConfigError."""
     file = MOUNTED if os.path.exists(MOUNTED) else None
     _tidy_listeners(environ)
     environ.update(_defaults(_written(file, environ)))
     if not any(map(environ.get, OTHER_CLUSTER_IDS)):
-        environ["KAFKA_CLUSTER_ID"] = USUAL_CLUSTER_ID  # CLUSTER_ID and formatted directories count more
+        environ["KAFKA_CLUSTER_ID"] = USUAL_CLUSTER_ID  # CLUSTER_ID and formatted directories take precedence
     written = _written(file, environ)
     _refuse_fresh_dynamic_quorum(written)
     is_broker = "broker" in written.get("process.roles", "broker")
     options = [] if file is None else ["--config", file]
     advertised = written.get("advertised.listeners")
     if advertised and "_{HOSTNAME_COMMAND}" not in advertised:
-        # Only by --set is a host advertised that the container cannot resolve, such as the name of its machine.
+        # Only --set can advertise a name that the container cannot resolve, such as the Docker host's.
         options += ["--set", f"advertised.listeners={advertised}"]
     if is_broker and environ.get("PYKBROKER_HTTP_TOKEN"):
         options += ["--http-host", "0.0.0.0"]
@@ -63,7 +63,7 @@ def _written(file: str | None, environ: Mapping[str, str]) -> dict[str, str]:
 
 
 def _tidy_listeners(environ: MutableMapping[str, str]) -> None:
-    """An empty list counts as none, and Testcontainers for .NET ends its list with a comma."""
+    """Removes empty listener variables, and the trailing comma that Testcontainers for .NET adds."""
     for name in ("KAFKA_LISTENERS", "KAFKA_ADVERTISED_LISTENERS"):
         if value := environ.pop(name, "").strip().rstrip(","):
             environ[name] = value
@@ -78,7 +78,7 @@ def _defaults(written: Mapping[str, str]) -> dict[str, str]:
     advertised = written.get("advertised.listeners")
     if _ADDRESSES.isdisjoint(written):
         added["KAFKA_LISTENERS"] = "PLAINTEXT://:9092"
-        if "process.roles" not in written:  # a broker of a larger cluster goes by its host name
+        if "process.roles" not in written:  # with process.roles, the host name is advertised
             added["KAFKA_ADVERTISED_LISTENERS"] = "PLAINTEXT://localhost:9092"
     elif advertised and "listeners" not in written:
         added["KAFKA_LISTENERS"] = re.sub(r"://[^,]*:", "://:", advertised)
@@ -86,7 +86,10 @@ def _defaults(written: Mapping[str, str]) -> dict[str, str]:
 
 
 def _refuse_fresh_dynamic_quorum(written: Mapping[str, str]) -> None:
-    """Each controller would format itself as the only voter, and lead a cluster of its own. Raises ConfigError."""
+    """Raises ConfigError for an unformatted controller of a dynamic quorum that has several controllers.
+
+    Each controller would otherwise format itself as the only voter and lead a separate cluster.
+    """
     if "controller" not in written.get("process.roles", "") or written.get("controller.quorum.voters"):
         return
     directories = written.get("metadata.log.dir") or written.get("log.dirs") or written.get("log.dir", "")

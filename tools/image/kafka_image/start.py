@@ -1,4 +1,4 @@
-"""Runs the broker in this process, and adds the log lines by which tools know that Kafka is up."""
+"""Runs the broker in this process, and prints the Kafka log lines that tools wait for to detect readiness."""
 
 import os
 import signal
@@ -9,8 +9,8 @@ from threading import Thread
 
 
 def main(arguments: list[str]) -> int:
-    """`arguments`: further options of `pykbroker serve`."""
-    # Process 1 gets no signal that it has no handler for, and the broker sets its own only later.
+    """Runs `pykbroker serve` with the image's settings and the extra options in `arguments`."""
+    # PID 1 ignores signals without a handler, and the broker installs its handlers only later.
     signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
     from pykbroker.cli import main as cli
     from pykbroker.config.errors import ConfigError
@@ -31,7 +31,7 @@ def main(arguments: list[str]) -> int:
 
 @contextmanager
 def _printed_when_ready(lines: str) -> Iterator[None]:
-    """Passes standard output on, with `lines` after the broker's own word that clients can connect."""
+    """Forwards standard output, and inserts `lines` after the "pykbroker ready:" line."""
     output = os.dup(1)
     reading, writing = os.pipe()
     os.dup2(writing, 1)

@@ -38,7 +38,7 @@ def _config(text: str) -> tuple[str, str]:
 
 
 def run(admin: KafkaAdminClient, options: Namespace) -> Iterator[str]:
-    """The lines of the output. Raises Failure, KafkaError."""
+    """Runs the command and yields its output lines. Raises Failure, KafkaError."""
     _check_options(options)
     if options.create:
         yield from _create(admin, options)

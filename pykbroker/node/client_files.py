@@ -1,7 +1,7 @@
-"""What clients of `serve --tls --user` need, as files beside the certificate: a person pastes one line.
+"""Writes ready-made client configuration files for `serve --tls` and `--user`, next to the certificate.
 
-The broker writes them anew at each start and removes them at one without these options, as long as they are its own:
-`sha256sum -c client-files.sha256` says the same of them.
+The broker rewrites them at each start, and removes them at a start without these options. It leaves edited files alone,
+and detects them by the checksums in client-files.sha256 (in the format of `sha256sum -c`).
 """
 
 import json
@@ -27,9 +27,10 @@ _MAX_KCAT_LINE_BYTES: Final = 510
 
 
 def write_all(secured: "Secured", addresses: str) -> list[str]:
-    """Of the first user. `addresses`: bootstrap.servers. Names of files that a person has changed, which stay so.
+    """Writes the files for the first user, with `addresses` as bootstrap.servers. Raises OSError.
 
-    Raises OSError."""
+    Returns the names of the files that were skipped because they have been edited.
+    """
     for_librdkafka = librdkafka(secured, addresses)
     texts = {
         JAVA: "".join(f"{name}={_property(value)}\n" for name, value in _java(secured, addresses).items()),
@@ -78,7 +79,7 @@ def limitations(secured: "Secured", addresses: str) -> list[str]:
 
 
 def remove_own(directory: str) -> list[str]:
-    """Those that are as the broker has written them; their names. Raises OSError."""
+    """Deletes the client files that have not been edited, and returns their names. Raises OSError."""
     own = _own(directory)
     for name in (*own, CLIENT_FILES):
         os.unlink(os.path.join(directory, name))
@@ -86,7 +87,7 @@ def remove_own(directory: str) -> list[str]:
 
 
 def _own(directory: str) -> list[str]:
-    """Names of the files that nobody has changed since the broker wrote them. Raises OSError."""
+    """Returns the names of the files that are unchanged since the broker wrote them. Raises OSError."""
     result = []
     for line in (_content(directory, CLIENT_FILES) or b"").decode("ascii", "replace").splitlines():
         written, _, name = line.partition("  ")
@@ -98,7 +99,7 @@ def _own(directory: str) -> list[str]:
 
 
 def _content(directory: str, name: str) -> bytes | None:
-    """None: there is none. Raises OSError."""
+    """Returns the file's content, or None if it does not exist. Raises OSError."""
     try:
         with open(os.path.join(directory, name), "rb") as file:
             return file.read()
@@ -107,7 +108,7 @@ def _content(directory: str, name: str) -> bytes | None:
 
 
 def to_paste(secured: "Secured", addresses: str) -> list[str]:
-    """A line for each client, without a secret."""
+    """Returns an example command for each client. The commands contain no passwords."""
 
     def path(name: str) -> str:
         return os.path.join(secured.directory, name)
@@ -129,7 +130,7 @@ def to_paste(secured: "Secured", addresses: str) -> list[str]:
 
 
 def _login(secured: "Secured", user: str | None = None) -> tuple[str, str, str] | None:
-    """Mechanism, name, password. SCRAM shows nobody the password, but nothing is needed where TLS hides it."""
+    """Returns (SASL mechanism, user, password), or None without users. Without TLS, SCRAM protects the password."""
     name = next(iter(secured.users), None) if user is None else user
     return None if name is None else ("PLAIN" if secured.has_tls else "SCRAM-SHA-256", name, secured.users[name])
 
@@ -154,19 +155,19 @@ def _java(secured: "Secured", addresses: str) -> dict[str, str]:
 
 
 def kafka_python(secured: "Secured", addresses: str, user: str | None = None) -> dict[str, str]:
-    """`user`: one of those there are; without it the first."""
+    """Returns the kafka-python settings for `user` (default: the first user)."""
     result = {"bootstrap_servers": addresses, "security_protocol": secured.protocol}
     if authority := _authority(secured):
         result["ssl_cafile"] = authority
     if login := _login(secured, user):
         result |= zip(("sasl_mechanism", "sasl_plain_username", "sasl_plain_password"), login, strict=True)
-        if re.search("[,=]", login[1]):  # kafka-python does not escape them as SCRAM requires
+        if re.search("[,=]", login[1]):  # kafka-python does not escape these characters as SCRAM requires
             result["sasl_mechanism"] = "PLAIN"
     return result
 
 
 def librdkafka(secured: "Secured", addresses: str, user: str | None = None) -> dict[str, str]:
-    """`user`: one of those there are; without it the first."""
+    """Returns the librdkafka settings for `user` (default: the first user)."""
     result = {"bootstrap.servers": addresses, "security.protocol": secured.protocol}
     if authority := _authority(secured):
         result["ssl.ca.location"] = authority
@@ -176,6 +177,6 @@ def librdkafka(secured: "Secured", addresses: str, user: str | None = None) -> d
 
 
 def _property(text: str) -> str:
-    """A value of a .properties file, which Java reads as Latin-1."""
+    """Escapes a value for a .properties file, which Java reads as Latin-1."""
     units = struct.iter_unpack(">H", text.replace("\\", "\\\\").encode("utf-16-be"))
     return "".join(chr(unit) if unit < 0x7F else f"\\u{unit:04x}" for (unit,) in units)

@@ -16,12 +16,12 @@ if TYPE_CHECKING:
     from pykbroker.config.broker_config import BrokerConfig
     from pykbroker.log.files import Files
 
-# Seconds that requests under way have to be answered when the node stops.
+# Seconds that requests in progress get to complete during shutdown.
 PATIENCE = 1.0
 
 
 class ControllerNode:
-    """As Broker: run() once; stop() from another task of the same loop."""
+    """A controller-only node. Call run() once, and stop() from another task on the same event loop."""
 
     def __init__(self, config: "BrokerConfig", clock: Clock | None = None, files: "Files | None" = None) -> None:
         self.is_serving = False
@@ -43,18 +43,18 @@ class ControllerNode:
         return self._stop.is_set()
 
     def stop(self) -> None:
-        """Lets run() end in order."""
+        """Starts a graceful shutdown, after which run() returns."""
         self._stop.set()
 
     abandon = stop
 
     def _fail(self, reason: str) -> None:
-        """Stops; run() raises."""
+        """Stops the node and makes run() raise BrokerFailure."""
         self._failure = self._failure or reason
         self._stop.set()
 
     async def run(self, on_ready: Callable[[str, int], None]) -> None:
-        """Serves until stop(). Raises StartError, BrokerFailure; any other exception is a failure of ours."""
+        """Serves until stop(). Raises StartError, BrokerFailure. Any other exception is a bug."""
         with ExitStack() as opened:
             try:
                 self._shared.open_directories(opened)
@@ -73,6 +73,6 @@ class ControllerNode:
             raise BrokerFailure(self._failure)
 
     def _first_address(self) -> tuple[str, int]:
-        """For people on this machine."""
+        """Returns the first listener's address for local clients, with localhost instead of a wildcard."""
         endpoint = self.server.bound[0].endpoint
         return endpoint.host if endpoint.host not in WILDCARDS else "localhost", endpoint.port

@@ -1,4 +1,4 @@
-"""The controller of this process: its metadata log, its decisions, its listener. Kafka: ControllerServer."""
+"""Runs the controller in this process, with its metadata log and its listeners. Kafka: ControllerServer."""
 
 import socket
 from contextlib import ExitStack
@@ -24,15 +24,14 @@ if TYPE_CHECKING:
     from pykbroker.node.shared_server import SharedServer
     from pykbroker.protocol.embedded.voters import VotersRecord
 
-# Seconds that the other brokers have to hear that this node has gone.
+# Seconds to wait at shutdown for the other brokers to fetch the latest metadata.
 FAREWELL = 3.0
 
 
 class ControllerServer:
     """Implements metadata_source.MetadataSource for a node that is its own controller.
 
-    Other nodes join by a listener that controller.listener.names names; without one there are none, and nothing of
-    what they would need is loaded.
+    Other nodes connect to a listener in controller.listener.names. Without one, the code for them is not imported.
     """
 
     def __init__(self, shared: "SharedServer") -> None:
@@ -46,7 +45,7 @@ class ControllerServer:
         self.link: LocalControllerLink
 
     def open(self, opened: ExitStack) -> None:
-        """Takes the ports, loads the metadata log, leads a new epoch; the image is complete. Raises CANNOT_START."""
+        """Binds the listeners, replays the metadata log and becomes leader in a new epoch. Raises CANNOT_START."""
         shared = self._shared
         for endpoint in controller_listeners(shared.config):
             self.bound.append(BoundListener(endpoint, shared.config))
@@ -84,15 +83,21 @@ class ControllerServer:
         self.controller.start()
 
     def _folds_names(self) -> bool:
-        """Asked when topics are created. Brokers elsewhere have such disks when this node has, or refuse themselves."""
+        """Returns whether any data directory is case-insensitive. The controller checks this when it creates topics.
+
+        Other brokers are assumed to have the same kind of file system. Otherwise they reject a colliding name
+        themselves.
+        """
         if self._is_folding is None:
             paths = {self._shared.metadata_directory.path, *(each.path for each in self._shared.logs.directories)}
             self._is_folding = any(is_case_insensitive(path) for path in paths)
         return self._is_folding
 
     def _first_voters(self, directory: "LogDirectory") -> "VotersRecord | None":
-        """A fresh controller that is found by bootstrap servers is the first voter of a dynamic quorum (KIP-853), as
-        after kafka-storage format --standalone."""
+        """Returns the initial voter set if this is an unformatted controller of a dynamic quorum (KIP-853), or None.
+
+        The node is then the only voter, as after `kafka-storage format --standalone`.
+        """
         config = self._shared.config
         is_dynamic = config.controller_quorum_bootstrap_servers and not config.controller_quorum_voters
         if not (is_dynamic and self.bound and is_fresh(directory.path)):
@@ -104,7 +109,7 @@ class ControllerServer:
         return voters_record([voter], endpoint.listener)
 
     def _registered(self, endpoint: Endpoint) -> Endpoint:
-        """What the metadata say of a listener."""
+        """Returns the endpoint to register in the metadata for a listener."""
         host, port = self._advertised.get(endpoint.listener, (endpoint.host, endpoint.port))
         return endpoint._replace(host=socket.gethostname() if host in WILDCARDS else host, port=port or endpoint.port)
 
@@ -147,8 +152,10 @@ class ControllerServer:
         self._stopped.set()
 
     async def take_leave(self) -> None:
-        """Returns once the brokers that stay know all that was decided, and so that this one leads nothing and is
-        fenced: while the only controller is away nobody else could tell them."""
+        """Waits until the active brokers have fetched all metadata, including that this broker is fenced.
+
+        They could not learn it later, while the only controller is down.
+        """
         if self._server is None:
             return
         controller = self.controller
@@ -157,7 +164,7 @@ class ControllerServer:
                 await controller.leader_state.next_fetch.wait()
 
     async def stop_serving(self, patience: float) -> None:
-        """Requests under way have so many seconds to be answered."""
+        """Stops the controller's listeners. Requests in progress get `patience` seconds to complete."""
         self.controller.leader_state.close()
         if self._server is not None:
             self._server.stop(patience)

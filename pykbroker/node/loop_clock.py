@@ -1,4 +1,4 @@
-"""Trio's time is the broker's time, so that deadlines need no conversion."""
+"""Makes Trio use the broker's clock, so that deadlines need no conversion."""
 
 from math import inf
 
@@ -6,19 +6,19 @@ import trio
 
 from pykbroker.clock import SystemClock
 
-# Seconds of this clock that a turn of the loop takes at the most, whatever the process has missed meanwhile.
+# The most seconds that one event loop iteration may count. Any more is treated as a suspension of the process.
 LONGEST_TURN = 1.0
 
 
 class LoopClock(trio.abc.Clock):
-    """Sees that the process was stopped, before anything runs out because of it, and leaves that time out.
+    """Detects that the process was suspended, and excludes that time before any timeout can expire.
 
-    That it is the loop's clock makes it the first to know. For the event loop's thread alone.
+    Use it only on the event loop's thread.
     """
 
     def __init__(self) -> None:
         self._asked_at = inf
-        self._deadline = -inf  # of the latest sleep
+        self._deadline = -inf  # the deadline of the loop's latest sleep
 
     def start_clock(self) -> None:
         return
@@ -35,7 +35,7 @@ class LoopClock(trio.abc.Clock):
         self._asked_at += seconds
 
     def _after_a_pause(self, now: float) -> float:
-        """The loop was not stopped as long as it wanted to sleep."""
+        """Excludes the time by which the loop overslept its deadline, and returns the corrected time."""
         latest = max(self._asked_at, self._deadline) + LONGEST_TURN
         if now > latest:
             SystemClock.leave_out(now - latest)

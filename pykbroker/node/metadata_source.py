@@ -1,4 +1,4 @@
-"""Where a broker's metadata come from: the controller in this process, or others elsewhere. Kafka: SharedServer."""
+"""Selects a broker's source of metadata: the in-process controller or remote controllers. Kafka: SharedServer."""
 
 from contextlib import ExitStack
 from typing import TYPE_CHECKING, Protocol
@@ -11,29 +11,26 @@ if TYPE_CHECKING:
 
 
 class MetadataSource(Protocol):
-    """Where a broker hears of the cluster, and whom it asks: the controller in this process, or one elsewhere."""
+    """Provides a broker with cluster metadata and with a link to the controller, in-process or remote."""
 
     def open(self, opened: ExitStack) -> None:
-        """Ports and files; what is to be closed again, whatever comes, joins `opened`. Raises CANNOT_START."""
+        """Opens ports and files, and registers their cleanup with `opened`. Raises CANNOT_START."""
 
     async def start(self, system: "trio.Nursery") -> None:
-        """Returns once SharedServer.image holds what the cluster knows; its tasks live in `system`.
-
-        Raises CANNOT_START.
-        """
+        """Starts its tasks in `system` and waits until SharedServer.image is up to date. Raises CANNOT_START."""
 
     @property
     def link(self) -> "ControllerLink": ...
 
     async def take_leave(self) -> None:
-        """This broker is fenced; returns once it need not be here for others to hear of it."""
+        """Waits until the other brokers no longer need this node to learn that its broker is fenced."""
 
     def close(self) -> None:
-        """In order, when the tasks have ended."""
+        """Closes the source after a graceful shutdown, once its tasks have ended."""
 
 
 def metadata_source(shared: "SharedServer") -> MetadataSource:
-    """As process.roles says."""
+    """Returns a ControllerServer if process.roles includes controller, or else an ObserverServer."""
     if "controller" not in shared.config.process_roles:
         from pykbroker.node.observer_server import ObserverServer
 

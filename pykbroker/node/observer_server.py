@@ -1,5 +1,7 @@
-"""A broker whose controllers are elsewhere: an observer of their log, and requests over the wire. Kafka: SharedServer's
-raftManager of a node with process.roles=broker."""
+"""Connects a broker to remote controllers: replicates their metadata log as a Raft observer, and sends them requests.
+
+Kafka: SharedServer's raftManager on a node with process.roles=broker.
+"""
 
 from contextlib import ExitStack
 from typing import TYPE_CHECKING
@@ -32,7 +34,7 @@ class ObserverServer:
         self.link: RemoteControllerLink
 
     def open(self, opened: ExitStack) -> None:
-        """Raises StartError, CANNOT_START."""
+        """Opens the local metadata log and creates the controller link. Raises StartError, CANNOT_START."""
         shared = self._shared
         directory = shared.metadata_directory
         try:
@@ -73,7 +75,7 @@ class ObserverServer:
         opened.callback(self.link.close)
 
     async def start(self, system: trio.Nursery) -> None:
-        """Returns once all that the controllers have committed is known here. Raises StartError."""
+        """Starts the observer and waits until it has caught up with the committed metadata. Raises StartError."""
         timeout = self._shared.config.initial_broker_registration_timeout_ms / 1000
         try:
             with trio.move_on_after(timeout):
@@ -101,7 +103,7 @@ class ObserverServer:
                 self._shared.fail(f"it cannot follow the metadata any longer: {error}")
 
     async def take_leave(self) -> None:
-        """The controllers tell the others."""
+        """Does nothing, because the remote controllers inform the other brokers."""
 
     def close(self) -> None:
-        """Nothing but what open() left to be closed."""
+        """Does nothing, because open() has registered all cleanup."""

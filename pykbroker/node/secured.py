@@ -1,4 +1,4 @@
-"""serve --tls and --user: one listener with a certificate of its own and the users that the command line names."""
+"""Implements `serve --tls` and `--user`: a listener with a generated certificate and the given users."""
 
 import ipaddress
 import logging
@@ -17,29 +17,31 @@ if TYPE_CHECKING:
 
 LOG = logging.getLogger("pykbroker.broker")
 _WILDCARDS: Final = ("", "0.0.0.0", "::")
-# What a file may say of other stores, and is not meant for ours.
+# Clears the store settings of a config file, which must not apply to the generated certificate.
 _NO_OTHER_STORES: Final = {"ssl.key.password": "", "ssl.keystore.location": "", "ssl.truststore.location": ""}
 _STORES: Final = ("ssl.keystore.", "ssl.truststore.", "ssl.key.")
 _LISTENERS: Final = ("listeners", "listener.security.protocol.map")
 
 
 class Secured:
-    """`users`: passwords by name, in the order of the command line. By the first one brokers know each other, and an
-    authorizer lets that one do everything."""
+    """The --tls and --user options. `users` maps names to passwords, in command line order.
+
+    The first user is used between brokers, and is a super user if there is an authorizer.
+    """
 
     def __init__(self, *, has_tls: bool, users: Mapping[str, str]) -> None:
         self.has_tls = has_tls
         self.users = users
-        self.directory = ""  # where the files lie, known when the data directory is
+        self.directory = ""  # the directory of the generated files, set by provide()
         self._certificate = self._authority = ""
 
     @property
     def protocol(self) -> str:
-        """Kafka's name of the security protocol, and the listener's."""
+        """The security protocol, which is also the listener's name."""
         return ("SASL_" if self.users else "") + ("SSL" if self.has_tls else "PLAINTEXT")
 
     def check(self, settings: Iterable[str]) -> None:
-        """`settings`: those of --set. Raises ConfigError for one that these options decide."""
+        """Raises ConfigError if one of the --set `settings` conflicts with --tls or --user."""
         option = "--tls" if self.has_tls else "--user"
         for setting in settings:
             name = setting.partition("=")[0].strip()
@@ -47,7 +49,7 @@ class Secured:
                 raise ConfigError(f"--set {name}: {option} already sets this: remove one of them")
 
     def provide(self, directory: str, hosts: Iterable[str], now_ms: int | None = None) -> None:
-        """The certificate for a listener on `hosts`, in a directory that may not exist yet. Raises ConfigError."""
+        """Creates `directory` and, with TLS, loads or generates a certificate for `hosts`. Raises ConfigError."""
         self.directory = os.path.abspath(directory)
         try:
             os.makedirs(self.directory, exist_ok=True)
@@ -55,7 +57,7 @@ class Secured:
                 from pykbroker.security.tls.own_authority import AUTHORITY, CERTIFICATE, provide_certificate
 
                 provide_certificate(self.directory, _names(hosts), now_ms or SystemClock().wall_ms())
-                # As texts: beside files the passwords of other stores would count.
+                # Passed as PEM text, because with files the passwords configured for other stores would apply.
                 self._certificate, self._authority = map(self._text, (CERTIFICATE, AUTHORITY))
         except OSError as error:
             raise ConfigError(f"--tls: {error.filename or directory}: {error.strerror}") from None
@@ -65,12 +67,15 @@ class Secured:
             return file.read()
 
     def prepare(self, config: "BrokerConfig") -> "BrokerConfig":
-        """The settings of one broker with all that its listener needs. Raises ConfigError."""
+        """Returns `config` with the TLS and SASL settings of the listener added. Raises ConfigError."""
         self.provide((config.log_dirs or config.log_dir)[0], hosts_of(config))
         return config.with_overrides(self.settings([self.protocol], config.texts))
 
     def settings(self, listeners: Iterable[str], chosen: Mapping[str, str]) -> dict[str, str]:
-        """Kafka's settings of these listeners, once the certificate is provided. `chosen`: what somebody has set."""
+        """Returns the TLS and SASL settings for `listeners`, given the user's `chosen` settings.
+
+        Call provide() first.
+        """
         own = {**self._tls(), **self._logins()}
         result = {
             f"listener.name.{name.lower()}.{setting}": text for name in listeners for setting, text in own.items()
@@ -85,7 +90,7 @@ class Secured:
         return result
 
     def write_client_files(self, addresses: str) -> list[str]:
-        """What a person may paste. `addresses`: bootstrap.servers."""
+        """Writes the client configuration files and returns example commands. `addresses` is bootstrap.servers."""
         from pykbroker.node.client_files import limitations, to_paste, write_all
 
         try:
@@ -128,7 +133,7 @@ class Secured:
 
 
 def hosts_of(config: "BrokerConfig") -> list[str]:
-    """By which clients reach a broker."""
+    """Returns the hosts of a broker's listeners and advertised listeners."""
     from pykbroker.config.listeners import advertised_listeners, listeners
 
     advertised = advertised_listeners(config) or {}
@@ -136,7 +141,7 @@ def hosts_of(config: "BrokerConfig") -> list[str]:
 
 
 def _names(hosts: Iterable[str]) -> Iterator[str]:
-    """With those that this machine has anyway; of a listener on all addresses all that there are."""
+    """Yields the names for the certificate: this machine's and `hosts`, with all local addresses for a wildcard."""
     yield from ("localhost", "127.0.0.1", "::1", socket.gethostname())
     for host in hosts:
         if host in _WILDCARDS:
@@ -146,7 +151,7 @@ def _names(hosts: Iterable[str]) -> Iterator[str]:
 
 
 def _own_addresses() -> Iterator[str]:
-    """As the kernel lists them, without asking a name server; elsewhere than on Linux those of the host's name."""
+    """Yields this machine's IP addresses, from /proc on Linux and by resolving the host name elsewhere."""
     try:
         with open("/proc/net/fib_trie", encoding="ascii") as file:
             yield from re.findall(r"\|-- (\S+)\n\s+/32 host LOCAL", file.read())
@@ -156,4 +161,4 @@ def _own_addresses() -> Iterator[str]:
         try:
             yield from {str(found[4][0]) for found in socket.getaddrinfo(socket.gethostname(), None)}
         except OSError:
-            return  # the name is known to nobody: clients come by another
+            return  # the host name does not resolve, so clients cannot be using it

@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     from pykbroker.security.sasl.listener import SaslSettings
 
 LOG = logging.getLogger("pykbroker.broker")
-# What a port, a directory or the metadata in it may be the reason of; each says so in one line.
+# Expected startup errors from ports, directories or metadata. Each has a one-line message for the user.
 CANNOT_START = (
     ConfigError,
     BindError,
@@ -53,17 +53,17 @@ CANNOT_START = (
 
 
 class StartError(Exception):
-    """The node cannot start as asked; the text is one clear line for its user."""
+    """The node cannot start. The message is a single line for the user."""
 
 
 class BrokerFailure(Exception):
-    """The node had to stop itself; the text is one clear line for its user."""
+    """The node had to stop itself. The message is a single line for the user."""
 
 
 def logins(
     config: "BrokerConfig", endpoints: "Iterable[Endpoint]", image: "Callable[[], MetadataImage]"
 ) -> "dict[str, SaslSettings]":
-    """By listener, of those with SASL. Raises ConfigError."""
+    """Returns the SASL settings of each SASL listener, by listener name. Raises ConfigError."""
     names = [endpoint.listener for endpoint in endpoints if endpoint.security_protocol in SASL_PROTOCOLS]
     if not names:
         return {}
@@ -74,7 +74,7 @@ def logins(
 
 
 def reconfigure_logins(known: "Mapping[str, SaslSettings]", config: "BrokerConfig") -> None:
-    """Whoever logs in from now on is measured by the new settings."""
+    """Applies changed SASL settings to future authentications. Logs and ignores invalid settings."""
     for name, settings in known.items():
         from pykbroker.config.listener_config import ListenerConfig
 
@@ -89,7 +89,7 @@ def _fail(reason: str) -> None:
 
 
 class SharedServer:
-    """`logs`: the data directories of a broker, opened here and loaded by the broker; of a controller: its only one."""
+    """The state shared by a node's broker and controller. It opens the directories of `logs` but does not load them."""
 
     def __init__(
         self, config: "BrokerConfig", clock: Clock, logs: LogManager, connect: "Connect | None" = None
@@ -100,7 +100,7 @@ class SharedServer:
         self.node_id = config.node_id
         self.cluster_id = ""
         self.is_new = False  # this start formatted all directories
-        # Called with one clear line when the node has to stop itself.
+        # Called with a one-line reason when the node has to stop itself.
         self.fail: Callable[[str], None] = _fail
         self._connect = connect
         self._channels: WeakSet[NodeChannel] = WeakSet()
@@ -122,7 +122,7 @@ class SharedServer:
 
     @property
     def authorizer(self) -> "StandardAuthorizer | None":
-        """One for the broker and the controller; None: everyone may do all."""
+        """The authorizer shared by the broker and the controller, or None if everything is allowed."""
         if self._authorizer is None and self.config.authorizer_class_name:
             from pykbroker.security.authorizer import make_authorizer
 
@@ -130,7 +130,7 @@ class SharedServer:
         return self._authorizer
 
     def quotas(self) -> "QuotaManagers | None":
-        """Those of clients, as the image has them, for the broker and the controller; None: nobody has any."""
+        """Returns the quota managers, updated from the current image, or None if no user or client quotas are set."""
         quotas = self.image.client_quotas
         if quotas is not self._known_quotas:
             self._known_quotas = quotas
@@ -165,12 +165,15 @@ class SharedServer:
             channel.postpone(seconds)
 
     def reconfigure_security(self, config: "BrokerConfig") -> None:
-        """By which this node proves itself to others."""
+        """Reloads the TLS and SASL settings for connections to other nodes."""
         if self._security is not None:
             self._security.update(config)
 
     async def learn_cluster_id(self) -> None:
-        """From the controllers, for fresh directories of a broker without its own. Raises CANNOT_START."""
+        """Fetches the cluster id from the controllers, if this is an unformatted broker-only node.
+
+        Raises CANNOT_START.
+        """
         if "controller" in self.config.process_roles or self.logs.known_cluster_id() is not None:
             return
         from pykbroker.config.quorum import bootstrap_controllers, quorum_voters
@@ -181,19 +184,19 @@ class SharedServer:
         self._told_cluster_id = await cluster_id_of(controllers, self.connect, str(self.node_id), timeout)
 
     def metadata_failed(self, error: OSError) -> None:
-        """Nothing can be written to the metadata log any more: the node must stop."""
+        """Stops the node because the metadata log cannot be written."""
         path = self.metadata_directory.path
         self.fail(f"the directory of the metadata log, {path}, has failed: {reason(path, error)}")
 
     def close_metadata(self, close: "Callable[[], None]") -> None:
-        """Calls what closes the metadata log, or all that is built on it."""
+        """Calls `close`, and treats an OSError as a failure of the metadata log."""
         try:
             close()
         except OSError as error:
             self.metadata_failed(error)
 
     def open_directories(self, opened: ExitStack) -> None:
-        """All of one cluster and locked; that of the metadata log may be none of log.dirs. Raises CANNOT_START."""
+        """Locks and opens the log directories and metadata.log.dir, checking their cluster id. Raises CANNOT_START."""
         managers = [self.logs]
         folder = self.config.metadata_log_dir
         if folder is not None and folder not in (self.config.log_dirs or self.config.log_dir):

@@ -1,4 +1,4 @@
-"""Signals that ask a node to stop, the same as for Kafka."""
+"""Handles the signals that stop a node, which are the same as for Kafka."""
 
 import signal
 from collections.abc import AsyncIterator, Iterator
@@ -9,16 +9,16 @@ import trio
 from pykbroker import system
 from pykbroker.system import terminal
 
-# Seconds in which another signal is the same wish: some launchers pass on what the terminal has sent to all already.
+# Seconds within which a second signal is ignored, because some launchers forward one that the terminal already sent.
 MOMENT = 0.5
 
 
 @contextmanager
 def stop_signals() -> "Iterator[AsyncIterator[str]]":
-    """The names of those that come: the first asks for an end in order, another one for an end at once.
+    """Yields an iterator of stop signal names. The first signal requests a graceful shutdown, and a second forces it.
 
-    SIGHUP tells of a closed terminal. Who was started by nohup does not hear of it, and it never hastens the end: the
-    system and the shell both send it. Afterwards none of them counts any more, so that what is left to be tidied up is.
+    SIGHUP is ignored under nohup. It never forces the shutdown, because both the kernel and the shell send it. If a
+    signal has arrived, all stop signals stay ignored after the block, so that cleanup can finish.
     """
     numbers = [
         number
@@ -26,8 +26,8 @@ def stop_signals() -> "Iterator[AsyncIterator[str]]":
         if number != system.HANG_UP or signal.getsignal(number) is not signal.SIG_IGN
     ]
     wishes: _Wishes | None = None
-    system.hold_back(numbers)  # none is lost meanwhile
-    # What trio finds is what it leaves behind.
+    system.hold_back(numbers)  # block the signals so that none is lost while handlers change
+    # Trio restores the handlers that it finds, so the signals are ignored after the receiver closes.
     handlers = {number: signal.signal(number, signal.SIG_IGN) for number in numbers}
     try:
         with trio.open_signal_receiver(*numbers) as received:
@@ -42,7 +42,7 @@ def stop_signals() -> "Iterator[AsyncIterator[str]]":
 
 
 class _Wishes:
-    """`first`: when it came."""
+    """Iterates over received signals, skipping duplicates. `first` is the time of the first signal."""
 
     def __init__(self, received: AsyncIterator[int]) -> None:
         self.first: float | None = None

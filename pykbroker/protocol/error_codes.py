@@ -145,7 +145,7 @@ class ErrorCode(IntEnum):
     CONTROLLER_ID_NOT_REGISTERED = 136
 
 
-# A client may try again; of these, REFRESH_RETRIABLE ask it to refresh its metadata first.
+# Errors after which a client may retry. For those in REFRESH_RETRIABLE, it must refresh its metadata first.
 RETRIABLE = frozenset(
     {
         2, 3, 5, 6, 7, 9, 13, 14, 15, 16, 19, 20, 41, 51, 56, 70, 71, 72, 74, 75, 78, 80, 83, 84, 88, 89, 100, 103,

@@ -31,7 +31,7 @@ class MetadataVersion(NamedTuple):
 
 class FeatureLevel(NamedTuple):
     level: int
-    metadata_version: int  # from which on this level is the default
+    metadata_version: int  # the first metadata.version with this level as the default
     needs: dict[str, int]
 
 
@@ -42,7 +42,7 @@ class FeatureRange(NamedTuple):
     levels: tuple[FeatureLevel, ...]
 
     def default_level(self, metadata_version: int) -> int:
-        """The level that a cluster of this metadata.version gets unless told otherwise."""
+        """Returns the feature's default level at this metadata.version."""
         return max(item.level for item in self.levels if item.metadata_version <= metadata_version)
 
 
@@ -165,7 +165,7 @@ MINIMUM_METADATA_VERSION = 7
 LATEST_PRODUCTION_METADATA_VERSION = 33
 LATEST_METADATA_VERSION = 34
 
-# The other features.
+# All features except metadata.version.
 FEATURES: dict[str, FeatureRange] = {
     "kraft.version": FeatureRange(
         0, 1, 1,

@@ -8,8 +8,10 @@ from tools.generate.notation import Api, parse_folder, snake
 CLASS = '''
 
 class ApiInfo:
-    """One API. `max_version` is the highest stable version, `latest_version` counts an unstable one too;
-    a `*_flexible` of 32767 means never."""
+    """Describes one API. `max_version` is its highest stable version, and `latest_version` may be unstable.
+
+    `*_flexible` is the first flexible version, or 32767 if there is none.
+    """
 
     __slots__ = (
         "cluster_action", "forwardable", "key", "latest_version", "listeners", "max_version", "min_version", "module",
@@ -50,7 +52,7 @@ class ApiInfo:
         return 2 if version >= self.request_flexible else 1
 
     def response_header_version(self, version: int) -> int:
-        """Of ApiVersions always 0: a client that does not know our version yet must be able to read it."""
+        """Returns the header version. It is always 0 for ApiVersions, so that any client can read that response."""
         if self.response_header >= 0:
             return self.response_header
         return 1 if version >= self.response_flexible else 0
@@ -63,7 +65,7 @@ def generate(specs: Path) -> dict[str, str]:
     apis = sorted((api for spec in parse_folder(specs / "apis") for api in spec.apis), key=lambda api: api.key)
     lines = [
         header("protocol_specs/apis").rstrip(),
-        '"""Kafka\'s API keys (org.apache.kafka.common.protocol.ApiKeys), with what the wire needs to know of each."""',
+        '"""Kafka\'s API keys (org.apache.kafka.common.protocol.ApiKeys), with their versions and listeners."""',
         "",
         "from enum import IntEnum",
         "",
@@ -77,7 +79,7 @@ def generate(specs: Path) -> dict[str, str]:
         '_BROKER = frozenset({"broker"})',
         '_CONTROLLER = frozenset({"controller"})',
         "",
-        "# Without the four keys of which no version is left.",
+        "# Excludes the four APIs that Kafka has removed.",
         "API_TABLE: dict[int, ApiInfo] = {",
         *(row(api) for api in apis if api.versions is not None),
         "}",

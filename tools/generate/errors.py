@@ -41,7 +41,7 @@ def generate(specs: Path) -> dict[str, str]:
         *(f"    {error.name} = {error.code}" for error in errors),
         "",
         "",
-        "# A client may try again; of these, REFRESH_RETRIABLE ask it to refresh its metadata first.",
+        "# Errors after which a client may retry. For those in REFRESH_RETRIABLE, it must refresh its metadata first.",
         *frozen("RETRIABLE", [error.code for error in errors if error.retriable]),
         *frozen("REFRESH_RETRIABLE", [error.code for error in errors if error.refresh_retriable]),
     ]

@@ -95,7 +95,7 @@ def generate(specs: Path) -> dict[str, str]:
         "",
         "class FeatureLevel(NamedTuple):",
         "    level: int",
-        "    metadata_version: int  # from which on this level is the default",
+        "    metadata_version: int  # the first metadata.version with this level as the default",
         "    needs: dict[str, int]",
         "",
         "",
@@ -106,7 +106,7 @@ def generate(specs: Path) -> dict[str, str]:
         "    levels: tuple[FeatureLevel, ...]",
         "",
         "    def default_level(self, metadata_version: int) -> int:",
-        '        """The level that a cluster of this metadata.version gets unless told otherwise."""',
+        '        """Returns the feature\'s default level at this metadata.version."""',
         "        return max(item.level for item in self.levels if item.metadata_version <= metadata_version)",
         "",
         "",
@@ -125,7 +125,7 @@ def generate(specs: Path) -> dict[str, str]:
         f"LATEST_PRODUCTION_METADATA_VERSION = {high}",
         f"LATEST_METADATA_VERSION = {latest}",
         "",
-        "# The other features.",
+        "# All features except metadata.version.",
         "FEATURES: dict[str, FeatureRange] = {",
     ]
     level_of = {row["version"]: row["level"] for row in parsed.table}

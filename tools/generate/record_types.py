@@ -9,7 +9,7 @@ from tools.generate.notation import parse_folder
 def generate(specs: Path) -> dict[str, str]:
     lines = [
         header("protocol_specs/persisted and embedded").rstrip(),
-        '"""Where the messages are that Kafka keeps in its logs or inside other messages; nothing is imported here."""',
+        '"""Maps persisted and embedded messages to their modules and record types, without importing them."""',
         "",
         "# folder: {message: module}",
         "MODULES: dict[str, dict[str, str]] = {",
@@ -33,6 +33,6 @@ def generate(specs: Path) -> dict[str, str]:
             for number, names in sorted(records.items()):
                 types.append(f'        {number}: ("{names.get("key", "")}", "{names["value"]}"),')
             types.append("    },")
-    lines += ["}", "", "# folder: {record type: (key message or nothing, value message)}"]
+    lines += ["}", "", "# folder: {record type: (key message or empty string, value message)}"]
     lines += ["RECORD_TYPES: dict[str, dict[int, tuple[str, str]]] = {", *types, "}"]
     return {"pykbroker/protocol/record_types.py": "\n".join(lines) + "\n"}

@@ -294,7 +294,7 @@ _ADVICE: Final = {
 _REASONS: Final = {
     "HTTP_REQUEST": "it speaks HTTP to a TLS listener",
     "WRONG_VERSION_NUMBER": "it speaks plaintext to a TLS listener: set its security.protocol to SSL or SASL_SSL",
-    "UNKNOWN_CA": "it does not trust the broker's certificate: give it the authority that has signed it, "
+    "UNKNOWN_CA": "it does not trust the broker's certificate: give it the CA certificate, "
     "as its truststore or ssl.ca.location",
     "CERTIFICATE_UNKNOWN": "it does not accept the broker's certificate: it may not trust the CA, or the name "
     "by which it connects is not in the certificate",

@@ -11,7 +11,6 @@ from pykbroker.admin.faults.requests import requests
 from pykbroker.config.parse import load
 from pykbroker.node.loop_clock import LoopClock
 from pykbroker.web.api.cluster.overview import cluster
-from pykbroker.web.api.endpoint import Site
 from pykbroker.web.api.faults.routes import list_faults, switch_off, switch_on
 from pykbroker.web.own_broker import OwnBroker
 from tests.handlers.cluster_asker import eventually
@@ -121,18 +120,19 @@ def test_requests_take_a_detour_only_for_a_fault_or_a_test(tmp_path):
 
     async def main():
         async with trio.open_nursery() as nursery:
-            ready, site = trio.Event(), Site(owner, nursery)
+            ready = trio.Event()
             nursery.start_soon(owner.run, lambda *_: ready.set())
             await ready.wait()
+            site = owner.cluster()
             await cluster(site)
             await list_faults(site)
-            assert not owner.has_kit
+            assert not await site.brokers.call(1, has_detour)
             await switch_on(site, "hold", api="Fetch")
-            assert await owner.probe(1, has_detour, {})
+            assert await site.brokers.call(1, has_detour)
             await switch_off(site)
-            assert not await owner.probe(1, has_detour, {})
-            await owner.call(requests, {})
-            assert await owner.probe(1, has_detour, {})
+            assert not await site.brokers.call(1, has_detour)
+            await site.run(requests, {})
+            assert await site.brokers.call(1, has_detour)
             owner.stop()
 
     trio.run(main, clock=LoopClock())

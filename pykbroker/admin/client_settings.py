@@ -4,11 +4,13 @@ import os
 from collections.abc import Callable
 from typing import Any, NamedTuple
 
-from pykbroker.admin.local.cluster import LocalCluster, operation
+from pykbroker.admin.cluster import Cluster
+from pykbroker.admin.local.cluster import LocalCluster
+from pykbroker.admin.local.listener_security import ListenerSecurity, default_certificate_name
+from pykbroker.admin.operation import operation
 from pykbroker.node.advanceable_clock import MACHINE
 from pykbroker.node.client_files import kafka_python, librdkafka
 from pykbroker.node.secured import Secured
-from pykbroker.testing.setup.listener_security import ListenerSecurity, default_certificate_name
 
 # A client looks again soon for topics that were not there, and for a broker that was away. Each library knows these
 # settings for all its clients.
@@ -30,9 +32,9 @@ class ClientCertificate(NamedTuple):
 
 
 @operation
-async def bootstrap_servers(kit: LocalCluster) -> str:
+async def bootstrap_servers(cluster: Cluster) -> str:
     """Returns the addresses of all brokers on the first listener, for bootstrap.servers."""
-    return next(iter(kit.nodes.listeners().values()))
+    return cluster.bootstrap_servers
 
 
 @operation

@@ -1,7 +1,8 @@
 """The sentences in which the brokers say why something does not work."""
 
-from pykbroker.admin.local.cluster import LocalCluster, Part, operation
+from pykbroker.admin.local.cluster import LocalCluster, Part
 from pykbroker.admin.local.node import Node
+from pykbroker.admin.operation import operation
 from pykbroker.diagnostics.event import Event
 
 

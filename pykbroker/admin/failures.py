@@ -3,6 +3,7 @@
 import builtins
 from typing import Any
 
+from pykbroker.admin.local_broker import BrokerUnavailable
 from pykbroker.config.errors import ConfigError
 from pykbroker.errors import KafkaError
 from pykbroker.node.shared_server import BrokerFailure, StartError
@@ -10,7 +11,7 @@ from pykbroker.protocol.error_codes import ErrorCode
 
 _KINDS: dict[str, type[Exception]] = {
     kind.__name__: kind
-    for kind in (*vars(builtins).values(), ConfigError, StartError, BrokerFailure)
+    for kind in (*vars(builtins).values(), ConfigError, StartError, BrokerFailure, BrokerUnavailable)
     # The two that are left out cannot be made from a message alone.
     if isinstance(kind, type) and issubclass(kind, Exception) and not issubclass(kind, (UnicodeError, ExceptionGroup))
 }

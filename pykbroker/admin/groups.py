@@ -3,7 +3,9 @@
 from collections.abc import Iterable, Iterator, Mapping
 from typing import TYPE_CHECKING, NamedTuple
 
-from pykbroker.admin.local.cluster import LocalCluster, operation
+from pykbroker.admin.local.cluster import LocalCluster
+from pykbroker.admin.local_client import LocalClient
+from pykbroker.admin.operation import operation
 from pykbroker.admin.reader import TopicReader, led_partitions
 from pykbroker.coordinator.group.classic.group import ClassicGroup
 from pykbroker.coordinator.group.classic.subscription import parse_assignment
@@ -14,6 +16,7 @@ from pykbroker.protocol.messages.describe_share_group_offsets import (
     DescribeShareGroupOffsetsRequest,
     DescribeShareGroupOffsetsRequestGroup,
 )
+from pykbroker.state import model
 
 if TYPE_CHECKING:
     from pykbroker.admin.local.node import Node
@@ -200,6 +203,11 @@ class Backlog:
     def _high_watermark(self, topic: str, partition: int) -> int:
         found = self._nodes.leader(topic, partition).broker.replicas.find(topic, partition)
         return 0 if found is None else found.log.high_watermark
+
+
+async def with_share_offsets(client: LocalClient, group: model.Group) -> model.Group:
+    request = DescribeShareGroupOffsetsRequest([DescribeShareGroupOffsetsRequestGroup(group.name, topics=None)])
+    return group.with_share_offsets((await client.ask(request)).groups[0])
 
 
 def _assigned(assignment: bytes) -> Iterator[TopicPartition]:

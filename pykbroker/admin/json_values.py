@@ -32,6 +32,8 @@ def to_json(value: Any) -> Any:
             return str(value, "utf-8")
         except UnicodeDecodeError:
             return {"base64": b64encode(value).decode()}
+    if isinstance(value, frozenset):
+        value = sorted(value)
     if hasattr(value, "_asdict"):
         value = value._asdict()
     if isinstance(value, Mapping):
@@ -53,6 +55,8 @@ def shape_of(kind: Any) -> Shape:
         return _union(inner)
     if origin in (list, Sequence) or (origin is tuple and inner[-1] is ...):
         return _list(shape_of(inner[0]), tuple if origin is tuple else list)
+    if origin is frozenset:
+        return _list(shape_of(inner[0]), frozenset)
     if origin is tuple:
         return _tuple([shape_of(one) for one in inner])
     if origin in (dict, Mapping) and inner[0] in (str, int):

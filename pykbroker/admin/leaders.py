@@ -1,8 +1,9 @@
 """Operations that tell and move the leaders of partitions, and with them the coordinators."""
 
-from pykbroker.admin.local.cluster import LocalCluster, operation
+from pykbroker.admin.local.cluster import LocalCluster
 from pykbroker.admin.local.nodes import Nodes
 from pykbroker.admin.local.settling import PATIENCE, settle
+from pykbroker.admin.operation import operation
 from pykbroker.controller.controller import Controller
 from pykbroker.controller.election_rules import may_lead, rules_of
 from pykbroker.controller.leader_election import PREFERRED, partition_change

@@ -1,57 +1,51 @@
-"""A probe runs on the event loop of one broker. Its arguments and its result must have a form in JSON."""
+"""The argument of a broker call."""
 
-from collections.abc import Awaitable, Callable
-from typing import TYPE_CHECKING, Any, TypeVar, cast
+from typing import TYPE_CHECKING
 
 import trio
 
-from pykbroker.admin.local_client import LocalClient
+from pykbroker.admin.parts import HasParts
 
 if TYPE_CHECKING:
-    from pykbroker.node.broker import Broker
-    from pykbroker.web.port import Owner
-
-T = TypeVar("T")
-F = TypeVar("F", bound=Callable[..., Awaitable[Any]])
-PROBES: dict[str, Callable[..., Awaitable[Any]]] = {}
+    from pykbroker.admin.local.cluster import LocalCluster
+    from pykbroker.admin.local.node import Node
+    from pykbroker.admin.local_client import LocalClient
 
 
 class BrokerUnavailable(LookupError):
-    """The broker that was asked does not serve."""
+    """The broker that was called is not serving."""
 
 
-def name_of(function: Callable[..., Any]) -> str:
-    return f"{function.__module__}.{function.__name__}"
+class LocalBroker(HasParts):
+    """One broker in this process, from its start to its stop. A restart creates a new LocalBroker with new parts.
 
-
-def probe(function: F) -> F:
-    """Lets `async def name(inside, ...)` be run by Brokers."""
-    PROBES[name_of(function)] = function
-    return function
-
-
-class LocalBroker:
-    """One broker from its start to its stop. `client` sends it Kafka requests, past faults and ACLs.
-
-    `call_kit` runs an operation of the test kit, which from then on sees every request.
-    `nursery` outlives the broker, so a task in it must end by itself.
+    `node` and `cluster` outlive restarts, but not the process. Under `--brokers N`, `cluster` has only this broker.
     """
 
-    def __init__(self, broker: "Broker", address: tuple[str, int], owner: "Owner", nursery: trio.Nursery) -> None:
-        self.broker = broker
-        self.address = address
-        self.client = LocalClient(broker.dispatcher, address, trio.lowlevel.checkpoint)
-        self.call_kit = owner.call
-        self._owner = owner
-        self.nursery = nursery
-        self._parts: dict[object, object] = {}
+    def __init__(self, node: "Node", cluster: "LocalCluster") -> None:
+        super().__init__()
+        self.broker = node.broker
+        self.node = node
+        self.cluster = cluster
 
     @property
-    def has_kit(self) -> bool:
-        return self._owner.has_kit
+    def client(self) -> "LocalClient":
+        """Sends Kafka requests to the broker, bypassing faults and ACLs."""
+        return self.node.client
 
-    def part(self, kind: Callable[["LocalBroker"], T]) -> T:
-        """State that probes keep in this broker, made at its first use."""
-        if kind not in self._parts:
-            self._parts[kind] = kind(self)
-        return cast("T", self._parts[kind])
+    @property
+    def address(self) -> tuple[str, int]:
+        return self.node.host, self.node.port
+
+    @property
+    def nursery(self) -> trio.Nursery:
+        """Outlives the broker, so a task in it must end by itself."""
+        return self.cluster.nursery
+
+    @property
+    def is_serving(self) -> bool:
+        return self.node.broker is self.broker and self.node.is_serving and not self.broker.is_stopping
+
+    def changed(self) -> None:
+        """Wakes the waits of this process, so that they check their conditions again."""
+        self.cluster.nodes.changes.happened()

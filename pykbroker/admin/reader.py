@@ -4,7 +4,8 @@ from collections.abc import Iterator
 from operator import itemgetter
 from typing import TYPE_CHECKING
 
-from pykbroker.admin.local.cluster import LocalCluster, operation
+from pykbroker.admin.local.cluster import LocalCluster
+from pykbroker.admin.operation import operation
 from pykbroker.ids import Uuid
 from pykbroker.network.file_region import read_region
 from pykbroker.record.batch import BatchHeader, iterate_batches

@@ -9,7 +9,8 @@ from pykbroker.admin.faults.registry import faults
 from pykbroker.admin.faults.requests import Requests
 from pykbroker.admin.fetches import Fetches
 from pykbroker.admin.groups import Backlog, Groups
-from pykbroker.admin.local.cluster import LocalCluster, operation
+from pykbroker.admin.local.cluster import LocalCluster
+from pykbroker.admin.operation import operation
 from pykbroker.admin.topics import describe_topic, topics
 from pykbroker.node.advanceable_clock import MACHINE
 

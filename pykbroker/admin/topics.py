@@ -4,7 +4,8 @@ from difflib import get_close_matches
 from itertools import count
 from typing import NamedTuple
 
-from pykbroker.admin.local.cluster import LocalCluster, Part, operation
+from pykbroker.admin.local.cluster import LocalCluster, Part
+from pykbroker.admin.operation import operation
 from pykbroker.admin.reader import led_partitions
 from pykbroker.errors import KafkaError
 from pykbroker.metadata.topic_names import is_internal

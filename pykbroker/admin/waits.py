@@ -2,7 +2,8 @@
 
 from pykbroker.admin.fetches import Fetches
 from pykbroker.admin.groups import Backlog, Groups
-from pykbroker.admin.local.cluster import LocalCluster, operation
+from pykbroker.admin.local.cluster import LocalCluster
+from pykbroker.admin.operation import operation
 from pykbroker.admin.reader import TopicReader
 from pykbroker.admin.report import about_members, shortened
 from pykbroker.admin.topics import no_such_topic

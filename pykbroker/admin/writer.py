@@ -7,8 +7,9 @@ from itertools import count
 from zlib import crc32
 
 from pykbroker.admin.data_loss import reporting_loss
-from pykbroker.admin.local.cluster import LocalCluster, Part, operation
+from pykbroker.admin.local.cluster import LocalCluster, Part
 from pykbroker.admin.local_client import LocalClient
+from pykbroker.admin.operation import operation
 from pykbroker.admin.reader import TopicReader
 from pykbroker.admin.topics import BROKER_DEFAULT, PATIENCE, describe_topic, ensure_topic, no_such_topic
 from pykbroker.errors import KafkaError
@@ -140,7 +141,7 @@ async def copy(kit: LocalCluster, source: str, target: str) -> int:
 @operation
 async def clear(kit: LocalCluster) -> None:
     """Removes all records, faults and listed requests. Topics, connections, members and offsets stay."""
-    for part in list(kit.parts.values()):
+    for part in [part for part in kit.parts.values() if isinstance(part, Part)]:
         await part.clear()
     with reporting_loss(kit, "clear"):
         for node in kit.nodes.serving():

@@ -128,14 +128,14 @@ def _controller(config: "BrokerConfig") -> "ControllerNode":
 
 def _private_port(broker: "OwnBroker", nursery: trio.Nursery) -> Callable[[list[str]], None]:
     """The function that opens the port for `pykbroker why`, or for the console."""
-    offer = partial(open_private_port, nursery, broker.reports, page=broker.page)
+    offer = partial(open_private_port, nursery, broker.cluster, page=broker.page)
     if HAS_CONSOLE not in os.environ:
         return offer
     from pykbroker.supervisor.findings import ToConsole
 
     console = ToConsole()
     broker.listeners.append(console.tell)
-    return partial(offer, publish=console.publish, probed=broker)
+    return partial(offer, publish=console.publish, accepts_calls=True)
 
 
 def _ready(

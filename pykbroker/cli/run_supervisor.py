@@ -7,10 +7,11 @@ from argparse import Namespace
 from collections.abc import Awaitable, Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 import trio
 
+from pykbroker.admin.plan import CONTROLLER, MAX_BROKERS, Plan
 from pykbroker.cli.cluster import default_cluster_directory
 from pykbroker.cli.directories import at_home, need_home, shown, temporary_directory
 from pykbroker.cli.http_port import open_port
@@ -26,10 +27,9 @@ from pykbroker.node.shared_server import StartError
 from pykbroker.observability.line_writer import say, unblock
 from pykbroker.supervisor.launcher import Launcher
 from pykbroker.supervisor.predecessors_loop import is_served
-from pykbroker.supervisor.settings import CONTROLLER, MAX_BROKERS, Plan
 from pykbroker.supervisor.supervisor_loop import Console
 from pykbroker.system.processes import has_linux_ways
-from pykbroker.web.own_cluster import OwnCluster
+from pykbroker.web.diagnostics.private_port import open_private_port
 from pykbroker.web.port import HttpPort, Page
 
 if TYPE_CHECKING:
@@ -121,6 +121,7 @@ def _run(plan: Plan, options: Namespace, secured: "Secured | None") -> int:
     command = "pykbroker cluster" if is_usual else f"pykbroker cluster --data-dir {shown(plan.directory)}"
     on_ready = partial(_announce, plan=plan, command=command, is_ephemeral=options.ephemeral, secured=secured)
     chosen = set(given(plan.config, os.environ, plan.settings))
+    console: Console
     try:
         with _launcher() as processes, ExitStack() as held:
             companions: list[Companion] = [_watch_stdin] if options.stop_with_stdin else []
@@ -131,9 +132,18 @@ def _run(plan: Plan, options: Namespace, secured: "Secured | None") -> int:
                 page = port.page
             on_ready = partial(on_ready, page=page)
             unblock()
-            return trio.run(
-                _run_console, companions, plan, config, chosen, processes, on_ready, command, page, clock=LoopClock()
-            )
+
+            def ready(addresses: tuple[str, ...]) -> None:
+                open_private_port(console.nursery, console.cluster, addresses, page=page)
+                on_ready(addresses)
+
+            async def supervise() -> int:
+                nonlocal console
+                console = Console(plan, config, chosen, processes, ready, command)
+                console.has_persistent_data = not options.ephemeral
+                return await console.run(*companions)
+
+            return trio.run(supervise, clock=LoopClock())
     except (ConfigError, StartError):
         raise
     except Exception as error:
@@ -158,7 +168,7 @@ def _launcher() -> Iterator[Launcher]:
 
 async def _serve_http(port: HttpPort, console: Console) -> None:
     await console.ready.wait()
-    await port.serve(OwnCluster(console))
+    await port.serve(console.cluster)
 
 
 async def _watch_stdin(console: Console) -> None:
@@ -166,10 +176,6 @@ async def _watch_stdin(console: Console) -> None:
         pass
     LOG.warning("standard input has ended: stopping")
     console.stop()
-
-
-async def _run_console(companions: Sequence[Companion], *arguments: Any) -> int:
-    return await Console(*arguments).run(*companions)
 
 
 def _announce(

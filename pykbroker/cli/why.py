@@ -7,6 +7,8 @@ from collections.abc import Callable
 from typing import Any
 from urllib.parse import quote
 
+from pykbroker.admin.rpc.discovery import Card, running
+from pykbroker.admin.rpc.http_client import Client, NoAnswer
 from pykbroker.cli.http_port import read_token
 from pykbroker.cli.output import as_json, run_quietly
 from pykbroker.cli.parser import MISUSED, Parser
@@ -15,8 +17,6 @@ from pykbroker.observability.log_setup import one_line
 from pykbroker.system.browser import open_browser
 from pykbroker.system.runtime import VARIABLE
 from pykbroker.text import words
-from pykbroker.web.diagnostics.client import Client, NoAnswer
-from pykbroker.web.diagnostics.discovery import Card, running
 
 WELL, WRONG = 0, 1
 _USUAL_PORT = 9092

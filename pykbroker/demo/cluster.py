@@ -8,8 +8,8 @@ from subprocess import PIPE, Popen
 from tempfile import TemporaryFile
 from typing import NamedTuple
 
+from pykbroker.admin.rpc.http_client import Client, NoAnswer
 from pykbroker.system.processes import python_apart
-from pykbroker.web.diagnostics.client import Client, NoAnswer
 
 BROKERS = (1, 2, 3)
 PATIENCE = 60.0  # seconds for which a command waits for its effect

@@ -40,15 +40,14 @@ from pykbroker.supervisor.supervisor import (
     Supervisor,
     Terminate,
 )
-from pykbroker.web.diagnostics.private_port import open_private_port
-from pykbroker.web.diagnostics.sources import ask_cluster
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
+    from pykbroker.admin.plan import Plan
     from pykbroker.config.broker_config import BrokerConfig
-    from pykbroker.supervisor.settings import Plan
-    from pykbroker.web.port import Page
+    from pykbroker.controller.controller import Controller
+    from pykbroker.supervisor.cluster_loop import SupervisedCluster
 
 LOG = logging.getLogger("pykbroker.console")
 # A request is one short line.
@@ -69,9 +68,7 @@ class Console:
         processes: Launcher,
         on_ready: Callable[[tuple[str, ...]], None],
         command: str,
-        page: "Page | None" = None,
     ) -> None:
-        self._page = page
         self._plan = plan
         self._chosen = chosen
         self._on_ready = on_ready
@@ -86,14 +83,29 @@ class Console:
         self._changed = trio.Event()
         self.ready = trio.Event()
         self.findings = Findings()
-        self.reports = partial(ask_cluster, self.findings)
+        self.has_persistent_data = True
+        self.on_broker_start: list[Callable[[int], Awaitable[None]]] = []
+        self._cluster: SupervisedCluster | None = None
         self._may_signal_follow = False
         self._code = 0
-        self._children: trio.Nursery
+        self.nursery: trio.Nursery
 
     @property
     def brokers(self) -> dict[int, Child]:
         return self._supervisor.children
+
+    @property
+    def controller(self) -> "Controller":
+        return self._node.server.controller
+
+    def cluster(self) -> "SupervisedCluster":
+        """Returns the brokers as a cluster. That is created for the first client of a port, to keep the start fast."""
+        if self._cluster is None:
+            from pykbroker.supervisor.cluster_loop import SupervisedCluster
+
+            self._cluster = SupervisedCluster(self)
+            self._cluster.has_persistent_data = self.has_persistent_data
+        return self._cluster
 
     def stop(self) -> None:
         """Stops all brokers in order. Unlike a second signal, a second call kills nothing."""
@@ -113,7 +125,7 @@ class Console:
         refusal: StartError | None = None
         with _owned(self._plan.directory, self._command) as (listener, handshake), stop_signals() as signals:
             async with trio.open_nursery() as nursery:
-                self._children = nursery
+                self.nursery = nursery
                 try:
                     await nursery.start(self._run_controller, name="controller")
                 except StartError as error:
@@ -143,7 +155,7 @@ class Console:
         except BrokerFailure as error:
             LOG.critical("The console stops: %s", error)
             self._code = BROKEN
-        self._children.cancel_scope.cancel()
+        self.nursery.cancel_scope.cancel()
 
     async def _watch_signals(self, signals: AsyncIterator[str]) -> None:
         async for name in signals:
@@ -172,13 +184,12 @@ class Console:
 
     def _do_one(self, effect: Effect) -> None:
         if isinstance(effect, Start):
-            self._children.start_soon(self._run_broker, effect.number, name=f"broker {effect.number}")
+            self.nursery.start_soon(self._run_broker, effect.number, name=f"broker {effect.number}")
         elif isinstance(effect, Terminate | Kill):
             self._end(effect)
         elif isinstance(effect, Say):
             LOG.info("%s", effect.text)
         elif isinstance(effect, Announce):
-            open_private_port(self._children, self.reports, effect.addresses, page=self._page)
             self._on_ready(effect.addresses)
             self.ready.set()
         elif isinstance(effect, Answer):
@@ -221,7 +232,7 @@ class Console:
         self.findings.exited(number)
         self._do(self._supervisor.exited(number, code, trio.current_time()))
         if child.state is State.DIED:
-            self._node.server.controller.broker_died(number)
+            self.controller.broker_died(number)
 
     async def _may_start(self, child: Child) -> bool:
         """False: its end came before its process.
@@ -236,7 +247,7 @@ class Console:
             LOG.info("Waiting for broker %d of an earlier console, which still stops", child.number)
 
         if await wait_for_end(self._plan.folder(f"broker-{child.number}"), is_wanted, say):
-            self._node.server.controller.broker_died(child.number)
+            self.controller.broker_died(child.number)
         return is_wanted()
 
     def _started(self, number: int, process: Launched) -> None:
@@ -252,7 +263,20 @@ class Console:
         address = ready_address(line)
         if address is None:
             self._show(number, line)
+        elif self.on_broker_start:
+            self.nursery.start_soon(self._prepare, number, address)
         else:
+            self._do(self._supervisor.is_ready(number, address))
+
+    async def _prepare(self, number: int, address: str) -> None:
+        """Runs the `on_broker_start` callbacks before the broker counts as serving."""
+        process = self._running.get(number)
+        for callback in list(self.on_broker_start):
+            try:
+                await callback(number)
+            except Exception as error:  # the broker may have stopped again, and the cluster must continue
+                LOG.warning("Could not restore the test's state in broker %d: %s", number, error)
+        if process is not None and self._running.get(number) is process:
             self._do(self._supervisor.is_ready(number, address))
 
     def _show(self, number: int, line: str) -> None:
@@ -280,7 +304,7 @@ class Console:
         except (ValueError, KeyError, TypeError, AttributeError) as error:
             return {"error": f"not a command: {error!r}"}
         if command == "status":
-            image = self._node.server.controller.image
+            image = self.controller.image
             return status(self._supervisor.children.values(), image, os.getpid())
         ask = self._commands().get(command)
         if ask is None:

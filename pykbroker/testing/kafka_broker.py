@@ -4,6 +4,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any, Self
 
 from pykbroker.admin import client_settings
+from pykbroker.admin.local.options import Options, as_texts, as_topics
 from pykbroker.testing.aio import awaitable
 from pykbroker.testing.api.brokers import AsyncBrokers, Brokers
 from pykbroker.testing.api.faults import AsyncBreaking, Breaking
@@ -13,7 +14,6 @@ from pykbroker.testing.api.timing import AsyncTiming, Timing
 from pykbroker.testing.api.waits import AsyncWaiting, Waiting
 from pykbroker.testing.link import Link
 from pykbroker.testing.monkey_patching import patching_library
-from pykbroker.testing.options import Options, as_texts, as_topics
 from pykbroker.testing.thread_link import ThreadLink
 
 

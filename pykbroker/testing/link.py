@@ -1,4 +1,6 @@
-"""How the methods of KafkaBroker reach the kit, which runs in another thread or process."""
+"""Connects the methods of KafkaBroker to the kit, which runs in another thread or process."""
+
+from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
 from typing import Concatenate, ParamSpec, Protocol, TypeVar
@@ -31,6 +33,10 @@ class Face:
 
     _link: Link | None = None
 
+    def _link_of(self, owner: Face) -> Link | None:
+        """Returns the current link of the KafkaBroker that created this handle."""
+        return owner._link
+
     @property
     def _running(self) -> Link:
         if self._link is None:
@@ -41,11 +47,11 @@ class Face:
         __tracebackhide__ = True
         try:
             return self._running.call(operation, *arguments, **named)
-        except TimeoutError as error:  # the message says all, and the kit's own frames would bury it
+        except TimeoutError as error:  # the kit's own frames would only distract from the message
             raise error.with_traceback(None) from None
 
     def _wait(self, operation: Operation[P, T], /, *arguments: P.args, **named: P.kwargs) -> T:
-        """For operations that wait for a client, which may need the event loop of the caller's thread."""
+        """Calls an operation that waits for a client. The client may need the event loop of the caller's thread."""
         __tracebackhide__ = True
         if (loop := running_loop()) and not IS_WORKER.get():
             raise RuntimeError(f"this wait would hold up the {loop} loop of this thread: await the same method of .aio")

@@ -115,7 +115,7 @@ def _broker(request: pytest.FixtureRequest, options: Mapping[str, Any]) -> "Gene
 
 def _marked(request: pytest.FixtureRequest, options: Mapping[str, Any]) -> dict[str, Any]:
     """With the arguments of the markers; those next to the test count most, and settings and topics add up."""
-    from pykbroker.testing.options import as_topics
+    from pykbroker.admin.local.options import as_topics
 
     chosen = dict(options)
     for marker in reversed(list(request.node.iter_markers("kafka"))):

@@ -13,12 +13,12 @@ from pykbroker.admin import client_settings, lifecycle
 from pykbroker.admin.catalog import entry_of
 from pykbroker.admin.failures import revive
 from pykbroker.admin.json_values import to_json
+from pykbroker.admin.local.options import Options
 from pykbroker.node.shared_server import BrokerFailure
 from pykbroker.system.processes import python_apart
 from pykbroker.testing import forks
 from pykbroker.testing.link import Operation, P, T
 from pykbroker.testing.monkey_patching import Signal, native_lock, start_native_thread, start_process
-from pykbroker.testing.options import Options
 
 _EXIT_TIMEOUT = 30.0  # seconds for the process to end by itself
 

@@ -4,15 +4,15 @@ import atexit
 import os
 from functools import partial
 
+from pykbroker.admin.local.cluster import LocalCluster
 from pykbroker.admin.local.nodes import Nodes
+from pykbroker.admin.local.options import Options
 from pykbroker.node.advanceable_clock import AdvanceableClock
 from pykbroker.testing import forks
-from pykbroker.testing.assembly import assemble
+from pykbroker.testing.first_topics import create_first_topics
 from pykbroker.testing.link import Operation, P, T
 from pykbroker.testing.loop_thread import LoopThread
 from pykbroker.testing.monkey_patching import patching_library
-from pykbroker.testing.options import Options
-from pykbroker.testing.setup.first_topics import create_first_topics
 
 
 class ThreadLink:
@@ -26,7 +26,7 @@ class ThreadLink:
         forks.LOOPS[thread] = lambda: self._nodes.folder
         atexit.register(self.close)  # the data of a forgotten kit would stay in memory until the machine restarts
         try:
-            self._kit = assemble(options, self._nodes, clock, thread.nursery)
+            self._kit = LocalCluster(options, self._nodes, clock, thread.nursery)
             thread.run(self._nodes.start, thread.nursery, clock)
             if options.topics:
                 thread.run(create_first_topics, self._kit)

@@ -185,7 +185,7 @@ def _check_size(size: int) -> None:
 
 
 async def _before(deadline: float, step: Callable[[Any], Awaitable[T]], argument: object) -> T:
-    """Counts real seconds, since a caller may wind the loop's clock. Raises TimeoutError."""
+    """Counts real seconds, since a caller may advance the loop's clock. Raises TimeoutError."""
     while (left := deadline - monotonic()) > 0:
         with trio.move_on_after(left):
             return await step(argument)

@@ -9,8 +9,8 @@ from typing import Any, NamedTuple
 import trio
 
 from pykbroker.admin.client_settings import bootstrap_servers
+from pykbroker.admin.local.options import Options, as_texts, as_topics
 from pykbroker.config.definitions import BROKER
-from pykbroker.testing.options import Options, as_texts, as_topics
 from pykbroker.testing.remote.call import Call
 from pykbroker.testing.thread_link import ThreadLink
 from pykbroker.web.messages import Refusal

@@ -4,18 +4,18 @@ from difflib import get_close_matches
 from functools import partial
 
 from pykbroker.admin.catalog import catalog
+from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.json_values import shape_of, to_json
 from pykbroker.web.fresh_kits import FreshKits, KitOptions
 from pykbroker.web.messages import Refusal, Request, Response, Route, json_response
 from pykbroker.web.openapi import document
-from pykbroker.web.port import Target
 from pykbroker.web.statuses import with_status
 
 _CATALOG = catalog()  # at import, which a worker thread does
 
 
 class KitRoutes:
-    def __init__(self, own: Target, kits: FreshKits) -> None:
+    def __init__(self, own: Cluster, kits: FreshKits) -> None:
         self._own = own
         self._kits = kits
 
@@ -49,5 +49,5 @@ class KitRoutes:
             advice = f"did you mean {near[0]}?" if near else "GET /api/openapi.json lists them"
             raise Refusal(404, f"there is no operation {name}: {advice}")
         entry = _CATALOG[name]
-        target = self._own if kit is None else partial(self._kits.call, kit)
+        target = self._own.run if kit is None else partial(self._kits.call, kit)
         return json_response(to_json(await target(entry.function, entry.parameters.read(request.json(), name))))

@@ -1,18 +1,15 @@
 """The broker of this process beside an HTTP port: the process lives on while a caller has the broker stopped."""
 
-from collections.abc import Awaitable, Callable
-from typing import TYPE_CHECKING, Any, cast
+from collections.abc import Callable
+from typing import TYPE_CHECKING, cast
 
 import trio
 
 from pykbroker.node.broker import Broker
-from pykbroker.web.diagnostics.question import Question, Report
-from pykbroker.web.diagnostics.sources import ask_broker
 
 if TYPE_CHECKING:
     from pykbroker.admin.local.cluster import LocalCluster
     from pykbroker.admin.local.node import Node
-    from pykbroker.admin.local_broker import LocalBroker
     from pykbroker.config.broker_config import BrokerConfig
     from pykbroker.diagnostics.event import Event
     from pykbroker.node.loop_clock import LoopClock
@@ -31,7 +28,6 @@ class OwnBroker:
         self._first_life = trio.CancelScope()
         self._shall_end = trio.Event()
         self._node: Node | None = None
-        self._inside: LocalBroker | None = None
         self.has_persistent_data = True
         self.listeners: list[Callable[[Event], None]] = []
         self._first: Broker
@@ -44,25 +40,17 @@ class OwnBroker:
         return self._node is not None or self._first.is_serving
 
     @property
-    def has_kit(self) -> bool:
-        return self._node is not None
-
-    @property
     def page(self) -> "Page | None":
         return None if self._port is None else self._port.page
 
-    @property
-    def ids(self) -> list[int]:
-        return [self._config.node_id]
-
-    @property
-    def bootstrap_servers(self) -> str:
-        host, port = self._address
-        return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
-
     def stop(self) -> None:
-        self._shall_end.set()
+        self._end()
         self._first.stop()
+
+    def _end(self) -> None:
+        self._shall_end.set()
+        if self._node is not None:
+            self._kit.is_closing = True
 
     def abandon(self) -> None:
         (self._first if self._node is None else self._node.broker).abandon()
@@ -74,7 +62,7 @@ class OwnBroker:
             self._address = host, port
             on_ready(host, port)
             if self._port is not None:
-                self._nursery.start_soon(self._port.serve, self, name="http")
+                self._nursery.start_soon(self._port.serve, self.cluster, name="http")
 
         self._first = Broker(self._config)
         self._first.why.listeners += self.listeners
@@ -97,39 +85,17 @@ class OwnBroker:
         if failure is not None:
             raise failure
 
-    async def reports(self, question: Question) -> list[Report]:
-        """Attaches no kit."""
-        if self._node is None:
-            return await ask_broker(self._first, question)
-        return await ask_broker(self._node.broker, question, serves=self._node.is_serving)
-
-    async def probe(self, number: int, function: Callable[..., Awaitable[Any]], arguments: dict[str, Any]) -> Any:
-        """Attaches no kit."""
-        from pykbroker.admin.local_broker import BrokerUnavailable, LocalBroker
-
-        broker = self._first if self._node is None else self._node.broker
-        serves = not broker.is_stopping and (self._node is None or self._node.is_serving)
-        if self._inside is not None and not (serves and self._inside.broker is broker):
-            self._inside.client.close()
-            self._inside = None
-        if not serves:
-            raise BrokerUnavailable(f"broker {number} does not serve")
-        if self._inside is None:
-            self._inside = LocalBroker(broker, self._address, self, self._nursery)
-        return await function(self._inside, **arguments)
-
-    async def call(self, operation: Callable[..., Awaitable[Any]], arguments: dict[str, Any]) -> Any:
-        if self._shall_end.is_set():
-            raise LookupError("pykbroker is stopping")
+    def cluster(self) -> "LocalCluster":
+        """Returns the broker as a cluster. That is created for the first client of a port, to keep the start fast."""
         if self._node is None:
             self._attach()
-        return await self._kit.run(operation, arguments)
+        return self._kit
 
     def _attach(self) -> None:
+        from pykbroker.admin.local.cluster import LocalCluster
         from pykbroker.admin.local.nodes import Nodes
+        from pykbroker.admin.local.options import Options
         from pykbroker.node.advanceable_clock import ProcessClock
-        from pykbroker.testing.assembly import assemble
-        from pykbroker.testing.options import Options
 
         host, port = self._address
         options = Options(host=host, port=port)
@@ -137,7 +103,8 @@ class OwnBroker:
             options = options._replace(users=self._secured.users, tls=self._secured.has_tls)
         clock = ProcessClock(cast("LoopClock", trio.lowlevel.current_clock()))
         nodes = Nodes(options, self._secured, has_test=False)
-        nodes.on_failure = lambda _: self._shall_end.set()
-        self._kit = assemble(options, nodes, clock, self._nursery)
+        nodes.on_failure = lambda _: self._end()
+        self._kit = LocalCluster(options, nodes, clock, self._nursery)
+        self._kit.is_closing = self._shall_end.is_set()
         self._kit.has_persistent_data = self.has_persistent_data
         self._node = nodes.adopt(self._nursery, clock, self._first, self._config, host, port, self._first_life)

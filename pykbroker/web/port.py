@@ -7,7 +7,7 @@ import socket
 import sys
 from collections.abc import Awaitable, Callable
 from importlib import import_module
-from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
+from typing import TYPE_CHECKING, NamedTuple
 
 import trio
 
@@ -16,31 +16,15 @@ from pykbroker.config.listeners import listeners, security_protocols
 from pykbroker.network.listener import BindError, bind
 from pykbroker.node.shared_server import StartError
 from pykbroker.observability.line_writer import say
-from pykbroker.web.diagnostics.question import Question, Report
 
 if TYPE_CHECKING:
+    from pykbroker.admin.cluster import Cluster
     from pykbroker.config.broker_config import BrokerConfig
 
 LOG = logging.getLogger("pykbroker.http")
 MAX_CONNECTIONS = 384  # further clients wait in the backlog
 MAX_STREAMS = 128  # event streams never end, so they may take only a part of the connections
 _PAUSE = 5.0  # seconds after a failure
-# Runs an operation, with its arguments, on the brokers that the command line has started.
-Target = Callable[[Callable[..., Awaitable[Any]], dict[str, Any]], Awaitable[Any]]
-
-
-class Owner(Protocol):
-    """The brokers that the command line has started: OwnBroker or OwnCluster."""
-
-    @property
-    def ids(self) -> list[int]: ...
-    @property
-    def bootstrap_servers(self) -> str: ...
-    @property
-    def has_kit(self) -> bool: ...
-    async def reports(self, question: Question) -> list[Report]: ...
-    async def probe(self, number: int, function: Callable[..., Awaitable[Any]], arguments: dict[str, Any]) -> Any: ...
-    async def call(self, operation: Callable[..., Awaitable[Any]], arguments: dict[str, Any]) -> Any: ...
 
 
 def is_loopback(host: str) -> bool:
@@ -83,7 +67,7 @@ class HttpPort:
         for one in self._sockets:
             one.close()
 
-    async def serve(self, owner: Owner) -> None:
+    async def serve(self, get_cluster: "Callable[[], Cluster]") -> None:
         """Tells the address, and serves until cancelled."""
         if self._is_chosen:  # other scripts may take all of standard output for the ready line
             say(f"pykbroker http: {self.page.url}", sys.stdout)
@@ -91,7 +75,7 @@ class HttpPort:
             LOG.info("The page is at %s", self.page.url)
         while True:
             try:
-                await serve_site(self._sockets, "pykbroker.web.site", self.page.token, owner)
+                await serve_site(self._sockets, "pykbroker.web.site", self.page.token, get_cluster)
             except Exception:  # as when descriptors are lacking for an import: the broker goes on
                 LOG.exception("The HTTP port has failed, and begins again")
             await trio.sleep(_PAUSE)

@@ -1,29 +1,27 @@
 """The routes of --http-port."""
 
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
+from functools import partial
 
-import trio
-
-from pykbroker.web.api.endpoint import Site, endpoints
+from pykbroker.admin.cluster import Cluster
+from pykbroker.web.api.endpoint import endpoints
 from pykbroker.web.diagnostics.routes import TellingRoutes
+from pykbroker.web.diagnostics.sources import reports
 from pykbroker.web.fresh_kits import FreshKits
 from pykbroker.web.kit_routes import KitRoutes
 from pykbroker.web.page_routes import page_routes
-from pykbroker.web.port import Owner
 from pykbroker.web.routing import Serve, server
 
 _ENDPOINTS, _PAGE = endpoints(), page_routes()  # at import, which a worker thread does
 
 
 @asynccontextmanager
-async def open_site(token: str | None, owner: Owner) -> AsyncIterator[Serve]:
-    kits = FreshKits()
+async def open_site(token: str | None, get_cluster: Callable[[], Cluster]) -> AsyncIterator[Serve]:
+    cluster, kits = get_cluster(), FreshKits()
     try:
-        async with trio.open_nursery() as nursery:
-            site = Site(owner, nursery)
-            routes = [one.route(site) for one in _ENDPOINTS]
-            routes += [*TellingRoutes(owner.reports, kits.call).routes(), *KitRoutes(owner.call, kits).routes()]
-            yield server(token, [*routes, *_PAGE])
+        routes = [endpoint.route(cluster) for endpoint in _ENDPOINTS]
+        routes += TellingRoutes(partial(reports, cluster), kits.call).routes()
+        yield server(token, [*routes, *KitRoutes(cluster, kits).routes(), *_PAGE])
     finally:
         await kits.close()

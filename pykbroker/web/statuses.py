@@ -3,6 +3,7 @@
 from collections.abc import Awaitable, Callable
 
 from pykbroker.admin.failures import describe
+from pykbroker.admin.local_broker import BrokerUnavailable
 from pykbroker.config.errors import ConfigError
 from pykbroker.errors import KafkaError
 from pykbroker.node.shared_server import StartError
@@ -33,4 +34,7 @@ async def with_status(answer: Callable[..., Awaitable[Response]], *arguments: ob
     except Exception as error:
         if (status := status_of(error)) is None:
             raise
-        return json_response(describe(error), status)
+        described = describe(error)
+        if isinstance(error, BrokerUnavailable):  # not a public name
+            described["error"] = "LookupError"
+        return json_response(described, status)

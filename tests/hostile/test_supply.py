@@ -16,7 +16,7 @@ FORBIDDEN = MODULES | CALLS
 # The keys of an identity provider, whose URL stands in the node's own settings and among those that KAFKA_OPTS allows.
 ALLOWED = {"security/sasl/key_set.py": {"urllib", "http"}}
 # The client of `pykbroker why`, whose address is the user's own argument or that of the user's own broker.
-ALLOWED |= {"web/diagnostics/client.py": {"http"}}
+ALLOWED |= {"admin/rpc/http_client.py": {"http"}}
 # These only read and write text.
 HARMLESS = ("urllib.parse.", "http.HTTPStatus")
 

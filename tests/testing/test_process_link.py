@@ -12,10 +12,10 @@ import pytest
 
 from pykbroker import testing
 from pykbroker.admin.catalog import catalog
+from pykbroker.admin.local.options import Options
 from pykbroker.config.errors import ConfigError
 from pykbroker.errors import KafkaError
 from pykbroker.node.shared_server import BrokerFailure
-from pykbroker.testing.options import Options
 from pykbroker.testing.process_link import ProcessLink
 from pykbroker.testing.thread_link import ThreadLink
 

@@ -4,6 +4,7 @@ import socket
 
 import pytest
 
+from pykbroker.admin.versions.releases import ABSENT, RELEASES, release_of
 from pykbroker.config.errors import ConfigError
 from pykbroker.dispatch.served import TELEMETRY
 from pykbroker.protocol.apis import API_TABLE, ApiKey
@@ -17,7 +18,6 @@ from pykbroker.protocol.messages.metadata import MetadataRequest
 from pykbroker.protocol.messages.produce import ProduceRequest
 from pykbroker.protocol.messages.update_features import FeatureUpdateKey, UpdateFeaturesRequest
 from pykbroker.testing import KafkaBroker
-from pykbroker.testing.versions.releases import ABSENT, RELEASES, release_of
 
 HELLO = ApiVersionsRequest("test", "1")
 # API key and highest version, as a broker of Apache Kafka 3.9.1 answered.

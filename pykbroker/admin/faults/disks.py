@@ -17,10 +17,11 @@ from pykbroker.admin.faults.exchange import Exchange
 from pykbroker.admin.faults.names import api_keys
 from pykbroker.admin.faults.registry import FaultState, StandingFault
 from pykbroker.admin.faults.rules import Match, Rule, Serve
-from pykbroker.admin.local.cluster import LocalCluster, Part, operation
+from pykbroker.admin.local.cluster import LocalCluster, Part
 from pykbroker.admin.local.node import Node
 from pykbroker.admin.local.nodes import together
 from pykbroker.admin.local.settling import settle
+from pykbroker.admin.operation import operation
 from pykbroker.protocol.message import Message
 from pykbroker.protocol.messages.fetch import FetchResponse
 

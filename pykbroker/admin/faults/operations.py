@@ -10,7 +10,8 @@ from pykbroker.admin.faults.registry import FaultState
 from pykbroker.admin.faults.rows import Place
 from pykbroker.admin.faults.rules import Match
 from pykbroker.admin.faults.transport import CutOff, Delay, Disconnect, LoseAnswer, Throttle
-from pykbroker.admin.local.cluster import LocalCluster, operation
+from pykbroker.admin.local.cluster import LocalCluster
+from pykbroker.admin.operation import operation
 
 _MOST_SECONDS = 2**31 // 1000  # a throttle time has 32 bits of milliseconds
 

@@ -4,7 +4,8 @@
 
 from typing import NamedTuple
 
-from pykbroker.admin.local.cluster import LocalCluster, Part, operation
+from pykbroker.admin.local.cluster import LocalCluster, Part
+from pykbroker.admin.operation import operation
 
 
 class FaultState(NamedTuple):

@@ -8,8 +8,9 @@ from typing import Protocol
 from pykbroker.admin.faults.exchange import Exchange, Request
 from pykbroker.admin.faults.names import EVERY_API, api_keys
 from pykbroker.admin.faults.rows import Place
-from pykbroker.admin.local.cluster import LocalCluster, Part, operation
+from pykbroker.admin.local.cluster import LocalCluster, Part
 from pykbroker.admin.local.node import Node
+from pykbroker.admin.operation import operation
 from pykbroker.dispatch.dispatcher import Answer, Later, Session
 from pykbroker.errors import MalformedFrame
 from pykbroker.protocol.headers import decode_request_header

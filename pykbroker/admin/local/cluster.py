@@ -1,99 +1,159 @@
-"""The state of one KafkaBroker on its event loop, and the table of the operations on it."""
+"""A cluster whose brokers run on this event loop: that of a KafkaBroker, or the one broker of `pykbroker serve`."""
 
-from collections.abc import Awaitable, Callable
-from typing import Any, TypeVar, cast
+from collections.abc import Awaitable, Callable, Sequence
+from typing import TYPE_CHECKING, Any, TypeVar
 
 import trio
 
+from pykbroker.admin.cluster import Brokers, Cluster
 from pykbroker.admin.local.node import Node
-from pykbroker.admin.local.nodes import Nodes
+from pykbroker.admin.local.nodes import Nodes, together
+from pykbroker.admin.local.options import Options
+from pykbroker.admin.local_broker import BrokerUnavailable, LocalBroker
+from pykbroker.admin.operation import BROKER_CALLS, DEFAULT_OPTIONS, AsyncFunction
 from pykbroker.node.advanceable_clock import MACHINE, AdvanceableClock
 from pykbroker.pending import NowOrLater, eventually
-from pykbroker.testing.options import Options
+
+if TYPE_CHECKING:
+    from pykbroker.controller.controller import Controller
 
 T = TypeVar("T")
-P = TypeVar("P", bound="Part")
-F = TypeVar("F", bound=Callable[..., Awaitable[Any]])
-_MOST_REASONS = 10
-OPERATIONS: dict[str, Callable[..., Awaitable[Any]]] = {}
-
-
-def operation(function: F) -> F:
-    """Offers `async def name(kit, ...)` to KafkaBroker and over HTTP; its types and docstring describe it there."""
-    OPERATIONS[function.__name__] = function
-    return function
 
 
 class Part:
-    """One kind of state of a kit, such as its faults."""
+    """A part of a LocalCluster that needs to hook into each broker before the broker serves."""
 
     def __init__(self, kit: "LocalCluster") -> None:
         self.kit = kit
 
     def on_broker(self, node: Node) -> None:
-        """The node has a new Broker, at each start; the broker may or may not serve already."""
+        """Is called at each start, when the node has a new Broker. The broker may not be serving yet."""
 
     def on_test(self) -> None:
-        """A test has begun to use the kit: see Nodes.has_test."""
+        """Is called when `has_test` becomes true."""
 
     async def clear(self) -> None:
         """Does this part's share of KafkaBroker.clear()."""
 
 
-class LocalCluster:
-    """`nursery` owns the tasks that live as long as the kit."""
+class _LocalBrokers(Brokers):
+    def __init__(self, nodes: Nodes) -> None:
+        self._nodes = nodes
+        self.by_id: dict[int, LocalBroker] = {}
+
+    @property
+    def ids(self) -> list[int]:
+        return list(self._nodes.all)
+
+    async def _call(self, number: int, function: AsyncFunction, args: Sequence[Any], kwargs: dict[str, Any]) -> Any:
+        local = self.by_id.get(number)
+        when_stopped = BROKER_CALLS.get(function, DEFAULT_OPTIONS).when_stopped
+        if not when_stopped:
+            self._nodes.check()
+        if local is None or not (local.is_serving or when_stopped):
+            raise BrokerUnavailable(f"broker {number} does not serve")
+        return await function(local, *args, **kwargs)
+
+
+class LocalCluster(Cluster):
+    """`is_closing`: the process is stopping, so operations are rejected."""
+
+    brokers: _LocalBrokers
 
     def __init__(self, options: Options, nodes: Nodes, clock: AdvanceableClock, nursery: trio.Nursery) -> None:
+        super().__init__(_LocalBrokers(nodes), nursery)
         self.options = options
         self.nodes = nodes
         self.clock = clock
-        self.nursery = nursery
-        self.has_persistent_data = False  # true for `pykbroker serve` without --ephemeral
-        self.parts: dict[type[Part], Part] = {}
+        self.is_closing = False
         nodes.on_broker = self._on_broker
+        if options.version is not None:
+            from pykbroker.admin.versions.serving import Versions
 
-    def part(self, kind: type[P]) -> P:
-        """Made at its first use."""
-        if kind not in self.parts:
-            made = self.parts[kind] = kind(self)
-            for node in self.nodes.serving():
-                made.on_broker(node)
-        return cast("P", self.parts[kind])
+            self.part(Versions)
+        if nodes.has_test:
+            self.brokers.none_serving = "no broker of this KafkaBroker runs"
+            self._begin_test()
 
-    async def run(self, function: Callable[..., Awaitable[T]], arguments: dict[str, Any]) -> T:
-        """Runs a function of the page, or an operation. The first operation makes the kit record."""
-        if not self.nodes.has_test and function in OPERATIONS.values():
-            self.nodes.has_test = True
+    def _begin_test(self) -> None:
+        """Creates the parts that must see the test's first request. Other parts are created at their first use."""
+        from pykbroker.admin.faults.requests import Requests
+        from pykbroker.admin.timing.members import Members
+
+        self.has_test = self.nodes.has_test = True
+        for node in self.nodes.serving():
+            node.watch_appends()
+        for part in self._hooks():
+            part.on_test()
+        self.part(Requests)
+        self.part(Members)
+
+    async def begin_test(self) -> None:
+        if not self.has_test:
+            self._begin_test()
+
+    def _hooks(self) -> list[Part]:
+        return [part for part in self.parts.values() if isinstance(part, Part)]
+
+    def _on_part(self, part: object) -> None:
+        if isinstance(part, Part):
             for node in self.nodes.serving():
-                node.watch_appends()
-            for part in self.parts.values():
-                part.on_test()
-        return await function(self, **arguments)
+                part.on_broker(node)
 
     def _on_broker(self, node: Node) -> None:
-        for part in list(self.parts.values()):
+        self.brokers.by_id[node.number] = LocalBroker(node, self)
+        for part in self._hooks():
             part.on_broker(node)
 
-    async def wait(
-        self, find: Callable[[], NowOrLater[T | None]], missing: Callable[[], NowOrLater[str]], timeout: float
-    ) -> T:
-        """What `find` gives as soon as that is not None. Raises TimeoutError with what `missing` says."""
-        found = await self.within(timeout, find)
-        if found is None:
-            told = f"not within {timeout:g} s: {await eventually(missing())}"
-            raise TimeoutError("\n".join([told, *await self.reasons()]))
-        return found
+    @property
+    def bootstrap_servers(self) -> str:
+        return next(iter(self.nodes.listeners().values()))
 
-    async def reasons(self) -> list[str]:
-        """What the brokers find wrong now; a test is often over before they are certain."""
-        lines = []
-        for node in self.nodes.serving():
-            await node.broker.why.sweep()
-            lines += [f"{'why' if one.id else 'perhaps'}: {one.text}" for one in node.broker.why.open_events()]
-        return sorted(dict.fromkeys(lines), key=lambda line: line.startswith("perhaps"))[:_MOST_REASONS]
+    @property
+    def controller(self) -> "Controller | None":
+        self.nodes.check()
+        return self.nodes.controller
+
+    async def run(self, function: Callable[..., Awaitable[T]], arguments: dict[str, Any]) -> T:
+        self._check_open()
+        return await super().run(function, arguments)
+
+    def _check_open(self) -> None:
+        if self.is_closing:
+            raise LookupError("pykbroker is stopping")
+
+    async def stop(self, number: int | None = None) -> None:
+        await together(Node.stop, self.nodes.named(number))
+
+    async def kill(self, number: int | None = None) -> None:
+        await together(Node.kill, self.nodes.named(number))
+
+    async def start(self, number: int | None = None) -> None:
+        self._check_open()
+        await together(self._start, self.nodes.named(number))
+
+    async def _start(self, node: Node) -> None:
+        if await node.start():
+            for callback in list(self.on_broker_start):
+                await callback(node.number)
+
+    async def add_broker(self) -> int:
+        node = self.nodes.add()
+        try:
+            await self._start(node)
+        except BaseException:
+            del self.nodes.all[node.number]
+            raise
+        return node.number
+
+    def check_brokers(self) -> None:
+        self.nodes.check_once()
+
+    async def spread(self) -> None:
+        await self.nodes.spread()
 
     async def within(self, seconds: float, find: Callable[[], NowOrLater[T | None]]) -> T | None:
-        """Asks `find` after each change, for so many real seconds: advancing the clock ends no wait."""
+        """Calls `find` after each change. Advancing the clock does not end the wait."""
         ends = MACHINE.monotonic() + seconds
         while (left := ends - MACHINE.monotonic()) > 0:
             with trio.move_on_after(left):

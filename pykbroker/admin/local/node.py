@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Protocol
 import trio
 
 from pykbroker.admin.local.arrivals import Arrivals, Changes, Watcher
+from pykbroker.admin.local.node_settings import host_and_port, on_ports
 from pykbroker.admin.local_client import LocalClient
 from pykbroker.config.listeners import WILDCARDS, advertised_listeners
 from pykbroker.config.sources.hosts import is_here, is_number
@@ -13,7 +14,6 @@ from pykbroker.ids import Endpoint
 from pykbroker.log.files import Files
 from pykbroker.node.broker import Broker
 from pykbroker.node.shared_server import BrokerFailure, StartError
-from pykbroker.testing.setup.node_settings import host_and_port, on_ports
 
 if TYPE_CHECKING:
     from pykbroker.config.broker_config import BrokerConfig
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from pykbroker.node.advanceable_clock import AdvanceableClock
 
 
-class Cluster(Protocol):
+class Host(Protocol):
     """What a node needs of Nodes."""
 
     nursery: trio.Nursery
@@ -43,7 +43,7 @@ class Cluster(Protocol):
 class Node:
     """One broker, again and again on the same data and the same port."""
 
-    def __init__(self, nodes: Cluster, config: "BrokerConfig", host: str, files: Files) -> None:
+    def __init__(self, nodes: Host, config: "BrokerConfig", host: str, files: Files) -> None:
         self.number = config.node_id
         self.host, self.port = host, 0
         self.endpoints: list[Endpoint] = []  # the listeners for clients, with the ports that they got
@@ -65,13 +65,13 @@ class Node:
     def is_end_expected(self) -> bool:
         return self.is_stopped_by_test or self.has_met_full_disk
 
-    async def start(self) -> None:
-        """Returns when the broker serves. Raises StartError."""
+    async def start(self) -> bool:
+        """Returns when the broker serves: False if it did already. Raises StartError."""
         async with self._starting:
             if self.is_serving and (self.broker.is_stopping or self._scope.cancel_called):
                 await self._ended.wait()
             if self.is_serving:
-                return
+                return False
             config = on_ports(self.config, self.endpoints)
             self._begin(Broker(config, self._nodes.clock, files=self.files), trio.CancelScope())
             try:
@@ -79,6 +79,7 @@ class Node:
             except BaseException:
                 self._nodes.fence(self)  # it may have registered, which would keep the next start out
                 raise
+            return True
 
     def adopt(self, broker: Broker, port: int, scope: trio.CancelScope) -> None:
         """Takes a broker that serves already, inside `scope`. The task that runs it must call ended()."""

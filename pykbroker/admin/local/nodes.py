@@ -8,12 +8,12 @@ import trio
 
 from pykbroker.admin.local.arrivals import Arrivals, Changes
 from pykbroker.admin.local.node import Node
+from pykbroker.admin.local.node_settings import NodeSettings
+from pykbroker.admin.local.options import Options
 from pykbroker.node.secured import Secured
 from pykbroker.node.shared_server import BrokerFailure
 from pykbroker.node.unsynced_files import UnsyncedFiles
 from pykbroker.system.scratch import make_scratch_folder
-from pykbroker.testing.options import Options
-from pykbroker.testing.setup.node_settings import NodeSettings
 
 if TYPE_CHECKING:
     from pykbroker.config.broker_config import BrokerConfig
@@ -203,7 +203,7 @@ class Nodes:
         raise LookupError(f"{topic}-{partition} has no leader")
 
 
-async def together(action: Callable[[Node], Awaitable[None]], nodes: Sequence[Node]) -> None:
+async def together(action: Callable[[Node], Awaitable[object]], nodes: Sequence[Node]) -> None:
     """Raises the first error by itself, so that callers can catch a StartError."""
     try:
         async with trio.open_nursery() as nursery:

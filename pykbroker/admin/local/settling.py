@@ -4,8 +4,10 @@ from collections.abc import Iterator
 
 import trio
 
-from pykbroker.admin.local.cluster import LocalCluster
+from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.local.node import Node
+from pykbroker.admin.local_broker import LocalBroker
+from pykbroker.admin.operation import broker_call
 from pykbroker.metadata.topic_names import GROUP_METADATA_TOPIC, TRANSACTION_STATE_TOPIC
 
 # Seconds. Replicas that take longer are held up by a throttle or a fault of the test, and catch up later.
@@ -13,15 +15,28 @@ PATIENCE = 10.0
 _LOADING_PAUSE = 0.001
 
 
-async def settle(kit: LocalCluster) -> None:
+async def settle(cluster: Cluster) -> None:
     """Returns when all brokers know the leaders, replicas that can be in sync are, and coordinators have loaded."""
-    nodes = kit.nodes
-    await nodes.spread()
-    await kit.within(PATIENCE, lambda: all(all(_caught_up(node)) for node in nodes.serving()) or None)
-    await nodes.spread()
+
+    async def are_in_sync() -> bool | None:
+        return all((await cluster.brokers.call_all(is_in_sync)).values()) or None
+
+    await cluster.spread()
+    await cluster.within(PATIENCE, are_in_sync)
+    await cluster.spread()
+    await cluster.brokers.call_all(wait_for_coordinators)
+
+
+@broker_call
+async def is_in_sync(local: LocalBroker) -> bool:
+    return all(_caught_up(local.node))
+
+
+@broker_call
+async def wait_for_coordinators(local: LocalBroker) -> None:
     with trio.move_on_after(PATIENCE):
-        # A coordinator loads on this loop, and announces the end to nobody.
-        while not all(map(_has_loaded, nodes.serving())):  # noqa: ASYNC110
+        # A coordinator does not signal that it has loaded.
+        while local.is_serving and not _has_loaded(local.node):  # noqa: ASYNC110
             await trio.sleep(_LOADING_PAUSE)
 
 

@@ -1,6 +1,6 @@
-"""Runs functions inside the brokers behind an HTTP port, whether they are in this process or belong to a console.
+"""Reaches brokers in other processes.
 
-probe    the decorator, and Inside: what a probe gets
-brokers  asks one broker, any, or all
-remote   a probe's way from a console to its broker's private port
+discovery    the files by which commands find the private port of a running pykbroker
+http_client  a blocking client for the HTTP port and the private port
+remote       both ends of a broker call between the supervisor and a broker's process
 """

@@ -1,55 +1,60 @@
-"""A probe's way from a console to its broker's private port, and back."""
+"""Both ends of a broker call between the supervisor and a broker's private port."""
 
-from collections.abc import Awaitable, Callable
+import inspect
+import sys
+from collections.abc import Sequence
+from importlib import import_module
 from typing import Any
 
 import trio
 
 from pykbroker.admin.catalog import entry_of
+from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.failures import describe, revive
 from pykbroker.admin.json_values import to_json
-from pykbroker.admin.local_broker import PROBES, BrokerUnavailable, name_of
-from pykbroker.web.api.endpoint import endpoints
-from pykbroker.web.diagnostics.client import Client, NoAnswer
-from pykbroker.web.messages import Refusal, Request, Response, json_response
-from pykbroker.web.port import LOG, Owner
-from pykbroker.web.statuses import status_of
+from pykbroker.admin.local_broker import BrokerUnavailable
+from pykbroker.admin.operation import BROKER_CALLS, AsyncFunction
+from pykbroker.admin.rpc.http_client import Client, NoAnswer
 
-_PATIENCE = 15.0  # seconds
+_RESOLVED: dict[tuple[str, str], AsyncFunction] = {}
 
 
 async def send(
-    number: int, port: tuple[str, str] | None, function: Callable[..., Awaitable[Any]], arguments: dict[str, Any]
+    number: int, port: tuple[str, str], function: AsyncFunction, args: Sequence[Any], kwargs: dict[str, Any]
 ) -> Any:
-    """In the console. `port`: URL and token."""
-    if port is None:
-        raise BrokerUnavailable(f"broker {number} does not serve")
+    """Sends a call from the supervisor, and returns or raises its outcome. `port` is the URL and the token."""
+    _, *arguments = inspect.signature(function).bind(None, *args, **kwargs).arguments.items()
 
-    def ask() -> Any:
+    def exchange() -> Any:
+        body = {"module": function.__module__, "name": function.__name__, "arguments": to_json(dict(arguments))}
         try:
-            body = {"probe": name_of(function), "arguments": to_json(arguments)}
-            answer = Client(*port, _PATIENCE).ask("/probe", body)
+            response = Client(*port, BROKER_CALLS[function].timeout).ask("/call", body)
         except NoAnswer as error:
             raise BrokerUnavailable(f"broker {number}: {error}") from None
-        if "failure" in answer:
-            raise revive(answer["failure"])
-        return entry_of(function).result.read(answer["result"], function.__name__)
+        if "failure" in response:
+            raise revive(response["failure"])
+        return entry_of(function).result.read(response["result"], function.__name__)
 
-    return await trio.to_thread.run_sync(ask, abandon_on_cancel=True, limiter=trio.CapacityLimiter(1))
+    return await trio.to_thread.run_sync(exchange, abandon_on_cancel=True, limiter=trio.CapacityLimiter(1))
 
 
-async def answer(owner: Owner, request: Request) -> Response:
-    """In the broker."""
-    asked = request.json()
-    if asked["probe"] not in PROBES:
-        await trio.to_thread.run_sync(endpoints)
-    function = PROBES[asked["probe"]]
+async def execute(cluster: Cluster, call: dict[str, Any]) -> tuple[dict[str, Any], Exception | None]:
+    """Runs a call in the broker's process. Returns the response, and the error in it if the call failed."""
     try:
-        arguments = entry_of(function).parameters.read(asked["arguments"], function.__name__)
-        return json_response({"result": to_json(await owner.probe(owner.ids[0], function, arguments))})
-    except BrokerUnavailable as error:
-        raise Refusal(409, str(error)) from None
-    except Exception as error:
-        if status_of(error) is None:
-            LOG.exception("The probe %s has failed", function.__name__)
-        return json_response({"failure": describe(error)})
+        key = call["module"], call["name"]
+        if key not in _RESOLVED:
+            _RESOLVED[key] = await trio.to_thread.run_sync(_resolve, *key)
+        function = _RESOLVED[key]
+        arguments = entry_of(function).parameters.read(call["arguments"], function.__name__)
+        return {"result": to_json(await cluster.brokers.call(cluster.brokers.ids[0], function, **arguments))}, None
+    except Exception as error:  # the supervisor raises it
+        return {"failure": describe(error)}, error
+
+
+def _resolve(module: str, name: str) -> AsyncFunction:
+    """Finds a broker call. It may import a module, so it belongs in a worker thread."""
+    owner = import_module(module) if module.startswith("pykbroker.") else sys.modules.get(module)
+    function: AsyncFunction | None = getattr(owner, name, None)
+    if function is None or function not in BROKER_CALLS:
+        raise ValueError(f"{module}.{name} is not a broker call")
+    return function

@@ -7,12 +7,12 @@ from difflib import get_close_matches
 from pathlib import Path
 from typing import Any
 
+from pykbroker.admin.rpc import discovery
 from pykbroker.cli.client import config_file
 from pykbroker.cli.client.screen import Misuse, remark
 from pykbroker.config.errors import ConfigError
 from pykbroker.config.sources.text_file import decode
 from pykbroker.security.sasl.jaas import parse_jaas
-from pykbroker.web.diagnostics import discovery
 
 _USUAL_PORT = 9092
 _BOOTSTRAP = "bootstrap.servers"

@@ -4,41 +4,46 @@ from typing import Self
 
 from pykbroker.admin.faults import registry
 from pykbroker.testing.aio import AsyncFace, awaitable
-from pykbroker.testing.link import Face
+from pykbroker.testing.link import Face, Link
 
 
-class Fault:
-    """Stands until lift(), the end of its `with` block, or KafkaBroker.clear()."""
+class Fault(Face):
+    """A fault. It is active until lift(), the end of its `with` block, or KafkaBroker.clear()."""
 
     def __init__(self, owner: Face, state: registry.FaultState) -> None:
         self._owner = owner
-        self._link = owner._link
+        self._link = self._link_of(owner)
         self._state = state
 
     def __repr__(self) -> str:
         return f"<Fault {self._state.description}>"
 
-    def _running_owner(self) -> Face:
-        if self._owner._link is not self._link:
+    @property
+    def _is_closed(self) -> bool:
+        return self._link_of(self._owner) is not self._link
+
+    @property
+    def _running(self) -> Link:
+        if self._is_closed:
             raise RuntimeError(f"the KafkaBroker of {self._state.description} was closed")
-        return self._owner
+        return super()._running
 
     @property
     def fired(self) -> int:
-        """How often the fault has struck."""
+        """The number of times that the fault has fired."""
         if self._state.is_lifted:
             return self._state.fired
-        return self._running_owner()._call(registry.fault, self._state.id).fired
+        return self._call(registry.fault, self._state.id).fired
 
     def lift(self) -> None:
         """Ends the fault. Does nothing if it is lifted already, or if the KafkaBroker is closed."""
-        if self._owner._link is self._link:
-            self._state = self._owner._call(registry.lift, self._state.id)
+        if not self._is_closed:
+            self._state = self._call(registry.lift, self._state.id)
 
     def wait_until_fired(self, times: int = 1, timeout: float = 10.0) -> None:
-        """Waits until the fault has fired so many times in all. Raises TimeoutError."""
+        """Waits until the fault has fired `times` times in total. Raises TimeoutError."""
         __tracebackhide__ = True
-        self._running_owner()._wait(registry.wait_until_fired, self._state.id, times, timeout)
+        self._wait(registry.wait_until_fired, self._state.id, times, timeout)
 
     @property
     def aio(self) -> "AsyncFault":

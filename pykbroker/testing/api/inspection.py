@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from pykbroker.admin import events, groups, reader, report, topics, writer
+from pykbroker.admin.local.options import as_texts
 from pykbroker.admin.topics import Topic
 from pykbroker.config.broker_config import BrokerConfig
 from pykbroker.config.validate import validate_topic_overrides
@@ -17,7 +18,6 @@ from pykbroker.serde import saved_topic
 from pykbroker.serde.record import Record, as_bytes, exact_headers
 from pykbroker.testing.aio import AsyncFace, awaitable
 from pykbroker.testing.link import Face
-from pykbroker.testing.options import as_texts
 
 
 class Looking(Face):

@@ -1,23 +1,27 @@
-"""Passing time."""
+"""The methods of KafkaBroker that make timeouts expire."""
 
 from datetime import timedelta
 
+from pykbroker.admin.timing import eviction
+from pykbroker.admin.timing.advancing import advance_clock
 from pykbroker.testing.aio import AsyncFace, awaitable
 from pykbroker.testing.api.fault import Fault
 from pykbroker.testing.link import Face
-from pykbroker.testing.timing import eviction
-from pykbroker.testing.timing.advancing import advance_clock
 
 
-class KafkaClock:
+class KafkaClock(Face):
     """KafkaBroker.clock."""
 
     def __init__(self, owner: Face) -> None:
         self._owner = owner
 
     def advance(self, /, **time: float) -> None:
-        """By what datetime.timedelta takes, as minutes=10. Returns when all that has come due is done."""
-        self._owner._call(advance_clock, timedelta(**time).total_seconds())
+        """Advances the brokers' clock, and returns when all work that has become due is done.
+
+        Takes the arguments of datetime.timedelta, such as minutes=10.
+        """
+        self._link = self._link_of(self._owner)
+        self._call(advance_clock, timedelta(**time).total_seconds())
 
 
 class AsyncKafkaClock(AsyncFace):
@@ -32,7 +36,9 @@ class Timing(Face):
 
     def evict(self, group: str, client_id: str) -> Fault:
         """Removes the client from the group, as after max.poll.interval.ms, and keeps it out until the fault is lifted.
-        Raises ValueError if the client is no member."""
+
+        Raises ValueError if the client is not a member.
+        """
         return Fault(self, self._call(eviction.evict, group, client_id))
 
 

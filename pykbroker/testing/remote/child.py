@@ -16,7 +16,7 @@ from typing import IO, Any
 from pykbroker.admin.catalog import catalog
 from pykbroker.admin.failures import describe
 from pykbroker.admin.json_values import to_json
-from pykbroker.testing.options import Options
+from pykbroker.admin.local.options import Options
 from pykbroker.testing.remote.call import Call
 from pykbroker.testing.thread_link import ThreadLink
 

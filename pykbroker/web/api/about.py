@@ -3,8 +3,10 @@
 from typing import NamedTuple
 
 from pykbroker import __version__
-from pykbroker.admin.local_broker import LocalBroker, probe
-from pykbroker.web.api.endpoint import Site, endpoint
+from pykbroker.admin.cluster import Cluster
+from pykbroker.admin.local_broker import LocalBroker
+from pykbroker.admin.operation import broker_call
+from pykbroker.web.api.endpoint import endpoint
 
 
 class About(NamedTuple):
@@ -16,14 +18,14 @@ class About(NamedTuple):
     other_brokers: list[int]
 
 
-@probe
-async def registered(inside: LocalBroker) -> list[int]:
-    return list(inside.broker.image.brokers)
+@broker_call
+async def registered(local: LocalBroker) -> list[int]:
+    return list(local.broker.image.brokers)
 
 
 @endpoint("GET", "/api/about")
-async def about(site: Site) -> About:
+async def about(cluster: Cluster) -> About:
     """The version, where clients connect, and the brokers that this port cannot see."""
-    known, own = await site.brokers.ask_all(registered), set(site.brokers.ids)
+    known, own = await cluster.brokers.call_all(registered), set(cluster.brokers.ids)
     others = {number for numbers in known.values() for number in numbers} - own
-    return About(__version__, site.owner.bootstrap_servers, sorted(own - set(known)), sorted(others))
+    return About(__version__, cluster.bootstrap_servers, sorted(own - set(known)), sorted(others))

@@ -1,4 +1,4 @@
-"""Makes a route of `async def name(site, ...)`. GET takes its arguments from the query, POST from a JSON object."""
+"""Makes a route of `async def name(cluster, ...)`. GET takes its arguments from the query, POST from a JSON object."""
 
 import json
 import re
@@ -7,35 +7,15 @@ from contextlib import suppress
 from functools import partial
 from importlib import import_module
 from pkgutil import walk_packages
-from typing import Any, NamedTuple, TypeVar, cast, get_type_hints
+from typing import Any, NamedTuple, TypeVar, get_type_hints
 from urllib.parse import parse_qsl
 
-import trio
-
+from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.json_values import Schema, Shape, parameters_of, shape_of, to_json
-from pykbroker.admin.rpc.brokers import Brokers
 from pykbroker.web.messages import Request, Response, Route, json_response
-from pykbroker.web.port import Owner
 from pykbroker.web.statuses import with_status
 
-T = TypeVar("T")
 F = TypeVar("F", bound=Callable[..., Awaitable[Any]])
-
-
-class Site:
-    """What an endpoint gets, in the process of the HTTP port. `nursery` lives as long as the port."""
-
-    def __init__(self, owner: Owner, nursery: trio.Nursery) -> None:
-        self.owner = owner
-        self.brokers = Brokers(owner)
-        self.nursery = nursery
-        self._parts: dict[object, object] = {}
-
-    def part(self, kind: Callable[["Site"], T]) -> T:
-        """State that endpoints keep, made at its first use."""
-        if kind not in self._parts:
-            self._parts[kind] = kind(self)
-        return cast("T", self._parts[kind])
 
 
 class Endpoint(NamedTuple):
@@ -47,12 +27,12 @@ class Endpoint(NamedTuple):
     parameters: Shape
     result: Shape | None
 
-    def route(self, site: Site) -> Route:
-        return Route(self.method, re.escape(self.path), partial(with_status, self._answer, site))
+    def route(self, cluster: Cluster) -> Route:
+        return Route(self.method, re.escape(self.path), partial(with_status, self._answer, cluster))
 
-    async def _answer(self, site: Site, request: Request) -> Response:
+    async def _answer(self, cluster: Cluster, request: Request) -> Response:
         given = request.json() if self.method == "POST" else _from_query(request.query, self.parameters.schema)
-        result = await self.function(site, **self.parameters.read(given, self.path.rpartition("/")[2]))
+        result = await self.function(cluster, **self.parameters.read(given, self.path.rpartition("/")[2]))
         return result if isinstance(result, Response) else json_response(to_json(result))
 
 

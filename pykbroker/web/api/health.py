@@ -2,25 +2,27 @@
 
 import trio
 
-from pykbroker.admin.local_broker import BrokerUnavailable, LocalBroker, probe
+from pykbroker.admin.cluster import Cluster
+from pykbroker.admin.local_broker import BrokerUnavailable, LocalBroker
+from pykbroker.admin.operation import broker_call
 from pykbroker.pending import Pending
-from pykbroker.web.api.endpoint import Site, endpoint
+from pykbroker.web.api.endpoint import endpoint
 from pykbroker.web.messages import Response, json_response
 
 PATIENCE = 5.0  # seconds; Prometheus gives a scrape 10
 
 
-@probe
-async def is_unfenced(inside: LocalBroker) -> bool:
-    own = inside.broker.image.brokers.get(inside.broker.node_id)
+@broker_call
+async def is_unfenced(local: LocalBroker) -> bool:
+    own = local.broker.image.brokers.get(local.broker.node_id)
     return own is not None and not own.fenced
 
 
 class RollCall:
     """Callers share the question that is under way, so that questions never pile up before a frozen broker."""
 
-    def __init__(self, site: Site) -> None:
-        self._site = site
+    def __init__(self, cluster: Cluster) -> None:
+        self._cluster = cluster
         self._asked: dict[int, Pending[bool | None]] = {}
 
     async def is_ready(self, number: int) -> bool | None:
@@ -28,12 +30,12 @@ class RollCall:
         answer = self._asked.get(number)
         if answer is None:
             answer = self._asked[number] = Pending()
-            self._site.nursery.start_soon(self._ask, number, answer)
+            self._cluster.nursery.start_soon(self._ask, number, answer)
         return answer.result() if await answer.wait_until(trio.current_time() + PATIENCE) else None
 
     async def _ask(self, number: int, answer: Pending[bool | None]) -> None:
         try:
-            answer.complete(await self._site.brokers.ask(number, is_unfenced))
+            answer.complete(await self._cluster.brokers.call(number, is_unfenced))
         except BrokerUnavailable:
             answer.complete(None)
         except Exception as error:  # the callers raise it; here it would close the port
@@ -43,21 +45,21 @@ class RollCall:
 
 
 @endpoint("GET", "/health")
-async def health(site: Site) -> Response:
+async def health(cluster: Cluster) -> Response:
     """200 as long as the process lives, also while its brokers are stopped. Needs no token."""
     return json_response({"alive": True})
 
 
 @endpoint("GET", "/ready")
-async def ready(site: Site, broker: int | None = None) -> Response:
+async def ready(cluster: Cluster, broker: int | None = None) -> Response:
     """200 while at least one broker (or the given one) serves clients and is not fenced, else 503. Needs no token."""
 
     async def ask(number: int) -> None:
-        if await site.part(RollCall).is_ready(number):
+        if await cluster.part(RollCall).is_ready(number):
             nursery.cancel_scope.cancel()
 
     async with trio.open_nursery() as nursery:
-        for number in site.brokers.ids if broker is None else [broker]:
+        for number in cluster.brokers.ids if broker is None else [broker]:
             nursery.start_soon(ask, number)
     is_ready = nursery.cancel_scope.cancel_called
     return json_response({"ready": is_ready}, 200 if is_ready else 503)

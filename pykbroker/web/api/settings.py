@@ -3,7 +3,9 @@
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from pykbroker.admin.local_broker import LocalBroker, probe
+from pykbroker.admin.cluster import Cluster
+from pykbroker.admin.local_broker import LocalBroker
+from pykbroker.admin.operation import broker_call
 from pykbroker.capture.redaction import redact_setting
 from pykbroker.config.broker_config import BrokerConfig
 from pykbroker.config.definitions import BROKER, BROKER_SYNONYMS, QUOTA_BROKER
@@ -17,7 +19,7 @@ from pykbroker.config.types import INERT, INTERNAL, to_text
 from pykbroker.config.values import attribute
 from pykbroker.metadata.image import ConfigsImage
 from pykbroker.pending import in_thread
-from pykbroker.web.api.endpoint import Site, endpoint
+from pykbroker.web.api.endpoint import endpoint
 from pykbroker.web.api.listing import Listing
 
 _OF_AUTHORIZER = ("super.users", "allow.everyone.if.no.acl.found")
@@ -99,8 +101,8 @@ def _why_outranked(name: str, config: BrokerConfig) -> str | None:
 class _Described:
     """Describes the settings again only when they may have changed."""
 
-    def __init__(self, inside: LocalBroker) -> None:
-        self._broker = inside.broker
+    def __init__(self, local: LocalBroker) -> None:
+        self._broker = local.broker
         self._last: tuple[BrokerConfig, ConfigsImage, list[BrokerSetting]] | None = None
 
     async def rows(self) -> list[BrokerSetting]:
@@ -110,21 +112,21 @@ class _Described:
         return self._last[2]
 
 
-@probe
-async def of_broker(inside: LocalBroker, listing: Listing, only: str) -> Settings:
+@broker_call
+async def of_broker(local: LocalBroker, listing: Listing, only: str) -> Settings:
     rows = [
         one
-        for one in await inside.part(_Described).rows()
+        for one in await local.part(_Described).rows()
         if listing.fits(one.name, one.value, one.description)
         and (only != "set" or one.source != "default")
         and (only != "no_effect" or one.no_effect)
     ]
-    return Settings(inside.broker.node_id, [], len(rows), listing.cut(rows))
+    return Settings(local.broker.node_id, [], len(rows), listing.cut(rows))
 
 
 @endpoint("GET", "/api/settings")
 async def settings(
-    site: Site, broker: int | None = None, match: str = "", only: str = "", skip: int = 0, limit: int = 100
+    cluster: Cluster, broker: int | None = None, match: str = "", only: str = "", skip: int = 0, limit: int = 100
 ) -> Settings:
     """The settings of one broker, by default of the first that serves; those that were set come first.
     `only`: set or no_effect. `match` looks at name, value and description, and also takes KAFKA_NUM_PARTITIONS."""
@@ -132,10 +134,10 @@ async def settings(
         raise ValueError(f"only must be set or no_effect, not {only!r}")
     listing, ids = (
         Listing(match.strip().removeprefix("KAFKA_").replace("_", " "), skip, limit).checked(),
-        site.brokers.ids,
+        cluster.brokers.ids,
     )
     if broker is None:
-        return (await site.brokers.ask_any(of_broker, listing, only))._replace(brokers=ids)
+        return (await cluster.brokers.call_any(of_broker, listing, only))._replace(brokers=ids)
     if broker not in ids:
         raise ValueError(f"there is no broker {broker} behind this port: the ids are {', '.join(map(str, ids))}")
-    return (await site.brokers.ask(broker, of_broker, listing, only))._replace(brokers=ids)
+    return (await cluster.brokers.call(broker, of_broker, listing, only))._replace(brokers=ids)

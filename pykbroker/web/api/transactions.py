@@ -4,7 +4,9 @@ from heapq import nlargest, nsmallest
 from operator import attrgetter
 from typing import NamedTuple
 
-from pykbroker.admin.local_broker import BrokerUnavailable, LocalBroker, probe
+from pykbroker.admin.cluster import Cluster
+from pykbroker.admin.local_broker import BrokerUnavailable, LocalBroker
+from pykbroker.admin.operation import broker_call
 from pykbroker.coordinator.transaction.transaction_metadata import (
     IDLE_STATES,
     NEVER_MS,
@@ -14,7 +16,7 @@ from pykbroker.coordinator.transaction.transaction_metadata import (
 from pykbroker.ids import TopicPartition
 from pykbroker.metadata.topic_names import GROUP_METADATA_TOPIC
 from pykbroker.pending import compute, pause_after
-from pykbroker.web.api.endpoint import Site, endpoint
+from pykbroker.web.api.endpoint import endpoint
 from pykbroker.web.api.listing import MOST_ROWS, Listing
 
 _MOST_PARTITIONS = 20
@@ -62,10 +64,10 @@ class Coordinated(NamedTuple):
     ids: dict[int, str]  # by producer id
 
 
-@probe
-async def held_partitions(inside: LocalBroker) -> list[HeldPartition]:
+@broker_call
+async def held_partitions(local: LocalBroker) -> list[HeldPartition]:
     held = []
-    for count, partition in enumerate(inside.broker.replicas, 1):
+    for count, partition in enumerate(local.broker.replicas, 1):
         await pause_after(count)
         if partition.is_leader and (oldest := partition.log.producer_state.oldest_open_transaction()):
             (offset, producer_id), (topic, index) = oldest, partition.topic_partition
@@ -78,9 +80,9 @@ def _worst(held: list[HeldPartition]) -> list[HeldPartition]:
     return nlargest(_MOST_HELD, held, key=attrgetter("records"))
 
 
-@probe
-async def coordinated(inside: LocalBroker, listing: Listing, producer_ids: list[int]) -> Coordinated:
-    runtime = inside.broker.transactions.runtime
+@broker_call
+async def coordinated(local: LocalBroker, listing: Listing, producer_ids: list[int]) -> Coordinated:
+    runtime = local.broker.transactions.runtime
     # A shard that still loads is left out; transactions.all() would refuse the whole list.
     known = [one for at in runtime.partitions() if runtime.is_active(at) for one in runtime.shard(at).committed()]
     found, ids = [], {}
@@ -91,21 +93,21 @@ async def coordinated(inside: LocalBroker, listing: Listing, producer_ids: list[
         if listing.fits(one.transactional_id, STATE_NAMES[one.state]):
             found.append(one)
     first = await compute(lambda: nsmallest(listing.skip + listing.limit, found, key=_open_first), len(found))
-    return Coordinated(len(found), [_described(inside, one) for one in first], ids)
+    return Coordinated(len(found), [_described(local, one) for one in first], ids)
 
 
 def _open_first(one: TransactionMetadata) -> tuple[bool, str]:
     return one.state in IDLE_STATES, one.transactional_id
 
 
-def _described(inside: LocalBroker, one: TransactionMetadata) -> Transaction:
+def _described(local: LocalBroker, one: TransactionMetadata) -> Transaction:
     return Transaction(
         one.transactional_id,
         STATE_NAMES[one.state],
         one.producer_id,
         one.epoch,
-        inside.broker.node_id,
-        None if one.state in IDLE_STATES else max(0, inside.broker.clock.wall_ms() - one.start_timestamp),
+        local.broker.node_id,
+        None if one.state in IDLE_STATES else max(0, local.broker.clock.wall_ms() - one.start_timestamp),
         None if one.timeout_ms == NEVER_MS else one.timeout_ms,
         len(one.partitions),
         nsmallest(_MOST_PARTITIONS, one.partitions),
@@ -113,13 +115,13 @@ def _described(inside: LocalBroker, one: TransactionMetadata) -> Transaction:
 
 
 @endpoint("GET", "/api/transactions")
-async def transactions(site: Site, match: str = "", skip: int = 0, limit: int = 100) -> Transactions:
+async def transactions(cluster: Cluster, match: str = "", skip: int = 0, limit: int = 100) -> Transactions:
     """Transactional ids, those with an open transaction first; the first 1,000 whose id or state fits `match`."""
     listing = Listing(match, skip, limit).checked()
     if skip + limit > MOST_ROWS:
         raise ValueError(f"only the first {MOST_ROWS} transactional ids are listed: narrow the list with a filter")
-    held = _worst([one for rows in (await site.brokers.ask_all(held_partitions)).values() for one in rows])
-    answers = (await site.brokers.ask_all(coordinated, listing, [one.producer_id for one in held])).values()
+    held = _worst([one for rows in (await cluster.brokers.call_all(held_partitions)).values() for one in rows])
+    answers = (await cluster.brokers.call_all(coordinated, listing, [one.producer_id for one in held])).values()
     if not answers:
         raise BrokerUnavailable("no broker serves at the moment")
     ids = {producer: name for answer in answers for producer, name in answer.ids.items()}

@@ -4,25 +4,29 @@ import os
 import socket
 from collections.abc import Callable, Iterable
 from contextlib import AbstractContextManager, ExitStack
+from typing import TYPE_CHECKING
 
 import trio
 
-from pykbroker.web.diagnostics.discovery import Card, published
-from pykbroker.web.diagnostics.question import Source
-from pykbroker.web.port import LOG, Owner, Page, serve_site
+from pykbroker.admin.rpc.discovery import Card, published
+from pykbroker.web.port import LOG, Page, serve_site
+
+if TYPE_CHECKING:
+    from pykbroker.admin.cluster import Cluster
 
 
 def open_private_port(
     nursery: trio.Nursery,
-    source: Source,
+    get_cluster: "Callable[[], Cluster]",
     addresses: Iterable[str],
     publish: Callable[[Card], AbstractContextManager[None]] = published,
-    probed: Owner | None = None,
+    *,
+    accepts_calls: bool = False,
     page: Page | None = None,
 ) -> None:
     """The port can be found when this returns, and serves until the nursery is cancelled.
 
-    `probed`: a console's broker, whose token only the console gets.
+    `accepts_calls`: the port runs broker calls. Only a supervisor may get the token of such a port.
     """
     held, token = ExitStack(), os.urandom(16).hex()
     try:
@@ -37,7 +41,9 @@ def open_private_port(
     async def serve() -> None:
         with held:
             try:
-                await serve_site([listener], "pykbroker.web.diagnostics.private_site", token, source, probed)
+                await serve_site(
+                    [listener], "pykbroker.web.diagnostics.private_site", token, get_cluster, accepts_calls
+                )
             except Exception:  # as when the site cannot be imported for lack of descriptors: the broker goes on
                 LOG.exception("The port for `pykbroker why` has failed")
 

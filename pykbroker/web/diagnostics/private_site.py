@@ -1,34 +1,30 @@
-"""The routes of the private port. Only the probes of a console change the broker or show a record."""
+"""The routes of the private port. It is read-only, unless the broker belongs to a supervisor."""
 
+from collections.abc import Callable
 from contextlib import nullcontext
 from functools import partial
-from importlib import import_module
 
-import trio
-
-from pykbroker.web.diagnostics.question import Question, Source
+from pykbroker.admin.cluster import Cluster
+from pykbroker.admin.rpc.remote import execute
 from pykbroker.web.diagnostics.routes import TellingRoutes
-from pykbroker.web.messages import Refusal, Request, Response, Route, json_response
-from pykbroker.web.port import Owner
+from pykbroker.web.diagnostics.sources import reports
+from pykbroker.web.messages import Request, Response, Route, json_response
+from pykbroker.web.port import LOG
 from pykbroker.web.routing import Serve, server
+from pykbroker.web.statuses import status_of
 
 
-def open_site(token: str, source: Source, probed: Owner | None) -> nullcontext[Serve]:
-    async def reports(request: Request) -> Response:
-        """For the console."""
-        try:
-            question = Question(**request.json())
-        except TypeError as error:
-            raise Refusal(400, str(error)) from None
-        return json_response(await source(question))
-
-    routes = [*TellingRoutes(source).routes(), Route("POST", "/api/reports", reports)]
-    if probed is not None:
-        routes.append(Route("POST", "/api/probe", partial(_probe, probed)))
+def open_site(token: str, get_cluster: Callable[[], Cluster], accepts_calls: bool) -> nullcontext[Serve]:
+    cluster = get_cluster()
+    routes = TellingRoutes(partial(reports, cluster)).routes()
+    if accepts_calls:
+        routes.append(Route("POST", "/api/call", partial(_call, cluster)))
     return nullcontext(server(token, routes))
 
 
-async def _probe(owner: Owner, request: Request) -> Response:
-    remote = await trio.to_thread.run_sync(import_module, "pykbroker.admin.rpc.remote")
-    response: Response = await remote.answer(owner, request)
-    return response
+async def _call(cluster: Cluster, request: Request) -> Response:
+    call = request.json()
+    response, error = await execute(cluster, call)
+    if error is not None and status_of(error) is None:
+        LOG.error("The broker call %s failed", call.get("name"), exc_info=error)
+    return json_response(response)

@@ -6,19 +6,16 @@ import os
 from collections.abc import AsyncGenerator, Awaitable, Callable, Iterator
 from functools import partial
 from time import monotonic
-from typing import TYPE_CHECKING, Any
+from typing import Any
 from urllib.parse import parse_qsl
 
 import trio
 
 from pykbroker.supervisor.merging import Merger, Told
 from pykbroker.web.diagnostics.question import Question, Report, Source
-from pykbroker.web.diagnostics.report import report
+from pykbroker.web.diagnostics.sources import reports as collect_reports
 from pykbroker.web.diagnostics.status import similar_names, standing, topics_of
 from pykbroker.web.messages import STREAM, STREAM_COMMENT, Refusal, Request, Response, Route, json_response
-
-if TYPE_CHECKING:
-    from pykbroker.admin.local.cluster import LocalCluster
 
 _LEVELS = ("error", "warning", "info")
 # A stream asks its brokers again and again, so it outlives their restarts and a slow reader holds nothing up.
@@ -61,11 +58,7 @@ class TellingRoutes:
             return await answer(self._own, request)
         if (call := self._call_kit) is None:
             raise Refusal(404, "this port has no kits")
-        return await answer(lambda question: call(kit, _ask_kit, {"question": question}), request)
-
-
-async def _ask_kit(kit: "LocalCluster", question: Question) -> list[Report]:
-    return [await report(node.broker, question, serves=node.is_serving) for node in list(kit.nodes.all.values())]
+        return await answer(lambda question: call(kit, collect_reports, {"question": question}), request)
 
 
 def _news(merger: Merger, reports: list[Report]) -> list[Told]:

@@ -1,39 +1,17 @@
-"""Who is asked for reports."""
+"""Collects the reports of all brokers."""
 
-from typing import TYPE_CHECKING
-
-import trio
-
+from pykbroker.admin.cluster import Cluster
+from pykbroker.admin.local_broker import LocalBroker
+from pykbroker.admin.operation import broker_call
 from pykbroker.web.diagnostics.question import Question, Report
-
-if TYPE_CHECKING:
-    from pykbroker.node.broker import Broker
-    from pykbroker.supervisor.findings import Findings
-
-_PATIENCE = 10.0  # seconds for a console's broker to answer
+from pykbroker.web.diagnostics.report import report
 
 
-async def ask_broker(broker: "Broker", question: Question, *, serves: bool = True) -> list[Report]:
-    from pykbroker.web.diagnostics.report import report
+@broker_call(timeout=10.0, when_stopped=True)
+async def report_of(local: LocalBroker, question: Question) -> Report:
+    return await report(local.broker, question, serves=local.is_serving)
 
-    return [await report(broker, question, serves=serves and not broker.is_stopping)]
 
-
-async def ask_cluster(findings: "Findings", question: Question) -> list[Report]:
-    from pykbroker.web.diagnostics.client import Client, NoAnswer
-
-    reports: dict[int, Report] = {number: {"broker": number, "serves": False} for number in findings.ports}
-
-    async def ask(number: int, client: Client) -> None:
-        try:
-            [reports[number]] = await trio.to_thread.run_sync(
-                client.ask, "/reports", question._asdict(), abandon_on_cancel=True, limiter=trio.CapacityLimiter(1)
-            )
-        except NoAnswer:
-            return  # reported as not serving
-
-    async with trio.open_nursery() as nursery:
-        for number, port in findings.ports.items():
-            if port is not None:
-                nursery.start_soon(ask, number, Client(*port, _PATIENCE))
-    return [reports[number] for number in sorted(reports)]
+async def reports(cluster: Cluster, question: Question) -> list[Report]:
+    by_id = await cluster.brokers.call_all(report_of, question)
+    return [by_id.get(number, {"broker": number, "serves": False}) for number in cluster.brokers.ids]

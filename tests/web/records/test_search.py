@@ -27,10 +27,10 @@ def site_of(logs):
         replicas = Stand(find=lambda _, number: Stand(log=logs[number], is_leader=number % 2 == broker))
         return Stand(broker=Stand(image=image, replicas=replicas, clock=time))
 
-    async def ask_all(probe, search):
+    async def call_all(probe, search):
         return {broker: await probe(inside(broker), search) for broker in (0, 1)}
 
-    return Stand(brokers=Stand(ask_all=ask_all))
+    return Stand(brokers=Stand(call_all=call_all))
 
 
 def find_all(logs, **question):

@@ -6,7 +6,9 @@ from typing import NamedTuple
 
 import trio
 
-from pykbroker.admin.local_broker import BrokerUnavailable, LocalBroker, probe
+from pykbroker.admin.cluster import Cluster
+from pykbroker.admin.local_broker import BrokerUnavailable, LocalBroker
+from pykbroker.admin.operation import broker_call
 from pykbroker.ids import Endpoint
 from pykbroker.metadata.features import KRAFT_VERSION
 from pykbroker.metadata.image import BrokerRegistration
@@ -16,7 +18,7 @@ from pykbroker.protocol.feature_levels import METADATA_VERSIONS
 from pykbroker.protocol.messages.describe_quorum import DescribeQuorumRequest, PartitionData, TopicData
 from pykbroker.system import disk_space
 from pykbroker.web.api.cluster.partitions import PartitionCounts, count_partitions
-from pykbroker.web.api.endpoint import Site, endpoint
+from pykbroker.web.api.endpoint import endpoint
 
 _CONTROLLER_PATIENCE = 2.0  # seconds
 
@@ -43,7 +45,7 @@ class ClusterBroker(NamedTuple):
     directories: tuple[LogDirectory, ...] = ()
 
 
-class Cluster(NamedTuple):
+class ClusterOverview(NamedTuple):
     """While no broker serves, only `brokers` is filled. `controller` is also null while none answers."""
 
     brokers: list[ClusterBroker]
@@ -66,16 +68,16 @@ class _Counted:
         return self._last[1]
 
 
-@probe
-async def from_metadata(inside: LocalBroker) -> Cluster:
-    controller, image = await _controller(inside), inside.broker.image
-    return Cluster(
+@broker_call
+async def from_metadata(local: LocalBroker) -> ClusterOverview:
+    controller, image = await _controller(local), local.broker.image
+    return ClusterOverview(
         [_registered(one) for one in image.brokers.values()],
         image.cluster_id,
         controller,
         METADATA_VERSIONS[image.features.metadata_version].version,
-        {**image.features.finalized, KRAFT_VERSION: inside.broker.controller.kraft_version},
-        await inside.part(_Counted).of(image.topics),
+        {**image.features.finalized, KRAFT_VERSION: local.broker.controller.kraft_version},
+        await local.part(_Counted).of(image.topics),
     )
 
 
@@ -84,17 +86,17 @@ def _registered(broker: BrokerRegistration) -> ClusterBroker:
     return ClusterBroker(broker.id, state, listeners=broker.endpoints, rack=broker.rack)
 
 
-async def _controller(inside: LocalBroker) -> int | None:
+async def _controller(local: LocalBroker) -> int | None:
     """Metadata would name some broker, as in Kafka."""
     with trio.move_on_after(_CONTROLLER_PATIENCE):
-        answer = await inside.client.ask(DescribeQuorumRequest([TopicData("__cluster_metadata", [PartitionData(0)])]))
+        answer = await local.client.ask(DescribeQuorumRequest([TopicData("__cluster_metadata", [PartitionData(0)])]))
         return next((row.leader_id for one in answer.topics for row in one.partitions if not row.error_code), None)
     return None
 
 
-@probe
-async def usage(inside: LocalBroker) -> tuple[int, tuple[LogDirectory, ...]]:
-    logs, sampler = inside.broker.logs, inside.broker.dispatcher.sampler
+@broker_call
+async def usage(local: LocalBroker) -> tuple[int, tuple[LogDirectory, ...]]:
+    logs, sampler = local.broker.logs, local.broker.dispatcher.sampler
     sizes: Counter[str] = Counter()
     for count, log in enumerate(logs.all(), 1):
         await pause_after(count)
@@ -115,13 +117,13 @@ def _free(path: str) -> int | None:
 
 
 @endpoint("GET", "/api/cluster")
-async def cluster(site: Site) -> Cluster:
+async def cluster(site: Cluster) -> ClusterOverview:
     """The brokers, the controller, the feature levels, and the partitions that are offline or under-replicated."""
-    running = await site.brokers.ask_all(usage)
+    running = await site.brokers.call_all(usage)
     try:
-        known = await site.brokers.ask_any(from_metadata)
+        known = await site.brokers.call_any(from_metadata)
     except BrokerUnavailable:
-        known = Cluster([])
+        known = ClusterOverview([])
     brokers = {one.id: one for one in known.brokers}
     for number in site.brokers.ids:
         row = brokers.get(number, ClusterBroker(number, "down"))._replace(is_own=True)

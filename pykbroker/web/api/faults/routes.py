@@ -4,14 +4,15 @@
 
 from typing import NamedTuple
 
+from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.faults.names import EVERY_API, api_keys
+from pykbroker.admin.local.cluster import LocalCluster
 from pykbroker.protocol.apis import API_TABLE
 from pykbroker.protocol.error_codes import ErrorCode
-from pykbroker.web.api.endpoint import Site, endpoint
+from pykbroker.web.api.endpoint import endpoint
 from pykbroker.web.api.faults.kinds import KINDS, Fault
 from pykbroker.web.api.faults.single import SingleFaults
 from pykbroker.web.api.faults.spread import SpreadFaults
-from pykbroker.web.own_broker import OwnBroker
 
 _MOST_FAULTS = 100
 
@@ -32,28 +33,28 @@ class FaultChoices(NamedTuple):
     survives_restart: bool
 
 
-def _switches(site: Site) -> SingleFaults | SpreadFaults:
-    return SingleFaults(site.owner) if isinstance(site.owner, OwnBroker) else SpreadFaults(site.brokers)
+def _switches(cluster: Cluster) -> SingleFaults | SpreadFaults:
+    return SingleFaults(cluster) if isinstance(cluster, LocalCluster) else SpreadFaults(cluster.brokers)
 
 
 @endpoint("GET", "/api/faults")
-async def list_faults(site: Site) -> FaultList:
+async def list_faults(cluster: Cluster) -> FaultList:
     """The faults that nobody has switched off, also those of the test kit's calls."""
-    standing = await site.part(_switches).standing()
+    standing = await cluster.part(_switches).standing()
     return FaultList(sum(one.is_on for one in standing), standing)
 
 
 @endpoint("GET", "/api/faults/choices")
-async def fault_choices(site: Site) -> FaultChoices:
+async def fault_choices(cluster: Cluster) -> FaultChoices:
     """The APIs, errors and brokers that a fault can name."""
     apis = sorted(API_TABLE[key].name for key in api_keys(EVERY_API))
     errors = sorted(code.name for code in ErrorCode if code)
-    return FaultChoices(apis, errors, site.brokers.ids, isinstance(site.owner, OwnBroker))
+    return FaultChoices(apis, errors, cluster.brokers.ids, not cluster.is_supervised)
 
 
 @endpoint("POST", "/api/faults/on")
 async def switch_on(
-    site: Site,
+    cluster: Cluster,
     kind: str,
     *,
     api: str | None = None,
@@ -70,21 +71,21 @@ async def switch_on(
     `times` by itself."""
     if kind not in KINDS:
         raise ValueError(f"kind must be one of {', '.join(KINDS)}, not {kind!r}")
-    if broker is not None and broker not in site.brokers.ids:
-        raise ValueError(f"there is no broker {broker}: the ids are {', '.join(map(str, site.brokers.ids))}")
+    if broker is not None and broker not in cluster.brokers.ids:
+        raise ValueError(f"there is no broker {broker}: the ids are {', '.join(map(str, cluster.brokers.ids))}")
     given = {"api": api, "error": error, "seconds": seconds, "times": times}
     given |= {"topic": topic, "group": group, "client_id": client_id}
     arguments = KINDS[kind].parameters.read({name: one for name, one in given.items() if one is not None}, kind)
-    switches = site.part(_switches)
+    switches = cluster.part(_switches)
     if len(await switches.standing()) >= _MOST_FAULTS:
         raise LookupError(f"there are {_MOST_FAULTS} faults already: switch some off first")
     return await switches.switch_on(kind, arguments, broker)
 
 
 @endpoint("POST", "/api/faults/off")
-async def switch_off(site: Site, id: int | None = None) -> None:
+async def switch_off(cluster: Cluster, id: int | None = None) -> None:
     """Ends a fault and takes it off the list; without an id, all of them."""
-    switches = site.part(_switches)
+    switches = cluster.part(_switches)
     ids = [one.id for one in await switches.standing() if id in (None, one.id)]
     if id is not None and not ids:
         raise LookupError(f"fault {id} is not on the list")

@@ -5,22 +5,21 @@ from typing import Any
 from pykbroker.admin.faults.registry import Faults
 from pykbroker.admin.local.cluster import LocalCluster
 from pykbroker.web.api.faults.kinds import Fault, make, shown
-from pykbroker.web.own_broker import OwnBroker
 
 
 class SingleFaults:
-    def __init__(self, owner: OwnBroker) -> None:
+    def __init__(self, owner: LocalCluster) -> None:
         self._owner = owner
 
     async def standing(self) -> list[Fault]:
-        return list(await self._owner.call(_standing, {})) if self._owner.has_kit else []
+        return list(await self._owner.run(_standing, {})) if Faults in self._owner.parts else []
 
     async def switch_on(self, kind: str, arguments: dict[str, Any], broker: int | None) -> Fault:
-        return shown(await self._owner.call(make, {"kind": kind, "arguments": arguments}))
+        return shown(await self._owner.run(make, {"kind": kind, "arguments": arguments}))
 
     async def switch_off(self, ids: list[int]) -> None:
         for number in ids:
-            await self._owner.call(_lift, {"number": number})
+            await self._owner.run(_lift, {"number": number})
 
 
 async def _standing(kit: LocalCluster) -> list[Fault]:

@@ -1,14 +1,14 @@
 """The faults of --brokers N. Each process has a copy in a kit of its own, and loses it when it ends."""
 
-from importlib import import_module
 from itertools import count
 from typing import Any
 
 import trio
 
+from pykbroker.admin.cluster import Brokers
 from pykbroker.admin.faults.registry import StandingFault
-from pykbroker.admin.local_broker import BrokerUnavailable, LocalBroker, probe
-from pykbroker.admin.rpc.brokers import Brokers
+from pykbroker.admin.local_broker import BrokerUnavailable, LocalBroker
+from pykbroker.admin.operation import broker_call
 from pykbroker.web.api.faults.kinds import Fault, make, shown
 
 
@@ -17,22 +17,21 @@ def _copies(_: LocalBroker) -> dict[int, StandingFault]:
     return {}
 
 
-@probe
-async def make_copy(inside: LocalBroker, number: int, kind: str, arguments: dict[str, Any]) -> Fault:
-    await trio.to_thread.run_sync(import_module, "pykbroker.testing.assembly")  # else the loop would import the kit
-    made = inside.part(_copies)[number] = await inside.call_kit(make, {"kind": kind, "arguments": arguments})
+@broker_call
+async def make_copy(local: LocalBroker, number: int, kind: str, arguments: dict[str, Any]) -> Fault:
+    made = local.part(_copies)[number] = await local.cluster.run(make, {"kind": kind, "arguments": arguments})
     return shown(made)
 
 
-@probe
-async def list_copies(inside: LocalBroker) -> dict[int, Fault]:
-    return {number: shown(one) for number, one in inside.part(_copies).items()}
+@broker_call
+async def list_copies(local: LocalBroker) -> dict[int, Fault]:
+    return {number: shown(one) for number, one in local.part(_copies).items()}
 
 
-@probe
-async def lift_copies(inside: LocalBroker, ids: list[int]) -> None:
+@broker_call
+async def lift_copies(local: LocalBroker, ids: list[int]) -> None:
     for number in ids:
-        if (copy := inside.part(_copies).pop(number, None)) is not None:
+        if (copy := local.part(_copies).pop(number, None)) is not None:
             await copy.lift()
 
 
@@ -48,7 +47,7 @@ class SpreadFaults:
         if not self._is_used:
             return []
         async with self._one_at_a_time:
-            found = await self._brokers.ask_all(list_copies)
+            found = await self._brokers.call_all(list_copies)
             for broker, copies in found.items():
                 for number, copy in copies.items():
                     self._seen.setdefault(number, {})[broker] = copy
@@ -58,15 +57,15 @@ class SpreadFaults:
         async with self._one_at_a_time:
             self._is_used, number = True, next(self._ids)
             if broker is not None:
-                made = {broker: await self._brokers.ask(broker, make_copy, number, kind, arguments)}
-            elif not (made := await self._brokers.ask_all(make_copy, number, kind, arguments)):
+                made = {broker: await self._brokers.call(broker, make_copy, number, kind, arguments)}
+            elif not (made := await self._brokers.call_all(make_copy, number, kind, arguments)):
                 raise BrokerUnavailable("no broker serves at the moment")
             self._seen[number] = made
             return self._merged(number, list(made))
 
     async def switch_off(self, ids: list[int]) -> None:
         async with self._one_at_a_time:
-            await self._brokers.ask_all(lift_copies, ids)
+            await self._brokers.call_all(lift_copies, ids)
             self._seen = {number: copies for number, copies in self._seen.items() if number not in ids}
 
     def _merged(self, number: int, present: list[int]) -> Fault:

@@ -4,8 +4,9 @@ from collections.abc import Container, Mapping
 from heapq import nsmallest
 from typing import NamedTuple
 
+from pykbroker.admin.cluster import Cluster
 from pykbroker.metadata.topic_names import is_internal
-from pykbroker.web.api.endpoint import Site, endpoint
+from pykbroker.web.api.endpoint import endpoint
 from pykbroker.web.api.flow.picture import Picture, Rates
 from pykbroker.web.api.flow.sampling import Flow
 from pykbroker.web.api.flow.steps import Steps, run
@@ -126,8 +127,8 @@ class _Choice:
 class _Latest:
     """Chooses once for each sample, however many ask."""
 
-    def __init__(self, site: Site) -> None:
-        self._flow = site.part(Flow)
+    def __init__(self, cluster: Cluster) -> None:
+        self._flow = cluster.part(Flow)
         self._made: tuple[float, FlowNow] | None = None
 
     async def get(self) -> FlowNow:
@@ -140,8 +141,8 @@ class _Latest:
 
 
 @endpoint("GET", "/api/flow")
-async def flow(site: Site) -> FlowNow:
+async def flow(cluster: Cluster) -> FlowNow:
     """Who writes into which topics and who reads them: of each the 14 most troubled and busiest, by name.
 
     Rates are records per second over the last 10 s. Counting begins with the first request."""
-    return await site.part(_Latest).get()
+    return await cluster.part(_Latest).get()

@@ -2,8 +2,8 @@
 
 import trio
 
+from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.local_broker import BrokerUnavailable
-from pykbroker.web.api.endpoint import Site
 from pykbroker.web.api.flow.group import HISTORY
 from pykbroker.web.api.flow.picture import Picture
 from pykbroker.web.api.flow.scan import Changes, changes
@@ -17,10 +17,10 @@ _FIRST_PATIENCE = 30.0  # a broker loads its probes with the first
 
 
 class Flow:
-    """A part of a Site."""
+    """A part of a Cluster."""
 
-    def __init__(self, site: Site) -> None:
-        self._site = site
+    def __init__(self, cluster: Cluster) -> None:
+        self._cluster = cluster
         self._asked_at = 0.0
         self._forget()
 
@@ -35,7 +35,7 @@ class Flow:
         self._asked_at = trio.current_time()
         if not self._is_running:
             self._is_running = True
-            self._site.nursery.start_soon(self._run, name="flow")
+            self._cluster.nursery.start_soon(self._run, name="flow")
         if fresh or not self._has_answers:
             self._wanted.set()
             await self._next_sample.wait()
@@ -65,7 +65,7 @@ class Flow:
 
     async def _sample(self) -> float:
         """Returns its CPU seconds."""
-        answers: dict[int, list[Changes]] = {number: [] for number in self._site.brokers.ids}
+        answers: dict[int, list[Changes]] = {number: [] for number in self._cluster.brokers.ids}
         now = trio.current_time()
         async with trio.open_nursery() as nursery:
             for number, parts in answers.items():
@@ -79,7 +79,7 @@ class Flow:
         try:
             while not parts or parts[-1].has_more:
                 with trio.fail_after(_PATIENCE if self._has_answers else _FIRST_PATIENCE):
-                    part = await self._site.brokers.ask(number, changes, token)
+                    part = await self._cluster.brokers.call(number, changes, token)
                 if part.is_first:
                     parts.clear()
                 parts.append(part)

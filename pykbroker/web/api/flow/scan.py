@@ -1,4 +1,4 @@
-"""LocalBroker a broker: what has changed since the last sample."""
+"""Finds what has changed in one broker since the last sample."""
 
 from collections.abc import Callable, Mapping
 from math import inf
@@ -7,24 +7,24 @@ from typing import Generic, NamedTuple, TypeVar
 
 import trio
 
-from pykbroker.admin.local_broker import LocalBroker, probe
+from pykbroker.admin.groups import with_share_offsets
+from pykbroker.admin.local_broker import LocalBroker
+from pykbroker.admin.operation import broker_call
 from pykbroker.coordinator.group.group_types import SHARE
-from pykbroker.protocol.messages.describe_share_group_offsets import (
-    DescribeShareGroupOffsetsRequest,
-    DescribeShareGroupOffsetsRequestGroup,
-)
 from pykbroker.replica.topic_stats import Flow
-from pykbroker.web.api.flow.group_state import GroupState, state_of
+from pykbroker.state.groups import coordinated_groups
+from pykbroker.state.model import Group, Offsets
+from pykbroker.state.topics import led_logs, offsets_of
 from pykbroker.web.api.flow.steps import Steps, run
 
 T = TypeVar("T")
-# The topic's id, its number of partitions, and number, start, end and bytes of each that the broker leads.
-TopicState = tuple[str, int, list[tuple[int, int, int, int]]]
+# The topic's id, its number of partitions, and the offsets of those that the broker leads.
+TopicState = tuple[str, int, dict[int, Offsets]]
 Moved = tuple[str, str, int]  # client id, topic, and records written or bytes fetched since the last sample
 
-_MOST_ROWS = 500  # of each kind in an answer, which becomes JSON in one step
+_MAX_ROWS = 500  # of each kind in an answer, which becomes JSON in one step
 _LEASE = 60.0  # seconds after the last sample for which the broker counts by client
-_SHARE_PATIENCE = 1.0  # seconds for the offsets of all share groups, whose keeper may be down
+_SHARE_TIMEOUT = 1.0  # seconds for the offsets of all share groups, whose share coordinator may be down
 _SHARE_COST = 0.0005  # estimated CPU seconds for a share group's topic, spent in other tasks
 
 
@@ -45,7 +45,7 @@ class Changes(NamedTuple):
     has_more: bool
     cost: float
     topics: dict[str, TopicState | None]
-    groups: dict[str, GroupState | None]
+    groups: dict[str, Group | None]
     written: list[Moved]
     fetched: list[Moved]
     troubles: list[Trouble]
@@ -54,22 +54,22 @@ class Changes(NamedTuple):
 class _Table(Generic[T]):
     def __init__(self, rows_of: Callable[[T], int]) -> None:
         self.known: dict[str, T] = {}
-        self.untold: dict[str, T | None] = {}
+        self.unsent: dict[str, T | None] = {}
         self._rows_of = rows_of
 
     def put(self, name: str, value: T) -> None:
         if self.known.get(name) != value:
-            self.known[name] = self.untold[name] = value
+            self.known[name] = self.unsent[name] = value
 
     def keep(self, names: list[str]) -> None:
         for name in self.known.keys() - names:
             del self.known[name]
-            self.untold[name] = None
+            self.unsent[name] = None
 
     def take(self) -> dict[str, T | None]:
         taken, rows = {}, 0
-        while self.untold and rows < _MOST_ROWS:
-            name, value = self.untold.popitem()
+        while self.unsent and rows < _MAX_ROWS:
+            name, value = self.unsent.popitem()
             taken[name] = value
             rows += 1 + (0 if value is None else self._rows_of(value))
         return taken
@@ -77,7 +77,7 @@ class _Table(Generic[T]):
 
 class _Clients:
     def __init__(self, amount_of: Callable[[Flow], int]) -> None:
-        self.untold: list[Moved] = []
+        self.unsent: list[Moved] = []
         self._amount_of = amount_of
         self._known: dict[tuple[str, str], tuple[int, int]] | None = None
 
@@ -86,32 +86,32 @@ class _Clients:
         for key, flow in list(flows.items()):
             counts = self._known[key] = self._amount_of(flow), flow.requests
             if before is not None and counts != (old := before.get(key, (0, 0))):
-                self.untold.append((*key, max(counts[0] - old[0], 0)))
+                self.unsent.append((*key, max(counts[0] - old[0], 0)))
             yield
 
     def take(self) -> list[Moved]:
-        taken, self.untold = self.untold[:_MOST_ROWS], self.untold[_MOST_ROWS:]
+        taken, self.unsent = self.unsent[:_MAX_ROWS], self.unsent[_MAX_ROWS:]
         return taken
 
 
 class _Scan:
-    def __init__(self, inside: LocalBroker) -> None:
-        self._broker = inside.broker
-        self._client = inside.client
+    def __init__(self, local: LocalBroker) -> None:
+        self._broker = local.broker
+        self._client = local.client
         self._token = token_hex(8)
-        self._nursery = inside.nursery
+        self._nursery = local.nursery
         self._lease = trio.CancelScope()
         self.lock = trio.Lock()
         self._forget()
 
     def _forget(self) -> None:
         self._topics: _Table[TopicState] = _Table(lambda one: len(one[2]))
-        self._groups: _Table[GroupState] = _Table(lambda one: 4 + len(one.members) + 2 * len(one.offsets))
+        self._groups: _Table[Group] = _Table(lambda one: 4 + len(one.members) + 2 * len(one.offsets))
         self._written, self._fetched = _Clients(lambda one: one.records), _Clients(lambda one: one.bytes)
 
     @property
     def _has_more(self) -> bool:
-        return bool(self._topics.untold or self._groups.untold or self._written.untold or self._fetched.untold)
+        return bool(self._topics.unsent or self._groups.unsent or self._written.unsent or self._fetched.unsent)
 
     async def changes(self, token: str) -> Changes:
         if self._lease.deadline == inf:
@@ -127,51 +127,44 @@ class _Scan:
         return Changes(self._token, is_first, self._has_more, cost, *taken, troubles)
 
     async def _scan(self) -> float:
-        shares: dict[str, GroupState] = {}
+        shares: dict[str, Group] = {}
         writers, readers = self._broker.replicas.stats.watch_clients()
         scans = self._scan_groups(shares), self._scan_topics(), self._written.scan(writers), self._fetched.scan(readers)
         cost = sum([await run(steps) for steps in scans])
-        with trio.move_on_after(_SHARE_PATIENCE):
+        with trio.move_on_after(_SHARE_TIMEOUT):
             for name, state in shares.items():
-                await self._add_share_offsets(name, state)
-                cost += _SHARE_COST * len(state.offsets)
+                shares[name] = await with_share_offsets(self._client, state)
+                cost += _SHARE_COST * len(shares[name].offsets)
         for name, state in shares.items():
             self._groups.put(name, state)
         return cost
 
     def _scan_topics(self) -> Steps:
-        topics, find = self._broker.image.topics, self._broker.replicas.find
+        topics = self._broker.image.topics
         for name, topic_id, partitions in topics:
-            led = [
-                (number, one.log.log_start_offset, one.log.high_watermark, one.log.size)
-                for number in partitions
-                if (one := find(name, number)) and one.is_leader
-            ]
+            known = self._topics.known.get(name)
+            earlier = known[2] if known and known[0] == topic_id.hex() else {}
+            led = {}
+            for number, log in led_logs(self._broker, name):
+                led[number] = offsets_of(log, earlier.get(number))
+                if number not in earlier:
+                    log.close_files()  # or the page would keep a file open for every idle partition
+                yield
             self._topics.put(name, (topic_id.hex(), len(partitions), led))
             yield
         if len(self._topics.known) > len(topics):
             self._topics.keep(topics.names())
 
-    def _scan_groups(self, shares: dict[str, GroupState]) -> Steps:
-        runtime, view = self._broker.groups.runtime, self._broker.why.view()
-        shards = [runtime.shard(number) for number in runtime.partitions() if runtime.is_active(number)]
-        names = [name for shard in shards for name in shard.groups.ids()]
-        self._groups.keep(names)
-        for name in names:
-            if group := view.group(name):
-                if (state := state_of(group)).type == SHARE:
-                    shares[name] = state
-                else:
-                    self._groups.put(name, state)
+    def _scan_groups(self, shares: dict[str, Group]) -> Steps:
+        names = []
+        for view in coordinated_groups(self._broker):
+            names.append(view.name)
+            if (group := view.describe()).type == SHARE:
+                shares[group.name] = group
+            else:
+                self._groups.put(group.name, group)
             yield
-
-    async def _add_share_offsets(self, name: str, state: GroupState) -> None:
-        asked = DescribeShareGroupOffsetsRequestGroup(group_id=name, topics=None)
-        answer = await self._client.ask(DescribeShareGroupOffsetsRequest(groups=[asked]))
-        for topic in answer.groups[0].topics:
-            rows = [row for row in topic.partitions if not row.error_code and row.start_offset >= 0]
-            state.offsets[topic.topic_name] = {row.partition_index: row.start_offset for row in rows}
-            state.lags[topic.topic_name] = {row.partition_index: row.lag for row in rows if row.lag >= 0}
+        self._groups.keep(names)
 
     async def _count_clients_while_asked(self) -> None:
         with self._lease:
@@ -182,9 +175,9 @@ class _Scan:
             self._forget()
 
 
-@probe
-async def changes(inside: LocalBroker, token: str) -> Changes:
+@broker_call
+async def changes(local: LocalBroker, token: str) -> Changes:
     """`token`: of the last answer. With any other the broker tells everything again."""
-    scan = inside.part(_Scan)
+    scan = local.part(_Scan)
     async with scan.lock:
         return await scan.changes(token)

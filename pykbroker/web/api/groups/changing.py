@@ -3,7 +3,9 @@
 import time
 from typing import Any, NamedTuple
 
-from pykbroker.admin.local_broker import LocalBroker, probe
+from pykbroker.admin.cluster import Cluster
+from pykbroker.admin.local_broker import LocalBroker
+from pykbroker.admin.operation import broker_call
 from pykbroker.coordinator.group.group_types import SHARE
 from pykbroker.errors import KafkaError
 from pykbroker.ids import TopicPartition
@@ -15,16 +17,16 @@ from pykbroker.protocol.messages.delete_groups import DeleteGroupsRequest
 from pykbroker.replica.list_offsets import CONSUMER, offset_for
 from pykbroker.serde import position as moments
 from pykbroker.text import words
-from pykbroker.web.api.endpoint import Site, endpoint
+from pykbroker.web.api.endpoint import endpoint
 from pykbroker.web.api.flow.group import Group
-from pykbroker.web.api.flow.group_state import Offsets
 from pykbroker.web.api.flow.sampling import Flow
 from pykbroker.web.api.flow.topic import Partition
 from pykbroker.web.api.groups.detail import find
 
+Offsets = dict[str, dict[int, int]]  # by topic and partition
 Partitions = dict[tuple[str, int], Partition]
 _COMMIT_BY_NAME = 9  # later versions of OffsetCommit take topic ids
-_MOST_PARTITIONS = 2000
+_MAX_PARTITIONS = 2000
 
 
 class OffsetMove(NamedTuple):
@@ -45,40 +47,40 @@ class OffsetPlan(NamedTuple):
     offsets: Offsets
 
 
-@probe
-async def offsets_at(inside: LocalBroker, partitions: list[tuple[str, int]], timestamp: int) -> list[int]:
+@broker_call
+async def offsets_at(local: LocalBroker, partitions: list[tuple[str, int]], timestamp: int) -> list[int]:
     """-1 where no record is that new."""
     found = []
     for key in partitions:
-        one = inside.broker.replicas.partition(TopicPartition(*key))
+        one = local.broker.replicas.partition(TopicPartition(*key))
         found.append(offset_for(one, timestamp, isolation_level=0, replica_id=CONSUMER, current_leader_epoch=-1).offset)
         await give_way()
     return found
 
 
-@probe
-async def commit_offsets(inside: LocalBroker, name: str, offsets: Offsets) -> None:
+@broker_call
+async def commit_offsets(local: LocalBroker, name: str, offsets: Offsets) -> None:
     request = commit.OffsetCommitRequest(group_id=name)
     for topic, wanted in offsets.items():
         rows = [commit.OffsetCommitRequestPartition(partition_index=n, committed_offset=at) for n, at in wanted.items()]
         request.topics.append(commit.OffsetCommitRequestTopic(name=topic, partitions=rows))
-    answer = await inside.client.ask(request, _COMMIT_BY_NAME)
+    answer = await local.client.ask(request, _COMMIT_BY_NAME)
     _check(*(row for topic in answer.topics for row in topic.partitions))
 
 
-@probe
-async def alter_share_offsets(inside: LocalBroker, name: str, offsets: Offsets) -> None:
+@broker_call
+async def alter_share_offsets(local: LocalBroker, name: str, offsets: Offsets) -> None:
     request, row_of = share.AlterShareGroupOffsetsRequest(group_id=name), share.AlterShareGroupOffsetsRequestPartition
     for topic, wanted in offsets.items():
         rows = [row_of(partition_index=number, start_offset=at) for number, at in wanted.items()]
         request.topics.append(share.AlterShareGroupOffsetsRequestTopic(topic_name=topic, partitions=rows))
-    answer = await inside.client.ask(request)
+    answer = await local.client.ask(request)
     _check(answer, *(row for topic in answer.responses for row in topic.partitions))
 
 
-@probe
-async def delete(inside: LocalBroker, name: str) -> None:
-    _check(*(await inside.client.ask(DeleteGroupsRequest(groups_names=[name]))).results)
+@broker_call
+async def delete(local: LocalBroker, name: str) -> None:
+    _check(*(await local.client.ask(DeleteGroupsRequest(groups_names=[name]))).results)
 
 
 def _check(*rows: Any) -> None:
@@ -88,9 +90,9 @@ def _check(*rows: Any) -> None:
             raise KafkaError(code, getattr(row, "error_message", None) or f"The coordinator answered {code.name}.")
 
 
-async def _stopped(site: Site, name: str, deed: str) -> tuple[Group, int]:
+async def _stopped(cluster: Cluster, name: str, deed: str) -> tuple[Group, int]:
     """The group and its coordinator."""
-    group = await find(site, name, fresh=True)
+    group = await find(cluster, name, fresh=True)
     if group.coordinator is None:
         raise LookupError(
             f"The coordinator of {words.name(name)} does not serve. Try again when another has taken over."
@@ -103,9 +105,9 @@ async def _stopped(site: Site, name: str, deed: str) -> tuple[Group, int]:
     return group, group.coordinator
 
 
-async def _partitions(site: Site, wanted: dict[str, list[int] | None]) -> Partitions:
+async def _partitions(cluster: Cluster, wanted: dict[str, list[int] | None]) -> Partitions:
     """None stands for all partitions of a topic."""
-    topics, found = (await site.part(Flow).picture()).topics, {}
+    topics, found = (await cluster.part(Flow).picture()).topics, {}
     for name, numbers in wanted.items():
         if name not in topics:
             raise LookupError(f"There is no topic {name!r}.")
@@ -116,27 +118,27 @@ async def _partitions(site: Site, wanted: dict[str, list[int] | None]) -> Partit
             if known[number].leader is None:
                 raise LookupError(f"Partition {name}-{number} has no leader on the brokers that serve.")
             found[name, number] = known[number]
-        if len(found) > _MOST_PARTITIONS:
-            raise ValueError(f"At most {_MOST_PARTITIONS:,} partitions can be set at once: name a topic or partition.")
+        if len(found) > _MAX_PARTITIONS:
+            raise ValueError(f"At most {_MAX_PARTITIONS:,} partitions can be set at once: name a topic or partition.")
     if not found:
         raise ValueError("There is no offset to set: name a topic.")
     return found
 
 
-async def _targets(site: Site, partitions: Partitions, to: moments.Position) -> dict[tuple[str, int], int]:
+async def _targets(cluster: Cluster, partitions: Partitions, to: moments.Position) -> dict[tuple[str, int], int]:
     if to.kind != "time":
-        return {key: to.within(one.start, one.end) for key, one in partitions.items()}
-    targets = {key: one.end for key, one in partitions.items()}
-    led = {number: [key for key, one in partitions.items() if one.leader == number] for number in site.brokers.ids}
+        return {key: to.within(one.last.start, one.last.end) for key, one in partitions.items()}
+    targets = {key: one.last.end for key, one in partitions.items()}
+    led = {number: [key for key, one in partitions.items() if one.leader == number] for number in cluster.brokers.ids}
     for leader, keys in led.items():
-        found = await site.brokers.ask(leader, offsets_at, keys, to.number) if keys else []
+        found = await cluster.brokers.call(leader, offsets_at, keys, to.number) if keys else []
         targets |= {key: offset for key, offset in zip(keys, found, strict=True) if offset >= 0}
     return targets
 
 
 @endpoint("GET", "/api/groups/plan")
 async def plan_offsets(
-    site: Site,
+    cluster: Cluster,
     name: str,
     to: str,
     topic: str = "",
@@ -150,35 +152,35 @@ async def plan_offsets(
     `utc_offset`: of that time, in seconds east of UTC. For a zone with daylight saving time, `utc_offset_changes` lists
     pairs of a time in seconds since 1970 and the UTC offset from then on."""
     position = moments.parse(to, time.time(), utc_offset, utc_offset_changes)
-    group = await find(site, name, fresh=True)
+    group = await find(cluster, name, fresh=True)
     topics = [topic.strip()] if topic.strip() else list(group.rates)
-    partitions = await _partitions(site, dict.fromkeys(topics, None if partition is None else [partition]))
+    partitions = await _partitions(cluster, dict.fromkeys(topics, None if partition is None else [partition]))
     plan = OffsetPlan([], {})
-    for (topic_name, number), new in (await _targets(site, partitions, position)).items():
-        one, old = partitions[topic_name, number], group.state.offsets.get(topic_name, {}).get(number)
-        forward = new - min(max(old or 0, one.start), one.end)
+    for (topic_name, number), new in (await _targets(cluster, partitions, position)).items():
+        one, old = partitions[topic_name, number], group.state.offset(topic_name, number)
+        forward = new - min(max(old or 0, one.last.start), one.last.end)
         plan.moves.append(OffsetMove(topic_name, number, old, new, max(-forward, 0), max(forward, 0)))
         plan.offsets.setdefault(topic_name, {})[number] = new
     return plan
 
 
 @endpoint("POST", "/api/groups/offsets")
-async def set_offsets(site: Site, name: str, offsets: Offsets) -> None:
+async def set_offsets(cluster: Cluster, name: str, offsets: Offsets) -> None:
     """Sets the offsets of a group without members, by topic and partition. GET /api/groups/plan works them out."""
     if any(offset < 0 for rows in offsets.values() for offset in rows.values()):
         raise ValueError("An offset is 0 or more.")
-    group, coordinator = await _stopped(site, name, "sets a group's offsets")
-    await _partitions(site, {topic: list(rows) for topic, rows in offsets.items()})
-    await site.brokers.ask(
+    group, coordinator = await _stopped(cluster, name, "sets a group's offsets")
+    await _partitions(cluster, {topic: list(rows) for topic, rows in offsets.items()})
+    await cluster.brokers.call(
         coordinator, alter_share_offsets if group.state.type == SHARE else commit_offsets, name, offsets
     )
     group.offsets_were_set()
-    await site.part(Flow).picture(fresh=True)
+    await cluster.part(Flow).picture(fresh=True)
 
 
 @endpoint("POST", "/api/groups/delete")
-async def delete_group(site: Site, name: str) -> None:
+async def delete_group(cluster: Cluster, name: str) -> None:
     """Deletes a group without members, and its offsets."""
-    _, coordinator = await _stopped(site, name, "deletes a group")
-    await site.brokers.ask(coordinator, delete, name)
-    await site.part(Flow).picture(fresh=True)
+    _, coordinator = await _stopped(cluster, name, "deletes a group")
+    await cluster.brokers.call(coordinator, delete, name)
+    await cluster.part(Flow).picture(fresh=True)

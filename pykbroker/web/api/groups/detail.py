@@ -4,17 +4,30 @@ from heapq import nlargest
 from math import ceil
 from typing import NamedTuple
 
-from pykbroker.web.api.endpoint import Site, endpoint
+from pykbroker.admin.cluster import Cluster
+from pykbroker.ids import TopicPartition
+from pykbroker.state import model
+from pykbroker.state.model import Subtopology
+from pykbroker.web.api.endpoint import endpoint
 from pykbroker.web.api.flow.group import HISTORY, Group
-from pykbroker.web.api.flow.group_state import Member, Subtopology
 from pykbroker.web.api.flow.sampling import Flow
 from pykbroker.web.api.groups.listing import GroupSummary, summary_of
 from pykbroker.web.api.listing import page_of
 
-_MOST_LINES = 12
-_MOST_POINTS = 180
-_MOST_MEMBERS = 200
-_MOST_TOPICS = 20  # of a member
+_MAX_LINES = 12
+_MAX_POINTS = 180
+_MAX_MEMBERS = 200
+_MAX_TOPICS = 20  # of a member
+
+
+class Member(NamedTuple):
+    """`partitions`: by topic. `tasks`, in a streams group: active, standby and warmup."""
+
+    id: str
+    client: str
+    host: str
+    partitions: dict[str, list[int]]
+    tasks: dict[str, list[str]]
 
 
 class GroupPartition(NamedTuple):
@@ -58,47 +71,55 @@ class GroupDetail(NamedTuple):
     lines: list[LagLine]
 
 
-async def find(site: Site, name: str, *, fresh: bool = False) -> Group:
-    if (found := (await site.part(Flow).picture(fresh=fresh)).groups.get(name)) is None:
+async def find(cluster: Cluster, name: str, *, fresh: bool = False) -> Group:
+    if (found := (await cluster.part(Flow).picture(fresh=fresh)).groups.get(name)) is None:
         raise LookupError(f"There is no group {name!r} on the brokers that serve.")
     return found
 
 
+def _member(member: model.Member) -> Member:
+    partitions: dict[str, list[int]] = {}
+    for topic, number in sorted(member.partitions):
+        partitions.setdefault(topic, []).append(number)
+    listed = dict(list(partitions.items())[:_MAX_TOPICS])
+    return Member(member.id, member.client, member.host, listed, dict(member.tasks))
+
+
 def _row(group: Group, topic: str, number: int) -> GroupPartition:
-    one = group.positions[topic, number]
-    start, end = (None, None) if one.partition.leader is None else (one.partition.start, one.partition.end)
-    clients = [member.client for member in group.state.members if number in member.partitions.get(topic, ())]
-    return GroupPartition(topic, number, start, one.offset, end, one.lag, sorted(clients))
+    position, partition = group.positions[topic, number], TopicPartition(topic, number)
+    start, end = (None, None) if (offsets := position.partition.offsets) is None else (offsets.start, offsets.end)
+    clients = [member.client for member in group.state.members if partition in member.partitions]
+    return GroupPartition(topic, number, start, position.offset, end, position.lag, sorted(clients))
 
 
 def _history(group: Group, keys: list[tuple[str, int]]) -> tuple[int, list[LagLine]]:
     first = max(group.first_seen, group.seen - HISTORY)
-    step = max(ceil(round(group.seen - first) / _MOST_POINTS), 1)
+    step = max(ceil(round(group.seen - first) / _MAX_POINTS), 1)
     # Steps lie on a fixed grid, so that a line keeps its shape from one answer to the next.
     times = range(int(first // step) * step, int(group.seen) + 1, step)
     lines = []
-    for key in sorted(nlargest(_MOST_LINES, keys, key=lambda key: group.positions[key].lag or 0)):
+    for key in sorted(nlargest(_MAX_LINES, keys, key=lambda key: group.positions[key].lag or 0)):
         highs = [max(group.positions[key].lags.between(time, time + step), default=-1) for time in times]
         lines.append(LagLine(*key, [None if lag < 0 else lag for lag in highs]))
     return step, lines
 
 
 @endpoint("GET", "/api/groups/detail")
-async def group_detail(site: Site, name: str, skip: int = 0, limit: int = 100) -> GroupDetail:
+async def group_detail(cluster: Cluster, name: str, skip: int = 0, limit: int = 100) -> GroupDetail:
     """A group's members, offsets and lag over time. `skip` and `limit` choose among its partitions."""
-    group = await find(site, name)
+    group = await find(cluster, name)
     state, keys = group.state, list(group.positions)[page_of(skip, limit)]
-    members = sorted(state.members, key=lambda one: (bool(one.partitions), one.client, one.id))[:_MOST_MEMBERS]
+    members = sorted(state.members, key=lambda one: (bool(one.partitions), one.client, one.id))[:_MAX_MEMBERS]
     return GroupDetail(
         summary_of(group),
         group.coordinator,
         state.protocol,
         state.epoch,
         state.assignor,
-        [one._replace(partitions=dict(list(one.partitions.items())[:_MOST_TOPICS])) for one in members],
-        state.topology,
+        [_member(member) for member in members],
+        list(state.topology),
         group.missing,
-        sum(max(one.partition.start - one.offset, 0) for one in group.positions.values() if one.offset is not None),
+        sum(max(at.partition.last.start - at.offset, 0) for at in group.positions.values() if at.offset is not None),
         len(group.positions),
         [_row(group, *key) for key in keys],
         *_history(group, keys),

@@ -4,19 +4,21 @@ from collections.abc import Container
 from itertools import islice
 from typing import NamedTuple
 
-from pykbroker.web.api.endpoint import Site, endpoint
+from pykbroker.admin.cluster import Cluster
+from pykbroker.web.api.endpoint import endpoint
 from pykbroker.web.api.flow.group import Group, Health
 from pykbroker.web.api.flow.sampling import Flow
 from pykbroker.web.api.listing import page_of
 
-_MOST_TOPICS = 20
+_MAX_TOPICS = 20
 
 
 class GroupSummary(NamedTuple):
     """`type`: classic, consumer, share or streams. `state`: as Kafka names it.
 
     `idle_members` have no partition. `topics`: records read per second, for at most 20 of `topic_count`.
-    `lag` leaves out deleted records and partitions without an offset or a leader; `growth` is its change per second.
+    `lag`: the records that the group still has to read, or null if that is unknown. `growth`: its change per second.
+    `unknown_partitions`: partitions that `lag` leaves out, because they have no leader, or records but no offset.
     `rules`: of the open warnings and errors that name the group. `is_troubled`: by these, or by its `health`."""
 
     name: str
@@ -32,6 +34,7 @@ class GroupSummary(NamedTuple):
     health: Health
     rules: list[str]
     is_troubled: bool
+    unknown_partitions: int
 
 
 class GroupList(NamedTuple):
@@ -41,17 +44,18 @@ class GroupList(NamedTuple):
 
 def summary_of(group: Group, only: Container[str] | None = None) -> GroupSummary:
     state, rates = group.state, dict.fromkeys(group.missing, 0.0) | group.rates
-    topics = dict(islice((row for row in rates.items() if only is None or row[0] in only), _MOST_TOPICS))
+    topics = dict(islice((row for row in rates.items() if only is None or row[0] in only), _MAX_TOPICS))
     is_assigned = state.state == "Stable" and state.protocol == "consumer"
     idle = sum(not one.partitions and not any(one.tasks.values()) for one in state.members) if is_assigned else 0
     figures = len(state.members), idle, topics, len(rates), sum(rates.values()), group.lag, group.growth
-    return GroupSummary(group.name, state.type, state.state, *figures, group.health, group.rules, group.is_troubled)
+    problems = group.health, group.rules, group.is_troubled, group.unknown_partitions
+    return GroupSummary(group.name, state.type, state.state, *figures, *problems)
 
 
 @endpoint("GET", "/api/groups")
-async def groups(site: Site, match: str = "", kind: str = "", skip: int = 0, limit: int = 100) -> GroupList:
+async def groups(cluster: Cluster, match: str = "", kind: str = "", skip: int = 0, limit: int = 100) -> GroupList:
     """The groups whose name contains `match`, by name. `kind`: only classic, consumer, share or streams groups."""
     rows, word = page_of(skip, limit), match.strip().lower()
-    known = (await site.part(Flow).picture()).groups
+    known = (await cluster.part(Flow).picture()).groups
     names = sorted(name for name, one in known.items() if word in name.lower() and kind in ("", one.state.type))
     return GroupList(len(names), [summary_of(known[name]) for name in names[rows]])

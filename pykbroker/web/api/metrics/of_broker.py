@@ -5,15 +5,16 @@ from collections.abc import Iterable, Iterator
 from itertools import chain
 from typing import Any
 
-from pykbroker.admin.local_broker import LocalBroker, probe
+from pykbroker.admin.local_broker import LocalBroker
+from pykbroker.admin.operation import broker_call
 from pykbroker.coordinator.group.classic.group import ClassicGroup
 from pykbroker.log.log_manager import LogManager
 from pykbroker.node.broker import Broker
 from pykbroker.observability.metrics import NetworkMetrics
 from pykbroker.pending import in_thread, in_turns, pause_after
 from pykbroker.replica.topic_stats import BrokerTopicStats, TopicStats
+from pykbroker.state.groups import coordinated_groups
 from pykbroker.system.usage import Usage, usage
-from pykbroker.web.api.metrics.of_groups import groups_of
 from pykbroker.web.api.metrics.of_replicas import REPLICA, REPLICAS, count_replicas
 from pykbroker.web.api.metrics.table import Packed, Row, Table, pack
 
@@ -96,12 +97,13 @@ TABLES: list[Table[Any]] = [
 ]
 
 
-@probe
-async def broker_rows(inside: LocalBroker) -> dict[str, Packed]:
+@broker_call
+async def broker_rows(local: LocalBroker) -> dict[str, Packed]:
     """The rows of TABLES, by their keys."""
-    broker, server = inside.broker, inside.broker.socket_server
+    broker, server = local.broker, local.broker.socket_server
     total, topics = await _total(broker.replicas.stats), broker.replicas.stats.topics.copy()
-    states = await in_turns(group.state if isinstance(group, ClassicGroup) else "" for group, _ in groups_of(broker))
+    groups = (view.group for view in coordinated_groups(broker))
+    states = await in_turns(group.state if isinstance(group, ClassicGroup) else "" for group in groups)
     rows: dict[Table[Any], Iterable[Row]] = {
         STATE: [STATE.row(broker.logs)],
         TRAFFIC: chain([TRAFFIC.row(total, None)], (TRAFFIC.row(one, name) for name, one in topics.items())),

@@ -4,7 +4,8 @@ from collections import Counter
 from collections.abc import Iterable, Iterator
 from typing import Any
 
-from pykbroker.admin.local_broker import LocalBroker, probe
+from pykbroker.admin.local_broker import LocalBroker
+from pykbroker.admin.operation import broker_call
 from pykbroker.metadata.image import MetadataImage
 from pykbroker.metadata.topics import NO_LEADER, PartitionImage
 from pykbroker.pending import pause_after
@@ -36,16 +37,16 @@ CONTROLLER = Table[Counter[str]](
 TABLES: list[Table[Any]] = [CONTROLLER, BROKERS, BROKER, TOPIC, PARTITION]
 
 
-@probe
-async def cluster_rows(inside: LocalBroker, own: list[int], has_console: bool) -> dict[str, Packed]:
+@broker_call
+async def cluster_rows(local: LocalBroker, own: list[int], has_console: bool) -> dict[str, Packed]:
     """The rows of TABLES, by their keys. `own`: the brokers behind the port. A console runs the controller."""
 
     def is_own(partition: PartitionImage) -> bool:
         """Where a cluster has several ports, one of them tells of a partition, so that sums over all are right."""
         return (partition.replicas[0] if partition.leader == NO_LEADER else partition.leader) in own
 
-    image, brokers = inside.broker.image, list(_brokers(inside))
-    has_controller = has_console or "controller" in inside.broker.config.process_roles
+    image, brokers = local.broker.image, list(_brokers(local))
+    has_controller = has_console or "controller" in local.broker.config.process_roles
     partitions = image.topics.partitions()
     rows: dict[Table[Any], Iterable[Row]] = {
         CONTROLLER: [CONTROLLER.row(await _count(image))] if has_controller else [],
@@ -61,9 +62,9 @@ async def cluster_rows(inside: LocalBroker, own: list[int], has_console: bool) -
     return {table.key: await pack(rows[table]) for table in TABLES}
 
 
-def _brokers(inside: LocalBroker) -> Iterator[Row]:
-    listener = next(iter(inside.broker.socket_server.connection_counts()))
-    for one in inside.broker.image.brokers.values():
+def _brokers(local: LocalBroker) -> Iterator[Row]:
+    listener = next(iter(local.broker.socket_server.connection_counts()))
+    for one in local.broker.image.brokers.values():
         if not one.fenced and (endpoint := one.endpoint(listener)) is not None:
             host = f"[{endpoint.host}]" if ":" in endpoint.host else endpoint.host
             yield BROKER.row(1, one.id, f"{host}:{endpoint.port}")

@@ -6,14 +6,14 @@ from typing import TypeVar
 
 import trio
 
+from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.local_broker import BrokerUnavailable
-from pykbroker.web.api.endpoint import Site, endpoint
+from pykbroker.web.api.endpoint import endpoint
 from pykbroker.web.api.health import RollCall
 from pykbroker.web.api.metrics import of_broker, of_cluster, of_groups
 from pykbroker.web.api.metrics.exposition import CONTENT_TYPE, Exposition
 from pykbroker.web.api.metrics.table import Table, unpack
 from pykbroker.web.messages import Refusal, Response
-from pykbroker.web.own_broker import OwnBroker
 
 T = TypeVar("T")
 NO_BROKER = "none"
@@ -21,30 +21,30 @@ UP = Table[bool]("pykbroker_", (), ("broker_up", "1 if the broker has answered t
 
 
 @endpoint("GET", "/metrics")
-async def metrics(site: Site, broker: str = "") -> Response:
+async def metrics(cluster: Cluster, broker: str = "") -> Response:
     """Prometheus' text format, with the names of the JMX exporter and of kafka_exporter.
 
     With an id as `broker`, only that broker's series (503 while it is down); with `none`, only the cluster's.
     """
-    ids, broker = site.brokers.ids, broker.strip().lower()
+    ids, broker = cluster.brokers.ids, broker.strip().lower()
     wanted = [number for number in ids if broker in ("", NO_BROKER, str(number))]
     if not wanted:
         raise ValueError(f"there is no broker {broker!r:.40} here: give {', '.join(map(str, ids))} or {NO_BROKER}")
     # A frozen broker is waited for once, and not by every probe.
-    states = await _of_each(wanted, site.part(RollCall).is_ready)
+    states = await _of_each(wanted, cluster.part(RollCall).is_ready)
     living = [number for number, state in states.items() if state is not None]
     out = Exposition()
     if broker in ("", NO_BROKER):
-        await _add_cluster(site, out, living)
+        await _add_cluster(cluster, out, living)
     elif not living:
         raise Refusal(503, f"broker {broker} does not serve")
     if broker != NO_BROKER:
-        await _add_brokers(site, out, wanted, living)
+        await _add_brokers(cluster, out, wanted, living)
     return Response(200, out.chunks(), CONTENT_TYPE)
 
 
-async def _add_brokers(site: Site, out: Exposition, wanted: list[int], living: list[int]) -> None:
-    told = await _of_each(living, lambda number: site.brokers.ask(number, of_broker.broker_rows))
+async def _add_brokers(cluster: Cluster, out: Exposition, wanted: list[int], living: list[int]) -> None:
+    told = await _of_each(living, lambda number: cluster.brokers.call(number, of_broker.broker_rows))
     for number in wanted:
         await out.add(UP, [UP.row(number in told)], number)
     for number, rows in told.items():
@@ -52,11 +52,11 @@ async def _add_brokers(site: Site, out: Exposition, wanted: list[int], living: l
             await out.add(table, unpack(rows[table.key]), number)
 
 
-async def _add_cluster(site: Site, out: Exposition, living: list[int]) -> None:
-    ask, has_console = site.brokers.ask, not isinstance(site.owner, OwnBroker)
+async def _add_cluster(cluster: Cluster, out: Exposition, living: list[int]) -> None:
+    ask, has_console = cluster.brokers.call, cluster.is_supervised
     for number in living:
         with suppress(BrokerUnavailable):
-            rows = await ask(number, of_cluster.cluster_rows, site.brokers.ids, has_console)
+            rows = await ask(number, of_cluster.cluster_rows, cluster.brokers.ids, has_console)
             for table in of_cluster.TABLES:
                 await out.add(table, unpack(rows[table.key]))
             break

@@ -4,6 +4,7 @@ import time
 from functools import partial
 from typing import NamedTuple
 
+from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.local_broker import BrokerUnavailable
 from pykbroker.admin.records.found import Content, FoundRecord
 from pykbroker.admin.records.reader import COMMITTED
@@ -14,7 +15,7 @@ from pykbroker.serde.avro import MAX_AVRO_BYTES, AvroReader, may_be_avro, parse_
 from pykbroker.serde.framing import schema_id
 from pykbroker.serde.position import OffsetChanges
 from pykbroker.serde.record import NewRecord
-from pykbroker.web.api.endpoint import Site, endpoint
+from pykbroker.web.api.endpoint import endpoint
 from pykbroker.web.api.records.registry import Registry
 from pykbroker.web.api.records.search import MAX_STEP_WORK, NoSuchTopic, Search, Step, step
 from pykbroker.web.api.topics.describing import metadata_of
@@ -36,7 +37,7 @@ class SavedPart(NamedTuple):
 
 @endpoint("POST", "/api/records/find")
 async def find_records(
-    site: Site,
+    cluster: Cluster,
     topic: str,
     partition: int | None = None,
     key: bytes | None = None,
@@ -69,14 +70,14 @@ async def find_records(
         raise ValueError(f"limit must be from 1 to {_MAX_RECORDS}, and cut from 0 to {MAX_AVRO_BYTES}")
     moment = _moment(at, utc_offset, utc_offset_changes)
     search = Search(topic, partition, key, text, moment, low, high, oldest_first, limit, cut)
-    found = await step(site, search._replace(work=_QUICK_STEP_WORK if quick else MAX_STEP_WORK))
-    return found._replace(records=await _with_avro(site, found.records, key_schema, schema))
+    found = await step(cluster, search._replace(work=_QUICK_STEP_WORK if quick else MAX_STEP_WORK))
+    return found._replace(records=await _with_avro(cluster, found.records, key_schema, schema))
 
 
 @endpoint("GET", "/api/records/value")
-async def record_value(site: Site, topic: str, partition: int, offset: int) -> Response:
+async def record_value(cluster: Cluster, topic: str, partition: int, offset: int) -> Response:
     """All bytes of one record's value."""
-    found = await step(site, Search(topic, partition, low={partition: offset}, high={partition: offset + 1}))
+    found = await step(cluster, Search(topic, partition, low={partition: offset}, high={partition: offset + 1}))
     _need_leaders(found)
     if not found.records or (value := found.records[0].value) is None:
         raise LookupError(f"partition {partition} of {topic} has no value at offset {offset}")
@@ -85,7 +86,7 @@ async def record_value(site: Site, topic: str, partition: int, offset: int) -> R
 
 @endpoint("POST", "/api/records/save")
 async def save_records(
-    site: Site,
+    cluster: Cluster,
     topic: str,
     partition: int | None = None,
     key: bytes | None = None,
@@ -98,17 +99,17 @@ async def save_records(
 ) -> SavedPart:
     """A part of a file for `pykbroker load`, with the committed records that /api/records/find would find."""
     search = Search(topic, partition, key, text, _moment(at, utc_offset, utc_offset_changes), low, high)
-    found = await step(site, search._replace(oldest_first=True, limit=_MAX_RECORDS))
+    found = await step(cluster, search._replace(oldest_first=True, limit=_MAX_RECORDS))
     _need_leaders(found)
     records = [record for record in found.records if record.transaction in (None, COMMITTED)]
-    head = await _head(site, topic) if low is None else ""
+    head = await _head(cluster, topic) if low is None else ""
     lines = await in_thread(lambda: "".join(map(_line, records)))
     end = "" if found.left else saved_topic.END_LINE
     return SavedPart(head + lines + end, len(records), found.high, high or found.end, found.left)
 
 
 @endpoint("POST", "/api/records/check_schema")
-async def check_schema(_: Site, content: bytes) -> str:
+async def check_schema(_: Cluster, content: bytes) -> str:
     """The text of an Avro schema in any encoding, or an error that says what is wrong with it."""
     if text := decode(content)[0].strip():
         await in_thread(partial(parse_schema, text))
@@ -124,12 +125,12 @@ def _need_leaders(found: Step) -> None:
         raise BrokerUnavailable(f"no leader answers for partition {found.absent[0]}")
 
 
-async def _with_avro(site: Site, records: list[FoundRecord], key_schema: str, schema: str) -> list[FoundRecord]:
+async def _with_avro(cluster: Cluster, records: list[FoundRecord], key_schema: str, schema: str) -> list[FoundRecord]:
     contents = [content.data for record in records for content in (record.key, record.value) if content]
     if not records or not (schema or key_schema or any(map(may_be_avro, contents))):
         return records
     ids = {number for data in contents if (number := schema_id(data)) is not None}
-    registered = await site.part(Registry).schemas(ids) if ids else {}
+    registered = await cluster.part(Registry).schemas(ids) if ids else {}
 
     def decode_all() -> list[FoundRecord]:
         reader = AvroReader(registered)
@@ -155,8 +156,8 @@ def _decoded(reader: AvroReader, content: Content | None, schema: str) -> Conten
         return content._replace(problem=str(error))
 
 
-async def _head(site: Site, name: str) -> str:
-    if (topic := await site.brokers.ask_any(metadata_of, name)) is None:
+async def _head(cluster: Cluster, name: str) -> str:
+    if (topic := await cluster.brokers.call_any(metadata_of, name)) is None:
         raise NoSuchTopic(name)
     own = {one.name: one.value for one in topic.configs if one.is_own and one.value is not None}
     return saved_topic.head_line(name, topic.partitions, own)

@@ -7,8 +7,10 @@ from pathlib import PurePath
 from secrets import randbelow
 from typing import NamedTuple
 
+from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.json_values import to_json
-from pykbroker.admin.local_broker import BrokerUnavailable, LocalBroker, probe
+from pykbroker.admin.local_broker import BrokerUnavailable, LocalBroker
+from pykbroker.admin.operation import broker_call
 from pykbroker.admin.writer import partition_for, send_batch
 from pykbroker.errors import KafkaError
 from pykbroker.metadata.topic_names import is_internal
@@ -18,7 +20,7 @@ from pykbroker.serde.batches import batch_of, fitting_batch, size_of
 from pykbroker.serde.options import ReadOptions
 from pykbroker.serde.record import NewRecord
 from pykbroker.serde.text import in_memory, plain_lines, text_lines
-from pykbroker.web.api.endpoint import Site, endpoint
+from pykbroker.web.api.endpoint import endpoint
 from pykbroker.web.api.records.search import NoSuchTopic
 from pykbroker.web.messages import Response, json_response
 
@@ -54,7 +56,7 @@ class _Batch(NamedTuple):
 
 @endpoint("POST", "/api/records/produce")
 async def produce_record(
-    site: Site,
+    cluster: Cluster,
     topic: str,
     value: bytes | None,
     key: bytes | None = None,
@@ -62,14 +64,14 @@ async def produce_record(
     partition: int | None = None,
 ) -> Written:
     """Writes a record with acks=all. A null value is a tombstone. A key chooses the partition as in Java's client."""
-    target = await site.brokers.ask_any(target_of, topic)
+    target = await cluster.brokers.call_any(target_of, topic)
     [batch] = await in_thread(lambda: list(_batches(target, [NewRecord(value, key, headers, partition)])))
-    return Written(batch.partition, await _send(site, target, batch))
+    return Written(batch.partition, await _send(cluster, target, batch))
 
 
 @endpoint("POST", "/api/records/produce_file", int | Produced)
 async def produce_file(
-    site: Site,
+    cluster: Cluster,
     topic: str,
     name: str,
     content: bytes,
@@ -91,12 +93,12 @@ async def produce_file(
         raise ValueError(f"{name} has more than 10 MB: use pykbroker produce")
     warnings: list[str] = []
     options = await in_thread(lambda: ReadOptions(warnings.append, delimiter, header_row, encoding))  # imports a codec
-    target = await site.brokers.ask_any(target_of, topic)
+    target = await cluster.brokers.call_any(target_of, topic)
     batches = await in_thread(lambda: _file_batches(target, name, content, key if key.strip() else None, options))
     written, total = 0, sum(one.records for one in batches)
     for batch in batches:
         try:
-            await _send(site, target, batch)
+            await _send(cluster, target, batch)
         except (KafkaError, BrokerUnavailable) as error:
             raise LookupError(f"Stopped after {written:,} of {total:,} records: {error}") from error
         written += batch.records
@@ -104,9 +106,9 @@ async def produce_file(
     return json_response(to_json(Produced(written, warnings)) if details else written, headers=headers)
 
 
-@probe
-async def target_of(inside: LocalBroker, topic: str) -> _Target:
-    broker = inside.broker
+@broker_call
+async def target_of(local: LocalBroker, topic: str) -> _Target:
+    broker = local.broker
     if is_internal(topic):
         raise ValueError(f"{topic} is an internal topic, which only the brokers write")
     if (found := broker.image.topics.get(topic)) is None:
@@ -115,15 +117,15 @@ async def target_of(inside: LocalBroker, topic: str) -> _Target:
     return _Target(topic, leaders, broker.dynamic_config.topic_config(topic).max_message_bytes, broker.clock.wall_ms())
 
 
-@probe
-async def append(inside: LocalBroker, topic: str, partition: int, batch: bytes) -> int:
-    return (await send_batch(inside.client, topic, partition, batch)).base_offset
+@broker_call
+async def append(local: LocalBroker, topic: str, partition: int, batch: bytes) -> int:
+    return (await send_batch(local.client, topic, partition, batch)).base_offset
 
 
-async def _send(site: Site, target: _Target, batch: _Batch) -> int:
+async def _send(cluster: Cluster, target: _Target, batch: _Batch) -> int:
     if (leader := target.leaders[batch.partition]) < 0:
         raise BrokerUnavailable(f"partition {batch.partition} of {target.topic} has no leader")
-    return await site.brokers.ask(leader, append, target.topic, batch.partition, batch.data)
+    return await cluster.brokers.call(leader, append, target.topic, batch.partition, batch.data)
 
 
 def _file_batches(target: _Target, name: str, content: bytes, key: str | None, options: ReadOptions) -> list[_Batch]:

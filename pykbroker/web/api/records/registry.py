@@ -6,9 +6,9 @@ from typing import NamedTuple
 
 import trio
 
+from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.records.found import FoundRecord
 from pykbroker.pending import in_thread
-from pykbroker.web.api.endpoint import Site
 from pykbroker.web.api.records.search import NoSuchTopic, Search, step
 
 _ROOM = 32_000_000  # bytes of records that are remembered
@@ -22,8 +22,8 @@ class _Schema(NamedTuple):
 
 
 class Registry:
-    def __init__(self, site: Site) -> None:
-        self._site = site
+    def __init__(self, cluster: Cluster) -> None:
+        self._cluster = cluster
         self._reading = trio.Lock()
         self._start_over("")
 
@@ -43,7 +43,7 @@ class Registry:
 
     async def _catch_up(self) -> None:
         for _ in range(_STEPS):
-            found = await step(self._site, Search("_schemas", low=self._read, oldest_first=True, limit=500))
+            found = await step(self._cluster, Search("_schemas", low=self._read, oldest_first=True, limit=500))
             if found.topic_id != self._topic_id:
                 self._start_over(found.topic_id)
                 continue

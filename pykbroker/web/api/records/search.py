@@ -6,14 +6,15 @@ from collections.abc import Iterator
 from operator import attrgetter
 from typing import NamedTuple
 
-from pykbroker.admin.local_broker import BrokerUnavailable, LocalBroker, probe
+from pykbroker.admin.cluster import Cluster
+from pykbroker.admin.local_broker import BrokerUnavailable, LocalBroker
+from pykbroker.admin.operation import broker_call
 from pykbroker.admin.records.found import UNCUT, FoundRecord, found_record
 from pykbroker.admin.records.reader import PartitionReader, reading
 from pykbroker.admin.records.scanner import Hit, Query, RecordFilter, Scanner
 from pykbroker.log.unified_log import UnifiedLog
 from pykbroker.pending import Turn
 from pykbroker.serde.position import OffsetChanges, Position, parse
-from pykbroker.web.api.endpoint import Site
 
 MAX_STEP_WORK = 64 << 20  # in the scanner's unit
 _MAX_STEP_BYTES = 1 << 20  # of records; the last record may exceed it
@@ -87,9 +88,9 @@ class Step(NamedTuple):
     absent: list[int]
 
 
-async def step(site: Site, search: Search) -> Step:
+async def step(cluster: Cluster, search: Search) -> Step:
     """Runs one step of the search on all brokers. Raises LookupError, ValueError, KafkaError."""
-    responses = await site.brokers.ask_all(search_led_partitions, search)
+    responses = await cluster.brokers.call_all(search_led_partitions, search)
     results = [result for result in responses.values() if result is not None]
     if not results:
         raise NoSuchTopic(search.topic) if responses else BrokerUnavailable("no broker serves at the moment")
@@ -130,16 +131,16 @@ def _merged(results: list[BrokerResult], search: Search) -> Iterator[Mark]:
             return
 
 
-@probe
-async def search_led_partitions(inside: LocalBroker, search: Search) -> BrokerResult | None:
-    topic = inside.broker.image.topics.get(search.topic)
+@broker_call
+async def search_led_partitions(local: LocalBroker, search: Search) -> BrokerResult | None:
+    topic = local.broker.image.topics.get(search.topic)
     if topic is None:
         return None
     position = parse(*search.at) if search.at else Position("start")
-    turn, bounds, cursors = Turn(inside.broker.clock.monotonic), {}, {}
+    turn, bounds, cursors = Turn(local.broker.clock.monotonic), {}, {}
     with reading(search.topic):
         for number in _numbers(search, len(topic.partitions)):
-            partition = inside.broker.replicas.find(search.topic, number)
+            partition = local.broker.replicas.find(search.topic, number)
             if partition is not None and partition.is_leader:
                 _, low, high, _ = bounds[number] = _bounds(partition.log, search, position)
                 if low < high:

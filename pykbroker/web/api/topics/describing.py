@@ -3,12 +3,14 @@
 from functools import partial
 from typing import NamedTuple
 
-from pykbroker.admin.local_broker import LocalBroker, probe
+from pykbroker.admin.cluster import Cluster
+from pykbroker.admin.local_broker import LocalBroker
+from pykbroker.admin.operation import broker_call
 from pykbroker.metadata.topic_names import is_internal
 from pykbroker.pending import in_thread, pause_after
 from pykbroker.protocol.messages.describe_configs import DescribeConfigsRequest, DescribeConfigsResource
 from pykbroker.text.near_names import closest
-from pykbroker.web.api.endpoint import Site, endpoint
+from pykbroker.web.api.endpoint import endpoint
 from pykbroker.web.api.flow.sampling import Flow
 from pykbroker.web.api.listing import page_of
 from pykbroker.web.api.topics.listing import names_at
@@ -83,13 +85,13 @@ class _Log(NamedTuple):
 
 
 @endpoint("GET", "/api/topics/describe")
-async def one_topic(site: Site, name: str, skip: int = 0, limit: int = 100) -> TopicAnswer:
+async def one_topic(cluster: Cluster, name: str, skip: int = 0, limit: int = 100) -> TopicAnswer:
     """One topic. `skip` and `limit` choose among its partitions."""
-    topic = await site.brokers.ask_any(metadata_of, name, skip, limit)
-    picture = await site.part(Flow).picture()
+    topic = await cluster.brokers.call_any(metadata_of, name, skip, limit)
+    picture = await cluster.part(Flow).picture()
     if topic is None:
         return TopicAnswer(None, await in_thread(partial(closest, name, list(picture.topics))))
-    answers = await site.brokers.ask_all(led_logs, name)
+    answers = await cluster.brokers.call_all(led_logs, name)
     logs = {number: log for answer in answers.values() for number, log in answer.items()}
     topic = topic._replace(
         listed=[
@@ -108,33 +110,33 @@ async def one_topic(site: Site, name: str, skip: int = 0, limit: int = 100) -> T
 
 
 @endpoint("GET", "/api/topics/positions")
-async def group_positions(site: Site, topic: str, partition: int) -> list[GroupPosition]:
+async def group_positions(cluster: Cluster, topic: str, partition: int) -> list[GroupPosition]:
     """The offsets that groups have committed in a partition, as of the latest sample."""
-    groups = (await site.part(Flow).picture()).groups
-    offsets = ((name, group.state.offsets.get(topic, {}).get(partition)) for name, group in groups.items())
+    groups = (await cluster.part(Flow).picture()).groups
+    offsets = ((name, group.state.offset(topic, partition)) for name, group in groups.items())
     return sorted(GroupPosition(name, offset) for name, offset in offsets if offset is not None)
 
 
-@probe
-async def metadata_of(inside: LocalBroker, name: str, skip: int = 0, limit: int = 0) -> TopicDescription | None:
-    topic = inside.broker.image.topics.get(name)
+@broker_call
+async def metadata_of(local: LocalBroker, name: str, skip: int = 0, limit: int = 0) -> TopicDescription | None:
+    topic = local.broker.image.topics.get(name)
     if topic is None:
         return None
     listed = [
         ListedPartition(number, one.leader if one.leader >= 0 else None, list(one.replicas), list(one.isr))
         for number, one in sorted(topic.partitions.items())[page_of(skip, limit)]
     ]
-    config = inside.broker.dynamic_config.topic_config(name)
+    config = local.broker.dynamic_config.topic_config(name)
     cleanup = list(config.cleanup_policy), config.retention_ms, config.retention_bytes
-    configs = await _differing(inside, name)
+    configs = await _differing(local, name)
     return TopicDescription(name, str(topic.id), is_internal(name), len(topic.partitions), listed, configs, *cleanup)
 
 
-@probe
-async def led_logs(inside: LocalBroker, name: str) -> dict[int, _Log]:
-    topic, logs = inside.broker.image.topics.get(name), {}
+@broker_call
+async def led_logs(local: LocalBroker, name: str) -> dict[int, _Log]:
+    topic, logs = local.broker.image.topics.get(name), {}
     for number in topic.partitions if topic else ():
-        partition = inside.broker.replicas.find(name, number)
+        partition = local.broker.replicas.find(name, number)
         if partition is not None and partition.is_leader:
             log, removed = partition.log, partition.log.removed_by_retention
             is_cut = removed is not None and removed.end == log.log_start_offset
@@ -143,10 +145,10 @@ async def led_logs(inside: LocalBroker, name: str) -> dict[int, _Log]:
     return logs
 
 
-async def _differing(inside: LocalBroker, name: str) -> list[TopicConfig]:
+async def _differing(local: LocalBroker, name: str) -> list[TopicConfig]:
     request = DescribeConfigsRequest([DescribeConfigsResource(_TOPIC_RESOURCE, name, None)], include_synonyms=True)
     found = []
-    for one in (await inside.client.ask(request)).results[0].configs:
+    for one in (await local.client.ask(request)).results[0].configs:
         defaults = [other.value for other in one.synonyms if other.source == _DEFAULT_SOURCE]
         is_own = one.config_source == _TOPIC_SOURCE
         if is_own or (one.config_source != _DEFAULT_SOURCE and one.value not in defaults):

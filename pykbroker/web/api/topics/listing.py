@@ -4,9 +4,10 @@ from enum import StrEnum
 from operator import attrgetter
 from typing import NamedTuple
 
+from pykbroker.admin.cluster import Cluster
 from pykbroker.metadata.topic_names import is_internal
 from pykbroker.pending import compute
-from pykbroker.web.api.endpoint import Site, endpoint
+from pykbroker.web.api.endpoint import endpoint
 from pykbroker.web.api.flow.picture import Rates
 from pykbroker.web.api.flow.sampling import Flow
 from pykbroker.web.api.flow.topic import Topic
@@ -46,10 +47,10 @@ class TopicList(NamedTuple):
 
 @endpoint("GET", "/api/topics")
 async def list_topics(
-    site: Site, match: str = "", skip: int = 0, limit: int = 100, sort: Order = Order.NAME, internal: bool = False
+    cluster: Cluster, match: str = "", skip: int = 0, limit: int = 100, sort: Order = Order.NAME, internal: bool = False
 ) -> TopicList:
     """The topics whose name contains `match`, as of the latest sample. Figures sort with the largest first."""
-    page, picture = page_of(skip, limit), await site.part(Flow).picture()
+    page, picture = page_of(skip, limit), await cluster.part(Flow).picture()
     topics, wanted = list(picture.topics.values()), match.strip().lower()
 
     def chosen() -> list[Topic]:

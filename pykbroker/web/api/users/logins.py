@@ -4,13 +4,15 @@ from collections import Counter
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, NamedTuple, cast
 
-from pykbroker.admin.local_broker import LocalBroker, probe
+from pykbroker.admin.cluster import Cluster
+from pykbroker.admin.local_broker import LocalBroker
+from pykbroker.admin.operation import broker_call
 from pykbroker.config.listener_config import ListenerConfig
 from pykbroker.config.listeners import client_listeners
 from pykbroker.pending import pause_after
 from pykbroker.protocol.enums import SCRAM_MECHANISM_MECHANISM_NAME, ScramMechanism
 from pykbroker.request import NODE
-from pykbroker.web.api.endpoint import Site, endpoint
+from pykbroker.web.api.endpoint import endpoint
 from pykbroker.web.api.listing import MOST_ROWS, Listing
 
 if TYPE_CHECKING:
@@ -65,28 +67,28 @@ class Connections(NamedTuple):
     clients: list[Connected]
 
 
-@probe
-async def known_users(inside: LocalBroker, listing: Listing) -> Users:
+@broker_call
+async def known_users(local: LocalBroker, listing: Listing) -> Users:
     mechanisms: dict[tuple[str, str], set[str]] = {}
-    for count, (name, source, mechanism) in enumerate(_credentials(inside), 1):
+    for count, (name, source, mechanism) in enumerate(_credentials(local), 1):
         await pause_after(count)
         mechanisms.setdefault((f"User:{name}", source), set()).add(mechanism)
     total, rows = await listing.page(User(*key, sorted(names)) for key, names in mechanisms.items())
-    own = inside.broker.authorizer
+    own = local.broker.authorizer
     authorizer = None if own is None else Authorizer(sorted(own.super_users - {NODE}), own.if_no_acl.is_allowed)
-    return Users(list(_listeners(inside)), authorizer, total, rows)
+    return Users(list(_listeners(local)), authorizer, total, rows)
 
 
-def _credentials(inside: LocalBroker) -> Iterator[tuple[str, str, str]]:
-    for login in inside.broker.dispatcher.logins.values():
+def _credentials(local: LocalBroker) -> Iterator[tuple[str, str, str]]:
+    for login in local.broker.dispatcher.logins.values():
         settings = cast("SaslSettings", login)
         yield from [(name, "settings", one) for one in settings.mechanisms for name in settings.users(one)]
-    for kind, name in inside.broker.image.scram:
+    for kind, name in local.broker.image.scram:
         yield name, "cluster", SCRAM_MECHANISM_MECHANISM_NAME[ScramMechanism(kind)]
 
 
-def _listeners(inside: LocalBroker) -> Iterator[Listener]:
-    config, logins = inside.broker.config, inside.broker.dispatcher.logins
+def _listeners(local: LocalBroker) -> Iterator[Listener]:
+    config, logins = local.broker.config, local.broker.dispatcher.logins
     for name, protocol, _, _ in client_listeners(config):
         own = ListenerConfig(config, name)
         # Beside SASL, only the listener's own setting asks for a certificate (KIP-684).
@@ -95,14 +97,14 @@ def _listeners(inside: LocalBroker) -> Iterator[Listener]:
 
 
 @endpoint("GET", "/api/users")
-async def users(site: Site, match: str = "", skip: int = 0, limit: int = 100) -> Users:
+async def users(cluster: Cluster, match: str = "", skip: int = 0, limit: int = 100) -> Users:
     """The listeners, the authorizer, and the users who have a password. No password is ever shown."""
-    return await site.brokers.ask_any(known_users, Listing(match, skip, limit).checked())
+    return await cluster.brokers.call_any(known_users, Listing(match, skip, limit).checked())
 
 
-@probe
-async def connected(inside: LocalBroker, match: str) -> list[Connected]:
-    sampler = inside.broker.dispatcher.sampler
+@broker_call
+async def connected(local: LocalBroker, match: str) -> list[Connected]:
+    sampler = local.broker.dispatcher.sampler
     counts: Counter[tuple[str, str, str, str]] = Counter()
     for count, one in enumerate([] if sampler is None else list(sampler.sessions), 1):
         await pause_after(count)
@@ -113,10 +115,10 @@ async def connected(inside: LocalBroker, match: str) -> list[Connected]:
 
 
 @endpoint("GET", "/api/users/connections")
-async def connections(site: Site, match: str = "", skip: int = 0, limit: int = 100) -> Connections:
+async def connections(cluster: Cluster, match: str = "", skip: int = 0, limit: int = 100) -> Connections:
     """Who is connected now; of each broker the first 1,000 clients that fit `match`."""
     listing = Listing(match, skip, limit).checked()
     counts: Counter[tuple[str, str, str, str]] = Counter()
-    for rows in (await site.brokers.ask_all(connected, match)).values():
+    for rows in (await cluster.brokers.call_all(connected, match)).values():
         counts.update({row[:4]: row.connections for row in rows})
     return Connections(len(counts), listing.cut(sorted(Connected(*key, count) for key, count in counts.items())))

@@ -2,10 +2,12 @@
 
 from typing import NamedTuple
 
-from pykbroker.admin.local_broker import LocalBroker, probe
+from pykbroker.admin.cluster import Cluster
+from pykbroker.admin.local_broker import LocalBroker
+from pykbroker.admin.operation import broker_call
 from pykbroker.metadata.image import AclImage, QuotaEntity
 from pykbroker.protocol.enums import AclOperation, AclPermissionType, PatternType, ResourceType
-from pykbroker.web.api.endpoint import Site, endpoint
+from pykbroker.web.api.endpoint import endpoint
 from pykbroker.web.api.listing import Listing
 
 
@@ -39,9 +41,9 @@ class Quotas(NamedTuple):
     quotas: list[Quota]
 
 
-@probe
-async def stored_acls(inside: LocalBroker, listing: Listing) -> Acls:
-    return Acls(*await listing.page(map(_in_words, inside.broker.image.acls.values())))
+@broker_call
+async def stored_acls(local: LocalBroker, listing: Listing) -> Acls:
+    return Acls(*await listing.page(map(_in_words, local.broker.image.acls.values())))
 
 
 def _in_words(acl: AclImage) -> Acl:
@@ -57,14 +59,14 @@ def _in_words(acl: AclImage) -> Acl:
 
 
 @endpoint("GET", "/api/users/acls")
-async def acls(site: Site, match: str = "", skip: int = 0, limit: int = 100) -> Acls:
+async def acls(cluster: Cluster, match: str = "", skip: int = 0, limit: int = 100) -> Acls:
     """The ACLs that contain every word of `match`, by principal and resource."""
-    return await site.brokers.ask_any(stored_acls, Listing(match, skip, limit).checked())
+    return await cluster.brokers.call_any(stored_acls, Listing(match, skip, limit).checked())
 
 
-@probe
-async def stored_quotas(inside: LocalBroker, listing: Listing) -> Quotas:
-    stored = inside.broker.image.client_quotas
+@broker_call
+async def stored_quotas(local: LocalBroker, listing: Listing) -> Quotas:
+    stored = local.broker.image.client_quotas
     rows = (Quota(_named(entity), *one) for entity, values in stored.items() for one in values.items())
     return Quotas(*await listing.page(rows))
 
@@ -74,6 +76,6 @@ def _named(entity: QuotaEntity) -> str:
 
 
 @endpoint("GET", "/api/users/quotas")
-async def quotas(site: Site, match: str = "", skip: int = 0, limit: int = 100) -> Quotas:
+async def quotas(cluster: Cluster, match: str = "", skip: int = 0, limit: int = 100) -> Quotas:
     """The quotas of users, client ids and addresses. Each broker applies them by itself."""
-    return await site.brokers.ask_any(stored_quotas, Listing(match, skip, limit).checked())
+    return await cluster.brokers.call_any(stored_quotas, Listing(match, skip, limit).checked())

@@ -5,12 +5,14 @@ from functools import lru_cache
 from time import monotonic
 from typing import NamedTuple
 
-from pykbroker.admin.local_broker import LocalBroker, probe
+from pykbroker.admin.cluster import Cluster
+from pykbroker.admin.local_broker import LocalBroker
+from pykbroker.admin.operation import broker_call
 from pykbroker.dispatch.dispatcher import Session
 from pykbroker.errors import MalformedFrame
 from pykbroker.pending import Turn
 from pykbroker.protocol.messages.api_versions import ApiVersionsRequest
-from pykbroker.web.api.endpoint import Site, endpoint
+from pykbroker.web.api.endpoint import endpoint
 from pykbroker.web.api.listing import page_of
 from pykbroker.web.api.wire.recorder import Recorder
 from pykbroker.web.api.wire.recording import Lane, client_of
@@ -39,13 +41,13 @@ class Clients(NamedTuple):
     clients: list[Client]
 
 
-@probe
-async def clients_here(inside: LocalBroker, match: str) -> list[Client]:
-    recorder, found, turn = inside.part(Recorder), [], Turn(monotonic)
+@broker_call
+async def clients_here(local: LocalBroker, match: str) -> list[Client]:
+    recorder, found, turn = local.part(Recorder), [], Turn(monotonic)
     await recorder.check([lane for _, lane in recorder.recording.lanes()], recorder.for_counts)
     conversations = dict(recorder.recording.conversations)
     connected: dict[str, list[Session]] = defaultdict(list)
-    for session in inside.broker.why.sampler.sessions:
+    for session in local.broker.why.sampler.sessions:
         connected[client_of(session)].append(session)
     for name in connected.keys() | conversations.keys():
         if match in name.casefold():
@@ -95,14 +97,14 @@ def _joined(one: Client, other: Client) -> Client:
 
 
 @endpoint("GET", "/api/clients")
-async def clients(site: Site, match: str = "", skip: int = 0, limit: int = 100) -> Clients:
+async def clients(cluster: Cluster, match: str = "", skip: int = 0, limit: int = 100) -> Clients:
     """The clients whose id contains `match`, the connected ones first.
 
     While requests are recorded (POST /api/wire/record), a client that has left is listed for ten more minutes.
     """
     page = page_of(skip, limit)
     by_name: dict[str, Client] = {}
-    for found in (await site.brokers.ask_all(clients_here, match.strip().casefold())).values():
+    for found in (await cluster.brokers.call_all(clients_here, match.strip().casefold())).values():
         for one in found:
             by_name[one.name] = _joined(by_name[one.name], one) if one.name in by_name else one
     ordered = sorted(by_name.values(), key=lambda one: (not one.connections, one.name.casefold(), one.name))

@@ -6,12 +6,14 @@ from typing import TypeVar
 
 import trio
 
-from pykbroker.admin.local_broker import LocalBroker, probe
+from pykbroker.admin.cluster import Cluster
+from pykbroker.admin.local_broker import LocalBroker
+from pykbroker.admin.operation import broker_call
 from pykbroker.capture.wire_exchange import Exchange
 from pykbroker.metadata.image import MetadataImage
 from pykbroker.pending import Turn, in_thread
 from pykbroker.protocol.schema import schemas
-from pykbroker.web.api.endpoint import Site, endpoint
+from pykbroker.web.api.endpoint import endpoint
 from pykbroker.web.api.wire.recording import Entry, Lane, Recording
 from pykbroker.web.api.wire.summary import Summary, decoding, first_error, summarize
 
@@ -43,9 +45,9 @@ class Ration:
 class Recorder:
     """Of one broker. `recording` is empty while nothing is recorded."""
 
-    def __init__(self, inside: LocalBroker) -> None:
-        self._inside = inside
-        self._sampler = inside.broker.why.sampler
+    def __init__(self, local: LocalBroker) -> None:
+        self._local = local
+        self._sampler = local.broker.why.sampler
         self._lease: trio.CancelScope | None = None
         self._reset()
 
@@ -65,7 +67,7 @@ class Recorder:
         if self._lease is None:
             self._lease = trio.CancelScope()
             self._sampler.add_watcher(self.recording)
-            self._inside.nursery.start_soon(self._run, self._lease, name="wire recording")
+            self._local.nursery.start_soon(self._run, self._lease, name="wire recording")
         self._lease.deadline = trio.current_time() + seconds
 
     async def _run(self, lease: trio.CancelScope) -> None:
@@ -109,7 +111,7 @@ class Recorder:
         if not schemas.cache_info().currsize:
             await in_thread(schemas)  # it reads a large file
         began = process_time()
-        result = await decoding(read, entry.exchange, self._inside.broker.image)
+        result = await decoding(read, entry.exchange, self._local.broker.image)
         if ration is not None:
             ration.use(process_time() - began)
         return result
@@ -143,16 +145,16 @@ def _fairly(backlogs: dict[Lane, list[Entry]], ration: Ration) -> Iterator[tuple
                 yield lane, backlogs[lane].pop()
 
 
-@probe
-async def record_here(inside: LocalBroker, seconds: float, every_request_of: str | None) -> None:
-    recorder = inside.part(Recorder)
+@broker_call
+async def record_here(local: LocalBroker, seconds: float, every_request_of: str | None) -> None:
+    recorder = local.part(Recorder)
     recorder.record_for(seconds)
     if every_request_of is not None:
         recorder.recording.keep_all_of(every_request_of, _UNLIMITED_FOR)
 
 
 @endpoint("POST", "/api/wire/record")
-async def record_wire(site: Site, seconds: float = 300, every_request_of: str | None = None) -> None:
+async def record_wire(cluster: Cluster, seconds: float = 300, every_request_of: str | None = None) -> None:
     """Records the requests of clients until `seconds` from now, then forgets them. An open page keeps calling this.
 
     Of a flood only samples are recorded. The client id `every_request_of` is exempt from that for the next ten
@@ -160,4 +162,4 @@ async def record_wire(site: Site, seconds: float = 300, every_request_of: str | 
     """
     if not 0 <= seconds <= _LONGEST:
         raise ValueError(f"seconds must be between 0 and {_LONGEST}")
-    await site.brokers.ask_all(record_here, seconds, every_request_of)
+    await cluster.brokers.call_all(record_here, seconds, every_request_of)

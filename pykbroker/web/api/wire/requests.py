@@ -7,10 +7,12 @@ from operator import attrgetter
 from time import monotonic, perf_counter
 from typing import NamedTuple
 
-from pykbroker.admin.local_broker import LocalBroker, probe
+from pykbroker.admin.cluster import Cluster
+from pykbroker.admin.local_broker import LocalBroker
+from pykbroker.admin.operation import broker_call
 from pykbroker.pending import Turn
 from pykbroker.protocol.apis import API_TABLE
-from pykbroker.web.api.endpoint import Site, endpoint
+from pykbroker.web.api.endpoint import endpoint
 from pykbroker.web.api.wire.decoded import WireMessages, decode
 from pykbroker.web.api.wire.recorder import Recorder
 from pykbroker.web.api.wire.recording import Entry, Lane
@@ -96,26 +98,26 @@ class Wanted(NamedTuple):
                 yield one
 
 
-@probe
-async def requests_here(inside: LocalBroker, wanted: Wanted, limit: int, decoded: bool) -> WireRequests:
-    recorder = inside.part(Recorder)
+@broker_call
+async def requests_here(local: LocalBroker, wanted: Wanted, limit: int, decoded: bool) -> WireRequests:
+    recorder = local.part(Recorder)
     named = [(API_TABLE[key].name, lane) for key, lane in recorder.recording.lanes(wanted.client)]
     lanes = [lane for api, lane in named if wanted.api in ("", api.lower())]
     unsearched = 0
     if is_search := bool(wanted.topic or wanted.errors_only) and not decoded:
         unsearched = await (recorder.check if wanted.errors_only else recorder.read)(lanes, recorder.for_searches)
     entries = heapq.merge(*(wanted.candidates(one, is_search) for one in lanes), key=_ID, reverse=True)
-    rows, older = await _rows(inside, entries, wanted, limit, decoded)
+    rows, older = await _rows(local, entries, wanted, limit, decoded)
     unsearched += sum(one.answer == _UNREAD.answer for one in rows)
     losses = sum(one.forgotten for one in lanes), any(one.has_gaps for one in lanes)
     return WireRequests(rows, older, list({api for api, _ in named}), unsearched, *losses, recorder.is_recording)
 
 
 async def _rows(
-    inside: LocalBroker, entries: Iterator[Entry], wanted: Wanted, limit: int, decoded: bool
+    local: LocalBroker, entries: Iterator[Entry], wanted: Wanted, limit: int, decoded: bool
 ) -> tuple[list[WireRequest], int | None]:
     """The first entries that fit, and where the older ones begin."""
-    recorder, turn, size = inside.part(Recorder), Turn(monotonic), 0
+    recorder, turn, size = local.part(Recorder), Turn(monotonic), 0
     ration = None if decoded else recorder.for_rows
     rows: list[WireRequest] = []
     for entry in entries:
@@ -128,17 +130,17 @@ async def _rows(
                 size += entry.exchange.held
             else:
                 recorder.hold(entry)
-            rows.append(await _row(inside, entry, summary, decoded))
+            rows.append(await _row(local, entry, summary, decoded))
         if turn.is_over:
             await turn.pass_on()
     return rows, None
 
 
-async def _row(inside: LocalBroker, entry: Entry, summary: Summary, decoded: bool) -> WireRequest:
+async def _row(local: LocalBroker, entry: Entry, summary: Summary, decoded: bool) -> WireRequest:
     one, most = entry.exchange, None if decoded else _MOST_NAMES
     return WireRequest(
         id=one.id,
-        broker=inside.broker.node_id,
+        broker=local.broker.node_id,
         client=one.client,
         address=f"[{one.host}]:{one.port}" if ":" in one.host else f"{one.host}:{one.port}",
         api=one.api,
@@ -155,20 +157,20 @@ async def _row(inside: LocalBroker, entry: Entry, summary: Summary, decoded: boo
         is_waiting=one.took is None,
         is_routine=summary.is_routine,
         is_before_gap=entry.is_before_gap,
-        messages=await decoding(decode, one, inside.broker.image) if decoded else None,
+        messages=await decoding(decode, one, local.broker.image) if decoded else None,
     )
 
 
-@probe
-async def request_here(inside: LocalBroker, number: int) -> WireRequest:
-    recorder = inside.part(Recorder)
+@broker_call
+async def request_here(local: LocalBroker, number: int) -> WireRequest:
+    recorder = local.part(Recorder)
     entry = recorder.find(number)
-    return await _row(inside, entry, await recorder.summary(entry), decoded=True)
+    return await _row(local, entry, await recorder.summary(entry), decoded=True)
 
 
 @endpoint("GET", "/api/wire/requests")
 async def wire_requests(
-    site: Site,
+    cluster: Cluster,
     *,
     client: str | None = None,
     api: str = "",
@@ -189,7 +191,7 @@ async def wire_requests(
     wanted = Wanted(client, api.strip().lower(), topic.strip().lower(), errors_only, hide_routine, before)
     if wanted.api and not any(one.name.lower() == wanted.api for one in API_TABLE.values()):
         raise ValueError(f"Kafka has no API {api[:100]!r}: `pykbroker wire show` lists them")
-    return _merged(list((await site.brokers.ask_all(requests_here, wanted, limit, decoded)).values()), limit)
+    return _merged(list((await cluster.brokers.call_all(requests_here, wanted, limit, decoded)).values()), limit)
 
 
 def _merged(parts: list[WireRequests], limit: int) -> WireRequests:
@@ -209,6 +211,6 @@ def _merged(parts: list[WireRequests], limit: int) -> WireRequests:
 
 
 @endpoint("GET", "/api/wire/request")
-async def wire_request(site: Site, broker: int, id: int) -> WireRequest:  # noqa: A002 (named as the field is)
+async def wire_request(cluster: Cluster, broker: int, id: int) -> WireRequest:  # noqa: A002 (named as the field is)
     """One recorded request with its `messages`."""
-    return await site.brokers.ask(broker, request_here, id)
+    return await cluster.brokers.call(broker, request_here, id)

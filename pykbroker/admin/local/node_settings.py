@@ -6,6 +6,10 @@ from contextlib import contextmanager, suppress
 from functools import lru_cache
 from itertools import pairwise
 
+from pykbroker.admin.local.listener_security import ListenerSecurity, default_certificate_name
+from pykbroker.admin.local.options import Options
+from pykbroker.admin.plan import CONTROLLER, MAX_BROKERS, OWN_SETTINGS, Plan
+from pykbroker.admin.versions.formatting import as_release
 from pykbroker.config.broker_config import BrokerConfig
 from pykbroker.config.errors import ConfigError
 from pykbroker.config.listeners import WILDCARDS, advertised_endpoints, client_listeners, listeners
@@ -15,10 +19,6 @@ from pykbroker.config.types import InvalidValue
 from pykbroker.ids import Endpoint
 from pykbroker.node.advanceable_clock import MACHINE
 from pykbroker.node.secured import Secured
-from pykbroker.supervisor.settings import CONTROLLER, MAX_BROKERS, OWN_SETTINGS, Plan
-from pykbroker.testing.options import Options
-from pykbroker.testing.setup.listener_security import ListenerSecurity, default_certificate_name
-from pykbroker.testing.versions.formatting import as_release
 
 DEFAULTS = {
     # Fewer internal partitions are made faster.

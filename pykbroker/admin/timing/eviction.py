@@ -9,7 +9,10 @@ from pykbroker.admin.faults.registry import FaultState
 from pykbroker.admin.faults.rows import Place
 from pykbroker.admin.faults.rules import Match
 from pykbroker.admin.groups import Groups
-from pykbroker.admin.local.cluster import LocalCluster, operation
+from pykbroker.admin.local.cluster import LocalCluster
+from pykbroker.admin.operation import operation
+from pykbroker.admin.timing.advancing import settled
+from pykbroker.admin.timing.members import HEARTBEATS
 from pykbroker.coordinator.group.classic.group import ClassicGroup
 from pykbroker.coordinator.group.group_shard import GroupShard
 from pykbroker.coordinator.group.member_timers import session_timer
@@ -17,8 +20,6 @@ from pykbroker.coordinator.shard import Outcome
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages.leave_group import LeaveGroupRequest, MemberIdentity
-from pykbroker.testing.timing.advancing import settled
-from pykbroker.testing.timing.members import HEARTBEATS
 
 _JOINS = frozenset({ApiKey.JOIN_GROUP, *HEARTBEATS.values()} - {ApiKey.HEARTBEAT})
 

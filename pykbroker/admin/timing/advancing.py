@@ -1,24 +1,25 @@
-"""Winds the time on, and makes the brokers do at once what has come due."""
+"""Advances the brokers' clock, and runs all work that has become due."""
 
 import trio
 
 from pykbroker.admin.data_loss import reporting_loss
-from pykbroker.admin.local.cluster import LocalCluster, Part, operation
+from pykbroker.admin.local.cluster import LocalCluster, Part
 from pykbroker.admin.local.node import Node
+from pykbroker.admin.operation import operation
+from pykbroker.admin.timing.members import Members
+from pykbroker.admin.timing.peers import postpone_peer_timeouts
 from pykbroker.log.housekeeping_loop import Housekeeping
 from pykbroker.log.unified_log import UnifiedLog
-from pykbroker.testing.timing.members import Members
-from pykbroker.testing.timing.peers import postpone_peer_timeouts
 from pykbroker.text import words
 
-# Time passes in so many strides, so that a time-out which another one starts can end too, at most one stride late.
-STRIDES = 10
-LONGEST = 100 * 365 * 24 * 3600  # seconds in all; far beyond, a float no longer holds the short deadlines
-# Real seconds that a stride waits for a loop that busy clients never let rest, and for work in threads.
-LOOP_PATIENCE, THREAD_PATIENCE = 0.5, 10.0
+# Time advances in steps, so that a timeout which another timeout starts can expire too, at most one step late.
+STEPS = 10
+MAX_ADVANCE_SECONDS = 100 * 365 * 24 * 3600  # in total; far beyond this, floats are too coarse for short deadlines
+# Real seconds that a step waits for the loop to become idle, which busy clients can prevent, and for threads.
+LOOP_TIMEOUT, THREAD_TIMEOUT = 0.5, 10.0
 
 
-class Winder(Part):
+class Advancer(Part):
     def __init__(self, kit: LocalCluster) -> None:
         super().__init__(kit)
         self._lock = trio.Lock()
@@ -27,10 +28,10 @@ class Winder(Part):
         kit = self.kit
         async with self._lock:
             await settled()
-            for _ in range(STRIDES):
-                kit.part(Members).spare(seconds / STRIDES)
-                postpone_peer_timeouts(kit.nodes, seconds / STRIDES)
-                kit.clock.advance(seconds / STRIDES)
+            for _ in range(STEPS):
+                kit.part(Members).postpone(seconds / STEPS)
+                postpone_peer_timeouts(kit.nodes, seconds / STEPS)
+                kit.clock.advance(seconds / STEPS)
                 for node in kit.nodes.serving():
                     _check_now(node)
                 await settled()
@@ -42,17 +43,20 @@ class Winder(Part):
 
 @operation
 async def advance_clock(kit: LocalCluster, seconds: float) -> None:
-    """Winds the brokers' time on, and returns when all that has come due is done. Healthy clients notice nothing."""
+    """Advances the brokers' clock, and returns when all work that has become due is done.
+
+    Healthy clients do not time out.
+    """
     if seconds < 0:
         raise ValueError(f"time does not go back: {seconds:g} s")
-    if not kit.clock.advanced_seconds + seconds <= LONGEST:
+    if not kit.clock.advanced_seconds + seconds <= MAX_ADVANCE_SECONDS:
         raise ValueError(f"the clock advances by at most 100 years in all, not by {seconds:g} s more")
     with reporting_loss(kit, f"advance_clock ({words.duration(seconds)})"):
-        await kit.part(Winder).advance(seconds)
+        await kit.part(Advancer).advance(seconds)
 
 
 def _check_now(node: Node) -> None:
-    """Runs the checks that a broker makes only every few seconds or minutes."""
+    """Runs the checks that a broker otherwise runs only every few seconds or minutes."""
     broker = node.broker
     if broker.is_stopping:
         return
@@ -67,26 +71,29 @@ def _check_now(node: Node) -> None:
 
 
 def _age(log: UnifiedLog, now_ms: int) -> None:
-    """Kafka rolls a segment by the timestamp of the next record, but clients stamp by a clock that is not wound."""
+    """Rolls and deletes old segments.
+
+    Kafka rolls a segment based on the next record's timestamp, but the clients' clocks do not advance.
+    """
     config, active = log.config, log.active
     if log.cleaning.is_in_progress:
         return
-    longest = config.segment_ms
+    max_age_ms = config.segment_ms
     if "compact" in config.cleanup_policy:
-        longest = min(longest, config.max_compaction_lag_ms)
-    if active.size and 0 <= log.dated(active.base_offset, active.first_batch_timestamp()) < now_ms - longest:
+        max_age_ms = min(max_age_ms, config.max_compaction_lag_ms)
+    if active.size and 0 <= log.dated(active.base_offset, active.first_batch_timestamp()) < now_ms - max_age_ms:
         log.roll(now_ms)
     log.delete_old_segments(now_ms)
 
 
 async def settled() -> None:
-    """Returns when no task can go on, and no thread works for one."""
+    """Waits until all tasks are blocked and no worker thread is running."""
     from trio.testing import wait_all_tasks_blocked
 
     threads = trio.to_thread.current_default_thread_limiter()
-    with trio.move_on_after(THREAD_PATIENCE):
+    with trio.move_on_after(THREAD_TIMEOUT):
         while True:
-            with trio.move_on_after(LOOP_PATIENCE):
+            with trio.move_on_after(LOOP_TIMEOUT):
                 await wait_all_tasks_blocked()
             if not threads.borrowed_tokens:
                 return

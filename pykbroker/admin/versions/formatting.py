@@ -1,8 +1,9 @@
-"""Prepares a node as a release's kafka-storage would, so that all behaviour that depends on features follows."""
+"""Formats a node as the kafka-storage tool of an older release would, with that release's feature levels."""
 
 import hashlib
 import os
 
+from pykbroker.admin.versions.releases import Release, release_of
 from pykbroker.clock import SystemClock
 from pykbroker.config.broker_config import BrokerConfig
 from pykbroker.ids import Uuid
@@ -12,21 +13,20 @@ from pykbroker.metadata.image import METADATA_VERSION
 from pykbroker.node.unsynced_files import UnsyncedFiles
 from pykbroker.raft.formatting import write_bootstrap
 from pykbroker.raft.opening import is_fresh
-from pykbroker.testing.versions.releases import Release, release_of
 
-# ZooKeeper kept SCRAM credentials and delegation tokens; 3.6-IV2 is the first metadata.version that can.
+# ZooKeeper stored SCRAM credentials and delegation tokens. 3.6-IV2 is the first metadata.version that stores both.
 _LIKE_ZOOKEEPER = 14
 
 
 def as_release(config: BrokerConfig, version: str | None) -> BrokerConfig:
-    """The settings to start with; formats the node's fresh directory. Raises ConfigError."""
+    """Formats the node's directory if it is new, and returns the settings for the release. Raises ConfigError."""
     if version is None:
         return config
     release = release_of(version)
     folder = config.metadata_log_dir or (config.log_dirs or config.log_dir)[0]
     if is_fresh(folder):
         _format(folder, config, release)
-    if release.is_before("3.6"):  # which brought the check, and the request that brokers make for it (KIP-890)
+    if release.is_before("3.6"):  # 3.6 added the verification and its request between brokers (KIP-890)
         return config.with_overrides({"transaction.partition.verification.enable": "false"})
     return config
 
@@ -44,6 +44,9 @@ def _format(folder: str, config: BrokerConfig, release: Release) -> None:
 
 
 def _cluster_id(folder: str) -> str:
-    """The same for all nodes of a kit, whose folders are siblings: before 3.7 a controller cannot be asked for it."""
+    """Derives the cluster id from the parent folder, which all nodes of a kit share.
+
+    Before 3.7, a broker cannot request the id from a controller.
+    """
     digest = hashlib.sha256(os.fsencode(os.path.dirname(folder))).digest()
-    return str(Uuid(b"k" + digest[:15]))  # the fixed byte keeps the text from starting with a dash
+    return str(Uuid(b"k" + digest[:15]))  # the fixed byte keeps the id from starting with a dash

@@ -1,4 +1,4 @@
-"""What each release of Apache Kafka offers to clients: with ZooKeeper up to 3.2, with KRaft from 3.3.
+"""Lists the API versions and feature levels of each Kafka release: with ZooKeeper up to 3.2, with KRaft from 3.3.
 
 The numbers are those of ApiKeys, MetadataVersion and Feature in the jars of each release.
 """
@@ -68,7 +68,7 @@ _API_CHANGES = {
         ApiVersions=5 TxnOffsetCommit=6 DeleteGroups=3 StreamsGroupHeartbeat=1 StreamsGroupDescribe=1
         StreamsGroupTopologyDescriptionUpdate=0 UnregisterController=0""",
 }
-# The highest supported level of each feature, likewise.
+# The highest supported level of each feature, where it differs from the release before.
 _FEATURE_CHANGES = {
     "3.3": {METADATA_VERSION: 7},
     "3.4": {METADATA_VERSION: 8},
@@ -87,7 +87,7 @@ RELEASES = tuple(_API_CHANGES)
 
 
 class Release(NamedTuple):
-    """`apis`: the highest version by API key, or ABSENT. `features`: the highest level by name."""
+    """A Kafka release. `apis` has the highest version by API key, or ABSENT. `features` has the highest levels."""
 
     name: str
     apis: dict[int, int]
@@ -98,7 +98,7 @@ class Release(NamedTuple):
 
 
 def release_of(version: object) -> Release:
-    """The release that a text such as "3.6" or "3.6.1" names. Raises ConfigError."""
+    """Returns the release for a version such as "3.6" or "3.6.1". Raises ConfigError."""
     found = re.fullmatch(r"v?(\d+\.\d+)(\.(\d+|x))?", str(version).strip().lower())
     if found is None or found[1] not in RELEASES:
         raise ConfigError(f"version={version!r}: must be one of these releases of Apache Kafka: {', '.join(RELEASES)}")

@@ -1,6 +1,6 @@
-"""Tells healthy group members from silent ones, and keeps wound time away from the healthy.
+"""Keeps an advance of the clock from expiring healthy group members.
 
-A client sends its next heartbeat by the machine's time, so the time-outs that wait for a healthy member are put off.
+A client schedules its heartbeats in real time, so the timers that wait for a healthy member are postponed.
 """
 
 from collections.abc import Callable, Iterator
@@ -32,11 +32,11 @@ HEARTBEATS = {
     "share": ApiKey.SHARE_GROUP_HEARTBEAT,
     "streams": ApiKey.STREAMS_GROUP_HEARTBEAT,
 }
-_SIGNS_OF_LIFE = frozenset((*HEARTBEATS.values(), ApiKey.JOIN_GROUP, ApiKey.SYNC_GROUP))
+_MEMBER_APIS = frozenset((*HEARTBEATS.values(), ApiKey.JOIN_GROUP, ApiKey.SYNC_GROUP))
 
 
 @dataclass
-class _Heard:
+class _Activity:
     """A member's connection and the times of its last two requests."""
 
     session: Session
@@ -47,78 +47,80 @@ class _Heard:
 class Members(Part):
     def __init__(self, kit: LocalCluster) -> None:
         super().__init__(kit)
-        self._heard: dict[Node, dict[tuple[str, str], _Heard]] = {}  # by group id and member id
+        self._activity: dict[Node, dict[tuple[str, str], _Activity]] = {}  # by group id and member id
         self._open: set[Session] = set()
         kit.part(Requests).observers.append(self._observe)
 
     def on_broker(self, node: Node) -> None:
-        self._heard.pop(node, None)
+        self._activity.pop(node, None)
 
-    # Listening
+    # Tracking requests
 
     def _observe(self, exchange: Exchange) -> None:
-        if exchange.key not in _SIGNS_OF_LIFE or exchange.ended is not None or (request := exchange.request) is None:
+        if exchange.key not in _MEMBER_APIS or exchange.ended is not None or (request := exchange.request) is None:
             return
         node, session, key = exchange.node, exchange.session, (request.group_id, request.member_id)
         if session not in self._open:
             self._open.add(session)
             session._on_close = partial(self._closed, node, session, session._on_close)
-        earlier = self._heard.setdefault(node, {}).get(key)
-        for heard in self._heard.values():  # the coordinator may have moved
-            heard.pop(key, None)
-        self._heard[node][key] = _Heard(session, self.kit.clock.monotonic(), earlier.last if earlier else -inf)
+        earlier = self._activity.setdefault(node, {}).get(key)
+        for activity in self._activity.values():  # the coordinator may have moved
+            activity.pop(key, None)
+        self._activity[node][key] = _Activity(session, self.kit.clock.monotonic(), earlier.last if earlier else -inf)
 
     def _closed(self, node: Node, session: Session, on_close: Callable[[object], None] | None, ends: object) -> None:
         self._open.discard(session)
-        heard = self._heard.get(node, {})
-        for key, one in list(heard.items()):
-            if one.session not in self._open and not _is_member(node, *key):
-                del heard[key]
+        activity = self._activity.get(node, {})
+        for key, member in list(activity.items()):
+            if member.session not in self._open and not _is_member(node, *key):
+                del activity[key]
         if on_close is not None:
             on_close(ends)
 
-    # Sparing
+    # Postponing timers
 
-    def spare(self, seconds: float) -> None:
-        """Call it right before the clock is wound by so much."""
+    def postpone(self, seconds: float) -> None:
+        """Postpones the timers of healthy members. Call this right before advancing the clock by `seconds`."""
         for node in self.kit.nodes.serving():
             runtime = node.broker.groups.runtime
             for shard in map(runtime.shard, filter(runtime.is_active, runtime.partitions())):
                 for group in shard.groups:
                     for timer in set(self._timers_of_healthy(node, shard.timers, group)):
                         shard.timers.postpone(timer, seconds)
-            for heard in self._heard.get(node, {}).values():
-                heard.last += seconds
-                heard.before_last += seconds
+            for activity in self._activity.get(node, {}).values():
+                activity.last += seconds
+                activity.before_last += seconds
 
     def _timers_of_healthy(self, node: Node, timers: Timers, group: "Group") -> Iterator[tuple[str, ...]]:
         group_id = group.group_id
         for member_id, member in group.members.items():
-            # A member that this broker has not heard yet may be on its way from the former coordinator.
-            heard = self._heard.get(node, {}).get((group_id, member_id))
+            # A member without a request on this broker may still be moving here from the previous coordinator.
+            activity = self._activity.get(node, {}).get((group_id, member_id))
             heartbeat = HEARTBEATS["classic" if getattr(member, "uses_classic", False) else group.group_type]
-            if (heard and self._is_mute(heard)) or self._is_blocked(node, heartbeat, group_id, member.client_id):
+            if (activity and self._is_silent(activity)) or self._is_blocked(
+                node, heartbeat, group_id, member.client_id
+            ):
                 continue
             yield session_timer(group, member_id)
             for timer, api, timeout_ms in rebalance_timers(group, member_id):
                 if (deadline := timers.deadline(timer)) is None:
                     continue
-                # One heartbeat only tells a member of the rebalance; with a second one the member is dawdling.
-                is_late = heard is not None and heard.before_last >= deadline - timeout_ms / 1000
+                # The first heartbeat only announces the rebalance. After a second one, the member is late.
+                is_late = activity is not None and activity.before_last >= deadline - timeout_ms / 1000
                 if not is_late and not self._is_blocked(node, api, group_id, member.client_id):
                     yield timer
         if isinstance(group, ClassicGroup):
             yield from (session_timer(group, member_id) for member_id in group.pending_join)
 
-    def _is_mute(self, heard: _Heard) -> bool:
-        """Whether the connection is closed, or stuck behind a request that a fault holds."""
-        waiting = self.kit.part(Requests).unanswered.get(heard.session)
+    def _is_silent(self, activity: _Activity) -> bool:
+        """Returns whether the connection is closed, or blocked by a request that a fault holds."""
+        waiting = self.kit.part(Requests).unanswered.get(activity.session)
         faults = waiting.faults if waiting else []
         is_stuck = any(_holds(rule) and rule.description in faults for rule in self.kit.part(Rules).standing)
-        return is_stuck or heard.session not in self._open
+        return is_stuck or activity.session not in self._open
 
     def _is_blocked(self, node: Node, api: int, group_id: str, client_id: str) -> bool:
-        """Whether a fault would keep all such requests of the client from the broker."""
+        """Returns whether a fault would stop all of the client's requests of this API."""
         return any(
             _stops_all(rule)
             and api in rule.match.keys
@@ -134,8 +136,8 @@ def _holds(rule: Rule) -> bool:
 
 
 def _stops_all(rule: Rule) -> bool:
-    refuses = isinstance(rule, Fail | Disconnect) and not rule.is_after
-    return (refuses or _holds(rule)) and rule.match.times is None and rule.match.probability == 1
+    rejects = isinstance(rule, Fail | Disconnect) and not rule.is_after
+    return (rejects or _holds(rule)) and rule.match.times is None and rule.match.probability == 1
 
 
 def _is_member(node: Node, group_id: str, member_id: str) -> bool:

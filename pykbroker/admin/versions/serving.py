@@ -7,6 +7,7 @@ from typing import Any
 
 from pykbroker.admin.local.cluster import LocalCluster, Part
 from pykbroker.admin.local.node import Node
+from pykbroker.admin.versions.releases import ABSENT, Release, release_of
 from pykbroker.dispatch.dispatcher import ServedApi
 from pykbroker.errors import KafkaError, MalformedFrame
 from pykbroker.protocol.apis import ApiKey
@@ -15,7 +16,6 @@ from pykbroker.protocol.messages.api_versions import ApiVersion, ApiVersionsResp
 from pykbroker.protocol.messages.update_features import UpdateFeaturesRequest
 from pykbroker.request import NODE, RequestContext
 from pykbroker.services import Services
-from pykbroker.testing.versions.releases import ABSENT, Release, release_of
 
 # Followers choose their versions by metadata.version, which releases with ZooKeeper do not have.
 _FOLLOWER = re.compile(r"broker-\d+-fetcher-\d+")

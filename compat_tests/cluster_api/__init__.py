@@ -1,0 +1,1 @@
+"""The operations over HTTP, on the processes of `--brokers 3`."""

@@ -1,0 +1,10 @@
+import pytest
+
+from tests.web.served import served
+
+
+@pytest.fixture(scope="module")
+def api():
+    """Runs `pykbroker --brokers 3` for the tests of one file."""
+    with served("--brokers", "3") as cluster:
+        yield cluster

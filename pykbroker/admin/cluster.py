@@ -1,0 +1,171 @@
+"""The argument of operations and of the page's endpoints: brokers that run in this process or in others."""
+
+from abc import ABC, abstractmethod
+from collections.abc import Awaitable, Callable, Sequence
+from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, TypeVar, cast
+
+import trio
+
+from pykbroker.admin.local_broker import BrokerUnavailable, LocalBroker
+from pykbroker.admin.operation import OPERATIONS, AsyncFunction, broker_call
+from pykbroker.admin.parts import HasParts
+from pykbroker.pending import NowOrLater, eventually
+
+if TYPE_CHECKING:
+    from pykbroker.controller.controller import Controller
+
+T = TypeVar("T")
+P = ParamSpec("P")
+BrokerCall = Callable[Concatenate[LocalBroker, P], Awaitable[T]]
+MAX_REASONS = 10
+
+
+class Brokers(ABC):
+    """Runs broker calls. It knows only the brokers that this cluster started; Kafka's cluster may have others."""
+
+    none_serving = "no broker serves at the moment"
+
+    @property
+    @abstractmethod
+    def ids(self) -> list[int]:
+        """The ids of all brokers, including stopped ones."""
+
+    @abstractmethod
+    async def _call(self, number: int, function: AsyncFunction, args: Sequence[Any], kwargs: dict[str, Any]) -> Any: ...
+
+    def named(self, number: int | None) -> list[int]:
+        """Returns `[number]`, or all ids for None. Raises ValueError for an unknown id."""
+        if number is not None and number not in self.ids:
+            raise ValueError(f"there is no broker {number!r}: the ids are {', '.join(map(str, self.ids))}")
+        return self.ids if number is None else [number]
+
+    async def call(self, number: int, function: BrokerCall[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
+        """Runs the function on one broker. Raises BrokerUnavailable, or what the function raises."""
+        if number not in self.ids:
+            raise BrokerUnavailable(f"broker {number} was started elsewhere: open that broker's own page")
+        return cast("T", await self._call(number, function, args, kwargs))
+
+    async def call_any(self, function: BrokerCall[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
+        """Runs the function on the first available broker. It may run twice if a broker stops during the call."""
+        for number in self.ids:
+            try:
+                return await self.call(number, function, *args, **kwargs)
+            except BrokerUnavailable:
+                continue
+        raise BrokerUnavailable(self.none_serving)
+
+    async def call_all(self, function: BrokerCall[P, T], /, *args: P.args, **kwargs: P.kwargs) -> dict[int, T]:
+        """Runs the function on all brokers concurrently. Returns the results by id, without unavailable brokers."""
+        results: dict[int, T] = {}
+        failures: list[Exception] = []
+
+        async def call(number: int) -> None:
+            try:
+                results[number] = await self.call(number, function, *args, **kwargs)
+            except BrokerUnavailable:
+                return
+            except Exception as error:  # raised below, outside of an exception group
+                failures.append(error)
+
+        if len(numbers := self.ids) == 1:
+            await call(numbers[0])
+        else:
+            async with trio.open_nursery() as nursery:
+                for number in numbers:
+                    nursery.start_soon(call, number)
+        if failures:
+            raise failures[0]
+        return dict(sorted(results.items()))
+
+
+class Cluster(HasParts, ABC):
+    """Its parts and the tasks of `nursery` outlive restarts of the brokers.
+
+    `on_broker_start`: callbacks that get the id of a broker that has started, before start() returns.
+    `has_test`: False until the first operation. Until then, the brokers record neither requests nor appends.
+    """
+
+    is_supervised = False  # true for `--brokers N`, where each broker is a process
+
+    def __init__(self, brokers: Brokers, nursery: trio.Nursery) -> None:
+        super().__init__()
+        self.brokers = brokers
+        self.nursery = nursery
+        self.on_broker_start: list[Callable[[int], Awaitable[None]]] = []
+        self.has_persistent_data = False  # true for `pykbroker serve` without --ephemeral
+        self.has_test = False
+
+    @property
+    @abstractmethod
+    def bootstrap_servers(self) -> str:
+        """The addresses of all brokers on the first listener."""
+
+    @property
+    @abstractmethod
+    def controller(self) -> "Controller | None":
+        """The controller, which runs on this event loop. None for a single broker."""
+
+    @abstractmethod
+    async def begin_test(self) -> None:
+        """Sets `has_test`, and makes all brokers record from now on."""
+
+    @abstractmethod
+    async def stop(self, number: int | None = None) -> None:
+        """Stops a broker gracefully, or all for None. Raises ValueError for an unknown id."""
+
+    @abstractmethod
+    async def kill(self, number: int | None = None) -> None:
+        """Ends a broker as a crash would, or all for None. Raises ValueError for an unknown id."""
+
+    @abstractmethod
+    async def start(self, number: int | None = None) -> None:
+        """Starts a broker unless it is serving, or all for None. Raises ValueError for an unknown id."""
+
+    @abstractmethod
+    async def add_broker(self) -> int:
+        """Starts a new, empty broker and returns its id."""
+
+    @abstractmethod
+    def check_brokers(self) -> None:
+        """Raises BrokerFailure if a broker has ended with an error that was not raised before."""
+
+    @abstractmethod
+    async def spread(self) -> None:
+        """Returns when all serving brokers have applied the controller's latest metadata."""
+
+    @abstractmethod
+    async def within(self, seconds: float, find: Callable[[], NowOrLater[T | None]]) -> T | None:
+        """Calls `find` until its result is not None, and returns that result. Gives up after `seconds` real seconds."""
+
+    async def run(self, function: Callable[..., Awaitable[T]], arguments: dict[str, Any]) -> T:
+        """Runs a function for an HTTP client. The first operation begins the test."""
+        if not self.has_test and OPERATIONS.get(function.__name__) is function:
+            await self.begin_test()
+        return await function(self, **arguments)
+
+    def controller_for(self, purpose: str) -> "Controller":
+        """Returns the controller. Raises ValueError for a single broker."""
+        if (controller := self.controller) is None:
+            raise ValueError(f"{purpose} needs a cluster: use KafkaBroker(brokers=3) or the fixture kafka_cluster")
+        return controller
+
+    async def wait(
+        self, find: Callable[[], NowOrLater[T | None]], missing: Callable[[], NowOrLater[str]], timeout: float
+    ) -> T:
+        """Returns the first result of `find` that is not None. Raises TimeoutError with the text of `missing`."""
+        result = await self.within(timeout, find)
+        if result is None:
+            headline = f"not within {timeout:g} s: {await eventually(missing())}"
+            raise TimeoutError("\n".join([headline, *await self.reasons()]))
+        return result
+
+    async def reasons(self) -> list[str]:
+        """Returns the brokers' current diagnoses, including unconfirmed ones, because tests are often short."""
+        lines = [line for lines in (await self.brokers.call_all(open_diagnoses)).values() for line in lines]
+        return sorted(dict.fromkeys(lines), key=lambda line: line.startswith("perhaps"))[:MAX_REASONS]
+
+
+@broker_call
+async def open_diagnoses(local: LocalBroker) -> list[str]:
+    await local.broker.why.sweep()
+    return [f"{'why' if event.id else 'perhaps'}: {event.text}" for event in local.broker.why.open_events()]

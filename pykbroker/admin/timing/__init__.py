@@ -1,0 +1,7 @@
+"""Operations that make timeouts expire without waiting for them. The clock is in node/advanceable_clock.py.
+
+advancing  advance_clock(), which works only for brokers in this process
+members    keeps an advance from expiring healthy group members
+peers      keeps an advance from causing timeouts between nodes
+eviction   evict()
+"""

@@ -1,0 +1,139 @@
+"""The brokers of `--brokers N`, each a process of its own, as a Cluster."""
+
+from collections.abc import Awaitable, Callable, Sequence
+from typing import TYPE_CHECKING, Any, TypeVar
+
+import trio
+
+from pykbroker.admin.cluster import Brokers, Cluster
+from pykbroker.admin.local_broker import BrokerUnavailable, LocalBroker
+from pykbroker.admin.operation import AsyncFunction, broker_call, is_in_process_only
+from pykbroker.admin.rpc.remote import send
+from pykbroker.node.shared_server import BrokerFailure
+from pykbroker.pending import NowOrLater, eventually
+from pykbroker.supervisor.supervisor import State
+
+if TYPE_CHECKING:
+    from pykbroker.controller.controller import Controller
+    from pykbroker.supervisor.supervisor_loop import Console
+
+T = TypeVar("T")
+# In seconds. A wait polls often at first, and then less often.
+FIRST_POLL_INTERVAL, MAX_POLL_INTERVAL = 0.005, 0.1
+SPREAD_TIMEOUT = 10.0
+START_TIMEOUT = 60.0
+
+
+@broker_call(timeout=5.0)
+async def metadata_offset(local: LocalBroker) -> int:
+    return local.node.metadata_offset
+
+
+@broker_call
+async def begin_test(local: LocalBroker) -> None:
+    await local.cluster.begin_test()
+
+
+class _RemoteBrokers(Brokers):
+    def __init__(self, console: "Console") -> None:
+        self._console = console
+
+    @property
+    def ids(self) -> list[int]:
+        return list(self._console.brokers)
+
+    async def _call(self, number: int, function: AsyncFunction, args: Sequence[Any], kwargs: dict[str, Any]) -> Any:
+        if (port := self._console.findings.ports.get(number)) is None:
+            raise BrokerUnavailable(f"broker {number} does not serve")
+        return await send(number, port, function, args, kwargs)
+
+
+class SupervisedCluster(Cluster):
+    is_supervised = True
+
+    def __init__(self, console: "Console") -> None:
+        super().__init__(_RemoteBrokers(console), console.nursery)
+        self._console = console
+        self._test_begins = trio.Lock()
+        self.on_broker_start.append(self._continue_test)
+        console.on_broker_start = self.on_broker_start
+
+    @property
+    def bootstrap_servers(self) -> str:
+        return ",".join(child.address for child in self._console.brokers.values() if child.address)
+
+    @property
+    def controller(self) -> "Controller":
+        return self._console.controller
+
+    async def run(self, function: Callable[..., Awaitable[T]], arguments: dict[str, Any]) -> T:
+        if is_in_process_only(function):
+            raise NotImplementedError(
+                f"{function.__name__} does not work with --brokers, where each broker is a process: "
+                'POST /api/kits with {"brokers": 3} creates a cluster that has every operation'
+            )
+        return await super().run(function, arguments)
+
+    async def begin_test(self) -> None:
+        async with self._test_begins:
+            if not self.has_test:
+                await self.brokers.call_all(begin_test)
+                self.has_test = True
+
+    async def _continue_test(self, number: int) -> None:
+        async with self._test_begins:
+            if self.has_test:
+                await self.brokers.call(number, begin_test)
+
+    async def stop(self, number: int | None = None) -> None:
+        await self._command("stop", number, State.STOPPED, State.DIED)
+
+    async def kill(self, number: int | None = None) -> None:
+        await self._command("kill", number, State.STOPPED, State.DIED)
+
+    async def start(self, number: int | None = None) -> None:
+        async def is_started() -> bool | None:
+            # A failing broker counts as serving until its process has ended, and only then can it be started.
+            await self._command("start", number, State.SERVING)
+            return (await self.brokers.call_all(metadata_offset)).keys() >= set(self.brokers.named(number)) or None
+
+        if not await self.within(START_TIMEOUT, is_started):
+            name = "a broker" if number is None else f"broker {number}"
+            raise TimeoutError(f"{name} is running but does not respond: kill it, then start it")
+
+    async def _command(self, name: str, number: int | None, *goals: State) -> None:
+        errors: list[str] = []
+
+        async def command(number: int) -> None:
+            if self._console.brokers[number].state not in goals:
+                errors.append(await self._console.command(name, number))
+
+        numbers = self.brokers.named(number)
+        async with trio.open_nursery() as nursery:
+            for each in numbers:
+                nursery.start_soon(command, each)
+        for error in filter(None, errors):
+            raise LookupError(error)
+
+    async def add_broker(self) -> int:
+        raise NotImplementedError("add_broker does not work with --brokers")
+
+    def check_brokers(self) -> None:
+        for child in self._console.brokers.values():
+            if child.state is State.DIED:
+                raise BrokerFailure(f"broker {child.number} has died")
+
+    async def spread(self) -> None:
+        offset = self.controller.image.offset
+
+        async def is_spread() -> bool | None:
+            return all(own >= offset for own in (await self.brokers.call_all(metadata_offset)).values()) or None
+
+        await self.wait(is_spread, lambda: "a broker has not received the latest metadata", SPREAD_TIMEOUT)
+
+    async def within(self, seconds: float, find: Callable[[], NowOrLater[T | None]]) -> T | None:
+        deadline, interval = trio.current_time() + seconds, FIRST_POLL_INTERVAL
+        while (result := await eventually(find())) is None and trio.current_time() < deadline:
+            await trio.sleep_until(min(trio.current_time() + interval, deadline))
+            interval = min(interval * 2, MAX_POLL_INTERVAL)
+        return result

@@ -105,7 +105,7 @@ def advice(wanted: str, pages: Sequence[Page]) -> str:
     """What to say where no page is meant for certain."""
     from difflib import get_close_matches
 
-    from pykbroker.cli.words import about_word
+    from pykbroker.cli.hints import about_word
 
     names, word = [page.name for page in pages], wanted.lower()
     begun = [name for name in names if name.startswith(word)]

@@ -84,7 +84,7 @@ def run(given: list[str]) -> int:
     if not given or given[0].startswith("-"):
         given.insert(0, "serve")
     if given[0] not in COMMANDS:
-        from pykbroker.cli.words import about_command
+        from pykbroker.cli.hints import about_command
 
         print(f"pykbroker: {about_command(given[0], NAMES)}", file=sys.stderr)
         return MISUSED

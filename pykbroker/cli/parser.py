@@ -44,7 +44,7 @@ class Parser(ArgumentParser):
     def error(self, message: str) -> NoReturn:
         message = escape_text(message.replace(_POSITIONAL, ""))
         if message.startswith(_UNKNOWN):
-            from pykbroker.cli.words import about_arguments
+            from pykbroker.cli.hints import about_arguments
 
             options = [option for action in self._actions for option in action.option_strings]
             hint = about_arguments(message.removeprefix(_UNKNOWN), options)

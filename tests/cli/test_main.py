@@ -71,21 +71,21 @@ def test_words_that_people_try_lead_to_what_there_is(
 
 def test_no_word_is_promised_that_there_is_not() -> None:
     """Every `pykbroker COMMAND` and option that is named exists, and no word hides a command."""
-    from pykbroker.cli import words
+    from pykbroker.cli import hints
     from pykbroker.cli.help import read_pages
     from pykbroker.cli.serve import parser
 
     pages = {page.name for page in read_pages()}
     options = {option for action in parser()._actions for option in action.option_strings}
-    tried = [word for group in words._COMMANDS.values() for word in group.split()]
+    tried = [word for group in hints._COMMANDS.values() for word in group.split()]
     assert len(tried) == len(set(tried))
     assert not set(tried) & set(module.NAMES)
-    for text in words._COMMANDS:
+    for text in hints._COMMANDS:
         for command in re.findall(r"`pykbroker ([^`]+)`", text):
             first = command.split()[0]
             assert first in (options if first.startswith("-") else module.NAMES)
             assert first != "help" or command == "help" or command.split()[1] in pages
-    assert {option.split()[0] for option in words._OPTIONS} <= options
+    assert {option.split()[0] for option in hints._OPTIONS} <= options
 
 
 @pytest.mark.parametrize(

@@ -1,4 +1,4 @@
-"""Words that people try where no command or option has that name, and what there is in their place."""
+"""Suggests the right command or option when a user types one that does not exist."""
 
 import os
 import re

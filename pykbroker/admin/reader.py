@@ -4,8 +4,6 @@ from collections.abc import Iterator
 from operator import itemgetter
 from typing import TYPE_CHECKING
 
-from pykbroker.admin.local.cluster import LocalCluster
-from pykbroker.admin.operation import operation
 from pykbroker.ids import Uuid
 from pykbroker.network.file_region import read_region
 from pykbroker.record.batch import BatchHeader, iterate_batches
@@ -112,10 +110,3 @@ def _is_end(header: BatchHeader, data: bytes, position: int, gone: set[int]) -> 
     if marker is not None and control_type_of(marker.key) == ControlType.ABORT:
         gone.discard(header.producer_id)
     return True
-
-
-@operation
-async def records(kit: LocalCluster, topic: str, partition: int | None = None, committed: bool = True) -> list[Record]:
-    """The topic's records in the order of their arrival; none where there is no such topic."""
-    kit.nodes.any()  # raises where no broker runs, which must not look like an empty topic
-    return TopicReader(kit.nodes, topic, partition=partition, committed=committed).read()

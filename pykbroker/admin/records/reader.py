@@ -1,8 +1,6 @@
 """Reads one partition piece by piece, forwards or backwards."""
 
 from bisect import bisect_left, bisect_right
-from collections.abc import Iterator
-from contextlib import contextmanager
 from typing import NamedTuple
 
 from pykbroker.admin.records.scanner import Hit, Query, Scanner
@@ -99,15 +97,6 @@ class PartitionReader:
             return OPEN if entry is not None and 0 <= entry.first_offset <= offset else COMMITTED
 
         return {offset: state(offset, producer) for offset, producer in producers.items()}
-
-
-@contextmanager
-def reading(topic: str) -> Iterator[None]:
-    """Turns an OSError, as when the topic is deleted during a read, into a LookupError."""
-    try:
-        yield
-    except OSError as error:
-        raise LookupError(f"{topic} cannot be read: {error.strerror or error}") from error
 
 
 def _offset_at(segment: LogSegment, position: int) -> int:

@@ -4,7 +4,7 @@ import warnings
 from os import PathLike
 from pathlib import Path
 
-from pykbroker.admin import writer
+from pykbroker.admin.records import write
 from pykbroker.serde import saved_topic
 from pykbroker.serde.file_records import read_table
 from pykbroker.serde.options import ReadOptions
@@ -36,7 +36,7 @@ class Filling(Face):
         finally:  # a wrong guess may be the cause of an error
             for guess in guesses:
                 warnings.warn(f"{file}: {guess}", stacklevel=2)
-        return self._call(writer.fill, topic, records)
+        return self._call(write.fill, topic, records)
 
 
 class AsyncFilling(AsyncFace):

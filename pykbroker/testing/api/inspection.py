@@ -7,8 +7,9 @@ from os import PathLike
 from pathlib import Path
 from typing import Any
 
-from pykbroker.admin import events, groups, reader, report, topics, writer
+from pykbroker.admin import events, groups, report, topics
 from pykbroker.admin.local.options import as_texts
+from pykbroker.admin.records import read, transfer, write
 from pykbroker.admin.topics import Topic
 from pykbroker.config.broker_config import BrokerConfig
 from pykbroker.config.validate import validate_topic_overrides
@@ -59,17 +60,17 @@ class Looking(Face):
         A key chooses the partition as in Java's client, or with `partitioner="librdkafka"` as in confluent-kafka."""
         pairs = headers.items() if isinstance(headers, Mapping) else headers or ()
         raw = exact_headers((name, as_bytes(content)) for name, content in pairs)
-        return self._call(writer.produce, topic, as_bytes(value), as_bytes(key), raw, partition, timestamp, partitioner)
+        return self._call(write.produce, topic, as_bytes(value), as_bytes(key), raw, partition, timestamp, partitioner)
 
     def copy(self, source: str, target: str) -> int:
         """Fills the topic `target` with the records of `source`, and returns their number. Raises KafkaError."""
-        return self._call(writer.copy, source, target)
+        return self._call(transfer.copy, source, target)
 
     def save(self, topic: str, file: str | PathLike[str]) -> int:
         """Writes the topic's committed records to a file for load(), and returns their number.
 
         If writing fails, the former file stays. Raises OSError, KafkaError."""
-        text = self._call(writer.save, topic)
+        text = self._call(transfer.save, topic)
         with saved_topic.replacing(file) as output:
             output.write(text)
         return text.count("\n") - 2  # the first and the last line are not records
@@ -83,11 +84,11 @@ class Looking(Face):
         name, settings = topic or saved.name, {}
         if name not in self.topics():
             settings = saved_topic.accepted_settings(saved.settings, _rejection, partial(warnings.warn, stacklevel=3))
-        return self._call(writer.load, name, saved.records, saved.partitions, settings)
+        return self._call(transfer.load, name, saved.records, saved.partitions, settings)
 
     def records(self, topic: str, partition: int | None = None, committed: bool = True) -> list[Record]:
         """The topic's records in the order of their arrival. `committed`: without open and aborted transactions."""
-        return self._call(reader.records, topic, partition, committed)
+        return self._call(read.records, topic, partition, committed)
 
     def committed(self, group: str, topic: str) -> dict[int, int]:
         """The group's offsets by partition; none where it has committed nothing."""
@@ -103,7 +104,7 @@ class Looking(Face):
 
     def clear(self) -> None:
         """Removes all records, faults and listed requests. Topics, connections, members and offsets stay."""
-        self._call(writer.clear)
+        self._call(transfer.clear)
 
 
 def _rejection(settings: dict[str, str]) -> str | None:

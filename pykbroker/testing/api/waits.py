@@ -3,6 +3,7 @@
 from collections.abc import Callable
 
 from pykbroker.admin import events, waits
+from pykbroker.admin.records import read
 from pykbroker.diagnostics.event import Event
 from pykbroker.node.advanceable_clock import MACHINE
 from pykbroker.serde.record import Record
@@ -18,7 +19,7 @@ class Waiting(Face):
     ) -> list[Record]:
         """The topic's records since the start or clear() that fit `where`, as soon as there are at least `count`."""
         if where is None:
-            return self._wait(waits.wait_for_records, topic, count, timeout)
+            return self._wait(read.wait_for_records, topic, count, timeout)
         # The test's function runs in the test's thread, where it may take long or ask the kit.
         ends = MACHINE.monotonic() + timeout
         found: list[Record] = []
@@ -26,7 +27,7 @@ class Waiting(Face):
         seen = 0
         while True:
             left = max(ends - MACHINE.monotonic(), 0) if count else 0
-            more = self._wait(waits.poll_records, topic, offsets, left)
+            more = self._wait(read.poll_records, topic, offsets, left)
             seen += len(more)
             found += filter(where, more)
             offsets |= {record.partition: record.offset + 1 for record in more}

@@ -8,11 +8,11 @@ import pytest
 import trio
 
 from pykbroker.admin.records import reader, scanner
+from pykbroker.admin.records.search import MAX_STEP_WORK, Search, step
 from pykbroker.ids import TopicPartition
 from pykbroker.log.follower_append import append_as_follower
 from pykbroker.record.builder import build_batch
 from pykbroker.record.control import end_transaction_batch
-from pykbroker.web.api.records.search import MAX_STEP_WORK, Search, step
 from tests.log.logs import NOW, append, batch, open_log
 from tests.log.test_legacy_logs import LINES, records_of, stored
 

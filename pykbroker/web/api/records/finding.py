@@ -8,6 +8,7 @@ from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.local_broker import BrokerUnavailable
 from pykbroker.admin.records.found import Content, FoundRecord
 from pykbroker.admin.records.reader import COMMITTED
+from pykbroker.admin.records.search import MAX_STEP_WORK, NoSuchTopic, Search, Step, step
 from pykbroker.config.sources.text_file import decode
 from pykbroker.pending import in_thread
 from pykbroker.serde import saved_topic
@@ -17,7 +18,6 @@ from pykbroker.serde.position import OffsetChanges
 from pykbroker.serde.record import NewRecord
 from pykbroker.web.api.endpoint import endpoint
 from pykbroker.web.api.records.registry import Registry
-from pykbroker.web.api.records.search import MAX_STEP_WORK, NoSuchTopic, Search, Step, step
 from pykbroker.web.api.topics.describing import metadata_of
 from pykbroker.web.messages import Response
 
@@ -26,7 +26,7 @@ _QUICK_STEP_WORK = 6 << 20
 
 
 class SavedPart(NamedTuple):
-    """While offsets are `left`, ask again with this `low` and `high`, and append the `lines`."""
+    """A part of a file. While `left` is not 0, call again with this `low` and `high`, and append the `lines`."""
 
     lines: str
     records: int
@@ -54,32 +54,32 @@ async def find_records(
     key_schema: str = "",
     utc_offset_changes: OffsetChanges = (),
 ) -> Step:
-    """One step of a search for records, from the newest on. It changes nothing.
+    """Runs one step of a search for records, newest first. It changes nothing.
 
-    `key` must be the whole key. `text` may stand in the bytes of key, value or headers, in any case.
+    `key` must be the whole key. `text` may appear in the key, the value or a header, in upper or lower case.
     The search covers each partition from `low` to before `high`. Without `low` it starts `at` an offset, -10, 5m,
     14:00 or a date, in the zone `utc_offset` seconds east of UTC. For a zone with daylight saving time,
     `utc_offset_changes` lists pairs of a time in seconds since 1970 and the UTC offset from then on.
 
-    A step does bounded work, a tenth of it if `quick`, and so may end with fewer than `limit` records. To go on, pass
-    the answer's `low` as `high`; with `oldest_first`, its `high` as `low`.
+    A step does bounded work, a tenth of it if `quick`, and so may end with fewer than `limit` records. To continue,
+    pass the response's `low` as `high`; with `oldest_first`, its `high` as `low`.
 
     Keys, values and headers end after `cut` bytes. `schema` and `key_schema` are for Avro that names no known schema.
     """
     if not (1 <= limit <= _MAX_RECORDS and 0 <= cut <= MAX_AVRO_BYTES):
         raise ValueError(f"limit must be from 1 to {_MAX_RECORDS}, and cut from 0 to {MAX_AVRO_BYTES}")
-    moment = _moment(at, utc_offset, utc_offset_changes)
-    search = Search(topic, partition, key, text, moment, low, high, oldest_first, limit, cut)
-    found = await step(cluster, search._replace(work=_QUICK_STEP_WORK if quick else MAX_STEP_WORK))
-    return found._replace(records=await _with_avro(cluster, found.records, key_schema, schema))
+    position = _position(at, utc_offset, utc_offset_changes)
+    search = Search(topic, partition, key, text, position, low, high, oldest_first, limit, cut)
+    result = await step(cluster, search._replace(work=_QUICK_STEP_WORK if quick else MAX_STEP_WORK))
+    return result._replace(records=await _with_avro(cluster, result.records, key_schema, schema))
 
 
 @endpoint("GET", "/api/records/value")
 async def record_value(cluster: Cluster, topic: str, partition: int, offset: int) -> Response:
-    """All bytes of one record's value."""
-    found = await step(cluster, Search(topic, partition, low={partition: offset}, high={partition: offset + 1}))
-    _need_leaders(found)
-    if not found.records or (value := found.records[0].value) is None:
+    """Returns all bytes of one record's value."""
+    result = await step(cluster, Search(topic, partition, low={partition: offset}, high={partition: offset + 1}))
+    _need_leaders(result)
+    if not result.records or (value := result.records[0].value) is None:
         raise LookupError(f"partition {partition} of {topic} has no value at offset {offset}")
     return Response(200, value.data, "application/octet-stream", (("Content-Disposition", "attachment"),))
 
@@ -97,32 +97,32 @@ async def save_records(
     high: dict[int, int] | None = None,
     utc_offset_changes: OffsetChanges = (),
 ) -> SavedPart:
-    """A part of a file for `pykbroker load`, with the committed records that /api/records/find would find."""
-    search = Search(topic, partition, key, text, _moment(at, utc_offset, utc_offset_changes), low, high)
-    found = await step(cluster, search._replace(oldest_first=True, limit=_MAX_RECORDS))
-    _need_leaders(found)
-    records = [record for record in found.records if record.transaction in (None, COMMITTED)]
+    """Returns a part of a file for `pykbroker load`, with the committed records that /api/records/find would find."""
+    search = Search(topic, partition, key, text, _position(at, utc_offset, utc_offset_changes), low, high)
+    result = await step(cluster, search._replace(oldest_first=True, limit=_MAX_RECORDS))
+    _need_leaders(result)
+    records = [record for record in result.records if record.transaction in (None, COMMITTED)]
     head = await _head(cluster, topic) if low is None else ""
     lines = await in_thread(lambda: "".join(map(_line, records)))
-    end = "" if found.left else saved_topic.END_LINE
-    return SavedPart(head + lines + end, len(records), found.high, high or found.end, found.left)
+    end = "" if result.left else saved_topic.END_LINE
+    return SavedPart(head + lines + end, len(records), result.high, high or result.end, result.left)
 
 
 @endpoint("POST", "/api/records/check_schema")
 async def check_schema(_: Cluster, content: bytes) -> str:
-    """The text of an Avro schema in any encoding, or an error that says what is wrong with it."""
+    """Returns the text of an Avro schema file in any encoding, or an error that says what is wrong with it."""
     if text := decode(content)[0].strip():
         await in_thread(partial(parse_schema, text))
     return text
 
 
-def _moment(at: str, utc_offset: int, changes: OffsetChanges) -> tuple[str, float, int, OffsetChanges] | None:
+def _position(at: str, utc_offset: int, changes: OffsetChanges) -> tuple[str, float, int, OffsetChanges] | None:
     return (at, time.time(), utc_offset, changes) if at.strip() else None
 
 
-def _need_leaders(found: Step) -> None:
-    if found.absent:
-        raise BrokerUnavailable(f"no leader answers for partition {found.absent[0]}")
+def _need_leaders(result: Step) -> None:
+    if result.absent:
+        raise BrokerUnavailable(f"the leader of partition {result.absent[0]} does not respond")
 
 
 async def _with_avro(cluster: Cluster, records: list[FoundRecord], key_schema: str, schema: str) -> list[FoundRecord]:

@@ -1,4 +1,4 @@
-"""The Avro schemas that a schema registry keeps in the topic _schemas. The registry itself is never asked."""
+"""The Avro schemas that a schema registry keeps in the topic _schemas. The registry itself is never called."""
 
 import json
 from functools import partial
@@ -8,11 +8,11 @@ import trio
 
 from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.records.found import FoundRecord
+from pykbroker.admin.records.search import NoSuchTopic, Search, step
 from pykbroker.pending import in_thread
-from pykbroker.web.api.records.search import NoSuchTopic, Search, step
 
-_ROOM = 32_000_000  # bytes of records that are remembered
-_STEPS = 40  # for one question; the next one reads on
+_MAX_CACHED_BYTES = 32_000_000
+_MAX_STEPS = 40  # for one request; the next request continues
 Version = tuple[str, int]  # with its subject
 
 
@@ -28,40 +28,40 @@ class Registry:
         self._start_over("")
 
     def _start_over(self, topic_id: str) -> None:
-        self._topic_id, self._room = topic_id, _ROOM
+        self._topic_id, self._room = topic_id, _MAX_CACHED_BYTES
         self._read: dict[int, int] = {}
         self._schemas: dict[int | Version, _Schema] = {}
 
     async def schemas(self, ids: set[int]) -> dict[int, tuple[str, ...]]:
-        """Each known schema, after those that it refers to."""
+        """Returns the texts of each known schema: first those that it refers to, then its own."""
         async with self._reading:
             try:
                 await self._catch_up()
             except NoSuchTopic:
                 self._start_over("")
-            return {one: tuple(dict.fromkeys(self._texts(one, set()))) for one in ids if one in self._schemas}
+            return {number: tuple(dict.fromkeys(self._texts(number, set()))) for number in ids & self._schemas.keys()}
 
     async def _catch_up(self) -> None:
-        for _ in range(_STEPS):
-            found = await step(self._cluster, Search("_schemas", low=self._read, oldest_first=True, limit=500))
-            if found.topic_id != self._topic_id:
-                self._start_over(found.topic_id)
+        for _ in range(_MAX_STEPS):
+            result = await step(self._cluster, Search("_schemas", low=self._read, oldest_first=True, limit=500))
+            if result.topic_id != self._topic_id:
+                self._start_over(result.topic_id)
                 continue
-            await in_thread(partial(self._learn, found.records))
-            self._read |= found.high
-            if not found.left:
+            await in_thread(partial(self._learn, result.records))
+            self._read |= result.high
+            if not result.left:
                 return
 
     def _learn(self, records: list[FoundRecord]) -> None:
-        for value in (one.value for one in records if one.value and one.value.size <= self._room):
+        for value in (record.value for record in records if record.value and record.value.size <= self._room):
             try:
-                told = json.loads(value.data)
-                references = [(str(one["subject"]), int(one["version"])) for one in told.get("references") or ()]
-                schema = _Schema(str(told["schema"]), references)
-                number, version = int(told["id"]), (str(told["subject"]), int(told["version"]))
+                entry = json.loads(value.data)
+                references = [(str(ref["subject"]), int(ref["version"])) for ref in entry.get("references") or ()]
+                schema = _Schema(str(entry["schema"]), references)
+                number, version = int(entry["id"]), (str(entry["subject"]), int(entry["version"]))
             except (ValueError, KeyError, TypeError, AttributeError, RecursionError, OverflowError):
                 continue  # the topic also holds the registry's settings and deletions
-            if told.get("schemaType") in (None, "AVRO"):
+            if entry.get("schemaType") in (None, "AVRO"):
                 self._schemas[number] = self._schemas[version] = schema
                 self._room -= value.size
 
@@ -70,4 +70,4 @@ class Registry:
             return []
         seen.add(name)
         schema = self._schemas[name]
-        return [*(text for one in schema.references for text in self._texts(one, seen)), schema.text]
+        return [*(text for ref in schema.references for text in self._texts(ref, seen)), schema.text]

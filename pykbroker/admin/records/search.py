@@ -10,7 +10,7 @@ from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.local_broker import BrokerUnavailable, LocalBroker
 from pykbroker.admin.operation import broker_call
 from pykbroker.admin.records.found import UNCUT, FoundRecord, found_record
-from pykbroker.admin.records.reader import PartitionReader, reading
+from pykbroker.admin.records.reader import PartitionReader
 from pykbroker.admin.records.scanner import Hit, Query, RecordFilter, Scanner
 from pykbroker.log.unified_log import UnifiedLog
 from pykbroker.pending import Turn
@@ -93,7 +93,7 @@ async def step(cluster: Cluster, search: Search) -> Step:
     responses = await cluster.brokers.call_all(search_led_partitions, search)
     results = [result for result in responses.values() if result is not None]
     if not results:
-        raise NoSuchTopic(search.topic) if responses else BrokerUnavailable("no broker serves at the moment")
+        raise NoSuchTopic(search.topic) if responses else BrokerUnavailable(cluster.brokers.none_serving)
     bounds = {number: span for result in results for number, span in result.bounds.items()}
     begun = {number: span.low if search.oldest_first else span.high for number, span in bounds.items()}
     reached, records = dict(begun), []
@@ -138,7 +138,7 @@ async def search_led_partitions(local: LocalBroker, search: Search) -> BrokerRes
         return None
     position = parse(*search.at) if search.at else Position("start")
     turn, bounds, cursors = Turn(local.broker.clock.monotonic), {}, {}
-    with reading(search.topic):
+    try:
         for number in _numbers(search, len(topic.partitions)):
             partition = local.broker.replicas.find(search.topic, number)
             if partition is not None and partition.is_leader:
@@ -149,6 +149,8 @@ async def search_led_partitions(local: LocalBroker, search: Search) -> BrokerRes
             if turn.is_over:
                 await turn.pass_on()
         marks = await _merge_partitions(cursors, search, turn)
+    except OSError as error:  # as when the topic is deleted meanwhile
+        raise LookupError(f"{search.topic} cannot be read: {error.strerror or error}") from error
     is_complete = all(cursor.is_done for cursor in cursors.values())
     return BrokerResult(str(topic.id), len(topic.partitions), bounds, marks, is_complete)
 

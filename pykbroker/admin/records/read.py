@@ -1,0 +1,196 @@
+"""Reads whole topics in order of arrival, and waits for records."""
+
+import heapq
+from operator import attrgetter
+from typing import NamedTuple
+
+from pykbroker.admin.cluster import Cluster
+from pykbroker.admin.local.cluster import LocalCluster
+from pykbroker.admin.local_broker import BrokerUnavailable, LocalBroker
+from pykbroker.admin.operation import broker_call, operation
+from pykbroker.admin.records.reader import ABORTED, PartitionReader
+from pykbroker.admin.records.scanner import MAX_PIECE_WORK, Scanner
+from pykbroker.admin.topics import no_such_topic
+from pykbroker.errors import KafkaError
+from pykbroker.ids import Uuid
+from pykbroker.pending import give_way, in_turns
+from pykbroker.record.builder import decode_header_name
+from pykbroker.serde.record import Record, name_bytes
+
+# Offset, key, value, headers and timestamp. Header names are bytes, so that those that are not UTF-8 survive JSON.
+_Row = tuple[int, bytes | None, bytes | None, list[tuple[bytes, bytes | None]], int]
+
+
+class PartitionRecords(NamedTuple):
+    """The records of a partition before `next_offset`. The partition is read completely when that reaches `end`."""
+
+    rows: list[_Row]
+    next_offset: int
+    end: int
+
+
+class TopicRecords(NamedTuple):
+    """The result of one broker. `led` has the partitions that it leads, and `partitions` counts all."""
+
+    topic_id: str
+    partitions: int
+    led: dict[int, PartitionRecords]
+
+
+@broker_call
+async def read_led_partitions(
+    local: LocalBroker, topic: str, only: int | None, committed: bool, offsets: dict[int, int], ends: dict[int, int]
+) -> TopicRecords | None:
+    """Reads a few thousand records from `offsets` on, and not past `ends`. Returns None for an unknown topic."""
+    image = local.broker.image.topics.get(topic)
+    if image is None:
+        return None
+    led, work = {}, 0
+    for number in image.partitions:
+        partition = local.broker.replicas.find(topic, number)
+        if only not in (None, number) or partition is None or not partition.is_leader:
+            continue
+        log = partition.log
+        end = log.last_stable_offset if committed else log.high_watermark
+        scanner = Scanner(max(offsets.get(number, 0), log.log_start_offset), min(end, ends.get(number, end)))
+        try:
+            rows = await _read_rows(PartitionReader(log, scanner), MAX_PIECE_WORK - work, committed=committed)
+        except (OSError, KafkaError):
+            if local.is_serving and local.broker.replicas.find(topic, number) is partition and partition.is_leader:
+                raise
+            continue  # the broker has lost the partition during the read
+        work += scanner.work
+        led[number] = PartitionRecords(rows, scanner.low, scanner.high)
+    return TopicRecords(str(image.id), len(image.partitions), led)
+
+
+async def _read_rows(reader: PartitionReader, max_work: int, *, committed: bool) -> list[_Row]:
+    rows: list[_Row] = []
+    while not reader.scanner.is_done and reader.scanner.work < max_work:
+        hits, transactions = await reader.read()
+        rows += [
+            (offset, key, value, [(name_bytes(name), data) for name, data in headers], timestamp)
+            for (offset, timestamp, key, value, headers, _), _ in hits
+            if not committed or transactions.get(offset) != ABORTED
+        ]
+    return rows
+
+
+class TopicReader:
+    """Collects the records of a topic from the leaders. Each catch_up() continues where the last one ended.
+
+    `unread` lists the partitions that the last catch_up() could not read to their end, because they have no leader.
+    """
+
+    def __init__(
+        self,
+        cluster: Cluster,
+        topic: str,
+        *,
+        partition: int | None = None,
+        committed: bool = True,
+        offsets: dict[int, int] | None = None,
+    ) -> None:
+        self._cluster = cluster
+        self._query = topic, partition, committed
+        self._topic_id = ""
+        self._offsets = dict(offsets or {})
+        self._records: dict[int, list[Record]] = {}
+        self.has_broker = self.has_topic = False
+        self.unread: list[int] = []
+
+    async def catch_up(self) -> int:
+        """Reads the records that are new at this moment, and returns the number of all records read so far."""
+        ends: dict[int, int] = {}  # fixed at the first response, so that a busy producer cannot prolong the read
+        while True:
+            offsets = dict(self._offsets)
+            responses = await self._cluster.brokers.call_all(read_led_partitions, *self._query, offsets, ends)
+            results = [result for result in responses.values() if result is not None]
+            self.has_broker, self.has_topic = bool(responses), bool(results)
+            if not results:
+                break
+            is_recreated = self._topic_id and all(result.topic_id != self._topic_id for result in results)
+            if is_recreated or not self._topic_id:
+                self._topic_id = results[0].topic_id
+            if is_recreated:
+                self._offsets, self._records, ends = {}, {}, {}
+                continue
+            # During an election two brokers may both respond for a partition. Only one of them counts.
+            led = {
+                number: part
+                for result in results
+                if result.topic_id == self._topic_id
+                for number, part in result.led.items()
+            }
+            for number, part in led.items():
+                self._records.setdefault(number, []).extend(_record(self._query[0], number, row) for row in part.rows)
+                self._offsets[number], ends[number] = part.next_offset, part.end
+            if all(part.next_offset >= part.end for part in led.values()):
+                self.unread = [number for number in range(results[0].partitions) if number not in led]
+                break
+            await give_way()
+        return sum(map(len, self._records.values()))
+
+    async def merged(self) -> list[Record]:
+        """Returns all records read so far in order of arrival. Each partition's records stay in order of offsets.
+
+        Brokers in separate processes do not record the order of arrival, so their partitions are merged by timestamp.
+        """
+        lists = [records for _, records in sorted(self._records.items()) if records]
+        if len(lists) <= 1:
+            return list(*lists)
+        if not isinstance(self._cluster, LocalCluster):
+            return await in_turns(heapq.merge(*lists, key=attrgetter("timestamp")))
+        number, topic_id = self._cluster.nodes.arrivals.number, Uuid.parse(self._topic_id)
+        return await in_turns(heapq.merge(*lists, key=lambda record: number(topic_id, record.partition, record.offset)))
+
+
+def _record(topic: str, partition: int, row: _Row) -> Record:
+    offset, key, value, raw_headers, timestamp = row
+    headers = [(decode_header_name(name), data) for name, data in raw_headers]
+    return Record(topic, partition, offset, key, value, headers, timestamp)
+
+
+@operation
+async def records(cluster: Cluster, topic: str, partition: int | None = None, committed: bool = True) -> list[Record]:
+    """Returns the topic's records in order of arrival, or none if the topic does not exist.
+
+    `committed` leaves out open and aborted transactions. Partitions without a leader are left out. With --brokers N,
+    partitions are merged by timestamp."""
+    reader = TopicReader(cluster, topic, partition=partition, committed=committed)
+    await reader.catch_up()
+    if not reader.has_broker:  # this must not look like an empty topic
+        raise BrokerUnavailable(cluster.brokers.none_serving)
+    return await reader.merged()
+
+
+@operation
+async def wait_for_records(cluster: Cluster, topic: str, count: int = 1, timeout: float = 10.0) -> list[Record]:
+    """Waits until the topic has at least `count` committed records, and returns all of them."""
+    reader = TopicReader(cluster, topic)
+
+    async def find() -> list[Record] | None:
+        return await reader.merged() if await reader.catch_up() >= count else None
+
+    async def missing() -> str:
+        present = await reader.catch_up()
+        problem = f"{topic} has {present} of {count} records"
+        if not reader.has_broker:
+            return f"{problem}; no broker is running"
+        if not reader.has_topic:
+            return f"{problem}; {await no_such_topic(cluster, topic)}"
+        hidden = await TopicReader(cluster, topic, committed=False).catch_up() - present
+        return f"{problem}; {hidden} more are aborted or wait for the end of a transaction" if hidden > 0 else problem
+
+    return await cluster.wait(find, missing, timeout)
+
+
+@operation
+async def poll_records(cluster: Cluster, topic: str, offsets: dict[int, int], timeout: float = 10.0) -> list[Record]:
+    """Waits for a record at or after `offsets`, by partition, and returns all of them. Returns none after `timeout`."""
+    reader = TopicReader(cluster, topic, offsets=offsets)
+
+    async def find() -> list[Record] | None:
+        return await reader.merged() if await reader.catch_up() else None
+
+    return await cluster.within(timeout, find) or []

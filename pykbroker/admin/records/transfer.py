@@ -1,0 +1,100 @@
+"""Operations on the records of whole topics: save, load, copy and clear."""
+
+import logging
+from inspect import iscoroutinefunction
+
+from pykbroker.admin.cluster import Cluster
+from pykbroker.admin.data_loss import reporting_loss
+from pykbroker.admin.local_broker import BrokerUnavailable, LocalBroker
+from pykbroker.admin.operation import broker_call, operation
+from pykbroker.admin.records.read import TopicReader
+from pykbroker.admin.records.write import target_or_create, write_all
+from pykbroker.admin.topics import BROKER_DEFAULT, describe_topic, ensure_topic
+from pykbroker.metadata.topic_names import is_internal
+from pykbroker.pending import in_thread, in_turns
+from pykbroker.serde import saved_topic
+from pykbroker.serde.record import NewRecord
+from pykbroker.text import words
+
+LOG = logging.getLogger("pykbroker.testing")
+_REMOVED_IN_KAFKA_4 = ("message.downconversion.enable", "message.format.version", "message.timestamp.difference.max.ms")
+
+
+@operation
+async def save(cluster: Cluster, topic: str) -> str:
+    """Returns the topic's settings and committed records as the text of a file for `pykbroker load`."""
+    about, records = await describe_topic(cluster, topic), await _all_records(cluster, topic)
+    lines = await in_thread(lambda: list(map(saved_topic.record_line, records)))
+    return "".join([saved_topic.head_line(topic, about.partitions, about.settings), *lines, saved_topic.END_LINE])
+
+
+@operation
+async def load(
+    cluster: Cluster,
+    topic: str,
+    records: list[NewRecord],
+    partitions: int = 1,
+    settings: dict[str, str] | None = None,
+) -> int:
+    """Writes records that come from a topic with `partitions` partitions, and creates the topic if it is missing.
+
+    If the topic has another number of partitions, the records are partitioned again. A record that exceeds
+    max.message.bytes is compressed. Settings that Kafka 4 has removed are left out, with a warning in the log."""
+    settings = dict(settings or {})
+    for name in _REMOVED_IN_KAFKA_4:
+        if settings.pop(name, None) is not None:
+            LOG.warning("Left out the config %s of %s, because Kafka 4 has removed it", name, words.name(topic))
+    await ensure_topic(cluster, topic, partitions, BROKER_DEFAULT, settings)
+    target = await target_or_create(cluster, topic)
+    if len(target.leaders) != partitions:
+        records = await in_turns(record._replace(partition=None) for record in records)
+    return await write_all(cluster, target, records, may_compress=True)
+
+
+@operation
+async def copy(cluster: Cluster, source: str, target: str) -> int:
+    """Fills `target` with the committed records of `source`, and returns their number."""
+    about = await describe_topic(cluster, source)
+    return await load(cluster, target, await _all_records(cluster, source), about.partitions, about.settings)
+
+
+async def _all_records(cluster: Cluster, topic: str) -> list[NewRecord]:
+    """Returns the committed records. Raises BrokerUnavailable instead of returning only some partitions."""
+    reader = TopicReader(cluster, topic)
+    await reader.catch_up()
+    if not reader.has_topic:
+        raise BrokerUnavailable(f"no running broker has the topic {topic}")
+    if reader.unread:
+        raise BrokerUnavailable(f"partition {reader.unread[0]} of {topic} has no leader: start its broker first")
+    return await in_turns(map(NewRecord.of, await reader.merged()))
+
+
+@operation
+async def clear(cluster: Cluster) -> None:
+    """Removes all records, faults and listed requests. Topics, connections, members and offsets stay."""
+    await _clear_parts(cluster)
+    if cluster.is_supervised:
+        await cluster.brokers.call_all(clear_process_parts)
+    with reporting_loss(cluster, "clear"):
+        await cluster.brokers.call_all(delete_all_records)
+
+
+async def _clear_parts(cluster: Cluster) -> None:
+    """Clears each part that has a method `async def clear()`."""
+    for part in list(cluster.parts.values()):
+        if iscoroutinefunction(getattr(part, "clear", None)):
+            await part.clear()
+
+
+@broker_call
+async def clear_process_parts(local: LocalBroker) -> None:
+    await _clear_parts(local.cluster)
+
+
+@broker_call
+async def delete_all_records(local: LocalBroker) -> None:
+    for partition in local.broker.replicas:
+        if not is_internal(partition.topic_partition.topic):
+            # DeleteRecords cannot be used, because it rejects compacted topics.
+            partition.log.increment_log_start_offset(partition.log.high_watermark)
+            partition.wake_all()

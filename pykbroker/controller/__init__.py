@@ -8,7 +8,7 @@ broker_heartbeats    broker sessions, in memory only; next_deadline()          (
 topic_control        create and delete topics                                  (ReplicationControlManager, split)
 partition_control    add partitions
 new_partitions       replicas, leader and ISR of new partitions
-replica_placement    assigns replicas to brokers                                (StripedReplicaPlacer)
+replica_placement    assigns replicas to brokers                               (StripedReplicaPlacer)
 leader_election      leader, ISR and ELR after a change                        (PartitionChangeBuilder, KIP-966)
 election_rules       the topic settings that govern leader elections
 elections            elections requested by an operator                        (KIP-460)
@@ -25,7 +25,7 @@ delegation_token_control  delegation tokens                                    (
 client_quota_control  quotas of users, clients and addresses                   (ClientQuotaControlManager)
 activation           first records of a new leader                             (ActivationRecordsGenerator)
 
-apis                 the APIs served on the controller's listener               (ControllerApis)
+apis                 the APIs served on the controller's listener              (ControllerApis)
 
 May import layers 0–2, raft, request and pending; trio only in controller_loop. apis may also import dispatch.
 

@@ -140,7 +140,7 @@ class ClusterControl:
     # Broker state changes
 
     def fence(self, broker: BrokerRegistration) -> "list[Message]":
-        """Returns the records that fence the broker and, unless _is_all_there_is(), remove it from ISRs and leadership."""
+        """Returns the records that fence the broker and remove it from all ISRs (but see _is_all_there_is())."""
         from pykbroker.protocol.persisted.metadata.broker_registration_change_record import (
             BrokerRegistrationChangeRecord,
         )

@@ -27,7 +27,7 @@ def rules_of(image: MetadataImage, config: "BrokerConfig", topic: TopicImage, el
 
 
 def may_lead(image: MetadataImage, partition: PartitionImage) -> Callable[[int], bool]:
-    """Returns a predicate for brokers that may lead the partition: active, with an online directory (LeaderAcceptor)."""
+    """Returns a predicate for eligible leaders: active brokers whose replica is online (LeaderAcceptor)."""
 
     def acceptable(broker_id: int) -> bool:
         broker = image.brokers.get(broker_id)

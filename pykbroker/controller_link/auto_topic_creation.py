@@ -1,4 +1,4 @@
-"""Auto-creates topics for clients and coordinators, one request per topic at a time (DefaultAutoTopicCreationManager)."""
+"""Creates topics on demand, with one request in flight per topic (DefaultAutoTopicCreationManager)."""
 
 from collections.abc import Awaitable, Callable, Collection, Iterable
 from logging import getLogger

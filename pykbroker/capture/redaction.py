@@ -24,10 +24,10 @@ def is_secret_setting(name: str) -> bool:
     """Returns true for an unknown setting too, as Kafka does: it may be a plugin's password, or a misspelled one."""
     # The definitions are too large to load for --help.
     from pykbroker.config.definitions import CLIENT_METRICS, GROUP, TOPIC
-    from pykbroker.config.known_names import row_of
+    from pykbroker.config.known_names import definition_of
     from pykbroker.config.types import PASSWORD
 
-    row = TOPIC.get(name) or GROUP.get(name) or CLIENT_METRICS.get(name) or row_of(name)
+    row = TOPIC.get(name) or GROUP.get(name) or CLIENT_METRICS.get(name) or definition_of(name)
     if row:
         return row[0] == PASSWORD
     return name not in _HARMLESS_SETTINGS and not re.fullmatch(_HARMLESS_OF_PROVIDERS, name)

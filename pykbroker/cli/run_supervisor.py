@@ -28,7 +28,7 @@ from pykbroker.observability.line_writer import say, unblock
 from pykbroker.supervisor.launcher import Launcher
 from pykbroker.supervisor.predecessors_loop import is_served
 from pykbroker.supervisor.supervisor_loop import Console
-from pykbroker.system.processes import has_linux_ways
+from pykbroker.system.processes import uses_linux_features
 from pykbroker.web.diagnostics.private_port import open_private_port
 from pykbroker.web.port import HttpPort, Page
 
@@ -154,7 +154,7 @@ def _run(plan: Plan, options: Namespace, secured: "Secured | None") -> int:
 @contextmanager
 def _launcher() -> Iterator[Launcher]:
     """Forked brokers start sooner and share memory, but only Linux has all that they need."""
-    if sys.platform == "linux" and has_linux_ways():  # the type checker understands only the first
+    if sys.platform == "linux" and uses_linux_features():  # the type checker understands only the first
         from pykbroker.supervisor import spawner
         from pykbroker.supervisor.processes_loop import Processes
 

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, NoReturn
 from pykbroker.config.definitions import BROKER
 from pykbroker.config.dynamic import BrokerLevels, effective
 from pykbroker.config.errors import ConfigError
-from pykbroker.config.known_names import SECURITY_CONFIGS, base_name, is_per_broker, row_of
+from pykbroker.config.known_names import SECURITY_CONFIGS, base_name, definition_of, is_per_broker
 from pykbroker.config.types import CLASS, READ_ONLY, InvalidValue, parse_valid
 from pykbroker.config.validate import validate_values
 from pykbroker.config.validate_coordinator import check_coordinator
@@ -59,7 +59,7 @@ def _check_names(proposed: Mapping[str, str]) -> None:
 
 
 def _check_value(name: str, value: str) -> None:
-    row = row_of(name)
+    row = definition_of(name)
     if row is None:
         return
     try:

@@ -17,7 +17,7 @@ from pykbroker.config.definitions import (
     Row,
 )
 from pykbroker.config.dynamic import BrokerLevels, levels_of
-from pykbroker.config.known_names import base_name, is_dynamic, row_of
+from pykbroker.config.known_names import base_name, definition_of, is_dynamic
 from pykbroker.config.levels import broker_value
 from pykbroker.config.topic_config import GroupConfig, TopicConfig
 from pykbroker.config.types import INTERNAL, PASSWORD, parse_valid, to_text
@@ -117,7 +117,7 @@ def level_synonyms(levels: BrokerLevels, name: str) -> list[Synonym]:
     """Returns the synonyms of a broker config, highest precedence first."""
     base = base_name(name)
     asked = BROKER_SYNONYMS.get(name, (name,) if base is None else (name, base))
-    is_sensitive = _is_sensitive(row_of(name))
+    is_sensitive = _is_sensitive(definition_of(name))
     found = []
     for texts, source in (
         (levels.broker, ConfigSource.DYNAMIC_BROKER_CONFIG),
@@ -175,7 +175,7 @@ def _derived(values: ConfigValues, name: str, inherited: list[Synonym], own_sour
 
 
 def _broker_entry(name: str, value: str | None, synonyms: list[Synonym]) -> ConfigEntry:
-    row = row_of(name)
+    row = definition_of(name)
     is_sensitive = _is_sensitive(row)
     return ConfigEntry(
         name=name,

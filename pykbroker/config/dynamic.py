@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
 from pykbroker.config.broker_config import BrokerConfig
 from pykbroker.config.definitions import BROKER, QUOTA_BROKER
-from pykbroker.config.known_names import SECURITY_CONFIGS, is_obeyed, is_per_broker, row_of
+from pykbroker.config.known_names import SECURITY_CONFIGS, definition_of, is_effective_without_definition, is_per_broker
 from pykbroker.config.topic_config import GroupConfig, TopicConfig
 from pykbroker.config.types import INERT, READ_ONLY, InvalidValue, parse_valid
 from pykbroker.config.validate_coordinator import clamp_intervals
@@ -122,7 +122,7 @@ def why_ignored(name: str, value: str, *, per_broker: bool) -> str | None:
         return "it can be set per listener only"
     if not per_broker and is_per_broker(name):
         return "it can be set per broker only"
-    row = row_of(name)
+    row = definition_of(name)
     try:
         if row is not None:
             parse_valid(name, value, row)
@@ -142,10 +142,12 @@ def _new_overrides(old: MetadataImage, new: MetadataImage, node_id: int) -> Iter
 
 def _log_doubts(resource: str, name: str, value: str) -> None:
     reason = why_ignored(name, value, per_broker=resource != CLUSTER_DEFAULT)
-    row = row_of(name)
+    row = definition_of(name)
     if reason is not None:
         LOG.error("dynamic config %s is ignored: %s", name, reason)
-    elif not is_obeyed(name) and (row is None or row[4] & INERT or not (name in BROKER or name in QUOTA_BROKER)):
+    elif not is_effective_without_definition(name) and (
+        row is None or row[4] & INERT or not (name in BROKER or name in QUOTA_BROKER)
+    ):
         from pykbroker.config.sources.without_effect import why_without_effect
 
         LOG.warning("dynamic config %s has no effect here: %s", name, why_without_effect(name))

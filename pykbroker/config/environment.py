@@ -11,10 +11,10 @@ LOG = logging.getLogger("pykbroker.config")
 
 PREFIX = "KAFKA_"
 # Bitnami's image uses this prefix for settings. The other images use plain KAFKA_.
-MARKED_PREFIX = "KAFKA_CFG_"
+BITNAMI_PREFIX = "KAFKA_CFG_"
 CLUSTER_ID = "CLUSTER_ID"
 # The supervisor sets this for its brokers, so that they do not repeat its warnings about the shared settings.
-TOLD = "PYKBROKER_SETTINGS_TOLD"
+SETTINGS_REPORTED_VARIABLE = "PYKBROKER_SETTINGS_TOLD"
 # Bitnami's names for CLUSTER_ID. They have lower precedence, because they may be set for a client of another cluster.
 OTHER_CLUSTER_IDS = ("KAFKA_CLUSTER_ID", "KAFKA_KRAFT_CLUSTER_ID")
 
@@ -74,8 +74,8 @@ def is_image_security(variable: str) -> bool:
 
 def setting_of(variable: str) -> str:
     """Converts KAFKA_LOG_SEGMENT_BYTES to log.segment.bytes. Two underscores become one, and three become a dash."""
-    dotted = variable.removeprefix(MARKED_PREFIX).removeprefix(PREFIX).lower().replace("_", ".")
-    if variable.startswith(MARKED_PREFIX):  # Bitnami keeps the underscore in SASL_SSL and SASL_PLAINTEXT
+    dotted = variable.removeprefix(BITNAMI_PREFIX).removeprefix(PREFIX).lower().replace("_", ".")
+    if variable.startswith(BITNAMI_PREFIX):  # Bitnami keeps the underscore in SASL_SSL and SASL_PLAINTEXT
         dotted = re.sub(
             r"^(listener\.name\.sasl)\.(?=(ssl|plaintext)\.(ssl|sasl|plain|scram|oauthbearer)\b)", r"\1_", dotted
         )
@@ -86,7 +86,7 @@ def settings(environ: Mapping[str, str]) -> Iterator[tuple[str, str, str]]:
     """Yields (variable, setting, value), sorted by variable. KAFKA_X takes precedence over KAFKA_CFG_X."""
     for variable in sorted(environ):
         if is_setting(variable) and not (
-            variable.startswith(MARKED_PREFIX) and PREFIX + variable.removeprefix(MARKED_PREFIX) in environ
+            variable.startswith(BITNAMI_PREFIX) and PREFIX + variable.removeprefix(BITNAMI_PREFIX) in environ
         ):
             yield variable, setting_of(variable), environ[variable]
 

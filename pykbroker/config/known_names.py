@@ -79,7 +79,7 @@ def base_name(name: str) -> str | None:
     return match[1] if match else None
 
 
-def row_of(name: str) -> Row | None:
+def definition_of(name: str) -> Row | None:
     """Returns the definition of a broker config, a broker quota or a per-listener config, or None if it is unknown."""
     row = BROKER.get(name) or QUOTA_BROKER.get(name)
     if row is None and (base := base_name(name)):
@@ -97,11 +97,11 @@ def is_per_broker(name: str) -> bool:
     """Returns whether the config can be set only per broker, not cluster-wide."""
     if (base := base_name(name)) is not None:
         return base not in _OF_ALL_BROKERS
-    row = row_of(name)
+    row = definition_of(name)
     return row is not None and row[3] == PER_BROKER
 
 
-def is_obeyed(name: str) -> bool:
+def is_effective_without_definition(name: str) -> bool:
     """Returns whether a config takes effect although Kafka has no definition for its name.
 
     These are pykbroker's own settings, and those of the authorizer, a listener, a SASL mechanism or a config provider.
@@ -125,10 +125,10 @@ def is_of_zookeeper(name: str) -> bool:
     return name.startswith("zookeeper.") or name in _OF_ZOOKEEPER
 
 
-def is_overlooked(name: str) -> bool:
+def is_accepted_without_definition(name: str) -> bool:
     """Returns whether the name is accepted although Kafka 4 does not define it."""
     return (
-        is_obeyed(name)
+        is_effective_without_definition(name)
         or name in PLUGIN_NAMES
         or name in REMOVED
         or name.startswith(PLUGIN_PREFIXES)

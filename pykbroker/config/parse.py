@@ -8,9 +8,16 @@ from collections.abc import Mapping, Sequence
 
 from pykbroker.config.broker_config import BrokerConfig
 from pykbroker.config.definitions import BROKER, BROKER_SYNONYMS
-from pykbroker.config.environment import MARKED_PREFIX, TOLD, is_image_security, settings
+from pykbroker.config.environment import BITNAMI_PREFIX, SETTINGS_REPORTED_VARIABLE, is_image_security, settings
 from pykbroker.config.errors import ConfigError as ConfigError
-from pykbroker.config.known_names import base_name, is_obeyed, is_of_zookeeper, is_overlooked, nearest, row_of
+from pykbroker.config.known_names import (
+    base_name,
+    definition_of,
+    is_accepted_without_definition,
+    is_effective_without_definition,
+    is_of_zookeeper,
+    nearest,
+)
 from pykbroker.config.sources.setting import COMMAND_LINE, escaped
 from pykbroker.config.sources.setting import Setting as Setting
 from pykbroker.config.types import INERT, InvalidValue, parse_valid
@@ -51,7 +58,7 @@ def load(
         validate_broker(config)
     except ConfigError as error:
         raise ConfigError(escaped(_with_source(str(error), merged))) from None
-    if TOLD in environ:
+    if SETTINGS_REPORTED_VARIABLE in environ:
         return config
     if unknown:
         from pykbroker.config.sources.unknown import remarks_on
@@ -74,7 +81,7 @@ def _collect(
     """Returns the settings of all sources, and warnings about how they were read. Raises ConfigError."""
     merged: dict[str, Setting] = {}
     if path is not None:
-        _merge(merged, _from_file(path, is_told=TOLD in environ))
+        _merge(merged, _from_file(path, is_told=SETTINGS_REPORTED_VARIABLE in environ))
     variables, remarks = _from_environment(environ)
     _merge(merged, variables)
     command_line = _from_command_line(overrides)
@@ -91,7 +98,7 @@ def _collect(
         from pykbroker.config.sources.providers import resolve
 
         resolve(merged, environ)
-    if any(is_image_security(variable) or variable.startswith(MARKED_PREFIX) for variable in environ):
+    if any(is_image_security(variable) or variable.startswith(BITNAMI_PREFIX) for variable in environ):
         from pykbroker.config.sources.image_security import add_security
 
         remarks += add_security(merged, environ)
@@ -172,7 +179,7 @@ def _merge(merged: dict[str, Setting], settings: Sequence[Setting]) -> None:
 def _is_known(setting: Setting) -> bool:
     """Returns whether the name is known. Raises ConfigError for an invalid value, or an unknown name in --set."""
     name, value, source = setting
-    row = row_of(name) if name in BROKER or base_name(name) else None
+    row = definition_of(name) if name in BROKER or base_name(name) else None
     if name == "broker.id":
         row = BROKER["node.id"]  # broker.id also sets node.id, whose validator is stricter
     if row is not None:
@@ -183,7 +190,7 @@ def _is_known(setting: Setting) -> bool:
                 raise ConfigError(f"{source}: {name} is empty: give it a value, or leave it out") from None
             raise ConfigError(escaped(f"{setting}: {error.reason}{_hint(setting, error.reason)}")) from None
         return True
-    if is_overlooked(name):
+    if is_accepted_without_definition(name):
         return True
     if source == COMMAND_LINE:
         meant = nearest(name)
@@ -238,7 +245,7 @@ def _tell_what_has_no_effect(config: BrokerConfig, merged: Mapping[str, Setting]
 def _has_no_effect(config: BrokerConfig, name: str) -> bool:
     row = BROKER.get(name)
     if row is None:
-        return is_overlooked(name) and not is_obeyed(name)
+        return is_accepted_without_definition(name) and not is_effective_without_definition(name)
     if not row[4] & INERT:
         return False
     default = getattr(BrokerConfig, name.replace(".", "_"), None)

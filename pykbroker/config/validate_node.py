@@ -22,7 +22,7 @@ STANDARD_AUTHORIZER = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
 # ZooKeeper-based authorizers. They have the same ACL model, so the StandardAuthorizer is used instead.
 OLD_AUTHORIZERS = ("kafka.security.authorizer.AclAuthorizer", "kafka.security.auth.SimpleAclAuthorizer")
 # Minimum values. Kafka's definitions allow lower ones, but Kafka then fails at startup.
-_LEAST = {
+_MINIMUMS = {
     "broker.heartbeat.interval.ms": 1,
     "metadata.log.segment.ms": 1,
     "request.timeout.ms": 0,
@@ -34,13 +34,13 @@ _BUFFERS = ("socket.receive.buffer.bytes", "socket.send.buffer.bytes")
 
 def check_node(config: "BrokerConfig") -> None:
     """Raises ConfigError if the node's roles, listeners or quorum are invalid, or a setting is not supported."""
-    for name, least in _LEAST.items():
+    for name, least in _MINIMUMS.items():
         value = config.get(name)
         require(value >= least, f"{name}={value}: must be at least {least}")
     for name in _BUFFERS:
         size = config.get(name)
         require(size == -1 or size > 0, f"{name}={size}: must be a number of bytes, or -1 for the OS default")
-    _check_what_there_is_not(config)
+    _check_unsupported(config)
     _check_listeners(config)
     if "broker" in config.process_roles:
         _check_clients(config)
@@ -52,7 +52,7 @@ def require(holds: bool, message: str) -> None:
         raise ConfigError(message)
 
 
-def _check_what_there_is_not(config: "BrokerConfig") -> None:
+def _check_unsupported(config: "BrokerConfig") -> None:
     require(
         config.broker_id in (-1, config.node_id),
         f"broker.id={config.broker_id}: must be the same as node.id={config.node_id}; leave broker.id out",

@@ -9,7 +9,7 @@ from tempfile import TemporaryFile
 from typing import NamedTuple
 
 from pykbroker.admin.rpc.http_client import Client, NoAnswer
-from pykbroker.system.processes import python_apart
+from pykbroker.system.processes import detached_python
 
 BROKERS = (1, 2, 3)
 PATIENCE = 60.0  # seconds for which a command waits for its effect
@@ -48,7 +48,7 @@ def started(port: int, http_port: int) -> Iterator[Cluster]:
     """Raises DemoError."""
     environ = {name: value for name, value in os.environ.items() if not name.upper().startswith(_FOREIGN_VARIABLES)}
     # The child imports from where this process does, and (-P) not from the working directory.
-    python, options = python_apart(environ | {"PYTHONPATH": os.pathsep.join(sys.path)})
+    python, options = detached_python(environ | {"PYTHONPATH": os.pathsep.join(sys.path)})
     command = [python, "-P", "-m", "pykbroker", f"--brokers={len(BROKERS)}", "--ephemeral", "--stop-with-stdin"]
     command += [f"--port={port}", f"--http-port={http_port}", "--log-level=error"]
     command += [f"--set={one}" for one in _SETTINGS]

@@ -263,7 +263,7 @@ def _is_answered(family: int, host: str, port: int) -> bool:
 
 
 def _listen(family: int, host: str, port: int, backlog: int) -> socket.socket:
-    if ports.LENDS_PORTS and port and _is_answered(family, host, port):
+    if ports.ALLOWS_OVERLAPPING_BINDS and port and _is_answered(family, host, port):
         raise OSError(errno.EADDRINUSE, os.strerror(errno.EADDRINUSE))
     listening = socket.socket(family, socket.SOCK_STREAM)
     OPEN_SOCKETS.add(listening)

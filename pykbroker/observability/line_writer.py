@@ -18,9 +18,9 @@ from pykbroker.system import terminal
 
 LOG = logging.getLogger("pykbroker.log")
 # The maximum size of the queued lines.
-MOST_BYTES = 1 << 20
+MAX_QUEUED_BYTES = 1 << 20
 # Seconds to wait at process exit for the queued lines to be written.
-PATIENCE = 1.0
+FLUSH_TIMEOUT = 1.0
 # Seconds that the idle writer thread waits for another line before it exits.
 LINGER = 0.2
 
@@ -51,7 +51,7 @@ class LineWriter:
                 self._tell_loss()
             return
         with self._changed:
-            if self._size + len(line) > MOST_BYTES:
+            if self._size + len(line) > MAX_QUEUED_BYTES:
                 self._lose("the output was not being read")
                 return
             self._size += len(line)
@@ -147,6 +147,6 @@ def unblock() -> None:
 
 def flush() -> None:
     """Waits briefly at process exit for the queued lines to be written."""
-    deadline = time.monotonic() + PATIENCE
+    deadline = time.monotonic() + FLUSH_TIMEOUT
     for writer in _WRITERS.values():
         writer.flush(deadline)

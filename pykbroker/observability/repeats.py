@@ -9,7 +9,7 @@ from typing import Final
 from pykbroker.clock import Clock
 
 QUIET: Final = 60.0  # minimum seconds between two lines with the same host and reason
-MANY: Final = 1000  # maximum (host, reason) pairs to track; lines for further pairs are dropped
+MAX_TRACKED: Final = 1000  # maximum (host, reason) pairs to track; lines for further pairs are dropped
 _KEY: Final = "once"
 
 
@@ -42,9 +42,9 @@ class Repeats(logging.Filter):
         if told is not None and now - told.at < QUIET:
             told.left_out += 1
             return False
-        if told is None and len(self._told) >= MANY:
+        if told is None and len(self._told) >= MAX_TRACKED:
             self._told = {key: told for key, told in self._told.items() if now - told.at < QUIET}
-            if len(self._told) >= MANY:
+            if len(self._told) >= MAX_TRACKED:
                 return False
         if told is not None and told.left_out:
             record.msg = f"{record.getMessage()}; {told.left_out} more times in the last {round(now - told.at)} s"

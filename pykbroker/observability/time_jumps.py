@@ -51,21 +51,22 @@ class TimeJumps:
         corrected = (now.wall - seen.wall) - (now.since_boot - seen.since_boot)
         if slept >= SHORTEST_SLEEP:
             LOG.warning(
-                "This machine slept for %s. That time does not count towards sessions and timeouts", spell(slept)
+                "This machine slept for %s. That time does not count towards sessions and timeouts",
+                format_duration(slept),
             )
         if stopped >= SHORTEST_STOP and _is_idle(seen, now, stopped):
             self._stood_still_at = now.awake
             LOG.warning(
                 "This process was suspended for about %s: it was stopped, or it got no CPU time. "
                 "That time does not count towards sessions and timeouts",
-                spell(stopped),
+                format_duration(stopped),
             )
         if abs(corrected) >= SMALLEST_CORRECTION:
             way = "forward" if corrected > 0 else "back"
             LOG.warning(
                 "The clock of this machine was set %s by %s. Timestamps follow it, timeouts do not",
                 way,
-                spell(abs(corrected)),
+                format_duration(abs(corrected)),
             )
         return now.awake - self._stood_still_at < SHORTEST_STOP
 
@@ -78,7 +79,7 @@ def _is_idle(since: Times, now: Times, seconds: float) -> bool:
     return now.cpu - since.cpu < seconds / 2
 
 
-def spell(seconds: float) -> str:
+def format_duration(seconds: float) -> str:
     """Formats a duration with its two largest units, such as `8 h 3 min`."""
     rest = round(seconds)
     counts: list[tuple[int, str]] = []

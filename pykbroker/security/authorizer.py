@@ -35,8 +35,8 @@ _IMPLIED: Final = {
 }
 _NONE: "Final[Mapping[Uuid, AclImage]]" = {}
 _STEP: Final = 1000  # ACL changes to index between yields, which takes a few milliseconds
-_MOST_VERDICTS: Final = 20_000  # size limit of the authorization cache, which any ACL change clears
-_MOST_NOTED: Final = 50  # denials recorded per second, so that they cannot flood the event journal
+_MAX_CACHED_VERDICTS: Final = 20_000  # size limit of the authorization cache, which any ACL change clears
+_MAX_DENIALS_PER_SECOND: Final = 50  # denials recorded per second, so that they cannot flood the event journal
 
 
 def make_authorizer(config: "BrokerConfig", acls: "Callable[[], Mapping[Uuid, AclImage]]") -> "StandardAuthorizer":
@@ -101,7 +101,7 @@ class StandardAuthorizer:
         key = ctx.principal, ctx.client_host, operation, resource_type, name
         verdict = self._verdicts.get(key)
         if verdict is None:
-            if len(self._verdicts) >= _MOST_VERDICTS:
+            if len(self._verdicts) >= _MAX_CACHED_VERDICTS:
                 self._verdicts.clear()
             verdict = self._verdicts[key] = self._decide(ctx.principal, ctx.client_host, operation, resource_type, name)
         level = (logging.DEBUG if verdict.is_allowed else logging.INFO) if is_asked_for else logging.DEBUG
@@ -115,7 +115,7 @@ class StandardAuthorizer:
     def _note(self, denied: Denied, now: float) -> None:
         if now - self._noted_since >= 1:
             self._noted, self._noted_since = set(), now
-        if len(self._noted) < _MOST_NOTED and denied not in self._noted:
+        if len(self._noted) < _MAX_DENIALS_PER_SECOND and denied not in self._noted:
             self._noted.add(denied)
             note(denied)
 
@@ -130,7 +130,7 @@ class StandardAuthorizer:
             return True
         key = ctx.principal, ctx.client_host, operation, resource_type
         if key not in self._somewhere:
-            if len(self._somewhere) >= _MOST_VERDICTS:
+            if len(self._somewhere) >= _MAX_CACHED_VERDICTS:
                 self._somewhere.clear()
             self._somewhere[key] = self._is_allowed_somewhere(*key)
         return self._somewhere[key]
@@ -221,7 +221,7 @@ class StandardAuthorizer:
             has_rules = True
             for who in (EVERYBODY, principal):
                 for acl in self._rules.get((*pattern, who), _NONE).values():
-                    if not (_speaks_of(acl, operation) and matches_host(acl.host, host)):
+                    if not (_covers_operation(acl, operation) and matches_host(acl.host, host)):
                         continue
                     if acl.permission_type != AclPermissionType.ALLOW:
                         return Verdict(False, f"MatchingAcl(acl={_shown(acl)})")
@@ -276,7 +276,7 @@ def _key(acl: "AclImage") -> tuple[int, int, str, str]:
     return acl.resource_type, acl.pattern_type, acl.resource_name, acl.principal
 
 
-def _speaks_of(acl: "AclImage", operation: int) -> bool:
+def _covers_operation(acl: "AclImage", operation: int) -> bool:
     if acl.operation in (operation, AclOperation.ALL):
         return True
     return acl.permission_type == AclPermissionType.ALLOW and acl.operation in _IMPLIED.get(AclOperation(operation), ())

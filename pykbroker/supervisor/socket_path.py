@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 
 from pykbroker.supervisor import port_file
-from pykbroker.system.processes import has_linux_ways, unix_socket
+from pykbroker.system.processes import unix_socket, uses_linux_features
 
 NAME = "console.sock"
 _BACKLOG = 16
@@ -20,7 +20,7 @@ _MAX_PATH = 107
 
 def offer(directory: str) -> tuple[socket.socket, port_file.Handshake | None]:
     """The console's listener as this system has it; a unix socket needs no handshake. Raises OSError."""
-    if has_linux_ways():
+    if uses_linux_features():
         return listen(directory), None
     remove(directory)
     return port_file.listen(os.path.join(directory, NAME))

@@ -10,7 +10,7 @@ import trio
 
 from pykbroker.supervisor.launcher import Launched
 from pykbroker.supervisor.lines import read_lines
-from pykbroker.system.processes import python_apart
+from pykbroker.system.processes import detached_python
 
 
 class _Spawned:
@@ -48,7 +48,7 @@ class SpawnedProcesses:
     ) -> int:
         # The broker imports from where the console does, and (-P) not from the working directory.
         for_python = {"PYTHONPATH": os.pathsep.join(sys.path), "PYTHONIOENCODING": "utf-8:backslashreplace"}
-        python, options = python_apart({**os.environ, **environ, **for_python})
+        python, options = detached_python({**os.environ, **environ, **for_python})
         command = [python, "-P", "-m", self._module, name]  # the name is for lists of processes
         process = await trio.lowlevel.open_process(command, stdin=PIPE, stdout=PIPE, stderr=PIPE, **options)
         assert process.stdin is not None

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 import trio
 
-from pykbroker.config.environment import CLUSTER_ID, TOLD
+from pykbroker.config.environment import CLUSTER_ID, SETTINGS_REPORTED_VARIABLE
 from pykbroker.log.directory import log_dir
 from pykbroker.log.directory.log_dir import DirectoryLock, LogDirError
 from pykbroker.node.controller_node import ControllerNode
@@ -220,7 +220,7 @@ class Console:
             code = await self._processes.work(
                 f"broker-{number}",
                 self._plan.broker(number, port, self._controller_port, self._chosen),
-                {CLUSTER_ID: self._node.cluster_id, TOLD: "yes", HAS_CONSOLE: "yes"},
+                {CLUSTER_ID: self._node.cluster_id, SETTINGS_REPORTED_VARIABLE: "yes", HAS_CONSOLE: "yes"},
                 on_start=partial(self._started, number),
                 on_output=partial(self._take, number),
                 on_errors=partial(self._show, number),

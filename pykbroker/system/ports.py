@@ -4,7 +4,7 @@ import sys
 from typing import Final
 
 # Whether a program can bind one address of a port that another has bound on all addresses, and so take its clients.
-LENDS_PORTS: Final = sys.platform != "linux"
+ALLOWS_OVERLAPPING_BINDS: Final = sys.platform != "linux"
 # Whether a bound, non-listening socket reserves its port against other programs, yet lets a broker listen on it.
 CAN_RESERVE_PORTS: Final = sys.platform == "linux"
 WHY_FORBIDDEN: Final = (

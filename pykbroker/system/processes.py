@@ -23,7 +23,7 @@ if sys.platform == "win32":
     class _SecurityAttributes(ctypes.Structure):
         _fields_ = (("size", wintypes.DWORD), ("descriptor", wintypes.LPVOID), ("is_inherited", wintypes.BOOL))
 
-    def python_apart(environ: Mapping[str, str]) -> tuple[str, dict[str, Any]]:
+    def detached_python(environ: Mapping[str, str]) -> tuple[str, dict[str, Any]]:
         """Returns the Python executable and Popen options for a child that ignores Ctrl-C and outlives this window."""
         # A venv's python.exe is a launcher whose child has a different pid, so start the real Python directly.
         real = getattr(sys, "_base_executable", sys.executable)
@@ -56,7 +56,7 @@ else:
     def unix_socket() -> socket.socket:
         return socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
 
-    def python_apart(environ: Mapping[str, str]) -> tuple[str, dict[str, Any]]:
+    def detached_python(environ: Mapping[str, str]) -> tuple[str, dict[str, Any]]:
         """Returns the Python executable and Popen options for a child that gets no signals from this terminal."""
         return sys.executable, {"env": environ, "start_new_session": True}
 
@@ -76,6 +76,6 @@ def descriptors_below(folders: Iterable[str]) -> list[int]:
     return descriptors
 
 
-def has_linux_ways() -> bool:
+def uses_linux_features() -> bool:
     """Returns whether to use fork, unix sockets and /proc: only on Linux, and not if PYKBROKER_SPAWN is set."""
     return sys.platform == "linux" and not os.environ.get("PYKBROKER_SPAWN")

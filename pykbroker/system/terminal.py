@@ -20,7 +20,7 @@ if sys.platform == "win32":
     _ESCAPES = 0x1 | 0x4  # ENABLE_PROCESSED_OUTPUT, ENABLE_VIRTUAL_TERMINAL_PROCESSING
     _BREAK, _CLOSE, _SHUTDOWN = 1, 2, 6  # Windows console control events
     # Seconds to allow for shutdown. Windows kills the process sooner: 5 s after its window is closed.
-    _LONGEST_STOP = 60
+    _STOP_TIMEOUT = 60
 
     def choose_encodings() -> None:
         """Switches stdout and stderr to UTF-8, because Python uses a limited code page for pipes and files."""
@@ -50,7 +50,7 @@ if sys.platform == "win32":
             return False
         signal.raise_signal(signal.SIGBREAK)
         if event != _BREAK:
-            time.sleep(_LONGEST_STOP)  # Windows ends the process as soon as this handler returns
+            time.sleep(_STOP_TIMEOUT)  # Windows ends the process as soon as this handler returns
         return True
 
     _HANDLER = ctypes.WINFUNCTYPE(wintypes.BOOL, wintypes.DWORD)(_on_console_event)

@@ -9,7 +9,7 @@ from typing import Final
 BUSY_SWITCH_INTERVAL: Final = 0.0005
 
 
-class ShortTurns:
+class ShortSwitchInterval:
     """A context manager that shortens the GIL switch interval. The last thread to exit restores the old interval."""
 
     __slots__ = ("_count", "_lock", "_usual")
@@ -33,4 +33,4 @@ class ShortTurns:
                 sys.setswitchinterval(self._usual)
 
 
-SHORT_TURNS: Final = ShortTurns()
+SHORT_TURNS: Final = ShortSwitchInterval()

@@ -33,7 +33,7 @@ CAN_AWAIT_PIPES: Final = False
 STOP_SIGNALS: Final = (signal.SIGTERM, signal.SIGINT, signal.SIGBREAK)
 HANG_UP: Final = signal.SIGBREAK
 # The C runtime's limit on open files. Sockets do not count towards it.
-_MOST_FILES: Final = 8192
+_MAX_OPEN_FILES: Final = 8192
 _READ, _WRITE = 0x80000000, 0x40000000
 _SHARE_ALL = 0x7  # FILE_SHARE_READ | FILE_SHARE_WRITE | FILE_SHARE_DELETE
 _CREATE_NEW, _CREATE_ALWAYS, _OPEN_EXISTING, _OPEN_ALWAYS, _TRUNCATE = range(1, 6)
@@ -193,7 +193,7 @@ def disk_space(directory: str) -> tuple[int, int]:
 
 
 def open_files_limit() -> int:
-    return _MOST_FILES
+    return _MAX_OPEN_FILES
 
 
 def raise_open_files_limit() -> None:

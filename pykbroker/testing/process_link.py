@@ -15,7 +15,7 @@ from pykbroker.admin.failures import revive
 from pykbroker.admin.json_values import to_json
 from pykbroker.admin.local.options import Options
 from pykbroker.node.shared_server import BrokerFailure
-from pykbroker.system.processes import python_apart
+from pykbroker.system.processes import detached_python
 from pykbroker.testing import forks
 from pykbroker.testing.link import Operation, P, T
 from pykbroker.testing.monkey_patching import Signal, native_lock, start_native_thread, start_process
@@ -36,7 +36,7 @@ class ProcessLink:
 
     def __init__(self, options: Options) -> None:
         """Returns when the brokers serve. Raises ConfigError, StartError."""
-        python, apart = python_apart({**os.environ, "PYTHONPATH": os.pathsep.join(map(str, sys.path))})
+        python, apart = detached_python({**os.environ, "PYTHONPATH": os.pathsep.join(map(str, sys.path))})
         command = [python, "-P", "-m", "pykbroker.testing.remote.child"]
         with ExitStack() as of_child, ExitStack() as own:
             (stdin, self._pipe), (self._lines, stdout) = _open_pipe(of_child, own), _open_pipe(own, of_child)

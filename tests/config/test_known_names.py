@@ -8,16 +8,16 @@ from pykbroker.config.known_names import (
     REMOVED,
     SECURITY_CONFIGS,
     base_name,
+    definition_of,
+    is_accepted_without_definition,
     is_dynamic,
-    is_overlooked,
     is_per_broker,
     nearest,
-    row_of,
 )
 
 
 def test_no_name_is_both_defined_and_overlooked() -> None:
-    assert not [name for name in BROKER if is_overlooked(name)]
+    assert not [name for name in BROKER if is_accepted_without_definition(name)]
     assert not (PLUGIN_NAMES | REMOVED) & BROKER.keys()
     assert not SECURITY_CONFIGS - BROKER.keys()
 
@@ -33,16 +33,16 @@ def test_no_name_is_both_defined_and_overlooked() -> None:
     ],
 )
 def test_overlooked(name: str) -> None:
-    assert is_overlooked(name)
+    assert is_accepted_without_definition(name)
 
 
 def test_the_definition_of_a_name() -> None:
-    assert row_of("log.segment.bytes") == BROKER["log.segment.bytes"]
-    assert row_of("listener.name.plaintext.max.connections") == BROKER["max.connections"]
+    assert definition_of("log.segment.bytes") == BROKER["log.segment.bytes"]
+    assert definition_of("listener.name.plaintext.max.connections") == BROKER["max.connections"]
     name = "follower.replication.throttled.rate"
-    assert row_of(name) == QUOTA_BROKER[name]
-    assert row_of("listener.name.plaintext.nope") is None
-    assert row_of("nope") is None
+    assert definition_of(name) == QUOTA_BROKER[name]
+    assert definition_of("listener.name.plaintext.nope") is None
+    assert definition_of("nope") is None
     assert base_name("listener.name.a.sasl.jaas.config") == "sasl.jaas.config"
     assert base_name("listener.name.a") is None
     assert base_name("log.segment.bytes") is None

@@ -145,7 +145,7 @@ def test_every_address_is_not_had_while_somebody_has_one(host: str) -> None:
 
 def test_a_mac_lends_no_address_of_a_port_that_somebody_has(monkeypatch: pytest.MonkeyPatch) -> None:
     """There the kernel would give 127.0.0.1 to one and the rest to another, e.g. to Docker."""
-    monkeypatch.setattr("pykbroker.system.ports.LENDS_PORTS", True)
+    monkeypatch.setattr("pykbroker.system.ports.ALLOWS_OVERLAPPING_BINDS", True)
     with bound("127.0.0.1") as sockets:  # a free port is nobody's
         port = sockets[0].getsockname()[1]
         monkeypatch.setattr(socket.socket, "bind", pytest.fail)

@@ -36,7 +36,7 @@ def read_until(end: int, text: bytes) -> bytes:
 def test_whoever_reads_again_gets_whole_lines_in_order_and_the_count_of_the_others(
     pipe: tuple[int, int], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(line_writer, "MOST_BYTES", 300_000)
+    monkeypatch.setattr(line_writer, "MAX_QUEUED_BYTES", 300_000)
     writer = LineWriter(pipe[1], is_slow=True)
     monkeypatch.setattr(line_writer.LOG, "warning", lambda text, *values: writer.put((text % values).encode() + b"\n"))
     # More than a pipe holds: the thread waits with the first line.

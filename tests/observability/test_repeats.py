@@ -7,7 +7,7 @@ from collections.abc import Callable
 import pytest
 
 from pykbroker.clock import ManualClock
-from pykbroker.observability.repeats import MANY, QUIET, Repeats, once
+from pykbroker.observability.repeats import MAX_TRACKED, QUIET, Repeats, once
 
 
 @pytest.fixture
@@ -49,7 +49,7 @@ def test_another_client_and_another_reason_are_told_at_once(lines: Callable[...,
 
 
 def test_who_invents_reasons_does_not_fill_the_log(lines: Callable[..., list[str]], clock: ManualClock) -> None:
-    told = [line for number in range(MANY + 5) for line in lines("h1", f"no user {number}")]
-    assert len(told) == MANY
+    told = [line for number in range(MAX_TRACKED + 5) for line in lines("h1", f"no user {number}")]
+    assert len(told) == MAX_TRACKED
     clock.advance(QUIET)
     assert lines("h1", "another") == ["Refused h1: another"]

@@ -6,7 +6,7 @@ import pytest
 
 from pykbroker.clock import ManualClock
 from pykbroker.observability.slow import SlowReports
-from pykbroker.observability.time_jumps import TimeJumps, Times, read_times, spell
+from pykbroker.observability.time_jumps import TimeJumps, Times, format_duration, read_times
 
 HOUR = 3600.0
 
@@ -118,4 +118,4 @@ def test_the_clocks_of_this_machine() -> None:
 
 @pytest.mark.parametrize(("seconds", "text"), [(0.2, "0 s"), (59.6, "1 min"), (3601, "1 h"), (90_000, "1 d 1 h")])
 def test_spelling(seconds: float, text: str) -> None:
-    assert spell(seconds) == text
+    assert format_duration(seconds) == text

@@ -8,7 +8,7 @@ from typing import NamedTuple
 from pykbroker.config.errors import ConfigError
 from pykbroker.config.sources import hosts
 from pykbroker.config.sources.setting import COMMAND_LINE, Setting, is_variable
-from pykbroker.config.sources.single_node import live_alone
+from pykbroker.config.sources.single_node import adapt_to_single_node
 
 Settings = dict[str, Setting]
 LISTENERS, ADVERTISED = "listeners", "advertised.listeners"
@@ -36,7 +36,7 @@ def adapt(settings: Settings, *, runs_here: bool = True) -> list[str]:
     if roles is not None and "controller" not in roles.value:
         _refuse_strange_hosts(settings)
         return []
-    return [*_replace_strange_hosts(settings), *live_alone(settings)]
+    return [*_replace_strange_hosts(settings), *adapt_to_single_node(settings)]
 
 
 def _take_old_names(settings: Settings) -> None:
@@ -113,10 +113,10 @@ def _replace_strange_hosts(settings: Settings) -> list[str]:
         remarks.append(
             f"{listeners.source}: {told} is not this machine; these listeners use localhost instead: {', '.join(moved)}"
         )
-    return remarks + _withhold_strange_names(settings, ports, moved)
+    return remarks + _remove_unknown_advertised_hosts(settings, ports, moved)
 
 
-def _withhold_strange_names(settings: Settings, ports: dict[str, str], moved: dict[str, str]) -> list[str]:
+def _remove_unknown_advertised_hosts(settings: Settings, ports: dict[str, str], moved: dict[str, str]) -> list[str]:
     """Removes unresolvable or replaced hosts from advertised.listeners, and returns warnings.
 
     Clients then get the address that they connected to. An entry with a different port is a proxy's, and is kept.

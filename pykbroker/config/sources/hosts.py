@@ -7,7 +7,7 @@ from threading import Thread
 from typing import cast
 
 # The timeout of a DNS lookup, in seconds.
-PATIENCE = 2.0
+DNS_TIMEOUT = 2.0
 _LOOPBACK = ("localhost", "127.0.0.1", "::1")
 _EVERYWHERE = ("", "0.0.0.0", "::")
 
@@ -50,7 +50,7 @@ def _addresses(host: str) -> list[tuple[int, tuple[str, int]]]:
     answer: list[tuple[int, tuple[str, int]]] = []
     asking = Thread(target=lambda: answer.extend(_ask(host)), name=f"resolve {host}", daemon=True)
     asking.start()
-    asking.join(PATIENCE)
+    asking.join(DNS_TIMEOUT)
     return list(answer)
 
 

@@ -9,7 +9,7 @@ import re
 from collections.abc import Mapping
 from typing import Final, NoReturn
 
-from pykbroker.config.environment import MARKED_PREFIX, is_image_security
+from pykbroker.config.environment import BITNAMI_PREFIX, is_image_security
 from pykbroker.config.errors import ConfigError
 from pykbroker.config.listeners import SASL_PROTOCOLS, TLS_PROTOCOLS
 from pykbroker.config.sources.jaas_text import CLASSES, as_jaas
@@ -50,7 +50,7 @@ class _Image:
         self._settings = settings
         self._environ = environ
         self._variables = sorted(name for name, value in environ.items() if value and is_image_security(name))
-        self._is_bitnami = any(name.startswith(MARKED_PREFIX) for name in environ)
+        self._is_bitnami = any(name.startswith(BITNAMI_PREFIX) for name in environ)
         self.warnings: list[str] = []
 
     def add_secret_files(self) -> None:

@@ -16,12 +16,12 @@ _COPIES = (
 )
 
 
-def live_alone(settings: dict[str, Setting]) -> list[str]:
+def adapt_to_single_node(settings: dict[str, Setting]) -> list[str]:
     """Lowers the settings that a single broker cannot satisfy, and returns warnings."""
-    return list(_need_no_copies(settings))
+    return list(_lower_replication(settings))
 
 
-def _need_no_copies(settings: dict[str, Setting]) -> Iterator[str]:
+def _lower_replication(settings: dict[str, Setting]) -> Iterator[str]:
     """Lowers replication factors and minimum ISRs to 1, unless a controller listener lets other brokers join.
 
     Yields a warning in both cases.

@@ -9,7 +9,7 @@ import os
 import re
 from typing import Final, NamedTuple
 
-from pykbroker.config.known_names import base_name, is_obeyed, row_of
+from pykbroker.config.known_names import base_name, definition_of, is_effective_without_definition
 from pykbroker.config.properties import unescape
 from pykbroker.config.sources.backslashes import is_path_setting, is_unescaped_path
 from pykbroker.config.sources.setting import Setting
@@ -59,7 +59,7 @@ def read_escapes(setting: Setting) -> tuple[Setting, str | None]:
     else:
         choice = _choose(name, without_paths, unescaped, is_continued=is_continued)
     setting = setting._replace(value=unescaped if choice.is_escaped else text)
-    if choice.is_certain or not (row_of(setting.name) or is_obeyed(setting.name)):
+    if choice.is_certain or not (definition_of(setting.name) or is_effective_without_definition(setting.name)):
         return setting, None
     return setting, f"{setting.source}: {_REMOVED if choice.is_escaped else _KEPT}"
 
@@ -73,7 +73,7 @@ def _escape_path(reference: re.Match[str]) -> str:
 
 
 def _choose(name: str, text: str, unescaped: str, *, is_continued: bool) -> _Choice:
-    row = row_of(name)
+    row = definition_of(name)
     if is_path_setting(f"{name}="):
         return _choose_for_path(text)
     if name.endswith("sasl.jaas.config"):

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 # A generator that yields each SASL message to send, and receives the server's response.
 Steps: TypeAlias = "Generator[bytes, bytes, None]"
-_MOST_ITERATIONS: Final = 1_000_000  # limits the CPU time that a server's SCRAM iteration count can cost
+_MAX_ITERATIONS: Final = 1_000_000  # limits the CPU time that a server's SCRAM iteration count can cost
 
 
 def log_in(mechanism: str, module: "LoginModule") -> Steps:
@@ -54,7 +54,7 @@ def _scram(mechanism: Mechanism, user: str, password: str) -> Steps:
     bare = f"n={user.replace('=', '=3D').replace(',', '=2C')},r={random_salt().decode()}"
     answer = (yield f"n,,{bare}".encode()).decode("utf-8", "replace")
     match = re.fullmatch(r"r=([^,]+),s=([^,]+),i=(\d{1,9})(?:,.*)?", answer)
-    if match is None or not match[1].startswith(bare.partition(",r=")[2]) or int(match[3]) > _MOST_ITERATIONS:
+    if match is None or not match[1].startswith(bare.partition(",r=")[2]) or int(match[3]) > _MAX_ITERATIONS:
         raise AuthenticationFailed("the other node sent an invalid SCRAM response")
     salted = mechanism.salted_password(password, base64.b64decode(match[2]), int(match[3]))
     final = f"c=biws,r={match[1]}"

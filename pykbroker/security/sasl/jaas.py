@@ -32,7 +32,7 @@ class LoginModule(NamedTuple):
     options: Mapping[str, str]
 
     def __repr__(self) -> str:
-        return f"<LoginModule {told_class(self.name)}>"  # omits the options, which contain passwords
+        return f"<LoginModule {displayed_class(self.name)}>"  # omits the options, which contain passwords
 
     @property
     def kind(self) -> str:
@@ -44,7 +44,7 @@ class _Token(NamedTuple):
     is_sign: bool
 
 
-def told_class(name: str) -> str:
+def displayed_class(name: str) -> str:
     """Returns the simple class name for messages. Hides other text, which may be part of an unquoted password."""
     kind = name.rpartition(".")[2]
     return kind if kind.endswith("LoginModule") else "the login module"
@@ -107,7 +107,7 @@ def _module(tokens: deque[_Token]) -> LoginModule:
     name = _take(tokens, "a login module").text
     flag = _take(tokens, f"one of {', '.join(_FLAGS)}").text
     if flag.lower() not in _FLAGS:
-        raise ValueError(f"{told_class(name)} must be followed by one of {', '.join(_FLAGS)}")
+        raise ValueError(f"{displayed_class(name)} must be followed by one of {', '.join(_FLAGS)}")
     options: dict[str, str] = {}
     while tokens and tokens[0] != _Token(";", True):
         option = _take(tokens, "an option").text

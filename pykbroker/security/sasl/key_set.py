@@ -44,7 +44,7 @@ ALLOWED: Final = "org.apache.kafka.sasl.oauthbearer.allowed.urls"
 _RESPONSE_TIMEOUT: Final = 10.0  # seconds
 _STARTUP_TIMEOUT: Final = 2.0  # seconds that startup waits for the first keys before it continues without them
 # The minimum seconds between two fetches, which a token with an unknown key id can trigger.
-_LEAST_PAUSE: Final = 1.0
+_MIN_FETCH_INTERVAL: Final = 1.0
 
 
 class KeySet(Protocol):
@@ -227,7 +227,7 @@ def _keep_fresh(key_set: "weakref.ref[HttpKeySet]", wake: threading.Event, heard
         pause = found.refresh()
         heard.set()
         del found
-        time.sleep(_LEAST_PAUSE)
+        time.sleep(_MIN_FETCH_INTERVAL)
 
 
 def _reason(error: Exception) -> str:

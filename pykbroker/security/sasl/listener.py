@@ -11,7 +11,7 @@ from pykbroker.config.sources.java_options import system_properties
 from pykbroker.ids import TokenPrincipal
 from pykbroker.metadata.image import ScramCredential
 from pykbroker.security.sasl.conversation import Identity
-from pykbroker.security.sasl.jaas import LoginModule, parse_jaas, told_class
+from pykbroker.security.sasl.jaas import LoginModule, displayed_class, parse_jaas
 from pykbroker.security.sasl.jaas_file import modules_in_file
 from pykbroker.security.sasl.plain import PlainServer
 from pykbroker.security.sasl.scram import Account, ScramServer, credential_of
@@ -40,14 +40,14 @@ _SIGNED: Final = "OAuthBearerValidatorCallbackHandler"
 _UNSECURED: Final = ("", "OAuthBearerUnsecuredValidatorCallbackHandler")
 
 
-class _Written(NamedTuple):
+class _JaasScramUser(NamedTuple):
     """A SCRAM user that is defined in the JAAS config instead of in the metadata log."""
 
     password: str
     credential: ScramCredential
 
     def __repr__(self) -> str:
-        return f"<_Written {self.credential}>"
+        return f"<_JaasScramUser {self.credential}>"
 
 
 class SaslSettings:
@@ -60,7 +60,7 @@ class SaslSettings:
         self.name = config.listener
         self.mechanisms: dict[str, LoginModule | None] = {}
         self._image = image
-        self._written: dict[tuple[str, str], _Written] = {}
+        self._written: dict[tuple[str, str], _JaasScramUser] = {}
         self._clock = clock or SystemClock()
         self._check_token: Callable[[str], Identity] | None = None
         self._signed_tokens = self._take_keys(config)
@@ -90,7 +90,7 @@ class SaslSettings:
             self._check_token = self._token_check(config, mechanisms[OAUTHBEARER])
         self.mechanisms = mechanisms
         self._longest = longest
-        self._written = _written_users(mechanisms, self._written)
+        self._written = _jaas_scram_users(mechanisms, self._written)
         self.failure_delay = config.get("connection.failed.authentication.delay.ms") / 1000
         self.max_receive_size = int(config.get("sasl.server.max.receive.size"))
         self._token_secret_key: str | None = config.get("delegation.token.secret.key")
@@ -165,9 +165,9 @@ def _handler(config: "ListenerConfig") -> str:
     return (config.text(_HANDLER) or "").strip().rpartition(".")[2]
 
 
-def _written_users(
-    mechanisms: Mapping[str, LoginModule | None], known: Mapping[tuple[str, str], _Written]
-) -> dict[tuple[str, str], _Written]:
+def _jaas_scram_users(
+    mechanisms: Mapping[str, LoginModule | None], known: Mapping[tuple[str, str], _JaasScramUser]
+) -> dict[tuple[str, str], _JaasScramUser]:
     """Returns the SCRAM users in the JAAS configs (user_NAME="password"), by (mechanism, name).
 
     Deriving a credential is slow, so it is done up front, where its timing cannot reveal which users exist. Unchanged
@@ -181,7 +181,7 @@ def _written_users(
                 if option.startswith(_USER):
                     user = known.get(key)
                     if user is None or user.password != password:
-                        user = _Written(password, credential_of(SCRAM_MECHANISMS[mechanism], password))
+                        user = _JaasScramUser(password, credential_of(SCRAM_MECHANISMS[mechanism], password))
                     result[key] = user
     return result
 
@@ -205,7 +205,7 @@ def login_module(config: "ListenerConfig", mechanism: str) -> LoginModule | None
     if not own and mechanism == PLAIN:
         source = f"listener.name.{config.listener.lower()}.{name}" if path is None else f"the JAAS file {path}"
         missing = "it is missing" if path is None else "it has no section KafkaServer with a login module"
-        found = f"it has {told_class(modules[0].name)}, not {MODULES[PLAIN]}" if modules else missing
+        found = f"it has {displayed_class(modules[0].name)}, not {MODULES[PLAIN]}" if modules else missing
         raise ConfigError(
             f"{source}: {found}; for example "
             f'org.apache.kafka.common.security.plain.PlainLoginModule required user_alice="secret";'

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 FOR_EVER: Final = float("inf")
 NOT_YET: Final = float("-inf")
 # The minimum seconds between re-authentications. An earlier SaslHandshake is treated as an unexpected request.
-_LEAST_PAUSE: Final = 1.0
+_MIN_REAUTHENTICATION_INTERVAL: Final = 1.0
 
 
 class Step(Enum):
@@ -55,7 +55,7 @@ class SaslListener(Protocol):
         """Returns connections.max.reauth.ms for the mechanism. 0 means that sessions do not expire."""
 
 
-class _Before(NamedTuple):
+class _PreviousSession(NamedTuple):
     """The mechanism and identity of the session that is being re-authenticated."""
 
     mechanism: str
@@ -78,7 +78,7 @@ class Login:
         self._clock = clock
         self._conversation: Conversation | None = None
         self._mechanism = ""
-        self._before: _Before | None = None
+        self._before: _PreviousSession | None = None
         self._renewed_at = NOT_YET
         self.step = Step.VERSIONS_OR_HANDSHAKE
         self.ends = NOT_YET
@@ -93,7 +93,7 @@ class Login:
 
         It never may if the session has no expiry.
         """
-        return self.ends != FOR_EVER and now - self._renewed_at >= _LEAST_PAUSE
+        return self.ends != FOR_EVER and now - self._renewed_at >= _MIN_REAUTHENTICATION_INTERVAL
 
     def handshake(self, request: SaslHandshakeRequest, version: int) -> SaslHandshakeResponse:
         """Raises LoginRefused."""
@@ -106,7 +106,7 @@ class Login:
                 answer if self.identity is None else None,
             )
         if self.identity is not None:
-            self._before = _Before(self._mechanism, self.identity)
+            self._before = _PreviousSession(self._mechanism, self.identity)
             self._renewed_at = self._clock.monotonic()
         if self._before is not None and request.mechanism != self._before.mechanism:
             self.step = Step.OTHER_MECHANISM

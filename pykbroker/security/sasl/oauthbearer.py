@@ -13,7 +13,7 @@ from typing import Any, Final
 from pykbroker.security.sasl.conversation import Identity, Refused
 
 # The maximum characters in a client message. A token with many groups has tens of thousands.
-_LONGEST: Final = 64 * 1024
+_MAX_MESSAGE_BYTES: Final = 64 * 1024
 _NAME: Final = r"(?:[^=,\0\x80-\uffff]|=2C|=3D){1,1000}"
 _FIRST: Final = re.compile(rf"n,(?:a=({_NAME}))?,\x01((?:[A-Za-z]+=[\x21-\x7E \t\r\n]+\x01){{0,100}})\x01")
 _BEARER: Final = re.compile(r"(?i:bearer) +([-_~+/.a-zA-Z0-9]+=*)")
@@ -72,7 +72,7 @@ class OAuthBearerServer:
 
 def _parse(message: str) -> tuple[str | None, str]:
     """Returns the authorization id and the token in the client's first message. Raises Refused."""
-    match = _FIRST.fullmatch(message) if len(message) <= _LONGEST else None
+    match = _FIRST.fullmatch(message) if len(message) <= _MAX_MESSAGE_BYTES else None
     if match is None:
         raise Refused("Invalid OAUTHBEARER client first message")
     fields = dict(pair.split("=", 1) for pair in match[2].split("\x01") if pair)

@@ -17,7 +17,7 @@ _FIRST: Final = (
     r"n,(?:a=((?:[^=,]|=2C|=3D)*))?,(n=((?:[^=,]|=2C|=3D)+),r=([\x21-\x2B\x2D-\x7E]+)((?:,[A-Za-z]+=[^\0,]+)*))"
 )
 _FINAL: Final = r"(c=([A-Za-z0-9+/=]+),r=([\x21-\x2B\x2D-\x7E]+)(?:,[A-Za-z]+=[^\0,]+)*),p=([A-Za-z0-9+/=]+)"
-_LONGEST: Final = 8 * 1024  # maximum bytes in a client message; a typical one has a few hundred
+_MAX_MESSAGE_BYTES: Final = 8 * 1024  # maximum bytes in a client message; a typical one has a few hundred
 _SECRET: Final = secrets.token_bytes(32)
 
 
@@ -48,7 +48,7 @@ class ScramServer:
 
     def respond(self, message: bytes) -> bytes:
         # Limit the length: the regexes take half a second on the largest message an unauthenticated client may send.
-        text = message.decode("utf-8", "replace") if len(message) <= _LONGEST else ""
+        text = message.decode("utf-8", "replace") if len(message) <= _MAX_MESSAGE_BYTES else ""
         return self._first(text) if self._account is None else self._final(text, self._account)
 
     def _first(self, text: str) -> bytes:
@@ -62,7 +62,7 @@ class ScramServer:
         if account is None:
             kind = "delegation token" if is_token else "user"
             self._stranger = f"there is no {kind} {user} for {self._mechanism.name}"
-            account = Account(_invented(self._mechanism, user), Identity(""))
+            account = Account(_fake_credential(self._mechanism, user), Identity(""))
         if authorization_id and _plain(authorization_id) != user:
             reason = "Client requested an authorization id that is different from username"
             raise Refused(reason, f"Authentication failed: {reason}")
@@ -89,7 +89,7 @@ class ScramServer:
         return b"v=" + base64.b64encode(hmac.digest(account.credential.server_key, signed, hash_name))
 
 
-def _invented(mechanism: Mechanism, user: str) -> ScramCredential:
+def _fake_credential(mechanism: Mechanism, user: str) -> ScramCredential:
     """Returns a fake credential for an unknown user, with a stable salt like a real user's.
 
     Kafka rejects the first message instead, which reveals which users exist.

@@ -11,7 +11,12 @@ from pykbroker.config.broker_config import BrokerConfig
 from pykbroker.config.definitions import BROKER, BROKER_SYNONYMS, QUOTA_BROKER
 from pykbroker.config.documentation import DOCUMENTATION
 from pykbroker.config.dynamic import CLUSTER_DEFAULT, BrokerLevels, why_ignored
-from pykbroker.config.known_names import base_name, is_obeyed, is_of_zookeeper, is_overlooked
+from pykbroker.config.known_names import (
+    base_name,
+    is_accepted_without_definition,
+    is_effective_without_definition,
+    is_of_zookeeper,
+)
 from pykbroker.config.sources.setting import Setting
 from pykbroker.config.sources.unknown import near_miss
 from pykbroker.config.sources.without_effect import why_without_effect
@@ -81,11 +86,11 @@ def _why_inert(name: str, config: BrokerConfig) -> str | None:
         return "authorizer.class.name is not set"
     if name in BROKER:
         return why_without_effect(name) if BROKER[name][4] & INERT else None
-    if name in QUOTA_BROKER or is_obeyed(name):
+    if name in QUOTA_BROKER or is_effective_without_definition(name):
         return None
     if is_of_zookeeper(name):
         return "there is no ZooKeeper and no need for one"
-    if is_overlooked(name):
+    if is_accepted_without_definition(name):
         return why_without_effect(name)
     meant = near_miss(Setting(name, "", ""))
     return "Kafka has no such setting" + (f"; did you mean {meant}?" if meant else "")

@@ -38,7 +38,7 @@ def test_a_name_server_that_has_an_answer_for_any_name(monkeypatch: pytest.Monke
 def test_a_name_server_that_never_answers_does_not_hold_up_the_start(monkeypatch: pytest.MonkeyPatch) -> None:
     answered = Event()
     monkeypatch.setattr(hosts.socket, "getaddrinfo", lambda *_, **__: answered.wait() and [])
-    monkeypatch.setattr(hosts, "PATIENCE", 0.01)
+    monkeypatch.setattr(hosts, "DNS_TIMEOUT", 0.01)
     try:
         assert not is_known("slow.invalid")
     finally:

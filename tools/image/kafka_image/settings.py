@@ -6,7 +6,7 @@ from collections.abc import Mapping, MutableMapping
 from pathlib import Path
 from typing import NamedTuple
 
-from pykbroker.config.environment import OTHER_CLUSTER_IDS, TOLD
+from pykbroker.config.environment import OTHER_CLUSTER_IDS, SETTINGS_REPORTED_VARIABLE
 from pykbroker.config.errors import ConfigError
 from pykbroker.config.parse import given
 
@@ -59,7 +59,10 @@ def prepare(environ: MutableMapping[str, str]) -> Node:
 
 
 def _written(file: str | None, environ: Mapping[str, str]) -> dict[str, str]:
-    return {name: setting.value.strip() for name, setting in given(file, {**environ, TOLD: ""}, []).items()}
+    return {
+        name: setting.value.strip()
+        for name, setting in given(file, {**environ, SETTINGS_REPORTED_VARIABLE: ""}, []).items()
+    }
 
 
 def _tidy_listeners(environ: MutableMapping[str, str]) -> None:

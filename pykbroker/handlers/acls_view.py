@@ -1,4 +1,4 @@
-"""ACLs as DescribeAcls tells them, the same of a broker and of a controller (AclApis, DescribeAclsResponse)."""
+"""Builds the DescribeAcls response for brokers and controllers (AclApis, DescribeAclsResponse)."""
 
 from collections.abc import Collection
 from functools import partial

@@ -1,4 +1,4 @@
-"""The answer to ApiVersions, of brokers and controllers (ApiVersionManager). KIP-35, KIP-511, 584, 1242."""
+"""Builds the ApiVersions response for brokers and controllers (ApiVersionManager). KIP-35, 511, 584, 1242."""
 
 from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING, Final
@@ -37,15 +37,17 @@ def check_request(request: ApiVersionsRequest, version: int) -> None:
 def api_versions(
     rows: Iterable[tuple[int, int, int]], image: MetadataImage, kraft_version: int, config: "BrokerConfig", version: int
 ) -> ApiVersionsResponse:
-    """`rows`: (api key, lowest, highest version) of what is served. `kraft_version`: of the quorum, which stands in the
-    control records of its log and not in the image."""
+    """Builds the response. `rows` holds (API key, lowest version, highest version) for each served API.
+
+    `kraft_version` is passed separately because it is stored in control records, not in the image.
+    """
     finalized = {**image.features.finalized, KRAFT_VERSION: kraft_version}
     return ApiVersionsResponse(
         api_keys=[ApiVersion(*row) for row in rows],
         supported_features=[
             SupportedFeatureKey(name, lowest, highest)
             for name, (lowest, highest) in supported_features(unstable=config.unstable_feature_versions_enable).items()
-            # Clients before v4 trip over a lowest level of 0.
+            # Clients before v4 cannot handle a minimum level of 0.
             if lowest > 0 or version >= 4
         ],
         finalized_features_epoch=image.offset,
@@ -56,8 +58,10 @@ def api_versions(
 def within_reach(
     rows: Iterable[tuple[int, int, int]], controller: Mapping[int, tuple[int, int]] | None
 ) -> list[tuple[int, int, int]]:
-    """`rows` as far as the controller has them too, where it executes them; `controller` None: its code is this
-    broker's (ApiVersionsResponse.intersectForwardableApis)."""
+    """Limits the forwardable APIs in `rows` to the versions that the controller supports.
+
+    `controller` is None for an embedded controller. Kafka: ApiVersionsResponse.intersectForwardableApis.
+    """
     if controller is None:
         return list(rows)
     common = []
@@ -71,5 +75,5 @@ def within_reach(
 
 
 def is_software_name(text: str) -> bool:
-    """ApiVersionsRequest's pattern: letters, digits, dashes and dots; a letter or digit at both ends."""
+    """Returns whether `text` has only letters, digits, dashes and dots, with a letter or digit at both ends."""
     return bool(text) and text[0] in _OUTER and text[-1] in _OUTER and _INNER.issuperset(text)

@@ -1,4 +1,4 @@
-"""What handlers ask the authorizer: one question for one resource, or which of many. Without one all is allowed.
+"""Authorization checks for handlers, on one resource or many. Without an authorizer everything is allowed.
 
 Kafka: AuthHelper.
 """
@@ -45,7 +45,10 @@ def may(
     *,
     is_asked_for: bool = True,
 ) -> bool:
-    """`is_asked_for`: the request names the resource, so that a refusal is logged."""
+    """Returns whether the operation is allowed.
+
+    A denial is logged only if `is_asked_for`, meaning that the request names the resource.
+    """
     authorizer = node.authorizer
     return authorizer is None or authorizer.authorize(ctx, operation, resource_type, name, is_asked_for=is_asked_for)
 
@@ -53,7 +56,7 @@ def may(
 def require(
     node: Guarded, ctx: RequestContext, operation: AclOperation, resource_type: ResourceType, name: str
 ) -> None:
-    """Raises KafkaError with the code of the resource's type."""
+    """Raises the resource type's authorization error, as a KafkaError, if the operation is denied."""
     if not may(node, ctx, operation, resource_type, name):
         raise refusal(resource_type)
 
@@ -63,7 +66,10 @@ def refusal(resource_type: ResourceType) -> KafkaError:
 
 
 def may_cluster(node: Guarded, ctx: RequestContext, operation: AclOperation, *, is_asked_for: bool = False) -> bool:
-    """Most ask whether the client may do it everywhere, and only then about each name: no refusal to log yet."""
+    """Returns whether the operation is allowed on the cluster.
+
+    By default a denial is not logged, because most callers then check each resource.
+    """
     return may(node, ctx, operation, ResourceType.CLUSTER, CLUSTER_NAME, is_asked_for=is_asked_for)
 
 
@@ -73,7 +79,7 @@ def require_cluster(node: Guarded, ctx: RequestContext, operation: AclOperation)
 
 
 def require_acls(node: Guarded, ctx: RequestContext, operation: AclOperation) -> "StandardAuthorizer":
-    """For who asks about ACLs or changes them. Raises KafkaError; SECURITY_DISABLED where there is no authorizer."""
+    """Authorizes a request that reads or changes ACLs. Raises KafkaError; SECURITY_DISABLED without an authorizer."""
     if node.authorizer is None:
         raise KafkaError(ErrorCode.SECURITY_DISABLED, "No Authorizer is configured.")
     require_cluster(node, ctx, operation)
@@ -90,7 +96,10 @@ async def split(
     *,
     is_asked_for: bool = True,
 ) -> tuple[list[T], list[T]]:
-    """The rows of a request that are allowed, and the others; both in their order. There may be very many."""
+    """Splits a request's entries into (allowed, denied), keeping their order.
+
+    Yields to other tasks if there are many.
+    """
     rows = list(rows)
     hidden = await refused_names(node, ctx, operation, resource_type, map(name_of, rows), is_asked_for=is_asked_for)
     if not hidden:
@@ -107,7 +116,7 @@ async def refused_names(
     *,
     is_asked_for: bool = True,
 ) -> Set[str]:
-    """Those of the resources with which the client may not do it. There may be very many."""
+    """Returns the names on which the operation is denied. Yields to other tasks if there are many."""
     if node.authorizer is None:
         return frozenset()
     distinct = dict.fromkeys(names)
@@ -118,14 +127,14 @@ async def refused_names(
 
 
 def cluster_operations(node: Guarded, ctx: RequestContext) -> int:
-    """As authorized_operations, of the cluster: nothing is said to who may not describe it."""
+    """Returns authorized_operations() for the cluster, or 0 if the client may not describe the cluster."""
     if not may_cluster(node, ctx, AclOperation.DESCRIBE, is_asked_for=True):
         return 0
     return authorized_operations(node, ctx, ResourceType.CLUSTER, CLUSTER_NAME)
 
 
 def authorized_operations(node: Guarded, ctx: RequestContext, resource_type: ResourceType, name: str) -> int:
-    """A bit field of AclOperation: what the client may do there."""
+    """Returns the operations that the client may perform on the resource, as a bit field of AclOperation."""
     if node.authorizer is None:
         return _all_operations(resource_type)
     return sum(

@@ -1,4 +1,4 @@
-"""Who a client says it is: what it is called, and its software, which ApiVersions tells (KIP-511)."""
+"""Identifies a client by its client id and by the software name and version from its ApiVersions request (KIP-511)."""
 
 from pykbroker.handlers.api_versions_view import is_software_name
 from pykbroker.protocol.messages.api_versions import ApiVersionsRequest
@@ -6,11 +6,11 @@ from pykbroker.request import RequestContext
 from pykbroker.telemetry.client_metrics_manager import ClientInformation
 
 UNKNOWN = "unknown"
-_TOLD_FROM = 3  # version of ApiVersions
+_TOLD_FROM = 3  # first ApiVersions version with the software name
 
 
 def client_information(ctx: RequestContext) -> ClientInformation:
-    """Read from the bytes of the client's ApiVersions request: few are ever asked for."""
+    """Decodes the connection's saved ApiVersions request. This is done lazily because it is rarely needed."""
     name = version = UNKNOWN
     if ctx.introduction is not None and ctx.introduction[0] >= _TOLD_FROM:
         request, _ = ApiVersionsRequest.decode(ctx.introduction[1], ctx.introduction[0])

@@ -1,6 +1,6 @@
-"""APIs that concern the whole cluster: CLUSTER_OPERATION in a handler's module names what one must be allowed there.
+"""Authorizes cluster-wide APIs. A handler module's CLUSTER_OPERATION names the operation required on the cluster.
 
-Kafka: AuthHelper.authorizeClusterOperation. Every start comes by: the authorizer is loaded where there is one.
+Kafka: AuthHelper.authorizeClusterOperation. Every startup imports this module, so it imports authorization lazily.
 """
 
 from collections.abc import Callable
@@ -13,7 +13,7 @@ Handle = Callable[[Any, RequestContext, Any], Any]
 
 
 def guarded(handler: Any) -> Handle:
-    """The handle() of a module, for those who are allowed. Raises KafkaError(CLUSTER_AUTHORIZATION_FAILED)."""
+    """Returns the module's handle(), wrapped to raise KafkaError(CLUSTER_AUTHORIZATION_FAILED) for denied clients."""
     operation: str | None = getattr(handler, "CLUSTER_OPERATION", None)
     handle: Handle = handler.handle
     if operation is None:

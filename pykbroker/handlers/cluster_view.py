@@ -1,4 +1,4 @@
-"""What Metadata and its kin tell of brokers and replicas (KRaftMetadataCache)."""
+"""Broker and replica information for Metadata and similar responses (KRaftMetadataCache)."""
 
 from collections.abc import Iterable, Sequence
 from random import Random
@@ -12,11 +12,11 @@ from pykbroker.request import RequestContext
 from pykbroker.services import Services
 
 Endpoint = tuple[int, str, int, str | None]  # node id, host, port, rack
-_RANDOM: Final = Random()  # the global generator belongs to the test that runs the broker
+_RANDOM: Final = Random()  # a private generator, so that an in-process broker leaves the test's global one alone
 
 
 class Node(NamedTuple):
-    """A broker as one client reaches it."""
+    """A broker's address on the listener that the client uses."""
 
     id: int
     host: str
@@ -29,7 +29,7 @@ NO_NODE: Final = Node(-1, "", -1, None, False)
 
 
 def node_of(broker: Services, ctx: RequestContext, registration: BrokerRegistration) -> Node | None:
-    """None for a broker that lacks the listener of the request."""
+    """Returns the broker's Node, or None if it lacks the request's listener."""
     if registration.endpoint(ctx.listener_name) is None:
         return None
     host, port = broker.endpoint_for(ctx, registration.id)
@@ -37,13 +37,13 @@ def node_of(broker: Services, ctx: RequestContext, registration: BrokerRegistrat
 
 
 def nodes(broker: Services, ctx: RequestContext, image: MetadataImage) -> list[Node]:
-    """All registered brokers with the listener of the request, fenced ones too."""
+    """Returns all registered brokers that have the request's listener, including fenced ones."""
     found = (node_of(broker, ctx, registration) for registration in image.brokers.values())
     return [node for node in found if node is not None]
 
 
 def endpoints(broker: Services, ctx: RequestContext, leaders: Iterable[int]) -> list[Endpoint]:
-    """Where those leaders are reached that have the listener of the request (KIP-951)."""
+    """Returns the endpoints of the `leaders` that have the request's listener (KIP-951)."""
     found: list[Endpoint] = []
     for node_id in sorted(set(leaders) - {NO_LEADER}):
         try:
@@ -56,13 +56,16 @@ def endpoints(broker: Services, ctx: RequestContext, leaders: Iterable[int]) -> 
 
 
 def any_alive_broker(image: MetadataImage) -> int:
-    """Told as the controller: every broker forwards to the real one, which clients cannot reach. -1 without any."""
+    """Returns a random unfenced broker, or -1, to advertise as the controller.
+
+    Clients cannot reach the real controller, and any broker forwards to it.
+    """
     alive = [registration.id for registration in image.brokers.values() if not registration.fenced]
     return _RANDOM.choice(alive) if alive else -1
 
 
 def leader_of(ctx: RequestContext, image: MetadataImage, partition: PartitionImage) -> int:
-    """The leader, NO_LEADER when it is not registered or lacks the listener of the request."""
+    """Returns the leader's id, or NO_LEADER if it is not registered or lacks the request's listener."""
     registration = image.brokers.get(partition.leader)
     if registration is None or registration.endpoint(ctx.listener_name) is None:
         return NO_LEADER
@@ -70,7 +73,7 @@ def leader_of(ctx: RequestContext, image: MetadataImage, partition: PartitionIma
 
 
 def reachable(ctx: RequestContext, image: MetadataImage, brokers: Sequence[int]) -> list[int]:
-    """Those that are alive and have the listener of the request."""
+    """Returns the `brokers` that are unfenced and have the request's listener."""
     return [broker_id for broker_id in brokers if is_reachable(ctx, image.brokers.get(broker_id))]
 
 
@@ -81,7 +84,7 @@ def is_reachable(ctx: RequestContext, registration: BrokerRegistration | None) -
 
 
 def offline_replicas(ctx: RequestContext, image: MetadataImage, partition: PartitionImage) -> list[int]:
-    """Replicas whose broker is away, lacks the listener, or lost the directory they lie in."""
+    """Returns the replicas whose broker is fenced, unknown or lacks the listener, or whose directory is offline."""
     return [
         replica
         for replica in partition.replicas

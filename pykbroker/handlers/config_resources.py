@@ -1,6 +1,6 @@
-"""Resources of a request that changes configs, as it reaches the controller (ControllerApis).
+"""Validates and authorizes the resources of a request that alters configs (ControllerApis).
 
-A broker that forwards one has sorted out most of this; a tool with --bootstrap-controller has not.
+A forwarding broker has done most of these checks, but a tool with --bootstrap-controller bypasses the brokers.
 """
 
 from collections.abc import Container, Iterable, Sequence
@@ -14,7 +14,7 @@ from pykbroker.protocol.enums import AclOperation, ConfigResourceType, ResourceT
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.request import RequestContext
 
-Key = tuple[int, str]  # type, name
+Key = tuple[int, str]  # (resource type, resource name)
 
 
 class ConfigResource(Protocol):
@@ -26,7 +26,7 @@ R = TypeVar("R", bound=ConfigResource)
 
 
 def distinct(resources: Iterable[R]) -> tuple[dict[Key, R], list[tuple[Key, KafkaError]]]:
-    """Those to change, and the refusals: types that nobody knows, resources that come twice."""
+    """Returns the resources to alter, and errors for unknown resource types and duplicates."""
     found: dict[Key, R] = {}
     repeated: set[Key] = set()
     refused: list[tuple[Key, KafkaError]] = []
@@ -44,7 +44,7 @@ def distinct(resources: Iterable[R]) -> tuple[dict[Key, R], list[tuple[Key, Kafk
 
 
 def left_over(resources: Sequence[R], done: Container[int]) -> tuple[list[int], list[R]]:
-    """Those that a broker has not answered itself: their places in the request, and themselves."""
+    """Returns (indexes, resources) for the resources that the broker has not handled itself."""
     places = [place for place in range(len(resources)) if place not in done]
     return places, [resources[place] for place in places]
 
@@ -52,7 +52,7 @@ def left_over(resources: Sequence[R], done: Container[int]) -> tuple[list[int], 
 async def without_denied(
     node: Guarded, ctx: RequestContext, resources: dict[Key, R], refused: list[tuple[Key, KafkaError]]
 ) -> dict[Key, R]:
-    """Those whose configs the client may change; the others join the refusals."""
+    """Returns the resources that the client may alter. Appends the others to `refused`."""
     if node.authorizer is None:
         return resources
     allowed: dict[Key, R] = {}
@@ -66,7 +66,7 @@ async def without_denied(
 
 
 def why_denied(node: Guarded, ctx: RequestContext, operation: AclOperation, kind: int, name: str) -> KafkaError | None:
-    """Configs of a topic or a group are its own affair, all others the cluster's."""
+    """Returns the authorization error or None. Topics and groups use their own ACLs; other types use the cluster's."""
     resource_type = _GUARDED_BY.get(kind, ResourceType.CLUSTER)
     guarded = CLUSTER_NAME if resource_type == ResourceType.CLUSTER else name
     return None if may(node, ctx, operation, resource_type, guarded) else refusal(resource_type)

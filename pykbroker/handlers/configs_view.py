@@ -1,4 +1,4 @@
-"""Configs as DescribeConfigs tells them, the same of a broker and of a controller (ConfigHelper)."""
+"""Builds the DescribeConfigs response for brokers and controllers (ConfigHelper)."""
 
 from typing import NamedTuple
 
@@ -27,10 +27,10 @@ _MALFORMED = (
     "This most likely occurs because of a request being malformed by the client library or the message was sent to an "
     "incompatible broker. See the broker logs for more details."
 )
-# Beside those of each topic: groups need not exist, and one resource may be asked for again and again, some 300 configs
-# each time.
+# Limit on configs per response, not counting the first mention of each topic. A request can repeat a resource or name
+# groups that do not exist, at up to about 300 configs each.
 MAX_ROWS = 200_000
-TURN = 20  # resources that are described in some ten milliseconds
+TURN = 20  # resources described before yielding; takes about 10 ms
 _INT_RANGE = range(-(1 << 31), 1 << 31)
 _DOCUMENTED_KINDS = {
     ConfigResourceType.TOPIC: "topic",
@@ -41,7 +41,7 @@ _DOCUMENTED_KINDS = {
 
 
 class KnownConfigs(NamedTuple):
-    """What a node can tell: its own configs, and those of the metadata."""
+    """The configs that a node can describe: its own and those in the metadata image."""
 
     node_id: int
     own: DynamicBrokerConfig
@@ -53,7 +53,7 @@ async def describe_configs(
 ) -> DescribeConfigsResponse:
     results: list[DescribeConfigsResult] = []
     topics: set[str] = set()
-    # What all topics say that have no configs of their own, by the keys that are asked for.
+    # Requested keys → configs, shared by all topics that have no overrides.
     plain: dict[frozenset[str], list[DescribeConfigsResourceResult]] = {}
     rows = 0
     for number, resource in enumerate(request.resources, 1):

@@ -1,4 +1,4 @@
-"""Whether the consumer protocol of KIP-848 is on: group.version, and group.coordinator.rebalance.protocols."""
+"""Checks that group.version and group.coordinator.rebalance.protocols enable the consumer protocol (KIP-848)."""
 
 from pykbroker.errors import KafkaError
 from pykbroker.metadata.features import GROUP_VERSION

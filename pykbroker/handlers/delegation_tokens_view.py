@@ -1,4 +1,4 @@
-"""Who may ask for delegation tokens, and how they are told: the same of a broker and of a controller (KIP-48)."""
+"""Authorization and responses of the delegation token APIs, for brokers and controllers (KIP-48)."""
 
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Final, Protocol
@@ -26,9 +26,9 @@ from pykbroker.security.delegation_tokens import token_hmac
 if TYPE_CHECKING:
     from pykbroker.config.broker_config import BrokerConfig
 
-NEVER: Final = -1  # the times of a token that there is not
+NEVER: Final = -1  # the timestamps in a response without a token
 _USER: Final = "User"
-_TELLS_REQUESTER: Final = 3  # the lowest version that does
+_TELLS_REQUESTER: Final = 3  # first version whose response names the requester
 
 
 class Node(Guarded, Protocol):
@@ -39,25 +39,25 @@ class Node(Guarded, Protocol):
 
 
 def may_ask(ctx: RequestContext) -> bool:
-    """Who has proved who it is, and not by a token. Of what comes in an Envelope the broker has made sure."""
+    """Returns whether the client is authenticated, other than by a token. For an Envelope the broker checked this."""
     if isinstance(ctx.principal, TokenPrincipal) or ctx.security_protocol == "PLAINTEXT":
         return False
     return ctx.security_protocol != "SSL" or ctx.principal != ANONYMOUS
 
 
 def require_proof(ctx: RequestContext) -> None:
-    """Raises KafkaError."""
+    """Raises KafkaError unless the client may use the delegation token APIs."""
     if not may_ask(ctx):
         raise KafkaError(ErrorCode.DELEGATION_TOKEN_REQUEST_NOT_ALLOWED)
 
 
 def expiry_of_refused(error: KafkaError) -> int:
-    """What RenewDelegationToken and ExpireDelegationToken tell beside an error."""
+    """Returns the expiry timestamp for a failed RenewDelegationToken or ExpireDelegationToken response."""
     return NEVER if error.code == ErrorCode.DELEGATION_TOKEN_REQUEST_NOT_ALLOWED else 0
 
 
 def owner_of(ctx: RequestContext, request: CreateDelegationTokenRequest) -> str:
-    """Of a token that is to be created."""
+    """Returns the owner of the requested token, by default the requester."""
     if not request.owner_principal_name:
         return str(ctx.principal)
     return f"{request.owner_principal_type}:{request.owner_principal_name}"
@@ -81,7 +81,7 @@ def why_not_created(
 def creation_response(
     ctx: RequestContext, request: CreateDelegationTokenRequest, code: int, times: int
 ) -> CreateDelegationTokenResponse:
-    """Without the token. `times`: what each of its times is told as."""
+    """Returns a response without a token, with all timestamps set to `times`."""
     response = CreateDelegationTokenResponse(
         error_code=code, issue_timestamp_ms=times, expiry_timestamp_ms=times, max_timestamp_ms=times
     )
@@ -95,7 +95,7 @@ def creation_response(
 async def describe_tokens(
     node: Node, ctx: RequestContext, request: DescribeDelegationTokenRequest
 ) -> DescribeDelegationTokenResponse:
-    """All that the client may see, or those of the owners that it names. Raises KafkaError."""
+    """Describes the tokens that the client may see, filtered by the requested owners. Raises KafkaError."""
     require_proof(ctx)
     secret_key = node.config.delegation_token_secret_key
     if not secret_key:

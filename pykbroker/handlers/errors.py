@@ -1,4 +1,4 @@
-"""Where a KafkaError goes when a handler has no error_response of its own. Kafka: AbstractRequest.getErrorResponse."""
+"""The default error response for handlers without their own error_response. Kafka: AbstractRequest.getErrorResponse."""
 
 from typing import TYPE_CHECKING, Any
 
@@ -8,14 +8,14 @@ from pykbroker.protocol.message import Struct
 if TYPE_CHECKING:
     from pykbroker.protocol.message import Message
 
-MAX_MESSAGE_LENGTH = 8191  # characters, four bytes each at most: a string on the wire has 32,767
+MAX_MESSAGE_LENGTH = 8191  # characters of up to 4 bytes; a protocol string holds 32,767 bytes
 UNEXPECTED = "The server experienced an unexpected error when processing the request."
 
 
 def error_response(response_class: "type[Message]", request: Any, error: KafkaError, version: int) -> "Message":
-    """A response with the top-level error_code (and error_message) set.
+    """Returns a response with the top-level error_code and error_message set.
 
-    Raises MalformedFrame when it has none: the connection is closed rather than answered with what looks like success.
+    Raises MalformedFrame if the response has no error_code. Closing the connection is better than a false success.
     """
     response: Any = response_class()
     if not hasattr(response, "error_code"):
@@ -27,9 +27,9 @@ def error_response(response_class: "type[Message]", request: Any, error: KafkaEr
 
 
 def shorten_messages(response: Struct) -> bool:
-    """Cuts error messages that quote more of a client's text than fits into a string; False: there was none.
+    """Truncates error messages that are too long for a protocol string. Returns whether any was truncated.
 
-    Kafka fails at such an answer. It is ours to give all the same: the other rows have nothing to do with it.
+    Kafka fails to send such a response. We send it, because its other entries are still valid.
     """
     shortened = False
     for field in response.__slots__:

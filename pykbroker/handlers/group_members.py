@@ -1,4 +1,4 @@
-"""Who may be in a group whose members name their topics to the broker, and who may see its members.
+"""Authorization for the heartbeat and describe APIs of consumer, share and streams groups.
 
 Kafka: handle…GroupHeartbeat and handle…GroupDescribe of KafkaApis.
 """
@@ -20,7 +20,7 @@ SHOWS_HIDDEN_TOPICS: Final = "The group has described topic(s) that the client i
 
 
 class Described(Protocol):
-    """A group in the answers of all Describe APIs."""
+    """The fields that a group has in every Describe response."""
 
     error_code: int
     group_id: str
@@ -28,13 +28,13 @@ class Described(Protocol):
 
 
 def require_group(broker: Services, ctx: RequestContext, group_id: str) -> None:
-    """Raises KafkaError(GROUP_AUTHORIZATION_FAILED), without a message: Kafka has none here."""
+    """Requires READ on the group. Raises KafkaError(GROUP_AUTHORIZATION_FAILED) without a message, as Kafka does."""
     if not may(broker, ctx, AclOperation.READ, ResourceType.GROUP, group_id):
         raise KafkaError(ErrorCode.GROUP_AUTHORIZATION_FAILED)
 
 
 async def require_topics(broker: Services, ctx: RequestContext, names: Iterable[str]) -> None:
-    """One that the client may not describe is enough. Raises KafkaError(TOPIC_AUTHORIZATION_FAILED)."""
+    """Raises KafkaError(TOPIC_AUTHORIZATION_FAILED) unless the client may describe all the topics."""
     if await has_hidden(broker, ctx, names):
         raise KafkaError(ErrorCode.TOPIC_AUTHORIZATION_FAILED)
 
@@ -46,7 +46,7 @@ async def has_hidden(broker: Services, ctx: RequestContext, names: Iterable[str]
 async def hide_some(
     broker: Services, ctx: RequestContext, groups: list[G], topics: Callable[[G], Iterable[str]], hide: Callable[[G], G]
 ) -> list[G]:
-    """`groups`, hidden where the members have topics that the client may not describe. There may be very many."""
+    """Returns `groups`, with hide(group) replacing each group that uses a topic that the client may not describe."""
     if broker.authorizer is None:
         return groups
     shown: list[G] = []
@@ -57,7 +57,7 @@ async def hide_some(
 
 
 async def tell_operations(broker: Services, ctx: RequestContext, groups: Iterable[Described]) -> None:
-    """What the client may do with those that were found. There may be very many."""
+    """Sets authorized_operations on each group that has no error."""
     for count, group in enumerate(groups, 1):
         if not group.error_code:
             group.authorized_operations = authorized_operations(broker, ctx, ResourceType.GROUP, group.group_id)

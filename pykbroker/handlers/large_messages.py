@@ -1,4 +1,6 @@
-"""Requests and answers of very many rows: what their memory costs others, and how to handle them piece by piece."""
+"""Helpers that keep very large requests and responses from stalling the event loop, including through garbage
+collection.
+"""
 
 import gc
 import threading
@@ -10,18 +12,21 @@ from pykbroker.pending import SLICE
 from pykbroker.protocol.message import Struct
 
 _SAMPLE = 16
-PIECE = 500  # partitions that are handled in some milliseconds
+PIECE = 500  # partitions per piece; handling them takes a few milliseconds
 T = TypeVar("T")
 
 
 class Collections:
-    """Of garbage, while there are large requests: of young objects fewer at a time, for nobody else runs meanwhile; of
-    older ones hardly ever, or Python would go through all rows again and again, 0.2 s each time for a million."""
+    """Context manager that tunes garbage collection while large requests are in progress.
+
+    Young collections are kept small because they block all threads. Older generations are rarely collected, because
+    each pass scans every entry again, at 0.2 s per million.
+    """
 
     __slots__ = ("_large", "_lock", "_thresholds")
 
-    YOUNG = 10_000  # objects that are looked at in some milliseconds
-    RARELY = 1000  # collections of young ones until the next of older ones
+    YOUNG = 10_000  # objects per young collection; takes a few milliseconds
+    RARELY = 1000  # young collections between two collections of the older generation
 
     def __init__(self) -> None:
         self._large = 0
@@ -41,14 +46,14 @@ class Collections:
             if not self._large:
                 gc.set_threshold(*self._thresholds)
                 if gc.get_count()[1] > self.RARELY // 2:
-                    gc.collect(1)  # while there are few objects, not soon with the rows of another request
+                    gc.collect(1)  # collect now, while few objects exist, not during the next large request
 
 
 COLLECTIONS = Collections()
 
 
 def count_rows(response: Struct) -> int:
-    """About how many structs a response has, arrays of arrays by some of their elements."""
+    """Estimates the number of structs in a response. Nested arrays are sampled."""
     count = 0
     for name in response.__slots__:
         rows = getattr(response, name)
@@ -61,9 +66,10 @@ def count_rows(response: Struct) -> int:
 
 
 def let_go(messages: list[Any]) -> None:
-    """Empties `messages`, for a thread. Where nobody else has them, their memory is given back a row at a time: Python
-    frees a hundred thousand rows at one go, some 50 ms, while no other thread runs. Lists that somebody keeps stay as
-    they are."""
+    """Empties `messages`, freeing one entry at a time. Call it in a thread.
+
+    Freeing 100,000 entries in one step would hold the GIL for about 50 ms. Lists inside the messages are not modified.
+    """
     while messages:
         one = messages.pop()
         if isinstance(one, Struct):
@@ -76,7 +82,7 @@ def let_go(messages: list[Any]) -> None:
 
 
 def empty(*collections: list[Any] | dict[Any, Any]) -> None:
-    """As let_go, of rows that are no messages: some hundred at a time."""
+    """Empties lists and dicts in small steps, like let_go() does for messages."""
     for rows in collections:
         while rows:
             if isinstance(rows, list):
@@ -86,7 +92,7 @@ def empty(*collections: list[Any] | dict[Any, Any]) -> None:
 
 
 def in_pieces(request: T, topics: Sequence[Any]) -> Iterator[T]:
-    """`request` as one or several, of PIECE partitions at the most: a topic that has more is in several."""
+    """Splits `request` into requests of at most PIECE partitions. A larger topic spans several of them."""
     piece: list[Any] = []
     room = PIECE
     for topic in topics:
@@ -104,7 +110,7 @@ def in_pieces(request: T, topics: Sequence[Any]) -> Iterator[T]:
 
 
 def with_rows(message: T, **rows: list[Any]) -> T:
-    """A copy that has other arrays."""
+    """Returns a shallow copy of `message` with the given arrays replaced."""
     changed = copy(message)
     for name, value in rows.items():
         setattr(changed, name, value)

@@ -1,4 +1,4 @@
-"""How many partitions a client may have created and deleted, for the controller's handlers (KIP-599)."""
+"""Applies the controller mutation quota, which limits partition creations and deletions per client (KIP-599)."""
 
 from typing import TYPE_CHECKING, Protocol
 
@@ -11,14 +11,17 @@ if TYPE_CHECKING:
 
 
 class Throttled(Protocol):
-    """A response that tells of it."""
+    """A response that has a throttle time."""
 
     throttle_time_ms: int
 
 
 class Mutations:
-    """Of one request. From version `strict_since` on it is refused what is too much; older clients don't know the error
-    and are throttled instead."""
+    """The mutation quota of one request.
+
+    From version `strict_since`, mutations over the quota are rejected. Older clients do not know that error and are
+    throttled instead.
+    """
 
     __slots__ = ("_controller", "_ctx", "_quota")
 
@@ -32,14 +35,14 @@ class Mutations:
             )
 
     def begin(self) -> Charge:
-        """What a decision is charged with, which may be made anew."""
+        """Starts a new attempt, discarding earlier charges, and returns the function that charges partitions."""
         if self._quota is None:
             return free
         self._quota.restart()
         return self._quota.record
 
     def settle(self, response: Throttled) -> None:
-        """What was decided last has happened."""
+        """Commits the charges of the last attempt and sets the response's throttle time."""
         if self._quota is not None:
             response.throttle_time_ms = self._quota.settle(self._controller.clock.monotonic())
             if self._ctx.usage is not None:

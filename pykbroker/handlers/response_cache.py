@@ -1,27 +1,27 @@
-"""Whole answers that hang on the metadata image alone: whoever asks the same gets the same bytes, encoded once.
+"""Caches encoded responses that depend only on the metadata image.
 
-Clients ask ApiVersions and Metadata again and again, and with the same words. A handler module takes part with
+Clients repeat identical ApiVersions and Metadata requests. A handler module opts in by defining
 
     def basis(broker: Services) -> object
 
-everything that its answers hang on besides the question and who asks. Where chance has a part in them, it draws which
-of several answers a request gets, and tells which one a response is, with
+which returns everything that responses depend on, except the request and the client. If responses vary at random, the
+module also defines
 
     def variant(broker: Services, response: Response | None) -> object
 
-An answer that had to be waited for is not kept.
+which picks a variant for None, or returns the variant of `response`. Responses that had to wait are not cached.
 """
 
 from typing import Final
 
-MAX_CACHED_REQUEST_BYTES: Final = 1024  # bytes
-_MAX_RESPONSE_BYTES: Final = 64 * 1024  # bytes of an answer
-_MAX_CACHE_BYTES: Final = 1024 * 1024  # bytes of all questions and answers of one API
-_LASTS: Final = 1.0  # seconds; what else may change, as the addresses of this machine, shows that soon
+MAX_CACHED_REQUEST_BYTES: Final = 1024
+_MAX_RESPONSE_BYTES: Final = 64 * 1024
+_MAX_CACHE_BYTES: Final = 1024 * 1024  # for all requests and responses of one API
+_LASTS: Final = 1.0  # seconds; limits how long other changes, such as this host's addresses, stay unnoticed
 
 
 class PreparedAnswers:
-    """Of one API."""
+    """The cached responses of one API."""
 
     __slots__ = ("_answers", "_basis", "_expires", "_size")
 
@@ -32,7 +32,7 @@ class PreparedAnswers:
         self._size = 0
 
     def find(self, basis: object, question: object, now: float) -> bytearray | None:
-        """A copy for the caller."""
+        """Returns a copy of the cached response, or None. Clears the cache if it has expired or `basis` has changed."""
         if now >= self._expires or basis != self._basis:
             self._answers.clear()
             self._size = 0
@@ -43,7 +43,7 @@ class PreparedAnswers:
         return None if answer is None else answer[:]
 
     def keep(self, question: object, answer: bytearray) -> None:
-        """For the basis that find() was told last."""
+        """Caches a response under the basis that was last passed to find()."""
         if len(answer) > _MAX_RESPONSE_BYTES:
             return
         self._size += len(answer) + MAX_CACHED_REQUEST_BYTES

@@ -1,4 +1,4 @@
-"""SCRAM users as DescribeUserScramCredentials tells them, the same of a broker and of a controller (ScramImage)."""
+"""Builds the DescribeUserScramCredentials response for brokers and controllers (ScramImage)."""
 
 from collections import Counter
 from functools import partial
@@ -18,7 +18,7 @@ from pykbroker.protocol.messages.describe_user_scram_credentials import (
 def describe_credentials(
     image: MetadataImage, request: DescribeUserScramCredentialsRequest
 ) -> NowOrLater[DescribeUserScramCredentialsResponse]:
-    """All users where none is named."""
+    """Describes the requested users, or all users if the request names none."""
     return compute_or_return(partial(_response, image, request), len(image.scram) + len(request.users or ()))
 
 
@@ -36,7 +36,7 @@ def _response(
 def error_response(
     request: DescribeUserScramCredentialsRequest, error: KafkaError, version: int
 ) -> DescribeUserScramCredentialsResponse:
-    """On top and in one row without a name, as Kafka has it."""
+    """Returns the error at the top level and in one unnamed result, as Kafka does."""
     row = DescribeUserScramCredentialsResult(error_code=error.code, error_message=error.message)
     return DescribeUserScramCredentialsResponse(error_code=error.code, error_message=error.message, results=[row])
 

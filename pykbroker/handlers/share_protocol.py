@@ -1,4 +1,4 @@
-"""Whether share groups (KIP-932) are on: share.version. Kafka: KafkaApis.isShareGroupProtocolEnabled."""
+"""Checks that share.version enables share groups (KIP-932). Kafka: KafkaApis.isShareGroupProtocolEnabled."""
 
 from pykbroker.errors import KafkaError
 from pykbroker.metadata.features import SHARE_VERSION

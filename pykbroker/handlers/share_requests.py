@@ -1,4 +1,4 @@
-"""What ShareFetch and ShareAcknowledge have in common: who may ask, which acknowledgements make sense. (KafkaApis)"""
+"""Member checks and acknowledgement handling shared by ShareFetch and ShareAcknowledge (KafkaApis)."""
 
 from collections.abc import Iterable, Sequence
 from typing import Protocol
@@ -44,8 +44,10 @@ class AcknowledgedTopic(Protocol):
 def require_member(
     broker: Services, ctx: RequestContext, group_id: str | None, member_id: str | None
 ) -> tuple[str, str]:
-    """(group id, member id). Raises KafkaError UNSUPPORTED_VERSION while share groups are off, INVALID_REQUEST,
-    GROUP_AUTHORIZATION_FAILED."""
+    """Validates and returns (group id, member id).
+
+    Raises KafkaError: UNSUPPORTED_VERSION if share groups are disabled, INVALID_REQUEST, GROUP_AUTHORIZATION_FAILED.
+    """
     if not broker.image.features.level(SHARE_VERSION):
         raise KafkaError(ErrorCode.UNSUPPORTED_VERSION)
     if group_id is None:
@@ -57,12 +59,12 @@ def require_member(
 
 
 def connection_of(ctx: RequestContext) -> object:
-    """What tells the client's connection from all others that are open."""
+    """Returns a key that identifies the client's connection among all open ones."""
     return ctx.local_host, ctx.local_port, ctx.client_host, ctx.client_port
 
 
 class Acknowledging:
-    """The acknowledgements of a request on their way to the persister."""
+    """Applies one request's acknowledgements and collects their results from the persister."""
 
     def __init__(
         self,
@@ -94,7 +96,8 @@ class Acknowledging:
                 try:
                     self._start(key, row.acknowledgement_batches)
                 except KafkaError as error:
-                    self._errors[key] = error.with_traceback(None)  # which would hold this frame, which holds them
+                    # the traceback would form a reference cycle through this frame
+                    self._errors[key] = error.with_traceback(None)
 
     def _start(self, key: RowKey, batches: Sequence[AcknowledgementBatch]) -> None:
         topic = self._broker.image.topics.by_id(key[0])
@@ -129,7 +132,10 @@ class Acknowledging:
         return 0 <= kind <= self._last_type
 
     async def results(self) -> dict[RowKey, KafkaError | None]:
-        """None: it counts. Partitions without acknowledgements are named only beside others."""
+        """Returns each partition's error, or None on success.
+
+        Partitions without acknowledgements are included only if another partition had some.
+        """
         results: dict[RowKey, KafkaError | None] = dict(self._errors)
         for count, (key, pending) in enumerate(self._pending.items(), 1):
             await pause_after(count)
@@ -144,6 +150,6 @@ class Acknowledging:
 
 
 def leader_of(broker: Services, key: RowKey) -> tuple[int, int]:
-    """(node id, leader epoch), -1 for none."""
+    """Returns the partition's (leader id, leader epoch), or -1 for both if unknown."""
     topic = broker.image.topics.by_id(key[0])
     return (-1, -1) if topic is None else broker.replicas.leader_of(topic.name, key[1])

@@ -1,4 +1,4 @@
-"""Whether the streams protocol of KIP-1071 is on: streams.version, and group.coordinator.rebalance.protocols."""
+"""Checks that streams.version and group.coordinator.rebalance.protocols enable the streams protocol (KIP-1071)."""
 
 from pykbroker.errors import KafkaError
 from pykbroker.metadata.features import STREAMS_VERSION

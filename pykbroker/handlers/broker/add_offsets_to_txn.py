@@ -1,4 +1,4 @@
-"""AddOffsetsToTxn (25): a transaction will commit offsets of a group. KIP-98, KIP-588."""
+"""AddOffsetsToTxn (25): adds a group's offsets partition to a transaction. KIP-98, KIP-588."""
 
 from typing import Final
 

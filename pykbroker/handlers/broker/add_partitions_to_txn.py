@@ -1,6 +1,6 @@
-"""AddPartitionsToTxn (24): a transaction will write to partitions; from v4 on brokers ask, for many at once.
+"""AddPartitionsToTxn (24): adds partitions to a transaction. From v4, brokers send it for batches of transactions.
 
-KIP-98, KIP-588, KIP-890. One partition that does not exist fails its whole transaction.
+KIP-98, KIP-588, KIP-890. If one partition does not exist, none of that transaction's partitions is added.
 """
 
 from collections.abc import Iterable, Mapping
@@ -59,7 +59,7 @@ def error_response(request: AddPartitionsToTxnRequest, error: KafkaError, versio
 
 
 async def _add(broker: Services, ctx: RequestContext, transaction: AddPartitionsToTxnTransaction) -> Errors:
-    """The errors of partitions that were not added. Raises KafkaError."""
+    """Adds the partitions and returns the errors of those that were not added. Raises KafkaError."""
     version = ctx.api_version
     hidden: frozenset[str] = frozenset()
     if version < BATCHED_FROM:
@@ -85,7 +85,7 @@ async def _add(broker: Services, ctx: RequestContext, transaction: AddPartitions
 
 
 async def _hidden(broker: Services, ctx: RequestContext, transaction: AddPartitionsToTxnTransaction) -> frozenset[str]:
-    """Topics that the client may not write to; Kafka's own are for no client."""
+    """Returns the topics that the client may not write to. Internal topics are always denied."""
     names = [topic.name for topic in transaction.topics]
     others = (name for name in names if not is_internal(name))
     refused = await refused_names(broker, ctx, AclOperation.WRITE, ResourceType.TOPIC, others)
@@ -95,7 +95,7 @@ async def _hidden(broker: Services, ctx: RequestContext, transaction: AddPartiti
 def _look(
     transaction: AddPartitionsToTxnTransaction, topics: TopicsImage, hidden: frozenset[str]
 ) -> tuple[list[TopicPartition], Errors]:
-    """Its partitions, and the errors of all of them where one cannot be had."""
+    """Returns the transaction's partitions and their errors. If any is unknown or denied, all of them get an error."""
     partitions = _partitions(transaction)
     errors = {tp: ErrorCode.TOPIC_AUTHORIZATION_FAILED for tp in partitions if tp.topic in hidden}
     for tp in partitions:

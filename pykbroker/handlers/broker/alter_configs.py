@@ -1,4 +1,4 @@
-"""AlterConfigs (33): replaces all configs of a resource. The broker answers what it knows, the controller the rest."""
+"""AlterConfigs (33): replaces all configs of a resource. The broker validates, then forwards to the controller."""
 
 from functools import partial
 
@@ -32,7 +32,7 @@ async def handle(broker: Services, ctx: RequestContext, request: AlterConfigsReq
 
 
 def error_response(request: AlterConfigsRequest, error: KafkaError, version: int) -> AlterConfigsResponse:
-    """Every resource gets the error (AlterConfigsRequest.getErrorResponse)."""
+    """Sets the error on every resource (AlterConfigsRequest.getErrorResponse)."""
     return AlterConfigsResponse(responses=[_row(resource, error) for resource in request.resources])
 
 

@@ -1,4 +1,4 @@
-"""AlterReplicaLogDirs (34): which log directory a replica shall lie in, now or once it is here (KIP-113)."""
+"""AlterReplicaLogDirs (34): moves a replica to a log directory, or picks one for a future replica (KIP-113)."""
 
 from functools import partial
 
@@ -30,7 +30,7 @@ async def handle(
 
 
 def _wanted(request: AlterReplicaLogDirsRequest) -> dict[TopicPartition, str]:
-    """Of a partition that is named twice the last directory counts."""
+    """Returns the requested directory of each partition. For a duplicate partition, the last entry wins."""
     return {
         TopicPartition(topic.name, partition): directory.path
         for directory in request.dirs
@@ -48,7 +48,7 @@ def _alter(broker: Services, tp: TopicPartition, path: str) -> int:
 
 
 def _response(codes: dict[TopicPartition, int]) -> AlterReplicaLogDirsResponse:
-    """Empties `codes`: the memory of very many would be given back at one go."""
+    """Builds the response and empties `codes` gradually, because freeing many entries in one step holds the GIL."""
     topics: dict[str, list[AlterReplicaLogDirPartitionResult]] = {}
     for tp, code in codes.items():
         topics.setdefault(tp.topic, []).append(AlterReplicaLogDirPartitionResult(tp.partition, code))
@@ -58,7 +58,7 @@ def _response(codes: dict[TopicPartition, int]) -> AlterReplicaLogDirsResponse:
 
 
 def error_response(request: AlterReplicaLogDirsRequest, error: KafkaError, version: int) -> AlterReplicaLogDirsResponse:
-    """Every partition gets the error (AlterReplicaLogDirsRequest.getErrorResponse)."""
+    """Sets the error on every partition (AlterReplicaLogDirsRequest.getErrorResponse)."""
     return _response(
         {
             TopicPartition(topic.name, partition): error.code

@@ -1,4 +1,4 @@
-"""AlterShareGroupOffsets (91): where the partitions of an empty share group start from now on. KIP-932.
+"""AlterShareGroupOffsets (91): sets the start offsets of an empty share group. KIP-932.
 
 Kafka: KafkaApis.handleAlterShareGroupOffsetsRequest.
 """
@@ -51,7 +51,7 @@ async def handle(
 def _known_and_refused(
     topics: TopicsImage, allowed: Topics, hidden: Topics
 ) -> tuple[Topics, list[AlterShareGroupOffsetsResponseTopic]]:
-    """Which topics to alter, and the answers about the others."""
+    """Returns the topics to alter, and error entries for the unknown and denied topics."""
     known = [topic for topic in allowed if topic.topic_name in topics]
     refused = [_refusal(topics, topic, ErrorCode.TOPIC_AUTHORIZATION_FAILED) for topic in hidden]
     refused += [
@@ -65,7 +65,7 @@ def _known_and_refused(
 def _refusal(
     topics: TopicsImage, topic: AlterShareGroupOffsetsRequestTopic, code: ErrorCode
 ) -> AlterShareGroupOffsetsResponseTopic:
-    """Kafka tells the id even to who may not see the topic."""
+    """Returns the topic's error entry. As in Kafka, it includes the topic id even if the client is not authorized."""
     known = topics.get(topic.topic_name)
     return AlterShareGroupOffsetsResponseTopic(
         topic_name=topic.topic_name,

@@ -1,4 +1,4 @@
-"""ApiVersions (18): which APIs in which versions, and the feature levels."""
+"""ApiVersions (18): returns the supported API versions and feature levels."""
 
 from pykbroker.dispatch.dispatcher import advertised
 from pykbroker.dispatch.served import SERVED, TELEMETRY
@@ -11,7 +11,7 @@ from pykbroker.services import Services
 
 
 def basis(broker: Services) -> tuple[object, ...]:
-    """For prepared_answers."""
+    """Returns the state that a cached response depends on (see response_cache.py)."""
     link = broker.controller
     return broker.image, link.kraft_version, link.controller_versions
 
@@ -19,7 +19,7 @@ def basis(broker: Services) -> tuple[object, ...]:
 def handle(broker: Services, ctx: RequestContext, request: ApiVersionsRequest) -> ApiVersionsResponse:
     check_request(request, ctx.api_version)
     if request.cluster_id is not None and (request.cluster_id, request.node_id) != (broker.cluster_id, broker.node_id):
-        # The address leads to another broker than it did; the client asks its bootstrap servers anew (KIP-1242).
+        # The client expected another broker at this address, so it must bootstrap again (KIP-1242).
         raise KafkaError(ErrorCode.REBOOTSTRAP_REQUIRED)
     served = {**SERVED, **TELEMETRY} if broker.image.configs.client_metrics_subscriptions else SERVED
     rows = advertised(served, broker.config.unstable_api_versions_enable)

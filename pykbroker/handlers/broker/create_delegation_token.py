@@ -1,4 +1,4 @@
-"""CreateDelegationToken (38): the broker knows how its client has come, the controller decides the rest."""
+"""CreateDelegationToken (38): checks how the client authenticated, then forwards to the controller."""
 
 from typing import TYPE_CHECKING
 

@@ -1,4 +1,4 @@
-"""DeleteGroups (42): empty groups go, with their offsets. KIP-229. Kafka: KafkaApis.handleDeleteGroupsRequest."""
+"""DeleteGroups (42): deletes empty groups and their offsets. KIP-229. Kafka: KafkaApis.handleDeleteGroupsRequest."""
 
 from pykbroker.errors import KafkaError
 from pykbroker.handlers.authorization import split

@@ -22,7 +22,7 @@ INTERNAL_TOPICS = frozenset(("__consumer_offsets", "__transaction_state", "__sha
 
 
 async def handle(broker: Services, ctx: RequestContext, request: DeleteRecordsRequest) -> DeleteRecordsResponse:
-    """Of several entries for one partition the last counts. Answered when all replicas have dropped the records."""
+    """Responds once all replicas have deleted the records. For a duplicate partition, the last entry wins."""
     rows = sum(len(topic.partitions) + 1 for topic in request.topics)
     asked = await compute(partial(asked_offsets, request), rows)
     count = 0
@@ -46,7 +46,7 @@ async def handle(broker: Services, ctx: RequestContext, request: DeleteRecordsRe
 
 
 def asked_offsets(request: DeleteRecordsRequest) -> dict[str, dict[int, int]]:
-    """By topic and partition."""
+    """Returns the requested offsets by topic and partition."""
     asked: dict[str, dict[int, int]] = {}
     for topic in request.topics:
         asked.setdefault(topic.name, {}).update((p.partition_index, p.offset) for p in topic.partitions)
@@ -60,7 +60,7 @@ def delete(
     offset: int,
     required: dict[Partition, tuple[DeleteRecordsPartitionResult, int]],
 ) -> DeleteRecordsPartitionResult:
-    """`required` gets the row when other replicas have not dropped the records yet."""
+    """Deletes one partition's records. Adds the result to `required` if other replicas have yet to delete them."""
     try:
         if topic in INTERNAL_TOPICS and broker.replicas.knows(topic, index):
             raise KafkaError(ErrorCode.INVALID_TOPIC_EXCEPTION, f"Cannot delete records of internal topic {topic}")
@@ -92,7 +92,7 @@ async def wait_for_replicas(
 
 
 def error_response(request: DeleteRecordsRequest, error: KafkaError, version: int) -> DeleteRecordsResponse:
-    """Every partition gets the error (DeleteRecordsRequest.getErrorResponse)."""
+    """Sets the error on every partition (DeleteRecordsRequest.getErrorResponse)."""
     return DeleteRecordsResponse(
         topics=[
             DeleteRecordsTopicResult(

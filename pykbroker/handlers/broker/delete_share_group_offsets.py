@@ -1,4 +1,4 @@
-"""DeleteShareGroupOffsets (92): an empty share group forgets topics. KIP-932.
+"""DeleteShareGroupOffsets (92): deletes an empty share group's offsets for the given topics. KIP-932.
 
 Kafka: KafkaApis.handleDeleteShareGroupOffsetsRequest.
 """

@@ -1,4 +1,4 @@
-"""DeleteShareGroupState (86): the state of a share partition ends. KIP-932."""
+"""DeleteShareGroupState (86): deletes the state of share partitions. KIP-932."""
 
 from pykbroker.errors import KafkaError
 from pykbroker.protocol.messages.delete_share_group_state import (
@@ -24,7 +24,7 @@ async def handle(
 def error_response(
     request: DeleteShareGroupStateRequest, error: KafkaError, version: int
 ) -> DeleteShareGroupStateResponse:
-    """Every partition gets the error (DeleteShareGroupStateRequest.getErrorResponse)."""
+    """Sets the error on every partition (DeleteShareGroupStateRequest.getErrorResponse)."""
     return DeleteShareGroupStateResponse(
         results=[
             DeleteStateResult(

@@ -1,4 +1,4 @@
-"""DescribeAcls (29): all that match a filter."""
+"""DescribeAcls (29): returns the ACLs that match a filter."""
 
 from pykbroker.handlers.acls_view import describe_acls
 from pykbroker.pending import NowOrLater

@@ -39,7 +39,7 @@ async def handle(broker: Services, ctx: RequestContext, request: DescribeCluster
 
 
 def refused(endpoint_type: int) -> DescribeClusterResponse:
-    """Version 0 knows brokers only, so what it asks is never refused."""
+    """Returns the error for an endpoint type other than BROKER. Version 0 has no endpoint type and never gets here."""
     if endpoint_type == CONTROLLERS:
         return DescribeClusterResponse(
             error_code=ErrorCode.MISMATCHED_ENDPOINT_TYPE,

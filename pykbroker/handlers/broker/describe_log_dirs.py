@@ -1,4 +1,4 @@
-"""DescribeLogDirs (35): which replica lies in which directory, and how large it is. KIP-113, KIP-827, KIP-1066."""
+"""DescribeLogDirs (35): lists the replicas in each log directory and their sizes. KIP-113, KIP-827, KIP-1066."""
 
 from functools import partial
 
@@ -18,7 +18,7 @@ from pykbroker.services import Services
 from pykbroker.system import disk_space
 
 CLUSTER_OPERATION = "DESCRIBE"
-Wanted = dict[str, set[int]] | None  # None: everything
+Wanted = dict[str, set[int]] | None  # topic → partitions, or None for all
 
 
 async def handle(broker: Services, ctx: RequestContext, request: DescribeLogDirsRequest) -> DescribeLogDirsResponse:

@@ -1,4 +1,4 @@
-"""DescribeProducers (61): who writes to a partition, with which epoch and sequence, in an open transaction? KIP-664."""
+"""DescribeProducers (61): lists a partition's producers with epoch, sequence and open transaction. KIP-664."""
 
 from pykbroker.errors import KafkaError
 from pykbroker.handlers.authorization import may, refusal
@@ -56,7 +56,7 @@ def error_response(request: DescribeProducersRequest, error: KafkaError, version
 
 
 def _topic_error(broker: Services, ctx: RequestContext, name: str) -> KafkaError | None:
-    """Why nothing is said of its partitions."""
+    """Returns the error that applies to all partitions of the topic, or None."""
     why = why_invalid(name)
     if why is not None:
         return KafkaError(ErrorCode.INVALID_TOPIC_EXCEPTION, why)

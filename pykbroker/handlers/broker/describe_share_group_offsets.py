@@ -1,4 +1,4 @@
-"""DescribeShareGroupOffsets (90): where share partitions start, and how much is left to deliver. KIP-932, KIP-1226.
+"""DescribeShareGroupOffsets (90): returns the start offset and lag of share partitions. KIP-932, KIP-1226.
 
 Kafka: KafkaApis.handleDescribeShareGroupOffsetsRequest.
 """
@@ -37,7 +37,7 @@ async def handle(
     rows = 0
     for group in request.groups:
         response.groups.append(await _describe(broker, ctx, group))
-        rows += 4 * (1 + len(group.topics or ()))  # each is looked up by the coordinator of its state
+        rows += 4 * (1 + len(group.topics or ()))  # weighted, because each topic needs a share coordinator lookup
         if rows >= SLICE:
             rows = 0
             await give_way()
@@ -62,8 +62,10 @@ async def _describe(
 async def _topics(
     broker: Services, ctx: RequestContext, group: DescribeShareGroupOffsetsRequestGroup
 ) -> list[DescribeShareGroupOffsetsResponseTopic]:
-    """Of all topics those that the client may describe; of those asked for the others with an error. Raises
-    KafkaError."""
+    """Describes the group's topics. Denied topics get an error if requested by name, and are omitted otherwise.
+
+    Raises KafkaError.
+    """
     operation, kind, name_of = AclOperation.DESCRIBE, ResourceType.TOPIC, attrgetter("topic_name")
     if group.topics is None:
         topics = await broker.share_groups.describe_offsets(group.group_id, None)

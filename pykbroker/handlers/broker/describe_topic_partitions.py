@@ -1,4 +1,4 @@
-"""DescribeTopicPartitions (75): topics in order of name, so many partitions at a time, with their ELR. KIP-966."""
+"""DescribeTopicPartitions (75): describes partitions and their ELR in pages, sorted by topic name. KIP-966."""
 
 from functools import partial
 
@@ -56,7 +56,7 @@ async def handle(
 
 
 def asked_topics(image: MetadataImage, request: DescribeTopicPartitionsRequest) -> tuple[list[str], int]:
-    """Names from the cursor on, in order, and the first partition of the cursor's topic. Raises KafkaError."""
+    """Returns the sorted topic names from the cursor onwards, and the cursor's partition. Raises KafkaError."""
     names = {topic.name for topic in request.topics} if request.topics else set(image.topics.by_name)
     cursor = request.cursor
     if cursor is None:
@@ -85,7 +85,7 @@ def unknown_topic(broker: Services, ctx: RequestContext, name: str) -> DescribeT
 
 
 def hidden_topic(name: str) -> DescribeTopicPartitionsResponseTopic:
-    """Whether it exists or not."""
+    """Returns the entry for a denied topic. It does not reveal whether the topic exists."""
     return DescribeTopicPartitionsResponseTopic(error_code=ErrorCode.TOPIC_AUTHORIZATION_FAILED, name=name)
 
 
@@ -119,7 +119,7 @@ def partition_row(
 def error_response(
     request: DescribeTopicPartitionsRequest, error: KafkaError, version: int
 ) -> DescribeTopicPartitionsResponse:
-    """Every topic gets the error (DescribeTopicPartitionsRequest.getErrorResponse)."""
+    """Sets the error on every topic (DescribeTopicPartitionsRequest.getErrorResponse)."""
     return DescribeTopicPartitionsResponse(
         topics=[
             DescribeTopicPartitionsResponseTopic(error_code=error.code, name=topic.name) for topic in request.topics

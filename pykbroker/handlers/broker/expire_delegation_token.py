@@ -1,4 +1,4 @@
-"""ExpireDelegationToken (40): the broker knows how its client has come, the controller decides the rest."""
+"""ExpireDelegationToken (40): checks how the client authenticated, then forwards to the controller."""
 
 from typing import TYPE_CHECKING
 

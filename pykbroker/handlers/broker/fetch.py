@@ -1,4 +1,5 @@
-"""Fetch (1): records from where a client is, waiting for them if need be. KIP-74, KIP-227, KIP-320, KIP-516, KIP-951.
+"""Fetch (1): returns records from an offset, waiting for them if necessary. KIP-74, 227, 320, 516, 951.
+
 (KafkaApis.handleFetchRequest, ReplicaManager.fetchMessages)
 """
 
@@ -40,16 +41,16 @@ if TYPE_CHECKING:
     from pykbroker.quota.quota_managers import Usage
 
 FAST = True
-# Nothing of the frame is needed once the request is decoded: a waiting fetch gives its buffer back.
+# The frame is not needed after decoding, so a waiting fetch releases its receive buffer.
 KEEPS_FRAME = False
-LARGE = 64 * 1024  # bytes of a request that are decoded in some ten milliseconds
+LARGE = 64 * 1024  # bytes; larger requests take over about 10 ms to decode and use a thread
 TOPIC_IDS_FROM = 13
 LEADERS_FROM = 16
 STORAGE_ERROR_FROM = 6
 TOP_LEVEL_ERRORS_FROM = 13
-# Of all fetches that wait, some 500 bytes each.
+# Limit on the partitions of all waiting fetches. Each takes about 500 bytes.
 MAX_WAITING_ROWS = 200_000
-# Of an answer without records, and of each partition that has some; about, for quotas.
+# Estimated sizes for quotas: the response header, and the overhead of each partition with records.
 HEADER_BYTES, ROW_BYTES = 16, 56
 WITH_LEADER = (ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.FENCED_LEADER_EPOCH)
 SESSION_ERRORS = (
@@ -57,16 +58,16 @@ SESSION_ERRORS = (
     ErrorCode.INVALID_FETCH_SESSION_EPOCH,
     ErrorCode.FETCH_SESSION_TOPIC_ID_ERROR,
 )
-_READ, _TOPIC = AclOperation.READ, ResourceType.TOPIC  # Python takes long to find them in their classes
+_READ, _TOPIC = AclOperation.READ, ResourceType.TOPIC  # cached, because enum attribute lookups are slow
 _TOPIC_OF = attrgetter("row.topic")
 _ERROR_OF = attrgetter("error_code")
-Told = tuple[list[FetchedPartition], int, int]  # what an answer names, its session and its error
+Told = tuple[list[FetchedPartition], int, int]  # a response's (partitions, session id, error code)
 
 
 def handle_frame(
     broker: Services, ctx: RequestContext, frame: memoryview, position: int
 ) -> RawResponse | Coroutine[Any, Any, RawResponse]:
-    """Raises KafkaError for errors of the session and of the request as a whole."""
+    """Handles a Fetch request. Raises KafkaError for fetch session errors and other top-level errors."""
     if len(frame) > LARGE:
         return _fetch_of_many(broker, ctx, bytes(frame), position)
     query, _ = decode_fetch_request(frame, ctx.api_version, position)
@@ -74,7 +75,7 @@ def handle_frame(
 
 
 async def _fetch_of_many(broker: Services, ctx: RequestContext, frame: bytes, position: int) -> RawResponse:
-    """Thousands of partitions are decoded in a thread. `frame`: a copy, for the buffer goes. Raises MalformedFrame."""
+    """Decodes a large request in a thread. `frame` must be a copy, as the buffer is reused. Raises MalformedFrame."""
 
     def read() -> tuple[FetchQuery, dict[RowKey, FetchRow]]:
         query, _ = decode_fetch_request(memoryview(frame), ctx.api_version, position)
@@ -86,7 +87,10 @@ async def _fetch_of_many(broker: Services, ctx: RequestContext, frame: bytes, po
 
 
 def rows_of(query: FetchQuery) -> dict[RowKey, FetchRow]:
-    """Of several entries for one partition the last counts, in the place of the first."""
+    """Returns the requested partitions.
+
+    A duplicate keeps the position of its first entry and the values of its last.
+    """
     return {
         (topic, partition): FetchRow(topic, partition, epoch, offset, last_epoch, max_bytes, log_start)
         for topic, partition, epoch, offset, last_epoch, log_start, max_bytes in query.rows
@@ -111,7 +115,10 @@ def _fetch(
 
 
 class Change:
-    """What may make an answer of `result` that is too small. It listens from its beginning; wait_until() ends that."""
+    """Waits for a change that may complete a fetch below min.bytes.
+
+    Listens from construction until wait_until() ends.
+    """
 
     __slots__ = ("_delayed", "_pending")
 
@@ -134,13 +141,13 @@ class Change:
         self._delayed.disarm()
 
     async def wait_until(self, deadline: float) -> bool:
-        """False when the deadline passed."""
+        """Waits for the change. Returns False if the deadline passed first."""
         with self:
             return await self._pending.wait_until(deadline)
 
 
 class Access(NamedTuple):
-    """What of the partitions the client may read, and what it is told of the others."""
+    """The partitions that the client may read, and error entries for the others."""
 
     readable: list[FetchRow]
     refused: list[FetchedPartition]
@@ -158,12 +165,12 @@ class Access(NamedTuple):
 
 
 class Fetch:
-    """One request on its way. `session` None: a full fetch, which may open one; `access` None: all may be read."""
+    """One Fetch request in progress. `session` is None for a full fetch. `access` is None without an authorizer."""
 
     __slots__ = ("access", "broker", "ctx", "epoch", "may_open", "params", "query", "rows", "session")
 
     def __init__(self, broker: Services, ctx: RequestContext, query: FetchQuery, rows: dict[RowKey, FetchRow]) -> None:
-        """Raises KafkaError for errors of the session (FetchManager.newContext)."""
+        """Raises KafkaError for fetch session errors (FetchManager.newContext)."""
         self.broker = broker
         self.ctx = ctx
         self.query = query
@@ -179,7 +186,7 @@ class Fetch:
             query.replica_id >= 0 or ctx.api_version < FOLLOWER_FETCH_FROM,
             query.replica_epoch,
             query.rack_id if config.replica_selector_class == RACK_AWARE and query.replica_id < 0 else "",
-            query.replica_id < 0,  # is_hurried; a keyword makes the call slower
+            query.replica_id < 0,  # is_hurried; passed by position because keywords are slower
         )
         self.session: FetchSession | None = None
         self.epoch = FINAL_EPOCH
@@ -193,7 +200,7 @@ class Fetch:
         self.access: Access | None = None
 
     def _bounded_by_quota(self, usage: "Usage", max_bytes: int) -> int:
-        """A client is offered no more at once than its quota ever allows, or it would get nothing at all."""
+        """Caps `max_bytes` at the most that the client's quota can allow. A larger fetch would always be throttled."""
         if self.query.replica_id >= 0:
             usage.exempt()
             return max_bytes
@@ -211,8 +218,10 @@ class Fetch:
             self.rows = session.rows
 
     def may_read(self, row: FetchRow) -> bool:
-        """A consumer needs READ on the topic, a follower CLUSTER_ACTION whatever it is. What has no name is unknown to
-        everybody."""
+        """Returns whether the client may fetch the partition. A consumer needs READ, a follower CLUSTER_ACTION.
+
+        An unknown topic id passes, and gets its error from the read.
+        """
         if self.query.replica_id >= 0:
             return may_cluster(self.broker, self.ctx, AclOperation.CLUSTER_ACTION, is_asked_for=True)
         name = self.broker.replicas.name_of(row.topic) if isinstance(row.topic, Uuid) else row.topic
@@ -226,14 +235,14 @@ class Fetch:
         return result
 
     async def _read_from_disk(self, *, is_first: bool = True) -> FetchResult:
-        """As read(), after a thread has looked for the place of each partition."""
+        """Like read(), but first locates each fetch offset on disk in a thread."""
         replicas = self.broker.replicas
         work = []
         for row in self.rows.values() if self.access is None else self.access.readable:
             name = replicas.name_of(row.topic) if isinstance(row.topic, Uuid) else row.topic
             partition = None if name is None else replicas.find(name, row.partition)
             if partition is not None:
-                with suppress(OSError):  # which the read meets too
+                with suppress(OSError):  # the read below reports the same error
                     work.append(partition.log.look_for(row.fetch_offset))
         await in_thread(partial(do_all, work))
         self.params = self.params._replace(is_hurried=False)
@@ -250,8 +259,10 @@ class Fetch:
         return result
 
     async def read_many(self) -> RawResponse:
-        """Of thousands of partitions, while others have their turn. They may append: so it listens, then reads again
-        what came before, and only then waits."""
+        """Reads thousands of partitions, yielding to other tasks in between.
+
+        Those tasks may append, so it registers a listener and reads again before it waits.
+        """
         with COLLECTIONS:
             return await self._read_many()
 
@@ -288,7 +299,7 @@ class Fetch:
 
     @property
     def may_wait(self) -> bool:
-        """Waiting keeps rows in memory: when too many clients wait with too many, more are answered early instead."""
+        """Whether the fetch may wait. Above MAX_WAITING_ROWS, fetches return early to limit memory use."""
         return self.broker.replicas.waiting_rows + len(self.rows) <= MAX_WAITING_ROWS
 
     def answer_or_wait(self, result: FetchResult) -> RawResponse | Coroutine[Any, Any, RawResponse]:
@@ -297,8 +308,10 @@ class Fetch:
         return self.wait(result)
 
     def wait(self, result: FetchResult) -> Coroutine[Any, Any, RawResponse]:
-        """Until min.bytes are there, a partition goes wrong, or max.wait is over. Listens at once: others may append
-        before the coroutine begins."""
+        """Waits until min.bytes are available, a partition has an error, or max.wait expires.
+
+        Registers the listener immediately, because other tasks may append before the coroutine starts.
+        """
         return self._wait(result, Change(result, self.params))
 
     async def _wait(self, result: FetchResult, change: "Change") -> RawResponse:
@@ -313,7 +326,7 @@ class Fetch:
                     result = self.read(is_first=False)
                 except NeedsDisk:
                     result = await self._read_from_disk(is_first=False)
-                is_one_gone = result.count < before  # its client wants to know
+                is_one_gone = result.count < before  # a partition is no longer readable, so respond now
                 if not in_time or is_one_gone or self.is_enough(result):
                     break
                 change = Change(result, self.params)
@@ -325,7 +338,7 @@ class Fetch:
         return self._encode(*self._told(result))
 
     async def _answer_in_turns(self, result: FetchResult) -> RawResponse:
-        """As answer(), of thousands of partitions. A thread lets go of them."""
+        """Like answer(), for thousands of partitions. Encodes and frees them in a thread."""
         told = self._refusal(result.partitions) or await self._told_in_turns(result.partitions)
 
         def encode() -> RawResponse:
@@ -348,14 +361,14 @@ class Fetch:
                 await give_way()
             fetched = news
         elif self.may_open:
-            await in_thread(partial(tell_all, fetched))  # of rows that nobody else has yet
+            await in_thread(partial(tell_all, fetched))  # thread-safe: no session shares these entries yet
             session_id = self._open_session()
         if self.query.replica_id >= 0:
             self._count_throttled(fetched)
         return fetched, session_id, 0
 
     def _told(self, result: FetchResult) -> Told:
-        """The session knows that it is told."""
+        """Selects the partitions for the response and records them in the fetch session as sent."""
         session, fetched, session_id = self.session, result.partitions, NO_SESSION
         if session is not None or self.ctx.usage is not None:
             refusal = self._refusal(fetched)
@@ -373,7 +386,7 @@ class Fetch:
         return fetched, session_id, 0
 
     def _count(self, fetched: list[FetchedPartition]) -> None:
-        """What the page and the test kit read themselves is left out."""
+        """Updates the fetch metrics. Internal reads by the web page and the test kit are not counted."""
         stats, ctx = self.broker.replicas.stats, self.ctx
         if self.query.replica_id >= 0:
             stats.follower_fetches[ctx.api_version] += 1
@@ -391,7 +404,7 @@ class Fetch:
                         stats.readers.count(ctx, partition.topic_partition.topic, 0, one.size)
 
     def _refusal(self, fetched: list[FetchedPartition]) -> Told | None:
-        """The answer that names nothing, and so tells the session nothing."""
+        """Returns an empty response if the session epoch has changed or the client is throttled, otherwise None."""
         session = self.session
         if session is not None and session.epoch != self.epoch:
             return [], session.id, ErrorCode.INVALID_FETCH_SESSION_EPOCH
@@ -400,14 +413,14 @@ class Fetch:
         return None
 
     def _is_throttled(self, usage: "Usage", fetched: list[FetchedPartition]) -> bool:
-        """Who has used too much gets nothing, and the session knows that it was told nothing."""
+        """Returns whether the client is over its fetch quota. It then gets an empty response."""
         if self.query.replica_id >= 0:
             return False
         size = HEADER_BYTES + sum(one.size + ROW_BYTES for one in fetched if one.size)
         return usage.settle_fetch(self.ctx.principal, self.ctx.client_id, size)
 
     def _news(self, session: FetchSession, fetched: list[FetchedPartition]) -> list[FetchedPartition]:
-        """What an incremental answer names."""
+        """Returns the partitions that belong in an incremental fetch response."""
         news = []
         for one in fetched:
             if tell(one) or one.size or one.diverging is not None or one.preferred_read_replica >= 0:
@@ -422,7 +435,7 @@ class Fetch:
         )
 
     def _count_throttled(self, fetched: list[FetchedPartition]) -> None:
-        """What followers take of the replicas that the leader's throttle is for (sizeOfThrottledPartitions)."""
+        """Records the bytes sent for throttled replicas in the leader's throttle (sizeOfThrottledPartitions)."""
         replication = self.broker.replicas.replication
         if replication is None:
             return
@@ -441,10 +454,10 @@ class Fetch:
         parts, size = encode_fetch_response(
             version, topics, error_code=error_code, session_id=session_id, endpoints=nodes
         )
-        return RawResponse(parts, size)  # type: ignore[arg-type]  # Regions stand where the codec knows only objects
+        return RawResponse(parts, size)  # type: ignore[arg-type]  # the codec types Regions as plain objects
 
     def _explained(self, one: FetchedPartition) -> FetchedPartition:
-        """An error as this version may know it, with the leader where that helps."""
+        """Maps the partition's error to one that this version knows, and adds the current leader where useful."""
         version = self.ctx.api_version
         if one.error_code == ErrorCode.KAFKA_STORAGE_ERROR and version < STORAGE_ERROR_FROM:
             return one._replace(error_code=ErrorCode.NOT_LEADER_OR_FOLLOWER)
@@ -453,7 +466,7 @@ class Fetch:
         return one
 
     def _endpoints(self, fetched: list[FetchedPartition]) -> list[Endpoint]:
-        """Where the leaders named in the rows are reached (KIP-951). Followers know."""
+        """Returns the endpoints of the leaders named in `fetched` (KIP-951). Followers do not need them."""
         leaders = {one.current_leader[0] for one in fetched if one.current_leader is not None}
         if self.query.replica_id >= 0:
             leaders.clear()
@@ -461,17 +474,17 @@ class Fetch:
 
 
 def do_all(work: Iterable[Callable[[], object]]) -> None:
-    """What goes wrong the read meets too."""
+    """Runs the jobs and ignores their errors, because the following read reports them."""
     for job in work:
         with suppress(OSError, KafkaError):
             job()
 
 
 def tell(one: FetchedPartition) -> bool:
-    """Notes in the row what its client is told now; True when that is news.
+    """Records the offsets sent for the partition in its session entry. Returns whether the client needs an update.
 
-    With a diverging epoch a follower truncates and takes no notice of the offsets: they are told again. (Kafka's
-    CachedPartition takes them for told: its follower's high watermark stays behind until it moves again.)
+    After a diverging epoch a follower truncates and ignores the offsets, so they are sent again. Kafka's
+    CachedPartition does not resend them, and its follower's high watermark lags until it next moves.
     """
     is_error = one.error_code != 0 or one.diverging is not None
     return one.row.tell(one.high_watermark, one.log_start_offset, is_error=is_error)
@@ -483,8 +496,11 @@ def tell_all(fetched: list[FetchedPartition]) -> None:
 
 
 def error_response(request: FetchRequest, error: KafkaError, version: int) -> FetchResponse:
-    """A session's error alone, without session id (SessionErrorContext); any other also in every row before v13
-    (FetchRequest.getErrorResponse)."""
+    """Returns the error response (FetchRequest.getErrorResponse).
+
+    A session error has no session id and no partitions (SessionErrorContext). Before v13, any other error is also set
+    on every partition.
+    """
     if error.code in SESSION_ERRORS:
         return FetchResponse(error_code=error.code)
     response = FetchResponse(error_code=error.code, session_id=request.session_id)

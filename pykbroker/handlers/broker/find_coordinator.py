@@ -1,5 +1,6 @@
-"""FindCoordinator (10): which broker keeps a group, a transactional id or the state of a share partition. Creates the
-topic of it on first use. KIP-699 (many keys), KIP-932 (share partitions, for brokers).
+"""FindCoordinator (10): returns the coordinator of a group, a transactional id or a share partition.
+
+Creates the coordinator's topic on first use. KIP-699 (many keys), KIP-932 (share partitions, for brokers).
 """
 
 from collections.abc import Sequence
@@ -33,7 +34,7 @@ MALFORMED: Final = (
     "This most likely occurs because of a request being malformed by the client library or the message was sent to an "
     "incompatible broker. See the broker logs for more details."
 )
-# What the old versions say, which have no row per key; the others leave it empty.
+# Error messages for the single-key versions. Newer versions leave the message empty.
 MESSAGES: Final[dict[int, str]] = {
     ErrorCode.NONE: "NONE",
     ErrorCode.COORDINATOR_NOT_AVAILABLE: "The coordinator is not available.",
@@ -66,7 +67,7 @@ def handle(
 async def _find_all(
     broker: Services, ctx: RequestContext, key_type: int, keys: Sequence[str]
 ) -> FindCoordinatorResponse:
-    """Creates the topic where a key needs it."""
+    """Finds the coordinator of each key, creating the coordinator's topic if it is missing."""
     if key_type == CoordinatorType.SHARE:
         await in_thread(partial(import_module, "pykbroker.share.share_services_loop"))
     all_found = []
@@ -112,7 +113,10 @@ def find(broker: Services, ctx: RequestContext, key_type: int, key: str) -> Foun
 
 
 def _refused(broker: Services, ctx: RequestContext, key_type: int, key: str) -> Found | None:
-    """None: the client may know. Raises KafkaError(CLUSTER_AUTHORIZATION_FAILED): share partitions are for brokers."""
+    """Returns the authorization error for the key, or None if the client is allowed.
+
+    Raises KafkaError(CLUSTER_AUTHORIZATION_FAILED) for a share partition, which only brokers may look up.
+    """
     resource = _RESOURCES.get(key_type)
     if resource is None:
         if key_type == CoordinatorType.SHARE and ctx.api_version >= SHARE_FROM:
@@ -155,7 +159,7 @@ def coordinator(key: str, found: Found) -> Coordinator:
 
 
 def error_response(request: FindCoordinatorRequest, error: KafkaError, version: int) -> FindCoordinatorResponse:
-    """Every key gets the error (FindCoordinatorRequest.getErrorResponse)."""
+    """Sets the error on every key (FindCoordinatorRequest.getErrorResponse)."""
     found = Found(error=error.code, message=error.message)
     if version < MANY_KEYS_FROM:
         return single(found)

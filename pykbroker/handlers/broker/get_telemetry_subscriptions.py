@@ -1,4 +1,4 @@
-"""GetTelemetrySubscriptions (71): which metrics a client is to push, and how often. KIP-714."""
+"""GetTelemetrySubscriptions (71): returns which metrics a client should push, and how often. KIP-714."""
 
 from pykbroker.handlers.client_information import client_information
 from pykbroker.protocol.messages.get_telemetry_subscriptions import (
@@ -13,7 +13,7 @@ from pykbroker.telemetry.client_metrics_manager import ACCEPTED_CODECS
 def handle(
     broker: Services, ctx: RequestContext, request: GetTelemetrySubscriptionsRequest
 ) -> GetTelemetrySubscriptionsResponse:
-    """Every client may ask. Raises KafkaError."""
+    """Returns the client's subscription. Needs no authorization. Raises KafkaError."""
     manager = broker.client_metrics
     now_ms = broker.clock.monotonic() * 1000
     subscription = manager.subscribe(client_information(ctx), request.client_instance_id, now_ms)

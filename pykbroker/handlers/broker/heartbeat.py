@@ -1,4 +1,4 @@
-"""Heartbeat (12): a member of a classic group says it is alive. KIP-62, 345. Kafka: handleHeartbeatRequest."""
+"""Heartbeat (12): keeps a classic group member's session alive. KIP-62, 345. Kafka: handleHeartbeatRequest."""
 
 from pykbroker.handlers.authorization import require
 from pykbroker.pending import NowOrLater

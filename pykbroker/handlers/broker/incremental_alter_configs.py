@@ -49,7 +49,7 @@ def _may_alter_loggers(broker: Services, ctx: RequestContext, request: Increment
 def error_response(
     request: IncrementalAlterConfigsRequest, error: KafkaError, version: int
 ) -> IncrementalAlterConfigsResponse:
-    """Every resource gets the error (IncrementalAlterConfigsRequest.getErrorResponse)."""
+    """Sets the error on every resource (IncrementalAlterConfigsRequest.getErrorResponse)."""
     return IncrementalAlterConfigsResponse(responses=[_row(resource, error) for resource in request.resources])
 
 

@@ -1,4 +1,4 @@
-"""InitializeShareGroupState (83): the state of a share partition begins (anew) at an offset. KIP-932."""
+"""InitializeShareGroupState (83): creates or resets the state of share partitions at a start offset. KIP-932."""
 
 from pykbroker.errors import KafkaError
 from pykbroker.protocol.messages.initialize_share_group_state import (
@@ -24,7 +24,7 @@ async def handle(
 def error_response(
     request: InitializeShareGroupStateRequest, error: KafkaError, version: int
 ) -> InitializeShareGroupStateResponse:
-    """Every partition gets the error (InitializeShareGroupStateRequest.getErrorResponse)."""
+    """Sets the error on every partition (InitializeShareGroupStateRequest.getErrorResponse)."""
     return InitializeShareGroupStateResponse(
         results=[
             InitializeStateResult(

@@ -21,6 +21,6 @@ def error_response(request: JoinGroupRequest, error: KafkaError, version: int) -
 
 
 def _in_version(response: JoinGroupResponse, version: int) -> JoinGroupResponse:
-    """No protocol is null in newer versions, and an empty string in older ones."""
+    """Encodes a missing protocol name as null in newer versions and as an empty string in older ones."""
     response.protocol_name = response.protocol_name or (None if version >= FIRST_VERSION_WITH_NULL_PROTOCOL else "")
     return response

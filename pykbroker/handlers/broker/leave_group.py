@@ -12,7 +12,7 @@ FIRST_VERSION_WITH_MEMBERS = 3
 
 
 async def handle_large(broker: Services, ctx: RequestContext, request: LeaveGroupRequest) -> LeaveGroupResponse:
-    """As several requests, between which others have their turn."""
+    """Splits a large request into several smaller ones and yields to other tasks between them."""
     response = LeaveGroupResponse()
     for start in range(0, len(request.members) or 1, PIECE):
         piece = with_rows(request, members=request.members[start : start + PIECE])
@@ -31,6 +31,6 @@ async def handle(broker: Services, ctx: RequestContext, request: LeaveGroupReque
         return await broker.groups.leave_group(ctx, request)
     members = [MemberIdentity(member_id=request.member_id)]
     response = await broker.groups.leave_group(ctx, LeaveGroupRequest(group_id=request.group_id, members=members))
-    # One member, so its error is that of the request.
+    # Old versions have a single member, whose error becomes the top-level error.
     member_error = response.members[0].error_code if response.members else 0
     return LeaveGroupResponse(error_code=response.error_code or member_error)

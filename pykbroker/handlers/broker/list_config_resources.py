@@ -1,4 +1,4 @@
-"""ListConfigResources (74): what has configs (KIP-714 for client metrics, KIP-1142 for the rest)."""
+"""ListConfigResources (74): lists the resources that have configs (KIP-714 for client metrics, KIP-1142)."""
 
 from collections.abc import Collection
 from functools import partial
@@ -18,7 +18,7 @@ from pykbroker.request import RequestContext
 from pykbroker.services import Services
 
 CLUSTER_OPERATION = "DESCRIBE_CONFIGS"
-# In the order in which they are told.
+# Resource types in the order of the response.
 LISTED = (
     ConfigResourceType.GROUP,
     ConfigResourceType.CLIENT_METRICS,

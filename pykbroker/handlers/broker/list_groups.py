@@ -10,7 +10,7 @@ from pykbroker.services import Services
 
 
 async def handle(broker: Services, ctx: RequestContext, request: ListGroupsRequest) -> ListGroupsResponse:
-    """Who may describe the cluster sees all groups, others those that they may describe."""
+    """Lists all groups if the client may describe the cluster, otherwise only the groups that it may describe."""
     response = await broker.groups.list_groups(ctx, request)
     if may_cluster(broker, ctx, AclOperation.DESCRIBE):
         return response

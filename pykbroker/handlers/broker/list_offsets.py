@@ -22,7 +22,7 @@ OFFSET_NOT_AVAILABLE_FROM = 5
 
 
 async def handle(broker: Services, ctx: RequestContext, request: ListOffsetsRequest) -> ListOffsetsResponse:
-    """Raises KafkaError for an isolation level that there is none of."""
+    """Raises KafkaError for an unknown isolation level."""
     if not 0 <= request.isolation_level <= READ_COMMITTED:
         raise KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, f"Unknown isolation level {request.isolation_level}")
     asked: dict[str, dict[int, ListOffsetsPartition]] = {}
@@ -84,7 +84,7 @@ def failed(index: int, code: int) -> ListOffsetsPartitionResponse:
 
 
 def error_response(request: ListOffsetsRequest, error: KafkaError, version: int) -> ListOffsetsResponse:
-    """Every partition gets the error (ListOffsetsRequest.getErrorResponse)."""
+    """Sets the error on every partition (ListOffsetsRequest.getErrorResponse)."""
     return ListOffsetsResponse(
         topics=[
             ListOffsetsTopicResponse(

@@ -19,7 +19,7 @@ from pykbroker.protocol.messages.list_transactions import (
 from pykbroker.request import RequestContext
 from pykbroker.services import Services
 
-# States that there are, though no transaction is ever seen in them.
+# Valid state filters. Dead and PrepareEpochFence are accepted but never match a transaction.
 KNOWN_STATES: Final = frozenset((*STATE_NAMES.values(), "Dead", "PrepareEpochFence"))
 
 

@@ -1,4 +1,4 @@
-"""Metadata (3): brokers, topics, partitions; creates topics that are asked for by name. KIP-516, KIP-700, KIP-1102."""
+"""Metadata (3): describes brokers, topics and partitions, and auto-creates topics. KIP-516, KIP-700, KIP-1102."""
 
 from collections.abc import Collection, Iterable, Iterator
 from functools import partial
@@ -31,12 +31,12 @@ ERROR_CODE_FROM: Final = 13
 
 
 def basis(broker: Services) -> MetadataImage:
-    """For prepared_answers."""
+    """Returns the state that a cached response depends on (see response_cache.py)."""
     return broker.image
 
 
 def variant(broker: Services, response: MetadataResponse | None) -> int:
-    """For prepared_answers: any broker may be told as the controller, so that clients do not all go to the same one."""
+    """Returns the controller id that selects a cached response. It is random, to spread clients over the brokers."""
     return any_alive_broker(broker.image) if response is None else response.controller_id
 
 
@@ -76,7 +76,7 @@ def is_about_all(ctx: RequestContext, request: MetadataRequest) -> bool:
 def _judged(
     broker: Services, ctx: RequestContext, request: MetadataRequest, image: MetadataImage, names: Iterable[str]
 ) -> Iterator[tuple[str, MetadataResponseTopic | None]]:
-    """Each with its row when the client may not describe it, or may not create it where it would be created."""
+    """Yields each name with an error entry if the client may not describe or auto-create it, otherwise with None."""
     about_all = is_about_all(ctx, request)
     by_id = not about_all and any(topic.topic_id != ZERO_UUID for topic in request.topics or ())
     creates = not about_all and request.allow_auto_topic_creation and broker.config.auto_create_topics_enable
@@ -84,7 +84,7 @@ def _judged(
     for name in names:
         row = None
         if not may(broker, ctx, AclOperation.DESCRIBE, kind, name, is_asked_for=not about_all):
-            # Of an id it is told that it exists, of a name not even that.
+            # A request by id reveals that the topic exists. A request by name does not.
             topic = image.topics.get(name) if by_id else None
             row = MetadataResponseTopic(code, name) if topic is None else MetadataResponseTopic(code, None, topic.id)
         elif creates and name not in image.topics and not _may_create(broker, ctx, name):
@@ -116,7 +116,7 @@ def _tell_allowed(
     judged: Iterable[tuple[str, MetadataResponseTopic | None]],
     refused: list[MetadataResponseTopic],
 ) -> NowOrLater[MetadataResponse]:
-    """Who asks for all topics is not told of those that are hidden."""
+    """Responds for the allowed topics. Denied topics get an error, or are omitted if all topics were requested."""
     names = []
     for name, row in judged:
         if row is None:
@@ -134,7 +134,7 @@ def _tell(
     names: list[str],
     refused: list[MetadataResponseTopic],
 ) -> NowOrLater[MetadataResponse]:
-    """`refused`: rows of topics of which nothing else is told."""
+    """Builds the response for `names`, auto-creating missing topics. `refused` holds error entries to include."""
     missing: list[str] = []
     if request.allow_auto_topic_creation and broker.config.auto_create_topics_enable and not is_about_all(ctx, request):
         missing = [name for name in names if name not in image.topics]
@@ -157,8 +157,8 @@ async def _create_and_tell(
 ) -> MetadataResponse:
     impossible: set[str] = set()
     if missing:
-        # As in Kafka the answer is still UNKNOWN_TOPIC_OR_PARTITION and the client asks again: one that has just
-        # deleted the topic must not be told of it, newly created by its own question.
+        # As in Kafka, the response still has UNKNOWN_TOPIC_OR_PARTITION and the client retries. A client that just
+        # deleted the topic must not see it re-created by its own request.
         impossible = differ_in_case_alone(await broker.topic_creation.create(ctx, missing), image)
 
     def describe() -> list[MetadataResponseTopic]:
@@ -198,7 +198,7 @@ def _answer(
 
 
 def check_topics(request: MetadataRequest, version: int) -> None:
-    """Raises KafkaError for what only the schema allows: ids in versions 10 and 11, neither name nor id."""
+    """Raises KafkaError for topic ids in versions 10 and 11, or for a topic with neither name nor id."""
     topics = request.topics or ()
     if version >= TOPIC_IDS_FROM:
         if all(t.topic_id == ZERO_UUID for t in topics) and any(t.name is None for t in topics):
@@ -216,7 +216,10 @@ def check_topics(request: MetadataRequest, version: int) -> None:
 def asked_topics(
     image: MetadataImage, ctx: RequestContext, request: MetadataRequest
 ) -> tuple[list[str], list[MetadataResponseTopic]]:
-    """Names without repetition, and the rows of unknown ids. With one id, names do not count. Raises KafkaError."""
+    """Returns the distinct topic names, and error entries for unknown ids. Raises KafkaError.
+
+    If the request has any topic id, its names are ignored.
+    """
     if is_about_all(ctx, request):
         return image.topics.names(), []
     check_topics(request, ctx.api_version)
@@ -234,7 +237,7 @@ def asked_topics(
 
 
 def differ_in_case_alone(names: Collection[str], image: MetadataImage) -> set[str]:
-    """Those that have a neighbour for whose sake the controller refused them: to ask again is of no use."""
+    """Returns the `names` that differ only in case from an existing topic. Retrying their creation is pointless."""
     if not names:
         return set()
     known = {name.lower() for name in image.topics.names()}
@@ -278,7 +281,7 @@ def partition_row(
     ctx: RequestContext, image: MetadataImage, index: int, partition: PartitionImage
 ) -> MetadataResponsePartition:
     replicas, isr = list(partition.replicas), list(partition.isr)
-    if ctx.api_version == 0:  # its clients know no offline replicas
+    if ctx.api_version == 0:  # v0 has no offline_replicas field, so offline replicas are omitted
         replicas, isr = reachable(ctx, image, replicas), reachable(ctx, image, isr)
     leader = leader_of(ctx, image, partition)
     error = ErrorCode.NONE
@@ -299,7 +302,7 @@ def partition_row(
 
 
 def error_response(request: MetadataRequest, error: KafkaError, version: int) -> MetadataResponse:
-    """Every topic gets the error (MetadataRequest.getErrorResponse)."""
+    """Sets the error on every topic (MetadataRequest.getErrorResponse)."""
     response = MetadataResponse(
         topics=[
             MetadataResponseTopic(error_code=error.code, name=topic.name or "", topic_id=topic.topic_id)

@@ -1,4 +1,4 @@
-"""OffsetCommit (8): how far a group has read. KIP-211, 345, 848. Kafka: KafkaApis.handleOffsetCommitRequest."""
+"""OffsetCommit (8): stores a group's offsets. KIP-211, 345, 848. Kafka: KafkaApis.handleOffsetCommitRequest."""
 
 from typing import Any
 
@@ -86,8 +86,10 @@ def handle_frame(
 
 
 async def handle_large(broker: Services, ctx: RequestContext, request: OffsetCommitRequest) -> OffsetCommitResponse:
-    """As several commits, between which others have their turn. Kafka refuses what is larger than one batch of
-    __consumer_offsets may be."""
+    """Splits a large commit into several smaller ones and yields to other tasks between them.
+
+    Kafka instead rejects a commit that exceeds the maximum batch size of __consumer_offsets.
+    """
     rows: Rows = {}
     for piece in in_pieces(request, request.topics):
         response = await eventually(handle(broker, ctx, piece))
@@ -109,7 +111,7 @@ def error_response(request: OffsetCommitRequest, error: KafkaError, version: int
 def _existing(
     rows: Rows, use_ids: bool, topic: OffsetCommitRequestTopic, image: TopicImage
 ) -> list[OffsetCommitRequestPartition]:
-    """The partitions that exist; the others get their error."""
+    """Returns the partitions that exist. Adds an error to `rows` for the others."""
     partitions = image.partitions
     for row in topic.partitions:
         if row.partition_index not in partitions:
@@ -132,7 +134,7 @@ def _add(
 
 
 def _merge(rows: Rows, use_ids: bool, topics: list[OffsetCommitResponseTopic]) -> None:
-    """A topic comes once in the answer, whatever became of its partitions."""
+    """Merges `topics` into `rows`, so that each topic appears only once in the response."""
     for topic in topics:
         existing = rows.setdefault(topic.topic_id if use_ids else topic.name, topic)
         if existing is not topic:

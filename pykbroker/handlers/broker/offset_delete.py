@@ -1,4 +1,4 @@
-"""OffsetDelete (47): offsets of topics that the group does not consume. KIP-496. Kafka: handleOffsetDeleteRequest."""
+"""OffsetDelete (47): deletes a group's offsets for unsubscribed topics. KIP-496. Kafka: handleOffsetDeleteRequest."""
 
 from functools import partial
 
@@ -43,7 +43,7 @@ async def handle(broker: Services, ctx: RequestContext, request: OffsetDeleteReq
 
 
 async def handle_large(broker: Services, ctx: RequestContext, request: OffsetDeleteRequest) -> OffsetDeleteResponse:
-    """As several requests, between which others have their turn."""
+    """Splits a large request into several smaller ones and yields to other tasks between them."""
     rows: dict[str, OffsetDeleteResponseTopic] = {}
     distinct = await compute(partial(_distinct, request.topics), len(request.topics))
     for piece in in_pieces(request, distinct):
@@ -63,7 +63,7 @@ def _merge(rows: dict[str, OffsetDeleteResponseTopic], topics: list[OffsetDelete
 
 
 def _distinct(topics: list[OffsetDeleteRequestTopic]) -> list[OffsetDeleteRequestTopic]:
-    """A topic named twice counts once, the first time."""
+    """Removes duplicate topics, keeping the first entry of each."""
     return list({topic.name: topic for topic in reversed(topics)}.values())[::-1]
 
 

@@ -1,4 +1,4 @@
-"""OffsetFetch (9): how far groups have read. KIP-447, 709, 848. Kafka: KafkaApis.handleOffsetFetchRequest."""
+"""OffsetFetch (9): returns committed offsets. KIP-447, 709, 848. Kafka: KafkaApis.handleOffsetFetchRequest."""
 
 from functools import partial
 from operator import attrgetter
@@ -27,7 +27,7 @@ from pykbroker.request import RequestContext
 from pykbroker.services import Services
 
 T = TypeVar("T", OffsetFetchRequestTopics, OffsetFetchResponseTopics)
-# A partition asked for takes four bytes, its answer twenty times as much.
+# Limits the response size: a partition takes 4 bytes in the request but about 20 times as much in the response.
 MAX_PARTITIONS = 200_000
 FIRST_VERSION_WITH_TOP_LEVEL_ERROR = 2
 FIRST_VERSION_WITH_GROUPS = 8
@@ -40,7 +40,7 @@ async def handle(broker: Services, ctx: RequestContext, request: OffsetFetchRequ
 
 
 async def handle_large(broker: Services, ctx: RequestContext, request: OffsetFetchRequest) -> OffsetFetchResponse:
-    """As `handle`; only here may there be too many partitions. Raises KafkaError."""
+    """Like handle(), using threads. Raises KafkaError, also for more than MAX_PARTITIONS partitions."""
     groups = await in_thread(partial(_limited_groups, request, ctx.api_version))
     rows = await _fetch_all(broker, ctx, groups, request)
     return await in_thread(partial(_response, rows, ctx.api_version))
@@ -100,14 +100,14 @@ async def _fetch(
 
 
 async def _split(broker: Services, ctx: RequestContext, topics: list[T]) -> tuple[list[T], list[T]]:
-    """Those that the client may describe, and the others."""
+    """Splits the topics into those that the client may describe and those that it may not."""
     return await split(broker, ctx, AclOperation.DESCRIBE, ResourceType.TOPIC, topics, attrgetter("name"))
 
 
 async def _fetch_in_parts(
     broker: Services, ctx: RequestContext, group: OffsetFetchRequestGroup, require_stable: bool
 ) -> OffsetFetchResponseGroup:
-    """Some partitions of a topic at a time, the others go on in between."""
+    """Fetches the offsets in slices of partitions and yields to other tasks between them."""
     response = OffsetFetchResponseGroup(group_id=group.group_id)
     rows = response.topics
     turn = Turn(broker.clock.monotonic)
@@ -131,7 +131,7 @@ async def _fetch_in_parts(
 
 
 def _resolve(group: OffsetFetchRequestGroup, topics: TopicsImage) -> list[OffsetFetchResponseTopics]:
-    """Finds the names of the topics asked for by id; returns the answers for those that do not exist."""
+    """Fills in the names of the topics requested by id. Returns error entries for unknown ids."""
     known, unknown = [], []
     for topic in group.topics or ():
         image = topics.by_id(topic.topic_id)
@@ -145,14 +145,14 @@ def _resolve(group: OffsetFetchRequestGroup, topics: TopicsImage) -> list[Offset
 
 
 def _set_id(topic: OffsetFetchResponseTopics, topics: TopicsImage) -> bool:
-    """False: the topic is gone, so it has no id to tell."""
+    """Sets the topic's id. Returns False if the topic no longer exists."""
     image = topics.get(topic.name)
     topic.topic_id = image.id if image is not None else ZERO_UUID
     return image is not None
 
 
 def _groups(request: OffsetFetchRequest, version: int) -> list[OffsetFetchRequestGroup]:
-    """The groups asked for; before version 8 there is one, in the request itself."""
+    """Returns the requested groups. Before version 8, the request's own fields describe a single group."""
     if version >= FIRST_VERSION_WITH_GROUPS:
         return request.groups
     topics = None
@@ -165,7 +165,7 @@ def _groups(request: OffsetFetchRequest, version: int) -> list[OffsetFetchReques
 
 
 def _group_error(group: OffsetFetchRequestGroup, code: int, version: int) -> OffsetFetchResponseGroup:
-    """Version 1 has no place for the error but the partitions."""
+    """Returns the group's error entry. Version 1 has no top-level error, so each partition gets it instead."""
     if version >= FIRST_VERSION_WITH_TOP_LEVEL_ERROR:
         return OffsetFetchResponseGroup(group_id=group.group_id, error_code=code, topics=[])
     topics = [_failed_topic(topic, code, metadata="") for topic in group.topics or ()]

@@ -1,4 +1,4 @@
-"""OffsetForLeaderEpoch (23): where an epoch ends. KIP-101, KIP-320."""
+"""OffsetForLeaderEpoch (23): returns the end offset of a leader epoch. KIP-101, KIP-320."""
 
 from collections.abc import Set
 
@@ -22,7 +22,7 @@ from pykbroker.services import Services
 async def handle(
     broker: Services, ctx: RequestContext, request: OffsetForLeaderEpochRequest
 ) -> OffsetForLeaderEpochResponse:
-    """Of topics that the client may describe; a replica may ask about all."""
+    """Returns the end offsets. Requires DESCRIBE on each topic, or CLUSTER_ACTION on the cluster."""
     response = OffsetForLeaderEpochResponse()
     hidden: Set[str] = frozenset()
     if not may_cluster(broker, ctx, AclOperation.CLUSTER_ACTION):
@@ -57,7 +57,7 @@ def end_offset(broker: Services, topic: str, asked: OffsetForLeaderPartition) ->
 def error_response(
     request: OffsetForLeaderEpochRequest, error: KafkaError, version: int
 ) -> OffsetForLeaderEpochResponse:
-    """Every partition gets the error (OffsetsForLeaderEpochRequest.getErrorResponse)."""
+    """Sets the error on every partition (OffsetsForLeaderEpochRequest.getErrorResponse)."""
     return OffsetForLeaderEpochResponse(
         topics=[
             OffsetForLeaderTopicResult(

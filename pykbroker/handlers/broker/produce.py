@@ -1,7 +1,6 @@
 """Produce (0): appends batches. KIP-98, KIP-360, KIP-467, KIP-516, KIP-951. (KafkaApis.handleProduceRequest)
 
-With one replica nothing waits: every acks level is satisfied when the batch is in the log, or on disk where
-flush.messages says so.
+With one replica, every acks level is satisfied once the batch is appended, or flushed if flush.messages requires it.
 """
 
 from collections.abc import Coroutine
@@ -52,7 +51,7 @@ VALID_ACKS = (ACKS_ALL, 0, 1)
 INTERNAL_TOPICS = frozenset(("__consumer_offsets", "__transaction_state", "__share_group_state"))
 # The one client that may write internal topics (AdminUtils.ADMIN_CLIENT_ID).
 ADMIN_CLIENT_ID = "__admin_client"
-# Errors of the log whose row does not tell the log start offset (ReplicaManager.appendToLocalLog).
+# Append errors whose response entry omits the log start offset (ReplicaManager.appendToLocalLog).
 WITHOUT_LOG_START = frozenset(
     (
         ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
@@ -63,16 +62,18 @@ WITHOUT_LOG_START = frozenset(
         ErrorCode.KAFKA_STORAGE_ERROR,
     )
 )
-LARGE = 128 * 1024  # bytes; smaller requests are never long
-_WRITE, _TOPIC = AclOperation.WRITE, ResourceType.TOPIC  # Python takes long to find them in their classes
-Where = tuple[int, int]  # position of the topic, position of the row in it
+LARGE = 128 * 1024  # bytes; smaller requests are handled without yielding to other tasks
+_WRITE, _TOPIC = AclOperation.WRITE, ResourceType.TOPIC  # cached, because enum attribute lookups are slow
+Where = tuple[int, int]  # position in the response: (topic entry, partition entry)
 
 
 def handle_frame(
     broker: Services, ctx: RequestContext, frame: memoryview, position: int
 ) -> RawResponse | Coroutine[Any, Any, RawResponse | None] | None:
-    """None for acks=0. Raises MalformedFrame for acks=0 that fails: the closed connection is the only answer;
-    KafkaError for an error of the whole request."""
+    """Handles a Produce request. Returns None for acks=0. Raises KafkaError for a top-level error.
+
+    Raises MalformedFrame if an acks=0 request fails, because closing the connection is the only way to report it.
+    """
     if len(frame) > LARGE:
         try:
             request, _ = decode_produce_request(frame, ctx.api_version, position, MANY)
@@ -102,7 +103,7 @@ def handle_frame(
 
 
 async def _produce_many(broker: Services, ctx: RequestContext, frame: memoryview, position: int) -> RawResponse | None:
-    """A request for thousands of partitions is read in a thread. Raises KafkaError, MalformedFrame."""
+    """Decodes a request with thousands of partitions in a thread. Raises KafkaError, MalformedFrame."""
 
     def read() -> tuple[ProduceQuery, bool, Topics]:
         request, _ = decode_produce_request(frame, ctx.api_version, position)
@@ -126,15 +127,15 @@ def _let_go(*many: list[tuple[TopicKey, list[Any]]]) -> None:
 
 
 async def _produce_transactional(produce: "Produce", topics: Topics) -> RawResponse | None:
-    """The coordinator of the transaction is asked before anything is appended. Raises KafkaError, MalformedFrame."""
+    """Verifies the partitions with the transaction coordinator, then appends. Raises KafkaError, MalformedFrame."""
     admissible = topics if produce.broker.authorizer is None else await produce.admissible(topics)
     produce.transaction = await TransactionalProduce.admitted(produce.broker, produce.ctx, produce.request, admissible)
     return await _produce_in_turns(produce, topics)
 
 
 async def _produce_in_turns(produce: "Produce", topics: Topics) -> RawResponse | None:
-    """A large request for many partitions leaves the event loop to others now and then. Raises MalformedFrame."""
-    turn = Turn(produce.broker.clock.monotonic)  # a first batch makes files, an unknown partition costs next to nothing
+    """Appends to many partitions, periodically yielding to other tasks. Raises MalformedFrame."""
+    turn = Turn(produce.broker.clock.monotonic)  # yield by time, not by count: the cost per partition varies widely
     for topic, rows in topics:
         name, answers = produce.begin_topic(topic)
         for index, records in rows:
@@ -145,7 +146,7 @@ async def _produce_in_turns(produce: "Produce", topics: Topics) -> RawResponse |
 
 
 def _count_refusal(partition: Partition, code: int, size: int) -> None:
-    """Kafka counts as failed only the errors that tell the log start offset."""
+    """Updates the metrics for a rejected batch. As in Kafka, errors in WITHOUT_LOG_START do not count as failed."""
     partition.stats.produces += 1
     if code == ErrorCode.MESSAGE_TOO_LARGE:
         partition.stats.bytes_rejected += size
@@ -154,9 +155,12 @@ def _count_refusal(partition: Partition, code: int, size: int) -> None:
 
 
 class Produce:
-    """One request on its way. `details`: rows that say more than numbers; `required`: high watermarks to wait for;
-    `unflushed`: appends that wait for the disk; `later`: batches that take long to check; `refusal`: what is said of a
-    topic that begin_topic() does not name."""
+    """One Produce request in progress.
+
+    `details`: response entries with record errors, a message or a leader. `required`: high watermarks to wait for.
+    `unflushed`: appends waiting for an fsync. `later`: batches to validate or write in a thread.
+    `refusal`: the error code to use when begin_topic() returns no name.
+    """
 
     __slots__ = (
         "broker",
@@ -175,7 +179,7 @@ class Produce:
 
     def __init__(self, broker: Services, ctx: RequestContext, request: ProduceQuery, are_plain: bool) -> None:
         self.broker = broker
-        # The request gives no reason to look closer at a row before the log does.
+        # True if append() can skip the per-partition checks in _refuse().
         self.is_sound = are_plain and request.acks in VALID_ACKS
         self.ctx = ctx
         self.request = request
@@ -189,8 +193,10 @@ class Produce:
         self.later: list[tuple[str, Partition, memoryview, Where, Checked | None]] | None = None
 
     def begin_topic(self, topic: TopicKey) -> tuple[str | None, list[ResponseRow]]:
-        """Its name, None for an id that the cluster does not have and for what the client may not write; where its rows
-        come."""
+        """Starts the topic's response entry. Returns (topic name, list for its partition entries).
+
+        The name is None if the topic id is unknown or the client may not write to the topic.
+        """
         rows: list[ResponseRow] = []
         self.topics.append((topic, rows))
         if self.broker.authorizer is not None:
@@ -201,26 +207,29 @@ class Produce:
         return self.broker.replicas.name_of(topic) if isinstance(topic, Uuid) else topic, rows
 
     def _may_write(self, topic: TopicKey, *, is_asked_for: bool = True) -> bool:
-        """What has no name is unknown to everybody."""
+        """Returns whether the client may write to the topic. An unknown topic id passes and gets its error later."""
         name = self.broker.replicas.name_of(topic) if isinstance(topic, Uuid) else topic
         return name is None or may(self.broker, self.ctx, _WRITE, _TOPIC, name, is_asked_for=is_asked_for)
 
     async def admissible(self, topics: Topics) -> Topics:
-        """Those of a transaction that the client may write. Raises KafkaError when the transaction is not its own."""
+        """Returns the topics that the client may write to. Raises KafkaError if the transactional id is denied."""
         batches = (records for _, rows in self.request.topics for _, records in rows if records)
         transaction = self.request.transactional_id or ""
         if any(map(is_transactional, batches)) and not may(
             self.broker, self.ctx, _WRITE, ResourceType.TRANSACTIONAL_ID, transaction
         ):
             raise KafkaError(ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED)
-        # Their refusals are logged when the rows are answered.
+        # Denials are not logged here, because begin_topic() logs them later.
         verdicts = await in_turns(self._may_write(topic, is_asked_for=False) for topic, _ in topics)
         return [entry for entry, is_allowed in zip(topics, verdicts, strict=True) if is_allowed]
 
     def append(
         self, name: str | None, index: int, records: Records, where: Where | None = None, checked: Checked | None = None
     ) -> ResponseRow:
-        """`where`: of a row that is there already, by default it is the next of the topic that was begun last."""
+        """Appends one partition's batch and returns its response entry.
+
+        `where` is the entry's position in the response (default: the next one of the current topic).
+        """
         if name is None:
             return index, self.refusal, -1, -1, -1
         replicas = self.broker.replicas
@@ -251,7 +260,7 @@ class Produce:
         return index, 0, info.first_offset, info.log_append_time, info.log_start_offset
 
     def _refuse(self, name: str, index: int, records: Records, partition: Partition | None, where: Where) -> int:
-        """The error of what is refused before the log sees it, 0 when there is none."""
+        """Runs the checks that precede the append. Returns an error code, or 0 if they pass."""
         replicas = self.broker.replicas
         try:
             if partition is None and not replicas.knows(name, index):
@@ -283,7 +292,10 @@ class Produce:
         return index, error.code, -1, -1, start
 
     def _note(self, error: KafkaError, partition: Partition, records: memoryview) -> None:
-        """The rules get only samples of a busy connection's requests, and would miss a single refusal."""
+        """Reports a rejected batch to the metrics and the `why` rules.
+
+        Request sampling could miss a single rejection.
+        """
         _count_refusal(partition, error.code, len(records))
         if len(records) < HEADER_SIZE:
             return
@@ -308,11 +320,11 @@ class Produce:
             self.details[where] = PartitionProduceResponse(current_leader=leader)
 
     def _where(self) -> Where:
-        """The row that comes next."""
+        """Returns the position of the next response entry."""
         return len(self.topics) - 1, len(self.topics[-1][1])
 
     async def finish(self) -> RawResponse | None:
-        """Whatever is left to do. None, and MalformedFrame raised, as handle_frame for acks=0."""
+        """Completes deferred appends, flushes and replication. Treats acks=0 like handle_frame()."""
         for name, partition, records, where, checked in self.later or ():
             await self._append_later(name, partition, records, where, checked)
         if self.unflushed:
@@ -325,8 +337,10 @@ class Produce:
     async def _append_later(
         self, name: str, partition: Partition, records: memoryview, where: Where, checked: Checked | None
     ) -> None:
-        """Everything but the records is looked at again: the partition may be another's by then. What the connection
-        sends next comes behind, for it waits for this answer."""
+        """Validates a batch in a thread and then appends it, checking again that this broker leads the partition.
+
+        Order is preserved because the connection's next request waits for this response.
+        """
         from pykbroker.replica.slow_disk_loop import append_when_written
 
         rows, place = self.topics[where[0]][1], where[1]
@@ -340,8 +354,7 @@ class Produce:
             rows[place] = self._failed(name, index, error, partition, where)
 
     async def _wait_for_disk(self, unflushed: list[tuple[Partition, Where, LogAppendInfo]]) -> None:
-        """flush.messages: nothing is answered before its fsync, which a thread does (UnifiedLog.append). One partition
-        after the other, as in Kafka."""
+        """Waits for the fsyncs that flush.messages requires, one at a time as in Kafka (UnifiedLog.append)."""
         for partition, where, info in unflushed:
             try:
                 await flush_appended(partition.log)
@@ -359,12 +372,12 @@ class Produce:
         rows[row] = (rows[row][0], code, -1, -1, -1)
 
     async def wait_for_replicas(self) -> RawResponse:
-        """Until the high watermarks pass what was appended, or the request's timeout is over."""
+        """Waits until the high watermarks pass the appended batches or the request times out."""
         pending: Pending[None] = Pending()
         required = {partition: offset for partition, (_, offset) in self.required.items()}
         waiting = DelayedProduce(required, lambda: pending.try_complete(None))
         waiting.arm()
-        waiting.on_change()  # it may have happened since the append, before this coroutine began
+        waiting.on_change()  # the high watermark may have moved before this coroutine started
         try:
             await pending.wait_until(self.ctx.received_at + self.request.timeout_ms / 1000)
         finally:
@@ -402,7 +415,7 @@ class Produce:
         return response
 
     def refuse_silently(self) -> None:
-        """Raises MalformedFrame when a row failed."""
+        """For acks=0, raises MalformedFrame if any partition failed, which closes the connection."""
         for topic, rows in self.topics:
             for index, code, *_ in rows:
                 if code:
@@ -410,7 +423,7 @@ class Produce:
 
 
 def error_response(request: ProduceRequest, error: KafkaError, version: int) -> ProduceResponse:
-    """Every partition gets the error (ProduceRequest.getErrorResponse). Raises MalformedFrame for acks=0."""
+    """Sets the error on every partition (ProduceRequest.getErrorResponse). Raises MalformedFrame for acks=0."""
     if request.acks == 0:
         raise MalformedFrame(f"Produce with acks=0 failed: {error}")
     message = None if error.code == ErrorCode.UNKNOWN_SERVER_ERROR else error.message

@@ -1,4 +1,4 @@
-"""PushTelemetry (72): the metrics of a client, in OpenTelemetry's format, mostly compressed. KIP-714."""
+"""PushTelemetry (72): receives a client's metrics in OpenTelemetry format, usually compressed. KIP-714."""
 
 from functools import partial
 
@@ -12,7 +12,7 @@ from pykbroker.telemetry.client_metrics_manager import unpack
 
 
 def handle(broker: Services, ctx: RequestContext, request: PushTelemetryRequest) -> NowOrLater[PushTelemetryResponse]:
-    """Every client may push, as often as it was told. Raises KafkaError."""
+    """Accepts metrics at the subscription's push interval. Needs no authorization. Raises KafkaError."""
     broker.client_metrics.push(client_information(ctx), request, broker.clock.monotonic() * 1000)
     if not request.metrics:
         return PushTelemetryResponse()
@@ -20,7 +20,7 @@ def handle(broker: Services, ctx: RequestContext, request: PushTelemetryRequest)
 
 
 async def _take(broker: Services, instance_id: Uuid, codec: int, payload: bytes) -> PushTelemetryResponse:
-    """Nobody knows how much is in it: a thread unpacks it. Raises KafkaError."""
+    """Unpacks the payload in a thread, because its uncompressed size is unknown, and stores it. Raises KafkaError."""
     manager = broker.client_metrics
     metrics = await in_thread(partial(unpack, codec, payload, manager.max_bytes))
     for _ in manager.take(instance_id, metrics, broker.clock.wall_ms()):

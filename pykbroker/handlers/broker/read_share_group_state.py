@@ -1,4 +1,4 @@
-"""ReadShareGroupState (84): what the leader of a partition has to know before it serves a share group. KIP-932."""
+"""ReadShareGroupState (84): returns the state that a partition leader loads to serve a share group. KIP-932."""
 
 from pykbroker.errors import KafkaError
 from pykbroker.protocol.messages.read_share_group_state import (
@@ -22,7 +22,7 @@ async def handle(
 
 
 def error_response(request: ReadShareGroupStateRequest, error: KafkaError, version: int) -> ReadShareGroupStateResponse:
-    """Every partition gets the error (ReadShareGroupStateRequest.getErrorResponse)."""
+    """Sets the error on every partition (ReadShareGroupStateRequest.getErrorResponse)."""
     return ReadShareGroupStateResponse(
         results=[
             ReadStateResult(

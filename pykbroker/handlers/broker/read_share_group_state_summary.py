@@ -24,7 +24,7 @@ async def handle(
 def error_response(
     request: ReadShareGroupStateSummaryRequest, error: KafkaError, version: int
 ) -> ReadShareGroupStateSummaryResponse:
-    """Every partition gets the error (ReadShareGroupStateSummaryRequest.getErrorResponse)."""
+    """Sets the error on every partition (ReadShareGroupStateSummaryRequest.getErrorResponse)."""
     return ReadShareGroupStateSummaryResponse(
         results=[
             ReadStateSummaryResult(

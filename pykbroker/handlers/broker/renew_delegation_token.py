@@ -1,4 +1,4 @@
-"""RenewDelegationToken (39): the broker knows how its client has come, the controller decides the rest."""
+"""RenewDelegationToken (39): checks how the client authenticated, then forwards to the controller."""
 
 from typing import TYPE_CHECKING
 

@@ -1,4 +1,4 @@
-"""SaslAuthenticate (36) where there is nothing to log in to, or no more: sasl_session.py takes those of a login."""
+"""SaslAuthenticate (36) on a non-SASL or already authenticated connection. sasl_session.py handles authentication."""
 
 from pykbroker.errors import KafkaError
 from pykbroker.protocol.error_codes import ErrorCode

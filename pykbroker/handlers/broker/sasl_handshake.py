@@ -1,4 +1,4 @@
-"""SaslHandshake (17) where there is nothing to log in to, or no more: sasl_session.py takes those of a login."""
+"""SaslHandshake (17) on a non-SASL or already authenticated connection. sasl_session.py handles authentication."""
 
 import logging
 
@@ -20,6 +20,6 @@ def handle(broker: Services, ctx: RequestContext, request: SaslHandshakeRequest)
         who = f"connection from {ctx.client_host}:{ctx.client_port} on {ctx.listener_name}"
         caller = Caller((ctx.client_id or "")[:LONGEST_NAME], ctx.client_host, ctx.local_port, ctx.security_protocol)
         note(LoginMismatch(caller, request.mechanism[:LONGEST_NAME], ()))
-        level = logging.WARNING if JOURNAL.get() is None else logging.DEBUG  # a controller has no rules that tell it
+        level = logging.WARNING if JOURNAL.get() is None else logging.DEBUG  # with a journal, the `why` rules report it
         LOG.log(level, "Rejected SASL authentication of a %s: %s", who, reason, extra=once(ctx.client_host, reason))
     raise KafkaError(ErrorCode.ILLEGAL_SASL_STATE)

@@ -1,4 +1,5 @@
-"""ShareAcknowledge (79): what a member of a share group did with records, without fetching more. KIP-932, KIP-1222.
+"""ShareAcknowledge (79): acknowledges a share group member's records without fetching. KIP-932, KIP-1222.
+
 (KafkaApis.handleShareAcknowledgeRequest)
 """
 
@@ -30,7 +31,7 @@ NEEDS = ("share.share_services_loop",)
 
 
 async def handle(broker: Services, ctx: RequestContext, request: ShareAcknowledgeRequest) -> ShareAcknowledgeResponse:
-    """Raises KafkaError for errors of the session and of the request as a whole."""
+    """Raises KafkaError for share session errors and other top-level errors."""
     group_id, member_id = require_member(broker, ctx, request.group_id, request.member_id)
     share = broker.share_partitions
     key = SessionKey(group_id, member_id)
@@ -80,5 +81,5 @@ async def _answer(
 
 
 def error_response(request: ShareAcknowledgeRequest, error: KafkaError, version: int) -> ShareAcknowledgeResponse:
-    """The code alone, no message (ShareAcknowledgeRequest.getErrorResponse)."""
+    """Returns the error code without a message (ShareAcknowledgeRequest.getErrorResponse)."""
     return ShareAcknowledgeResponse(error_code=error.code)

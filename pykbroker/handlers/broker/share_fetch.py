@@ -1,4 +1,5 @@
-"""ShareFetch (78): records for a member of a share group, and what it did with those before. KIP-932, 1206, 1222.
+"""ShareFetch (78): fetches records for a share group member and acknowledges earlier ones. KIP-932, 1206, 1222.
+
 (KafkaApis.handleShareFetchRequest, SharePartitionManager.newContext)
 """
 
@@ -50,7 +51,7 @@ BATCH_OPTIMIZED, RECORD_LIMIT = 0, 1  # ShareAcquireMode
 
 
 async def handle(broker: Services, ctx: RequestContext, request: ShareFetchRequest) -> ShareFetchResponse:
-    """Raises KafkaError for errors of the session and of the request as a whole."""
+    """Raises KafkaError for share session errors and other top-level errors."""
     group_id, member_id = require_member(broker, ctx, request.group_id, request.member_id)
     is_renew_ack = ctx.api_version >= RENEW_FROM and request.is_renew_ack
     if is_renew_ack:
@@ -61,14 +62,14 @@ async def handle(broker: Services, ctx: RequestContext, request: ShareFetchReque
         fetch.open_session()
     except KafkaError as error:
         if error.code == ErrorCode.SHARE_SESSION_LIMIT_REACHED:
-            await Pending[None]().wait_until(fetch.deadline)  # or its client asks again at once
+            await Pending[None]().wait_until(fetch.deadline)  # delay the error, or the client retries immediately
         raise
     acknowledging = Acknowledging(
         broker, ctx, group_id, member_id, knows_renewal=ctx.api_version >= RENEW_FROM, is_renew_ack=is_renew_ack
     )
     if fetch.has_acknowledgements:
         await acknowledging.start(request.topics)
-    # Fetching may take longer than the locks just renewed last.
+    # A renewal does not fetch, because the fetch could outlast the renewed locks.
     answers = [] if is_renew_ack else await fetch.run()
     response = await fetch.respond(answers)
     results = await acknowledging.results()
@@ -91,7 +92,7 @@ def _require_no_fetch(request: ShareFetchRequest) -> None:
 
 
 class ShareFetch:
-    """One request on its way. `session` None: with the initial or the final epoch."""
+    """One ShareFetch request in progress. `session` is None for the initial and the final epoch."""
 
     def __init__(self, broker: Services, ctx: RequestContext, request: ShareFetchRequest, key: SessionKey) -> None:
         self.broker = broker
@@ -106,7 +107,7 @@ class ShareFetch:
         self._forgotten: Collection[RowKey] = ()
 
     def read_request(self) -> None:
-        """Goes through its rows, which may be very many: touches nothing that others see."""
+        """Parses the request's partitions. Changes no shared state, so it can run in a thread."""
         request = self.request
         self.has_acknowledgements = any(
             row.acknowledgement_batches for topic in request.topics for row in topic.partitions
@@ -145,8 +146,10 @@ class ShareFetch:
         return rows
 
     async def run(self) -> list[Answer]:
-        """What was read, and what is refused: a hundred thousand rows are not copied. Raises KafkaError for an acquire
-        mode that there is none of."""
+        """Returns the fetched and the rejected partitions as separate dicts, to avoid copying large results.
+
+        Raises KafkaError for an unknown acquire mode.
+        """
         refused: Answer = {}
         wanted: list[TopicIdPartition] = []
         for count, key in enumerate(list(self.rows), 1):
@@ -166,7 +169,7 @@ class ShareFetch:
         return [await self._fetch(self._rotated(wanted)), refused] if wanted else [refused]
 
     def _rotated(self, wanted: list[TopicIdPartition]) -> list[TopicIdPartition]:
-        """Each request begins with another partition, so that none starves behind max.records."""
+        """Rotates the partitions by the session epoch, so that max.records does not starve the last ones."""
         at = max(0, self.request.share_session_epoch) % len(wanted)
         return wanted[at:] + wanted[:at]
 
@@ -176,7 +179,7 @@ class ShareFetch:
         rows: dict[RowKey, LedPartition] = {}
         errors: dict[RowKey, KafkaError] = {}
         for count, topic in enumerate(wanted, 1):
-            await pause_after(8 * count)  # the state of each may have to be read
+            await pause_after(8 * count)  # weighted, because each partition may need to load its state
             key = (topic.topic_id, topic.partition)
             try:
                 rows[key] = share.open(self.key.group_id, topic)
@@ -186,7 +189,7 @@ class ShareFetch:
         return await DelayedShareFetch(share, params, rows, errors, self._is_open).run(deadline)
 
     def _is_open(self) -> bool:
-        """Whether the session is as this request has left it."""
+        """Returns whether the session still exists and no later request has advanced it."""
         session = self.broker.share_partitions.sessions.get(self.key)
         return (
             session is not None
@@ -212,7 +215,7 @@ class ShareFetch:
             self.broker.share_partitions.limits.isolation_level(self.key.group_id),
         )
 
-    # -- the answer
+    # Response
 
     async def respond(self, answers: list[Answer]) -> ShareFetchResponse:
         response = ShareFetchResponse(
@@ -232,7 +235,7 @@ class ShareFetch:
                 self._count(key, len(data.records))
             if session is not None and not _is_news(session, key, data):
                 continue
-            if data.error_code in WITH_LEADER:  # clients should ask it instead
+            if data.error_code in WITH_LEADER:  # point the client to the current leader
                 node_id, leader_epoch = leader_of(self.broker, key)
                 data.current_leader = LeaderIdAndEpoch(leader_id=node_id, leader_epoch=leader_epoch)
                 leaders.add(node_id)
@@ -253,7 +256,7 @@ class ShareFetch:
 
 
 def _is_news(session: ShareSession, key: RowKey, data: PartitionData) -> bool:
-    """Whether an answer within a session names it."""
+    """Returns whether the partition belongs in an incremental response."""
     row = session.rows.get(key)
     if row is None:
         return True
@@ -268,7 +271,7 @@ def _error(index: int, code: ErrorCode) -> PartitionData:
 
 
 def _add_acknowledged(response: ShareFetchResponse, results: dict[RowKey, KafkaError | None]) -> None:
-    """Every partition that was acknowledged is named."""
+    """Adds each partition's acknowledgement result to the response, creating missing entries."""
     topics = {topic.topic_id: topic for topic in response.responses}
     rows = {(topic.topic_id, row.partition_index): row for topic in response.responses for row in topic.partitions}
     for key, error in results.items():
@@ -285,5 +288,5 @@ def _add_acknowledged(response: ShareFetchResponse, results: dict[RowKey, KafkaE
 
 
 def error_response(request: ShareFetchRequest, error: KafkaError, version: int) -> ShareFetchResponse:
-    """The code alone, no message (ShareFetchRequest.getErrorResponse)."""
+    """Returns the error code without a message (ShareFetchRequest.getErrorResponse)."""
     return ShareFetchResponse(error_code=error.code)

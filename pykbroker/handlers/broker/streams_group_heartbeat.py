@@ -45,7 +45,7 @@ async def handle(
             await require_topics(broker, ctx, names)
     result = await broker.groups.streams_group_heartbeat(ctx, request)
     if result.to_create and await _may_create(broker, ctx, result.to_create, result.response):
-        # An attempt that failed is told with the heartbeats of two intervals, then there is the next one.
+        # A failed creation is reported for two heartbeat intervals and then retried.
         remember_ms = 2 * result.response.heartbeat_interval_ms
         broker.streams_topics.create(ctx, result.to_create, remember_ms)
         _tell_errors(broker, result.to_create, result.response)
@@ -55,7 +55,7 @@ async def handle(
 async def _may_create(
     broker: Services, ctx: RequestContext, topics: Iterable[str], response: StreamsGroupHeartbeatResponse
 ) -> bool:
-    """Otherwise the member hears of it, and its tasks wait."""
+    """Returns whether the client may create the topics. If not, adds the reason to the response's status."""
     if may_cluster(broker, ctx, AclOperation.CREATE):
         return True
     refused = await refused_names(broker, ctx, AclOperation.CREATE, ResourceType.TOPIC, topics)
@@ -75,7 +75,7 @@ def _missing_topics(response: StreamsGroupHeartbeatResponse) -> Status | None:
 
 
 def _checked_names(topology: Topology) -> list[str]:
-    """Of all topics. Raises KafkaError STREAMS_INVALID_TOPOLOGY."""
+    """Validates and returns all topic names in the topology. Raises KafkaError(STREAMS_INVALID_TOPOLOGY)."""
     names = named_topics(topology)
     prohibited = [name for name in names if is_internal(name)]
     if prohibited:

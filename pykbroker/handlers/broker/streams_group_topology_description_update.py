@@ -1,6 +1,6 @@
-"""StreamsGroupTopologyDescriptionUpdate (93): a member describes its topology for a plug-in that keeps it. KIP-1331.
+"""StreamsGroupTopologyDescriptionUpdate (93): sends a topology description to a broker plugin. KIP-1331.
 
-There are no plug-ins: answered as by a Kafka without one, which asks no member for a description either.
+pykbroker has no plugins, so it responds like a Kafka broker without one and never requests descriptions.
 Kafka: KafkaApis.handleStreamsGroupTopologyDescriptionUpdate.
 """
 

@@ -1,4 +1,4 @@
-"""SyncGroup (14): members ask for their assignment, the leader brings it. KIP-345, 559. Kafka: handleSyncGroup."""
+"""SyncGroup (14): distributes the group leader's assignment to the members. KIP-345, 559. Kafka: handleSyncGroup."""
 
 from pykbroker.errors import KafkaError
 from pykbroker.handlers.authorization import require

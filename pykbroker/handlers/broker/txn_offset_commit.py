@@ -1,4 +1,4 @@
-"""TxnOffsetCommit (28): offsets of a group that count when the transaction commits. KIP-98, 447, 890, 1319.
+"""TxnOffsetCommit (28): stores offsets that take effect when the transaction commits. KIP-98, 447, 890, 1319.
 
 Kafka: KafkaApis.handleTxnOffsetCommitRequest, GroupCoordinatorService.commitTransactionalOffsets.
 """
@@ -27,7 +27,7 @@ from pykbroker.replica.transaction.guard import NO_SEQUENCE, Verification
 from pykbroker.request import RequestContext
 from pykbroker.services import Services
 
-LOAD_IN_PROGRESS_FROM: Final = 2  # older clients crash on it
+LOAD_IN_PROGRESS_FROM: Final = 2  # older clients crash on COORDINATOR_LOAD_IN_PROGRESS
 
 FIRST_VERSION_WITH_TOPIC_IDS: Final = 6
 
@@ -69,7 +69,7 @@ async def handle(broker: Services, ctx: RequestContext, request: TxnOffsetCommit
 async def handle_large(
     broker: Services, ctx: RequestContext, request: TxnOffsetCommitRequest
 ) -> TxnOffsetCommitResponse:
-    """As several commits, between which others have their turn: the transaction makes one of them."""
+    """Splits a large commit into smaller ones and yields between them. The transaction keeps them atomic."""
     rows: Rows = {}
     for piece in in_pieces(request, request.topics):
         _merge(rows, (await handle(broker, ctx, piece)).topics)
@@ -97,7 +97,7 @@ async def _commit(
 
 
 async def _admitted(broker: Services, ctx: RequestContext, request: TxnOffsetCommitRequest) -> Verification | None:
-    """Raises KafkaError: the partition of the group is not in the transaction."""
+    """Verifies that the group's offsets partition is in the transaction. Raises KafkaError if it is not."""
     partition = TopicPartition(GROUP_METADATA_TOPIC, broker.groups.partition_for(request.group_id))
     admissions = Admissions(
         broker.replicas,
@@ -129,7 +129,7 @@ def _failed(topics: list[TxnOffsetCommitRequestTopic], code: int) -> list[TxnOff
 
 
 def _merge(rows: Rows, topics: list[TxnOffsetCommitResponseTopic]) -> None:
-    """A topic comes once in the answer, whatever became of its partitions."""
+    """Merges `topics` into `rows`, so that each topic appears only once in the response."""
     for topic in topics:
         existing = rows.setdefault(topic.name or topic.topic_id, topic)
         if existing is not topic:

@@ -1,4 +1,4 @@
-"""WriteShareGroupState (85): what the leader of a partition changed in the state of a share group. KIP-932."""
+"""WriteShareGroupState (85): stores a partition leader's changes to share partition state. KIP-932."""
 
 from pykbroker.errors import KafkaError
 from pykbroker.protocol.messages.write_share_group_state import (
@@ -24,7 +24,7 @@ async def handle(
 def error_response(
     request: WriteShareGroupStateRequest, error: KafkaError, version: int
 ) -> WriteShareGroupStateResponse:
-    """Every partition gets the error (WriteShareGroupStateRequest.getErrorResponse)."""
+    """Sets the error on every partition (WriteShareGroupStateRequest.getErrorResponse)."""
     return WriteShareGroupStateResponse(
         results=[
             WriteStateResult(

@@ -1,4 +1,4 @@
-"""WriteTxnMarkers (27): coordinators, and admins that end a hanging transaction, write markers. KIP-98, 664, 1228."""
+"""WriteTxnMarkers (27): writes markers for coordinators, and for admins aborting a transaction. KIP-98, 664, 1228."""
 
 from collections.abc import Iterator
 from typing import NamedTuple
@@ -21,7 +21,7 @@ from pykbroker.protocol.messages.write_txn_markers import (
 from pykbroker.request import RequestContext
 from pykbroker.services import Services
 
-MARKER = 40  # rows that are looked at while one marker is written
+MARKER = 40  # cost of writing one marker, relative to visiting one request entry
 
 
 class Waiting(NamedTuple):
@@ -30,7 +30,7 @@ class Waiting(NamedTuple):
 
 
 async def handle(broker: Services, ctx: RequestContext, request: WriteTxnMarkersRequest) -> WriteTxnMarkersResponse:
-    """Raises KafkaError: an admin needs ALTER on the cluster, a coordinator CLUSTER_ACTION."""
+    """Writes the markers. Raises KafkaError unless the client has ALTER or CLUSTER_ACTION on the cluster."""
     if not may_cluster(broker, ctx, AclOperation.ALTER):
         require_cluster(broker, ctx, AclOperation.CLUSTER_ACTION)
     waiting: list[Waiting] = []
@@ -84,7 +84,7 @@ def _write_all(
     results: dict[int, WritableTxnMarkerResult],
     waiting: list[Waiting],
 ) -> Iterator[int]:
-    """What each step has cost, in rows that are only looked at. The answer gets a row for each partition."""
+    """Writes the markers and fills `results`. Yields the cost of each step, so that the caller can pause."""
     for wanted in request.markers:
         yield 1
         marker = _end(wanted)

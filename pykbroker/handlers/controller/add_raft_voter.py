@@ -1,4 +1,4 @@
-"""AddRaftVoter (80): another controller shall vote (KIP-853). This controller is a quorum of one, and stays it."""
+"""AddRaftVoter (80): always rejected, because this controller supports only a single-voter quorum (KIP-853)."""
 
 from pykbroker.controller.controller import Controller
 from pykbroker.errors import KafkaError

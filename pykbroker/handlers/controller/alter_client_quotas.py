@@ -36,7 +36,7 @@ async def handle(
 
 
 def _read(request: AlterClientQuotasRequest) -> tuple[list[Alteration], list[str]]:
-    """What is to change, and the addresses among it."""
+    """Returns the requested changes and the host names of their IP entities."""
     alterations = [
         Alteration(_entity(entry.entity), [(op.key, None if op.remove else op.value) for op in entry.ops])
         for entry in request.entries
@@ -47,7 +47,7 @@ def _read(request: AlterClientQuotasRequest) -> tuple[list[Alteration], list[str
 def _response(
     results: dict[QuotaEntity, KafkaError | None], alterations: list[Alteration]
 ) -> AlterClientQuotasResponse:
-    """Empties both: the memory of very many rows would be given back at one go."""
+    """Builds the response and empties both arguments gradually, because freeing them in one step holds the GIL."""
     response = AlterClientQuotasResponse(entries=[_row(entity, error) for entity, error in results.items()])
     let_go(alterations)
     while results:
@@ -56,7 +56,7 @@ def _response(
 
 
 def error_response(request: AlterClientQuotasRequest, error: KafkaError, version: int) -> AlterClientQuotasResponse:
-    """In each row, for there is no other place."""
+    """Sets the error on every entry, because the response has no top-level error."""
     return AlterClientQuotasResponse(entries=[_row(_entity(entry.entity), error) for entry in request.entries])
 
 

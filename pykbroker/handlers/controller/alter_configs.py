@@ -18,7 +18,7 @@ from pykbroker.request import RequestContext
 
 
 async def handle(controller: Controller, ctx: RequestContext, request: AlterConfigsRequest) -> AlterConfigsResponse:
-    """A broker has seen to it that no value is null."""
+    """Replaces the configs. A forwarding broker has already rejected null values."""
     resources, refused = await compute(partial(distinct, request.resources), len(request.resources))
     resources = await without_denied(controller, ctx, resources, refused)
 

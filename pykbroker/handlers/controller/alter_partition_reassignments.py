@@ -44,7 +44,7 @@ async def handle(
 def _response(
     request: AlterPartitionReassignmentsRequest, wanted: list[Wanted], errors: Errors
 ) -> AlterPartitionReassignmentsResponse:
-    """Empties both lists: the memory of very many rows would be given back at one go."""
+    """Builds the response and empties both lists gradually, because freeing them in one step holds the GIL."""
     left = iter(errors)
     response = AlterPartitionReassignmentsResponse(
         allow_replication_factor_change=request.allow_replication_factor_change,
@@ -62,7 +62,7 @@ def _response(
 def error_response(
     request: AlterPartitionReassignmentsRequest, error: KafkaError, version: int
 ) -> AlterPartitionReassignmentsResponse:
-    """At the top and at every partition (AlterPartitionReassignmentsRequest.getErrorResponse)."""
+    """Sets the error at the top level and on every partition (AlterPartitionReassignmentsRequest.getErrorResponse)."""
     return AlterPartitionReassignmentsResponse(
         error_code=error.code,
         error_message=error.message,

@@ -31,7 +31,7 @@ def _response(results: dict[str, KafkaError | None]) -> AlterUserScramCredential
 def error_response(
     request: AlterUserScramCredentialsRequest, error: KafkaError, version: int
 ) -> AlterUserScramCredentialsResponse:
-    """In the row of each user, for there is no other place."""
+    """Sets the error on every user, because the response has no top-level error."""
     users = dict.fromkeys([each.name for each in request.deletions] + [each.name for each in request.upsertions])
     return AlterUserScramCredentialsResponse(results=[_row(user, error) for user in users])
 

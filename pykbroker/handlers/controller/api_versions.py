@@ -1,4 +1,4 @@
-"""ApiVersions (18) of the controller: what is served there. Brokers offer to their clients no more than both can."""
+"""ApiVersions (18) on the controller. Brokers advertise a forwarded API only in versions that both support."""
 
 from pykbroker.controller.apis import SERVED_BY_CONTROLLER
 from pykbroker.controller.controller import Controller

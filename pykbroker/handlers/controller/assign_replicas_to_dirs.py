@@ -1,4 +1,4 @@
-"""AssignReplicasToDirs (73): a broker tells in which log directories its replicas lie (KIP-858)."""
+"""AssignReplicasToDirs (73): a broker reports the log directory of each of its replicas (KIP-858)."""
 
 from pykbroker.controller.controller import Controller
 from pykbroker.controller.directory_control import assign_replicas

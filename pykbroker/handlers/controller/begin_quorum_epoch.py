@@ -1,4 +1,4 @@
-"""BeginQuorumEpoch (53): somebody else says that it leads now (KIP-595). There is no other voter."""
+"""BeginQuorumEpoch (53): another node claims leadership (KIP-595). Always rejected: there is no other voter."""
 
 from pykbroker.controller.controller import Controller
 from pykbroker.protocol.error_codes import ErrorCode
@@ -23,7 +23,7 @@ async def handle(
         return BeginQuorumEpochResponse(error_code=error)
     topic = request.topics[0]
     asked = topic.partitions[0]
-    # In the present epoch, or a later one, nobody but this node can lead.
+    # Only this node can be the leader of the current or a later epoch.
     error = error_of_voter(state, asked.leader_id, asked.leader_epoch) or ErrorCode.INVALID_REQUEST
     leader = state.leader(ctx.listener_name, (ctx.local_host, ctx.local_port))
     row = BeginQuorumEpochResponsePartitionData(0, error, leader.id, leader.epoch)

@@ -1,4 +1,4 @@
-"""BrokerHeartbeat (63): a broker lives, wants to be unfenced, or to go (KIP-631, KIP-841)."""
+"""BrokerHeartbeat (63): renews a broker's session and requests unfencing or shutdown (KIP-631, KIP-841)."""
 
 from typing import TYPE_CHECKING, NamedTuple
 
@@ -22,7 +22,7 @@ SHUTDOWN_NOW = "shutdown now"
 
 
 class _Heartbeat(NamedTuple):
-    """What is known when one is decided (BrokerHeartbeatManager.calculateNextBrokerState)."""
+    """The inputs that determine a broker's next state (BrokerHeartbeatManager.calculateNextBrokerState)."""
 
     request: BrokerHeartbeatRequest
     registered_at: int
@@ -49,7 +49,7 @@ async def handle(
         if state == CONTROLLED_SHUTDOWN and not broker.in_controlled_shutdown:
             controller.heartbeats.begin_shutdown(broker.id, controller.next_offset + len(records) - 1)
         if state == SHUTDOWN_NOW:
-            # Its session ends now, so that its next incarnation is not refused (Kafka lets it wait for the timeout).
+            # End the session now, so that the restarted broker can register. Kafka waits for the session timeout.
             controller.heartbeats.remove(broker.id)
         return ControllerResult(records, _response(heartbeat, state))
 
@@ -57,7 +57,7 @@ async def handle(
 
 
 def next_state(broker: BrokerRegistration, heartbeat: _Heartbeat) -> str:
-    """From the present state and what the broker wants."""
+    """Returns the broker's next state, given its current state and its heartbeat."""
     request = heartbeat.request
     if broker.fenced:
         if request.want_shut_down:

@@ -1,4 +1,4 @@
-"""ControllerRegistration (70): another controller tells what it supports (KIP-919). This one is a quorum of its own."""
+"""ControllerRegistration (70): always rejected, because this controller is a single-voter quorum (KIP-919)."""
 
 from pykbroker.controller.controller import Controller
 from pykbroker.errors import KafkaError

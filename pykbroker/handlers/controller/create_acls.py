@@ -42,7 +42,7 @@ def _response(errors: list[KafkaError | None]) -> CreateAclsResponse:
 
 
 def error_response(request: CreateAclsRequest, error: KafkaError, version: int) -> CreateAclsResponse:
-    """In each row, for there is no other place."""
+    """Sets the error on every entry, because the response has no top-level error."""
     return CreateAclsResponse(results=[_row(error) for _ in request.creations])
 
 

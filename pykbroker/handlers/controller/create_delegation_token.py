@@ -1,4 +1,4 @@
-"""CreateDelegationToken (38): KIP-48, for others KIP-373."""
+"""CreateDelegationToken (38): KIP-48, and KIP-373 for tokens owned by another user."""
 
 from functools import partial
 

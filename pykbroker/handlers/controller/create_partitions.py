@@ -23,7 +23,7 @@ from pykbroker.protocol.messages.create_partitions import (
 )
 from pykbroker.request import RequestContext
 
-STRICT_SINCE = 3  # the version that knows THROTTLING_QUOTA_EXCEEDED
+STRICT_SINCE = 3  # first version with THROTTLING_QUOTA_EXCEEDED
 
 
 async def handle(
@@ -53,7 +53,7 @@ async def handle(
 def split_request(
     topics: list[CreatePartitionsTopic],
 ) -> tuple[list[CreatePartitionsTopic], list[CreatePartitionsTopicResult]]:
-    """Topics to look at, and answers for those that are named more than once."""
+    """Returns the topics that appear once, and error entries for the duplicates."""
     counts = Counter(topic.name for topic in topics)
     repeated = sorted(name for name, count in counts.items() if count > 1)
     code, message = ErrorCode.INVALID_REQUEST, "Duplicate topic name."
@@ -62,7 +62,7 @@ def split_request(
 
 
 def error_response(request: CreatePartitionsRequest, error: KafkaError, version: int) -> CreatePartitionsResponse:
-    """Every topic gets the error (CreatePartitionsRequest.getErrorResponse)."""
+    """Sets the error on every topic (CreatePartitionsRequest.getErrorResponse)."""
     rows = [
         CreatePartitionsTopicResult(name=t.name, error_code=error.code, error_message=error.message)
         for t in request.topics

@@ -1,4 +1,4 @@
-"""CreateTopics (19): KIP-4, KIP-464 (defaults), KIP-525 (configs in the answer)."""
+"""CreateTopics (19): KIP-4, KIP-464 (defaults), KIP-525 (configs in the response)."""
 
 from collections.abc import Mapping
 from functools import cache, partial
@@ -29,7 +29,7 @@ from pykbroker.request import RequestContext
 if TYPE_CHECKING:
     from pykbroker.config.describe import ConfigEntry
 
-STRICT_SINCE = 6  # the version that knows THROTTLING_QUOTA_EXCEEDED
+STRICT_SINCE = 6  # first version with THROTTLING_QUOTA_EXCEEDED
 _DENIED = "Authorization failed."
 
 
@@ -60,7 +60,7 @@ async def handle(controller: Controller, ctx: RequestContext, request: CreateTop
 async def _allowed(
     controller: Controller, ctx: RequestContext, topics: list[CreatableTopic], refused: list[CreatableTopicResult]
 ) -> list[CreatableTopic]:
-    """Who may create on the cluster may create any; the others are told why not."""
+    """Returns the topics that the client may create, and appends errors for the others to `refused`."""
     if may_cluster(controller, ctx, AclOperation.CREATE):
         return topics
     allowed, denied = await split(controller, ctx, AclOperation.CREATE, ResourceType.TOPIC, topics, attrgetter("name"))
@@ -70,7 +70,7 @@ async def _allowed(
 
 
 async def _hide_configs(controller: Controller, ctx: RequestContext, rows: list[CreatableTopicResult]) -> None:
-    """What a topic has become is told to who may describe its configs."""
+    """Removes the configs and counts from the results of topics on which the client lacks DESCRIBE_CONFIGS."""
     operation = AclOperation.DESCRIBE_CONFIGS
     for count, row in enumerate(rows, 1):
         await pause_after(count)
@@ -81,7 +81,7 @@ async def _hide_configs(controller: Controller, ctx: RequestContext, rows: list[
 
 
 def split_request(topics: list[CreatableTopic]) -> tuple[list[CreatableTopic], list[CreatableTopicResult]]:
-    """Topics to create, and answers for those refused unseen: duplicates and the metadata topic (ControllerApis)."""
+    """Returns the topics to create, and error entries for duplicates and the metadata topic (ControllerApis)."""
     counts: dict[str, int] = {}
     for topic in topics:
         counts[topic.name] = counts.get(topic.name, 0) + 1
@@ -96,7 +96,7 @@ def split_request(topics: list[CreatableTopic]) -> tuple[list[CreatableTopic], l
 
 
 def defaults(controller: Controller, image: MetadataImage) -> topic_control.Defaults:
-    """What the node's configs say where the client says nothing."""
+    """Returns the topic defaults and config callbacks, based on the controller's config."""
     from pykbroker.config.describe import describe_new_topic, describe_overrides
     from pykbroker.config.dynamic import config_of
     from pykbroker.config.validate import validate_topic_overrides
@@ -138,7 +138,7 @@ def _config_row(entry: "ConfigEntry") -> CreatableTopicConfigs:
 
 
 def error_response(request: CreateTopicsRequest, error: KafkaError, version: int) -> CreateTopicsResponse:
-    """Every topic gets the error (CreateTopicsRequest.getErrorResponse)."""
+    """Sets the error on every topic (CreateTopicsRequest.getErrorResponse)."""
     rows = [
         CreatableTopicResult(name=t.name, error_code=error.code, error_message=error.message) for t in request.topics
     ]

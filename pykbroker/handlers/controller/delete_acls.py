@@ -1,4 +1,4 @@
-"""DeleteAcls (31): all that match one of the filters."""
+"""DeleteAcls (31): deletes the ACLs that match any of the filters."""
 
 from functools import partial
 
@@ -29,7 +29,7 @@ async def handle(controller: Controller, ctx: RequestContext, request: DeleteAcl
 
 
 def _read(request: DeleteAclsRequest) -> tuple[list[AclFilter], list[KafkaError | None]]:
-    """The valid filters, and for each of the request why it is none."""
+    """Returns the valid filters, and an error or None for each filter in the request."""
     filters = [AclFilter.of(each) for each in request.filters]
     refused = [each.why_invalid() for each in filters]
     return [each for each, error in zip(filters, refused, strict=True) if error is None], refused
@@ -41,7 +41,7 @@ def _response(refused: list[KafkaError | None], deleted: list[list[AclImage]]) -
 
 
 def error_response(request: DeleteAclsRequest, error: KafkaError, version: int) -> DeleteAclsResponse:
-    """In each row, for there is no other place."""
+    """Sets the error on every entry, because the response has no top-level error."""
     return DeleteAclsResponse(filter_results=[_refused(error) for _ in request.filters])
 
 

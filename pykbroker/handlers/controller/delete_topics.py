@@ -21,7 +21,7 @@ from pykbroker.protocol.messages.delete_topics import (
 )
 from pykbroker.request import RequestContext
 
-STRICT_SINCE = 5  # the version that knows THROTTLING_QUOTA_EXCEEDED
+STRICT_SINCE = 5  # first version with THROTTLING_QUOTA_EXCEEDED
 UNKNOWN_TOPIC = "This server does not host this topic-partition."
 UNKNOWN_ID = "This server does not host this topic ID."
 
@@ -52,7 +52,10 @@ async def handle(controller: Controller, ctx: RequestContext, request: DeleteTop
 
 
 class _Selection:
-    """Which topics are meant: `ids` (id → name) may go, `refused` answers for others (ControllerApis.deleteTopics)."""
+    """Resolves the requested topics into `ids` (id → name) to delete and `refused` error entries.
+
+    Kafka: ControllerApis.deleteTopics.
+    """
 
     def __init__(
         self, image: MetadataImage, request: DeleteTopicsRequest, may_do: Callable[[AclOperation, str], bool]
@@ -62,7 +65,7 @@ class _Selection:
         self.refused: list[DeletableTopicResult] = []
         self._image = image
         names, ids = self._given(request)
-        # What is repeated is refused without a look at what there is.
+        # Duplicates are rejected without a lookup, so only unique entries count.
         self.asks_anything = 1 in names.values() or 1 in ids.values()
         self._repeated_ids = {topic_id for topic_id, count in ids.items() if count > 1}
         for name, count in names.items():
@@ -96,7 +99,7 @@ class _Selection:
         elif topic is None:
             self._refuse(None, topic_id, ErrorCode.UNKNOWN_TOPIC_ID, UNKNOWN_ID)
         elif not self._may_do(AclOperation.DELETE, topic.name):
-            # Who may not know the topic does not learn its name.
+            # Reveal the name only if the client may describe the topic.
             self._deny(topic.name if self._may_do(AclOperation.DESCRIBE, topic.name) else None, topic_id)
         else:
             self.ids[topic_id] = topic.name
@@ -104,7 +107,7 @@ class _Selection:
     def _take_name(self, name: str) -> None:
         topic = self._image.topics.get(name)
         if not self._may_do(AclOperation.DESCRIBE, name):
-            self._deny(name, ZERO_UUID)  # whether it exists or not
+            self._deny(name, ZERO_UUID)  # does not reveal whether the topic exists
         elif topic is None:
             self._refuse(name, ZERO_UUID, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, UNKNOWN_TOPIC)
         elif not self._may_do(AclOperation.DELETE, name):
@@ -132,7 +135,7 @@ def _row(name: str, topic_id: Uuid, error: KafkaError | None) -> DeletableTopicR
 
 
 def error_response(request: DeleteTopicsRequest, error: KafkaError, version: int) -> DeleteTopicsResponse:
-    """Every topic gets the error (DeleteTopicsRequest.getErrorResponse)."""
+    """Sets the error on every topic (DeleteTopicsRequest.getErrorResponse)."""
     rows = [DeletableTopicResult(name=name, error_code=error.code) for name in request.topic_names]
     rows += [DeletableTopicResult(name=t.name, topic_id=t.topic_id, error_code=error.code) for t in request.topics]
     return DeleteTopicsResponse(responses=rows)

@@ -1,4 +1,4 @@
-"""DescribeAcls (29) of the controller's listener: all that match a filter."""
+"""DescribeAcls (29) on the controller's listener: returns the ACLs that match a filter."""
 
 from pykbroker.controller.controller import Controller
 from pykbroker.handlers.acls_view import describe_acls

@@ -46,5 +46,5 @@ async def handle(
 
 
 def error_response(request: DescribeClusterRequest, error: KafkaError, version: int) -> DescribeClusterResponse:
-    # Version 0 has no endpoint type; its default fits both.
+    # Version 0 has no endpoint type, so the field keeps its default.
     return DescribeClusterResponse(error_code=error.code, error_message=error.message)

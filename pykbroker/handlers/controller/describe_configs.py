@@ -1,4 +1,4 @@
-"""DescribeConfigs (32) of the controller's listener: what `kafka-configs --bootstrap-controller` asks (KIP-919)."""
+"""DescribeConfigs (32) on the controller's listener, for `kafka-configs --bootstrap-controller` (KIP-919)."""
 
 from pykbroker.config.dynamic import DynamicBrokerConfig
 from pykbroker.controller.controller import Controller

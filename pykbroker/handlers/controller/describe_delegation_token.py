@@ -1,5 +1,4 @@
-"""DescribeDelegationToken (41) of the controller's listener: KIP-48. Kafka's controllers say that they serve it, and
-fail."""
+"""DescribeDelegationToken (41) on the controller's listener (KIP-48). Kafka advertises it there but fails it."""
 
 from pykbroker.controller.controller import Controller
 from pykbroker.handlers.delegation_tokens_view import describe_tokens

@@ -42,7 +42,7 @@ def _node(quorum: QuorumStatus) -> Node:
 
 
 def _partition(quorum: QuorumStatus, now_ms: int) -> DescribeQuorumResponsePartitionData:
-    # A leader has always fetched from itself just now.
+    # The leader always counts as having just fetched and caught up.
     voter = ReplicaState(
         replica_id=quorum.leader_id,
         replica_directory_id=quorum.directory_id,
@@ -69,7 +69,7 @@ def _observer(observer: Observer) -> ReplicaState:
 
 
 def _unknown(asked: list[tuple[str, list[int]]]) -> DescribeQuorumResponse:
-    """There is but one partition to ask for."""
+    """Returns UNKNOWN_TOPIC_OR_PARTITION for every partition. A valid request names only the metadata partition."""
     return DescribeQuorumResponse(
         topics=[
             DescribeQuorumResponseTopicData(

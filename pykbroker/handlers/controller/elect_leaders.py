@@ -39,7 +39,7 @@ async def handle(controller: Controller, ctx: RequestContext, request: ElectLead
 
 
 def _response(outcome: Outcome) -> ElectLeadersResponse:
-    """Empties `outcome`: the memory of very many rows would be given back at one go."""
+    """Builds the response and empties `outcome` gradually, because freeing it in one step holds the GIL."""
     response = ElectLeadersResponse(
         replica_election_results=[
             ReplicaElectionResult(topic=topic, partition_result=[PartitionResult(*row) for row in rows])
@@ -58,7 +58,7 @@ def _election_type(number: int) -> ElectionType:
 
 
 def error_response(request: ElectLeadersRequest, error: KafkaError, version: int) -> ElectLeadersResponse:
-    """All partitions that were named get the error (ElectLeadersRequest.getErrorResponse)."""
+    """Sets the error on every requested partition (ElectLeadersRequest.getErrorResponse)."""
     return ElectLeadersResponse(
         error_code=error.code if version else 0,
         replica_election_results=[

@@ -1,4 +1,4 @@
-"""EndQuorumEpoch (54): somebody else says that it led and resigns (KIP-595). There is no other voter."""
+"""EndQuorumEpoch (54): another node resigns as leader (KIP-595). Always rejected: there is no other voter."""
 
 from pykbroker.controller.controller import Controller
 from pykbroker.protocol.error_codes import ErrorCode
@@ -21,7 +21,7 @@ async def handle(controller: Controller, ctx: RequestContext, request: EndQuorum
         return EndQuorumEpochResponse(error_code=error)
     topic = request.topics[0]
     asked = topic.partitions[0]
-    # In the present epoch, or a later one, nobody but this node can lead.
+    # Only this node can be the leader of the current or a later epoch.
     error = error_of_voter(state, asked.leader_id, asked.leader_epoch) or ErrorCode.INVALID_REQUEST
     leader = state.leader(ctx.listener_name, (ctx.local_host, ctx.local_port))
     row = EndQuorumEpochResponsePartitionData(0, error, leader.id, leader.epoch)

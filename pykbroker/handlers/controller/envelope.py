@@ -1,4 +1,7 @@
-"""Envelope (58): a broker forwards what a client asked, with who asked it (KIP-590). Kafka: EnvelopeUtils."""
+"""Envelope (58): a client request forwarded by a broker, with the client's principal (KIP-590).
+
+Kafka: EnvelopeUtils.
+"""
 
 import ipaddress
 
@@ -15,12 +18,12 @@ from pykbroker.request import RequestContext
 
 CLUSTER_OPERATION = "CLUSTER_ACTION"
 
-_VERSION = 2  # bytes
+_VERSION = 2  # bytes of the version prefix of a serialized principal
 _LENGTH = 4
 
 
 async def handle(controller: Controller, ctx: RequestContext, request: EnvelopeRequest) -> EnvelopeResponse:
-    """What is in the envelope is answered with the error that its own API has; the envelope's errors are our own."""
+    """Executes the forwarded request. Its errors go in the inner response; only envelope errors are raised."""
     principal = _principal(request.request_principal)
     host = _host(request.client_host_address)
     frame = memoryview(bytes(request.request_data))
@@ -34,11 +37,11 @@ async def handle(controller: Controller, ctx: RequestContext, request: EnvelopeR
 
 
 async def _answer(session: Session, frame: memoryview, received_at: float) -> bytes:
-    """The response's frame without its length."""
+    """Returns the inner response's frame without its length prefix."""
     answer = session.begin(frame, received_at)
     if answer is not None and not isinstance(answer, (bytearray, tuple)):
         answer = await answer.finish()
-    assert isinstance(answer, bytearray)  # only Fetch and Produce answer otherwise, and none is forwardable
+    assert isinstance(answer, bytearray)  # only Fetch and Produce return other types, and neither is forwardable
     return bytes(memoryview(answer)[_LENGTH:])
 
 
@@ -57,7 +60,7 @@ def _check_forwardable(controller: Controller, frame: memoryview) -> None:
 
 
 def _principal(data: "bytes | memoryview | None") -> str:
-    """Type:name, as DefaultKafkaPrincipalBuilder writes it. Raises KafkaError(PRINCIPAL_DESERIALIZATION_FAILURE)."""
+    """Decodes DefaultKafkaPrincipalBuilder data to Type:name. Raises KafkaError(PRINCIPAL_DESERIALIZATION_FAILURE)."""
     try:
         raw = bytes(data or b"")
         version = int.from_bytes(raw[:_VERSION], "big", signed=True)

@@ -9,7 +9,7 @@ CLUSTER_OPERATION = "CLUSTER_ACTION"
 
 
 async def handle(controller: Controller, ctx: RequestContext, request: FetchRequest) -> FetchResponse:
-    """Waits up to max.wait for something to be committed."""
+    """Returns metadata records, waiting up to max.wait for new ones to be committed."""
     state, clock = controller.leader_state, controller.clock
     leader = state.leader(ctx.listener_name, (ctx.local_host, ctx.local_port))
     deadline = clock.monotonic() + request.max_wait_ms / 1000

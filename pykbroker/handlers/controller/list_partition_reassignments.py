@@ -1,4 +1,4 @@
-"""ListPartitionReassignments (46): the reassignments that go on (KIP-455)."""
+"""ListPartitionReassignments (46): lists the ongoing reassignments (KIP-455)."""
 
 from pykbroker.controller.controller import Controller
 from pykbroker.controller.reassignment import Ongoing, ongoing

@@ -1,4 +1,4 @@
-"""RemoveRaftVoter (81): a controller shall no longer vote (KIP-853). The only one must."""
+"""RemoveRaftVoter (81): always rejected, because the only voter cannot be removed (KIP-853)."""
 
 from pykbroker.controller.controller import Controller
 from pykbroker.errors import KafkaError

@@ -1,4 +1,4 @@
-"""SaslHandshake (17) on the controller's listener, out of place: sasl_session.py takes those of a login."""
+"""SaslHandshake (17) on the controller's listener outside authentication, which sasl_session.py handles."""
 
 from pykbroker.controller.controller import Controller
 from pykbroker.errors import KafkaError

@@ -1,4 +1,4 @@
-"""UnregisterBroker (64): a broker that is gone for good leaves the cluster's metadata (KIP-500)."""
+"""UnregisterBroker (64): removes a decommissioned broker from the cluster metadata (KIP-500)."""
 
 from pykbroker.controller.controller import Controller
 from pykbroker.controller.result import ControllerResult

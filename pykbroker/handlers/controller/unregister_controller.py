@@ -1,4 +1,4 @@
-"""UnregisterController (94): a controller that is gone for good leaves the cluster's metadata (KIP-1312)."""
+"""UnregisterController (94): removes a decommissioned controller from the cluster metadata (KIP-1312)."""
 
 from pykbroker.controller.controller import Controller
 from pykbroker.controller.result import ControllerResult

@@ -1,4 +1,4 @@
-"""UpdateRaftVoter (82): a voter tells its new endpoints (KIP-853). The only one is this node, which tells nobody."""
+"""UpdateRaftVoter (82): updates a voter's endpoints (KIP-853). Always rejected: this node is the only voter."""
 
 from pykbroker.controller.controller import Controller
 from pykbroker.ids import ZERO_UUID

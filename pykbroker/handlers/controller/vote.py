@@ -1,4 +1,4 @@
-"""Vote (52): a stranger wants to lead (KIP-595, KIP-996). The only voter leads itself and grants nothing."""
+"""Vote (52): another node requests a vote (KIP-595, KIP-996). Never granted: this node is the only voter."""
 
 from pykbroker.controller.controller import Controller
 from pykbroker.protocol.error_codes import ErrorCode

@@ -1,15 +1,15 @@
 """The cluster as an immutable value, replayed from Kafka's metadata records. Pure.
 
-image              MetadataImage and its parts; frozen, shared between versions wherever nothing changed
-topics             TopicsImage, TopicImage, PartitionImage; copy_on_write: what versions share
+image              MetadataImage and its parts; frozen, unchanged parts are shared between versions
+topics             TopicsImage, TopicImage, PartitionImage; copy_on_write: the mapping that versions share
 delta              MetadataDelta: replay(record) × 27 types, apply() → the next image; what changed
 partition_change, registration   records of partitions and brokers → their parts of the image
-local_changes      what a delta means for the replicas of one broker
-features           feature levels: which this node has, what each allows; the version in which each record is written
-initial_features   which levels a fresh cluster begins with                         (Formatter, KIP-1022)
-topic_names        which are legal, which collide, which are Kafka's own
-snapshot_records   image → records, nothing lost
-publisher          order in which the parts of the broker learn of a new image
+local_changes      the effect of a delta on the replicas of one broker
+features           feature levels: supported ranges, what each level enables, record versions
+initial_features   the feature levels of a newly formatted cluster                    (Formatter, KIP-1022)
+topic_names        validation, collisions and internal topic names
+snapshot_records   image → the records of a snapshot
+publisher          delivers each new image to the broker's components, in order; publisher_loop drives it
 
 May import layers 0–1. Kafka: org.apache.kafka.image, org.apache.kafka.metadata; KIP-500, KIP-631,
 KIP-868 (transactions), KIP-966 (ELR).

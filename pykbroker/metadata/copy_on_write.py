@@ -18,18 +18,18 @@ class CopyOnWrite(Generic[K, V]):
         return self._current
 
     def write(self) -> dict[K, V]:
-        """A dict to change at will, until freeze()."""
+        """Returns a dict that the caller may modify until freeze()."""
         if self._own is None:
             self._own = dict(self._current)
             self._current = self._own
         return self._own
 
     def freeze(self) -> Mapping[K, V]:
-        """The present state, which no later write() changes."""
+        """Returns the current contents. Later writes do not affect the result."""
         self._own = None
         return self._current
 
     def restore(self, frozen: Mapping[K, V]) -> None:
-        """Back to what freeze() returned."""
+        """Resets the contents to a value that freeze() returned."""
         self._current = frozen
         self._own = None

@@ -1,4 +1,4 @@
-"""MetadataDelta: records on their way into the next image (MetadataDelta, MetadataBatchLoader, KIP-868)."""
+"""MetadataDelta: replays records to build the next image (MetadataDelta, MetadataBatchLoader, KIP-868)."""
 
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple
@@ -27,11 +27,11 @@ if TYPE_CHECKING:
 
 
 class ReplayError(Exception):
-    """A record that does not fit what was replayed before it, or that we do not know: the node must stop."""
+    """A metadata record is unknown or inconsistent with earlier records. The node must stop."""
 
 
 class _State(NamedTuple):
-    """What AbortTransaction goes back to."""
+    """The state that AbortTransaction restores."""
 
     parts: dict[str, Mapping[Any, Any]]
     producer_ids: ProducerIdsImage
@@ -42,11 +42,12 @@ class _State(NamedTuple):
 
 
 class MetadataDelta:
-    """The changes since `base`. Replay records into it, then apply() once.
+    """The changes since `base`. Replay records into it, then call apply() once.
 
-    changed_topics: created topics and those with changed partitions; deleted_topics: as they were;
-    changed_configs: (resource type, name); changed_parts: names of the image's parts that some record touched
-    ("features", "brokers", "acls", …).
+    changed_topics: ids of new topics and of topics with changed partitions.
+    deleted_topics: the deleted topics as they were in `base`.
+    changed_configs: (resource type, name) pairs.
+    changed_parts: names of the changed parts of the image ("features", "brokers", "acls", …).
     """
 
     def __init__(self, base: MetadataImage) -> None:
@@ -73,11 +74,11 @@ class MetadataDelta:
 
     @property
     def in_transaction(self) -> bool:
-        """Between BeginTransaction and its end: no image may be made, none of it counts yet."""
+        """Whether a metadata transaction is open. No image can be built until it ends."""
         return self._before_transaction is not None
 
     def replay(self, record: "Message") -> None:
-        """Takes one record in. Raises ReplayError."""
+        """Applies one record to the delta. Raises ReplayError."""
         method = self._REPLAY.get(type(record).__name__)
         if method is None:
             raise ReplayError(f"unknown metadata record {type(record).__name__}")
@@ -87,7 +88,10 @@ class MetadataDelta:
             raise ReplayError(f"{record!r}: {error}") from error
 
     def apply(self, offset: int, epoch: int) -> MetadataImage:
-        """The next image; `offset` and `epoch` are the last record's. Raises ReplayError inside a transaction."""
+        """Returns the next image, at the last record's `offset` and `epoch`.
+
+        Raises ReplayError inside a transaction.
+        """
         if self.in_transaction:
             raise ReplayError("the metadata transaction has not ended")
         self._seal_topics()
@@ -111,7 +115,7 @@ class MetadataDelta:
         )
 
     def _configs(self, resources: Mapping[tuple[int, str], Mapping[str, str]]) -> ConfigsImage:
-        """Of very many resources few are subscriptions to client metrics, which clients hang on: not sought again."""
+        """Returns the new ConfigsImage. Reuses the client metrics subscriptions if unchanged, to avoid a full scan."""
         if any(kind == CLIENT_METRICS_RESOURCE for kind, _ in self.changed_configs):
             return ConfigsImage(resources)
         return ConfigsImage(resources, self.base.configs.known_subscriptions)
@@ -282,7 +286,7 @@ class MetadataDelta:
 
     def _feature_level(self, record: Any) -> None:
         name, level = record.name, record.feature_level
-        if name == "kraft.version":  # lives in control records; Kafka ignores it here
+        if name == "kraft.version":  # stored in control records; Kafka also ignores it here
             return
         if name == METADATA_VERSION and level not in METADATA_VERSIONS:
             raise ReplayError(
@@ -298,7 +302,7 @@ class MetadataDelta:
         self.changed_parts.add("producer_ids")
 
     def _nothing(self, _record: Any) -> None:
-        """NoOp only moves the offset; ZkMigrationState means nothing since 4.0."""
+        """Ignores NoOpRecord and ZkMigrationStateRecord, which is obsolete since Kafka 4.0."""
 
     def _begin_transaction(self, record: Any) -> None:
         if self._before_transaction is not None:
@@ -369,7 +373,7 @@ class MetadataDelta:
 
 
 def full_delta(image: MetadataImage) -> MetadataDelta:
-    """The delta from the empty image to `image`, for a subscriber that starts now. Not for replaying."""
+    """Returns the delta from the empty image to `image`, for a new subscriber. Do not replay records into it."""
     delta = MetadataDelta(MetadataImage.empty(image.cluster_id))
     delta.changed_topics.update(image.topics.ids)
     delta.changed_configs.update(image.configs.resources)
@@ -378,7 +382,7 @@ def full_delta(image: MetadataImage) -> MetadataDelta:
 
 
 def replacement_delta(before: MetadataImage, image: MetadataImage) -> MetadataDelta:
-    """The delta from `before` to `image`, which was read from a snapshot. Not for replaying."""
+    """Returns the delta from `before` to `image`, which was loaded from a snapshot. Do not replay records into it."""
     delta = MetadataDelta(before)
     old, new = before.topics.ids, image.topics.ids
     delta.changed_topics.update(topic_id for topic_id, topic in new.items() if old.get(topic_id) != topic)

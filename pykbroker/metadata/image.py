@@ -1,4 +1,4 @@
-"""MetadataImage: everything the metadata log says at one offset. Immutable; parts that did not change are shared."""
+"""MetadataImage: the cluster metadata at one log offset. Immutable; unchanged parts are shared between images."""
 
 from collections.abc import Mapping
 from typing import NamedTuple
@@ -12,13 +12,13 @@ TOPIC_RESOURCE = 2
 BROKER_RESOURCE = 4
 CLIENT_METRICS_RESOURCE = 16
 GROUP_RESOURCE = 32
-CLUSTER_NAME = "kafka-cluster"  # the only resource of ACLs for a cluster
+CLUSTER_NAME = "kafka-cluster"  # the only valid name of the CLUSTER resource in ACLs
 
 NOTHING: Mapping[str, str] = {}
 
 
 class FeaturesImage(NamedTuple):
-    """Finalized feature levels, those above 0 only; metadata.version among them."""
+    """The finalized feature levels above 0, including metadata.version."""
 
     finalized: Mapping[str, int]
 
@@ -48,7 +48,7 @@ class BrokerRegistration(NamedTuple):
 
     @property
     def is_active(self) -> bool:
-        """May lead partitions and be in an ISR."""
+        """Whether the broker may lead partitions and be in an ISR."""
         return not self.fenced and not self.in_controlled_shutdown
 
     def endpoint(self, listener: str) -> Endpoint | None:
@@ -64,7 +64,7 @@ class ControllerRegistration(NamedTuple):
 
 
 class ConfigsImage:
-    """Dynamic configs by resource: what was set, not what is effective."""
+    """Dynamic configs by resource. Holds only the overrides, not the effective values."""
 
     __slots__ = ("_data", "known_subscriptions")
 
@@ -73,7 +73,7 @@ class ConfigsImage:
         data: Mapping[tuple[int, str], Mapping[str, str]],
         known_subscriptions: Mapping[str, Mapping[str, str]] | None = None,
     ) -> None:
-        """`known_subscriptions`: those of an image that has the same; None: looked for when somebody asks."""
+        """`known_subscriptions` is reused from an earlier image. If None, it is computed on first use."""
         self._data = data
         self.known_subscriptions = known_subscriptions
 
@@ -89,7 +89,7 @@ class ConfigsImage:
         return self.overrides(TOPIC_RESOURCE, name)
 
     def broker(self, node_id: int | str) -> Mapping[str, str]:
-        """Overrides of one broker; "" is the default of the whole cluster."""
+        """Returns one broker's overrides. The id "" selects the cluster-wide defaults."""
         return self.overrides(BROKER_RESOURCE, str(node_id))
 
     def group(self, name: str) -> Mapping[str, str]:
@@ -100,7 +100,7 @@ class ConfigsImage:
 
     @property
     def client_metrics_subscriptions(self) -> Mapping[str, Mapping[str, str]]:
-        """Name → overrides of all that say which clients push metrics."""
+        """The configs of each client metrics subscription, by name."""
         if self.known_subscriptions is None:
             self.known_subscriptions = {
                 name: overrides for (kind, name), overrides in self._data.items() if kind == CLIENT_METRICS_RESOURCE
@@ -110,20 +110,20 @@ class ConfigsImage:
     def __eq__(self, other: object) -> bool:
         return isinstance(other, ConfigsImage) and self._data == other._data
 
-    __hash__ = None  # type: ignore[assignment]  # equality by value, and big
+    __hash__ = None  # type: ignore[assignment]  # compared by value and too large to hash
 
     def __repr__(self) -> str:
         return f"ConfigsImage({len(self._data)} resources)"  # values may be secrets
 
 
 class ProducerIdsImage(NamedTuple):
-    """The first producer id that was not given away yet; -1 before the first block."""
+    """The first producer id that is not yet allocated, or -1 before the first block."""
 
     next_producer_id: int = -1
 
 
 class AclImage(NamedTuple):
-    """One access control entry, numbers as in ResourceType, PatternType, AclOperation, AclPermissionType."""
+    """One ACL. The integer fields are values of ResourceType, PatternType, AclOperation and AclPermissionType."""
 
     resource_type: int
     resource_name: str

@@ -1,6 +1,6 @@
-"""Which feature levels a fresh cluster begins with (Formatter.calculateEffectiveFeatureLevels, KIP-1022).
+"""Computes a new cluster's feature levels (Formatter.calculateEffectiveFeatureLevels, KIP-1022).
 
-For what people ask of the commands that format a directory; unless told otherwise it is features.default_levels.
+Applies the options of the format commands on top of features.default_levels.
 """
 
 from collections.abc import Iterable, Mapping
@@ -17,19 +17,19 @@ from pykbroker.protocol.feature_levels import (
 
 
 class InvalidFeature(ValueError):
-    """str() tells which feature or release is wrong, and what would be right."""
+    """An invalid feature or release option. The message lists the valid choices."""
 
 
 def metadata_version_of(release: str, *, unstable: bool) -> int:
-    """The level of 4.4-IV0, or the last one of 4.4; what follows a second dot does not count (fromVersionString).
+    """Returns the metadata.version of a release such as 4.4-IV0 or 4.4 (MetadataVersion.fromVersionString).
 
-    Raises InvalidFeature.
+    A short name selects its last stable level, and a patch number is ignored. Raises InvalidFeature.
     """
     wanted = ".".join(release.split(".")[:2])
     highest = highest_metadata_version(unstable=unstable)
     known = [row for level, row in METADATA_VERSIONS.items() if level <= highest]
     for row in reversed(known):
-        # As in Kafka a short name stands for stable levels only.
+        # As in Kafka, a short name matches only stable levels.
         if wanted == row.version or (wanted == row.short and row.is_production):
             return row.level
     names = ", ".join(row.version for row in known)
@@ -37,7 +37,7 @@ def metadata_version_of(release: str, *, unstable: bool) -> int:
 
 
 def parse_levels(texts: Iterable[str]) -> dict[str, int]:
-    """name=level of each text; the last one of a name counts. Raises InvalidFeature."""
+    """Parses NAME=LEVEL strings. For a duplicate name, the last one wins. Raises InvalidFeature."""
     levels = {}
     for text in texts:
         name, equals, level = (part.strip() for part in text.partition("="))
@@ -50,10 +50,9 @@ def parse_levels(texts: Iterable[str]) -> dict[str, int]:
 def initial_levels(
     release: int | None, chosen: Mapping[str, int], *, has_dynamic_quorum: bool, unstable: bool
 ) -> dict[str, int]:
-    """Level by feature, in the order in which they are written; those at 0 and kraft.version too.
+    """Returns each feature's level in write order, including kraft.version and features at level 0.
 
-    `release` is a metadata.version, None for the highest one; `chosen` are levels that the user wants. Raises
-    InvalidFeature.
+    `release` is a metadata.version, or None for the highest. `chosen` holds the user's levels. Raises InvalidFeature.
     """
     for name in chosen:
         if name not in FEATURES and name != METADATA_VERSION:

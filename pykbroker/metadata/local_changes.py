@@ -1,4 +1,4 @@
-"""What a delta means for the replicas of one broker (TopicsDelta.localChanges)."""
+"""Computes the effect of a metadata delta on the replicas of one broker (TopicsDelta.localChanges)."""
 
 from typing import NamedTuple
 
@@ -9,9 +9,10 @@ from pykbroker.metadata.topics import PartitionImage, TopicImage
 
 
 class LocalChanges(NamedTuple):
-    """leaders: led here now and changed in any way; elected: those of them with a new leader epoch.
+    """The changed partitions that have, or had, a replica on this broker.
 
-    followers: replicas here, led elsewhere or by nobody, and changed; deleted: topic or replica no longer here.
+    leaders: changed partitions that this broker leads. elected: the subset with a new leader epoch.
+    followers: changed partitions with another leader or none. deleted: replicas removed from this broker.
     """
 
     leaders: dict[TopicIdPartition, PartitionImage]
@@ -23,7 +24,7 @@ class LocalChanges(NamedTuple):
 def local_changes(
     delta: MetadataDelta, old_image: MetadataImage, new_image: MetadataImage, node_id: int
 ) -> LocalChanges:
-    """`delta` led from `old_image` to `new_image`."""
+    """Returns the changes for broker `node_id`. `delta` must lead from `old_image` to `new_image`."""
     changes = LocalChanges({}, {}, set(), set())
     for topic in delta.deleted_topics.values():
         for index, partition in topic.partitions.items():

@@ -32,7 +32,10 @@ def partition_from(record: "PartitionRecord") -> PartitionImage:
 
 
 def merge(partition: PartitionImage, change: "PartitionChangeRecord") -> PartitionImage:
-    """The partition after `change`. It bumps the partition epoch; naming a leader, even the same, the leader epoch."""
+    """Returns the partition after `change`, with the partition epoch bumped.
+
+    The leader epoch is bumped if the change names a leader, even the same one.
+    """
     replicas = _or(change.replicas, partition.replicas)
     leader_changes = change.leader != NO_LEADER_CHANGE
     recovery = change.leader_recovery_state
@@ -53,7 +56,7 @@ def merge(partition: PartitionImage, change: "PartitionChangeRecord") -> Partiti
 
 
 def clear_elr(partition: PartitionImage) -> PartitionImage:
-    """What ClearElrRecord does to a partition: nothing when there is no ELR, else a change like any other."""
+    """Applies a ClearElrRecord to the partition. Bumps the partition epoch only if there was an ELR to clear."""
     if not partition.elr and not partition.last_known_elr:
         return partition
     return partition._replace(elr=(), last_known_elr=(), partition_epoch=partition.partition_epoch + 1)

@@ -1,4 +1,4 @@
-"""Who learns of a new image, and in which order (MetadataPublisher, BrokerMetadataPublisher)."""
+"""Delivers each new image to the broker's components, in order (MetadataPublisher, BrokerMetadataPublisher)."""
 
 from collections import deque
 from collections.abc import Callable, Iterator
@@ -10,28 +10,29 @@ from pykbroker.metadata.delta import MetadataDelta, full_delta
 from pykbroker.metadata.image import MetadataImage
 
 logger = getLogger(__name__)
-# What a subscriber yields: None, or work that takes long and is for a thread, which must be done before the next step.
+# A subscriber's steps. Each yields None, or a slow function that must run, usually in a thread, before the next step.
 Steps: TypeAlias = Iterator[Callable[[], None] | None]
 
 
 class Subscriber(Protocol):
-    """A part of the broker that follows the metadata."""
+    """A broker component that receives metadata updates."""
 
     def on_metadata_update(self, delta: MetadataDelta, image: MetadataImage) -> Steps | None:
-        """`delta.base` is the image before, `image` the one after.
+        """Applies an update. `delta.base` is the previous image and `image` is the new one.
 
-        What may take long is returned as an iterator, one piece of work a step: others run between the steps, but no
-        other part of the broker is told before the last one. An exception is logged, and the others are told.
+        Slow work is returned as an iterator of steps. Other tasks run between steps, but the next subscriber is
+        notified only after the last step. An exception is logged and does not affect other subscribers.
         """
 
 
 class MetadataPublisher:
-    """Holds the broker's current image and tells the subscribers, in the order in which they were added.
+    """Holds the broker's current image and notifies the subscribers in the order in which they subscribed.
 
-    broker.py adds: dynamic config, replicas, coordinators. An image is set before the first of them is told, so that
-    all see the same; the next one when all have been told. `drive` is called when there are steps to take: by default
-    it takes them all; a PublisherLoop gives way to others. `applied`: the image that all know. `work`: what must
-    be done before the next step.
+    broker.py subscribes dynamic config, replicas and coordinators. `image` changes before the first subscriber is
+    notified and stays the same until the last one has finished.
+
+    `drive` is called when steps are queued. By default it runs them all; PublisherLoop yields to other tasks instead.
+    `applied` is the newest image that all subscribers have applied. `work` must run before the next step.
     """
 
     __slots__ = (
@@ -48,7 +49,7 @@ class MetadataPublisher:
     )
 
     def __init__(self, cluster_id: str) -> None:
-        # What was published last, which the subscribers may not have heard of.
+        # The last published image. Subscribers may not have received it yet.
         self.newest = MetadataImage.empty(cluster_id)
         self.applied = self.newest
         self.drive: Callable[[], None] = self.settle
@@ -62,16 +63,15 @@ class MetadataPublisher:
 
     @property
     def image(self) -> MetadataImage:
-        """The one that the subscribers are told of, or were told of last (MetadataCache)."""
+        """The image that is being delivered to the subscribers, or was delivered last (MetadataCache)."""
         return self._image
 
     def subscribe(self, subscriber: Subscriber) -> None:
-        """Told of the present image, as a delta from the empty one, and of every later image. At once, unless others
-        are being told."""
+        """Adds a subscriber. It first gets the current image as a full delta, after any queued updates."""
         self._add(self._join(subscriber))
 
     def publish(self, delta: MetadataDelta, image: MetadataImage) -> None:
-        """`delta` leads from the image published last to `image`."""
+        """Queues `image` for the subscribers. `delta` must lead from the previously published image to `image`."""
         self.newest = image
         if self._is_closed:
             self._image = image
@@ -79,27 +79,27 @@ class MetadataPublisher:
         self._add(self._deliver(delta, image))
 
     def close(self) -> None:
-        """Nobody is told any more: a broker that stops must not begin to lead or to follow anything."""
+        """Stops all notifications, because a broker that is shutting down must not become a leader or follower."""
         self._is_closed = True
         self._image = self.newest
         self._waiting.clear()
         self._steps = None
 
-    # Telling
+    # Delivery
 
     @property
     def is_settled(self) -> bool:
-        """Whether everybody knows the newest image."""
+        """Whether all subscribers have applied the newest image."""
         return self._steps is None and not self._waiting
 
     def settle(self) -> None:
-        """Takes all steps, and does their work here and now."""
+        """Runs all queued steps and their work synchronously."""
         while self.step():
             if self.work is not None:
                 self.work()
 
     def step(self) -> bool:
-        """One piece of work; False: there was nothing to do."""
+        """Runs one step. Returns False if there was none."""
         self.work = None
         if self._steps is None:
             if not self._waiting:
@@ -117,7 +117,7 @@ class MetadataPublisher:
         return True
 
     def _add(self, steps: Steps) -> None:
-        """Its turn comes; who is told of an image may publish or add somebody."""
+        """Queues the steps. Safe to call from a subscriber that is being notified."""
         self._waiting.append(steps)
         if not self._is_stepping:
             self.drive()
@@ -135,12 +135,11 @@ class MetadataPublisher:
 
 
 def _tell(subscriber: Subscriber, delta: MetadataDelta, image: MetadataImage) -> Steps:
-    """Kafka's broker goes on as well, for what it serves should not end with what it has not understood
-    (metadataPublishingFaultHandler)."""
+    """Notifies one subscriber. Logs an exception and continues, like Kafka's metadataPublishingFaultHandler."""
     try:
         steps = subscriber.on_metadata_update(delta, image)
         if steps is not None:
             yield from steps
-    except Exception:  # of whatever part: it is our bug, and the log has the traceback
+    except Exception:  # any exception here is a bug of ours, so log it with its traceback
         verify.report_unforeseen(logger, "%r could not apply the metadata up to offset %d", subscriber, image.offset)
     yield None

@@ -1,4 +1,4 @@
-"""Tells the parts of a broker of new images without holding the event loop. (The thread of Kafka's MetadataLoader)"""
+"""Delivers new images to the broker's components without blocking the event loop (Kafka's MetadataLoader thread)."""
 
 import trio
 
@@ -6,12 +6,12 @@ from pykbroker.clock import Clock
 from pykbroker.metadata.publisher import MetadataPublisher
 from pykbroker.system.threads import SHORT_TURNS
 
-# So long are steps taken, in seconds, before others have their turn: thousands of partitions take seconds.
+# Seconds of work before yielding to other tasks. An update of thousands of partitions takes seconds.
 PIECE = 0.01
 
 
 class PublisherLoop:
-    """What takes less than a piece is done when publish() returns; the rest by the task."""
+    """Drives a MetadataPublisher. Up to PIECE seconds of work run inside publish(), and the rest runs in this task."""
 
     def __init__(self, publisher: MetadataPublisher, clock: Clock) -> None:
         self._publisher = publisher
@@ -22,7 +22,7 @@ class PublisherLoop:
         self._progress = trio.Event()
 
     async def run(self, task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED) -> None:
-        """Until cancelled."""
+        """Delivers queued updates until cancelled."""
         self._publisher.drive = self._drive
         task_status.started()
         while True:
@@ -36,7 +36,7 @@ class PublisherLoop:
             self._tell_progress()
 
     async def _do_work(self) -> None:
-        """What must be done before the next piece; at least others have their turn."""
+        """Runs the publisher's pending work in a thread, or just yields to other tasks if there is none."""
         if self._publisher.work is not None:
             with SHORT_TURNS:
                 await trio.to_thread.run_sync(self._publisher.work)
@@ -48,23 +48,23 @@ class PublisherLoop:
         progress.set()
 
     async def settled(self) -> None:
-        """Returns when everybody knows the newest image."""
+        """Waits until all subscribers have applied the newest image."""
         await self._settled.wait()
 
     async def known(self) -> None:
-        """Returns when everybody knows what is the newest image now, however many come behind it."""
+        """Waits until all subscribers have applied the image that is newest at the time of the call."""
         newest = self._publisher.newest.offset
         while self._publisher.applied.offset < newest and self._backlog.is_set():
             await self._progress.wait()
 
     def _drive(self) -> None:
-        """Behind a backlog there is nothing to hurry."""
+        """Runs one time slice inline and leaves the rest to run(). Does nothing if run() already has a backlog."""
         if not self._backlog.is_set() and not self._take_piece():
             self._settled = trio.Event()
             self._backlog.set()
 
     def _take_piece(self) -> bool:
-        """Whether nothing is left."""
+        """Runs steps for up to PIECE seconds. Returns whether all steps are done."""
         publisher, now = self._publisher, self._clock.monotonic
         end = now() + PIECE
         while publisher.step():

@@ -57,7 +57,7 @@ def controller_from(record: "RegisterControllerRecord") -> ControllerRegistratio
 
 
 def change(broker: BrokerRegistration, record: "BrokerRegistrationChangeRecord") -> BrokerRegistration:
-    """The registration after the change. Raises ValueError for a value that Kafka does not define."""
+    """Returns the registration after the change. Raises ValueError for a value that Kafka does not define."""
     if record.fenced not in (-1, 0, 1):
         raise ValueError(f"unknown value for fenced: {record.fenced}")
     if record.in_controlled_shutdown not in (0, 1):
@@ -72,13 +72,14 @@ def change(broker: BrokerRegistration, record: "BrokerRegistrationChangeRecord")
 
 
 def has_online_directory(broker: BrokerRegistration, partition: "PartitionImage") -> bool:
-    """Whether the broker's replica lies in a directory that it registered (DirectoryId.isOnline)."""
+    """Returns whether the broker's replica is in one of its online directories (DirectoryId.isOnline)."""
     directory = partition.directory(broker.id)
     if directory in (DIRECTORY_UNASSIGNED, DIRECTORY_MIGRATING):
         return True
     if directory == DIRECTORY_LOST:
         return False
-    # Registered before metadata.version 3.7-IV2, without directories: it has them all or has halted (KAFKA-16162).
+    # A broker registered before 3.7-IV2 lists no directories. All count as online, or it would have halted
+    # (KAFKA-16162).
     return not broker.directories or directory in broker.directories
 
 

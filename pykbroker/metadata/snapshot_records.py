@@ -1,7 +1,7 @@
-"""MetadataImage → records: what a snapshot of the metadata log holds (MetadataImage.write, ImageWriter).
+"""Converts a MetadataImage to the records of a metadata snapshot (MetadataImage.write, ImageWriter).
 
-Replaying them into an empty image gives the image back; a test proves it for every kind of record. At an older
-metadata.version what that version cannot say is left out, as in Kafka.
+Replaying them into an empty image restores the image. As in Kafka, data that the current metadata.version cannot
+represent is omitted.
 """
 
 from collections.abc import Iterator
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 
 
 def image_to_records(image: MetadataImage) -> "Iterator[Message]":
-    """In Kafka's order: features (metadata.version first), brokers, controllers, topics, configs, …, security."""
+    """Yields the records in Kafka's order: features, brokers, controllers, topics, configs, …, security."""
     yield from _features(image)
     for broker in image.brokers.values():
         yield _broker(broker, image.features.metadata_version)
@@ -65,7 +65,7 @@ def partition_to_record(
     if allows_directories(metadata_version):
         record.directories = list(partition.directories)
     if allows_elr_records(metadata_version):
-        # Tagged fields, so only when there is something to say.
+        # These are tagged fields, so set them only if they are not empty.
         record.eligible_leader_replicas = list(partition.elr) or None
         record.last_known_elr = list(partition.last_known_elr) or None
     return record

@@ -1,4 +1,4 @@
-"""Which topic names are legal, which collide, which are Kafka's own (org.apache.kafka.common.internals.Topic)."""
+"""Topic name validation, name collisions and the internal topic names (org.apache.kafka.common.internals.Topic)."""
 
 GROUP_METADATA_TOPIC = "__consumer_offsets"
 TRANSACTION_STATE_TOPIC = "__transaction_state"
@@ -11,7 +11,7 @@ _LEGAL = frozenset("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ01234567
 
 
 def why_invalid(name: str) -> str | None:
-    """Kafka's message for an illegal name, None for a legal one."""
+    """Returns Kafka's error message for an illegal name, or None for a legal one."""
     reason = _reason(name)
     return None if reason is None else f"Topic name is invalid: {reason}"
 
@@ -25,7 +25,7 @@ def has_collision_characters(name: str) -> bool:
 
 
 def unify_collision_characters(name: str) -> str:
-    """Names that are equal after this collide in metrics."""
+    """Replaces "." with "_". Topics whose names are then equal would collide in metric names."""
     return name.replace(".", "_")
 
 

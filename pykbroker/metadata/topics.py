@@ -11,10 +11,10 @@ RECOVERING = 1
 
 
 class PartitionImage(NamedTuple):
-    """State of one partition as the controller decided it (PartitionRegistration).
+    """The state of one partition as decided by the controller (PartitionRegistration).
 
     `directories` is parallel to `replicas`; all DIRECTORY_MIGRATING below metadata.version 3.7-IV2.
-    `elr` and `last_known_elr` are KIP-966's.
+    `elr` and `last_known_elr` are the eligible leader replicas of KIP-966.
     """
 
     replicas: tuple[int, ...]
@@ -30,7 +30,7 @@ class PartitionImage(NamedTuple):
     last_known_elr: tuple[int, ...] = ()
 
     def directory(self, replica: int) -> Uuid:
-        """The log directory of `replica`; DIRECTORY_MIGRATING if it is not a replica."""
+        """Returns the log directory of `replica`, or DIRECTORY_MIGRATING if it is not a replica."""
         return self.directories[self.replicas.index(replica)] if replica in self.replicas else DIRECTORY_MIGRATING
 
     @property
@@ -63,7 +63,7 @@ class TopicsImage:
         return list(self._by_name)
 
     def existing(self, names: frozenset[str]) -> frozenset[str]:
-        """Those of `names` that there are. Very many that nobody knows cost no more than the topics."""
+        """Returns the `names` that are existing topics. Iterates over the smaller of the two sets."""
         by_name = self._by_name
         if len(names) > len(by_name):
             return names.intersection(by_name)
@@ -83,7 +83,7 @@ class TopicsImage:
         return self._by_name
 
     def partitions(self) -> Iterator[tuple[TopicImage, int, PartitionImage]]:
-        """All of all topics."""
+        """Yields (topic, index, partition) for every partition of every topic."""
         for topic in self:
             for index, partition in topic.partitions.items():
                 yield topic, index, partition
@@ -100,7 +100,7 @@ class TopicsImage:
     def __eq__(self, other: object) -> bool:
         return isinstance(other, TopicsImage) and self._by_id == other._by_id
 
-    __hash__ = None  # type: ignore[assignment]  # equality by value, and big
+    __hash__ = None  # type: ignore[assignment]  # compared by value and too large to hash
 
     def __repr__(self) -> str:
         return f"TopicsImage({len(self)} topics)"

@@ -1,4 +1,4 @@
-"""Arrays of primitives, and tagged fields (KIP-482): counts and sizes are checked before anything is allocated."""
+"""Reads and writes primitive arrays and tagged fields (KIP-482). Counts and sizes are checked before allocating."""
 
 from collections.abc import Sequence
 from struct import Struct, error
@@ -18,12 +18,12 @@ from pykbroker.protocol.primitives import (
 
 Tags = list[tuple[int, bytes]]
 
-_FEW = 16  # strings that are written one by one
-_lengths = [chr(size + 1) for size in range(127)]  # as compact strings begin
+_FEW = 16  # arrays of up to this many strings are written one string at a time
+_lengths = [chr(size + 1) for size in range(127)]  # the one-byte compact length prefix for each string size
 
 
 def read_tag_count(buf: Buffer, pos: int) -> tuple[int, int]:
-    """The number of tagged fields; each of them takes two bytes at least."""
+    """Reads the number of tagged fields and checks it against the buffer. Each field takes at least two bytes."""
     count, pos = read_uvarint(buf, pos)
     if count * 2 > len(buf) - pos or count > MAX_TAGS:
         raise bad_count("tagged fields", count, pos)
@@ -31,7 +31,7 @@ def read_tag_count(buf: Buffer, pos: int) -> tuple[int, int]:
 
 
 def read_tag(buf: Buffer, pos: int) -> tuple[int, int, int]:
-    """(tag, position, end of its data), checked to lie within the buffer."""
+    """Returns (tag, start of its data, end of its data). Checks that the data is within the buffer."""
     tag, pos = read_length(buf, pos)
     size, pos = read_uvarint(buf, pos)
     if pos + size > len(buf):
@@ -40,7 +40,7 @@ def read_tag(buf: Buffer, pos: int) -> tuple[int, int, int]:
 
 
 def read_tags(buf: Buffer, pos: int) -> tuple[Tags | None, int]:
-    """A struct's tagged fields, all of them unknown to the schema."""
+    """Reads the tagged fields of a struct whose schema defines none."""
     count, pos = read_tag_count(buf, pos)
     tags: Tags = []
     for _ in range(count):
@@ -50,7 +50,7 @@ def read_tags(buf: Buffer, pos: int) -> tuple[Tags | None, int]:
     return tags or None, pos
 
 
-# Arrays of primitives: count is what the wire says (-1 = null, refused here).
+# Arrays of primitives. `count` is the element count from the wire; -1 (null) is rejected here.
 _int32s = tuple(Struct(f">{count}i") for count in range(17))
 
 
@@ -110,7 +110,7 @@ def read_compact_strings(buf: Buffer, pos: int, count: int) -> tuple[list[str], 
 
 
 def write_tags(out: bytearray, known: list[tuple[int, bytearray]], unknown: Tags | None) -> None:
-    """A struct's tagged fields in ascending order, those of the schema and those we do not know."""
+    """Writes a struct's known and unknown tagged fields in ascending tag order."""
     tags: Sequence[tuple[int, bytes | bytearray]] = known
     if unknown:
         tags = [*known, *unknown]
@@ -127,7 +127,7 @@ def write_tags(out: bytearray, known: list[tuple[int, bytearray]], unknown: Tags
 
 
 def replace_tags(out: bytearray, unknown: Tags) -> None:
-    """Put unknown tagged fields in the place of the 0 just written."""
+    """Replaces the tag count 0 that was just written with the unknown tagged fields."""
     del out[-1]
     write_tags(out, [], unknown)
 
@@ -171,7 +171,10 @@ def write_compact_strings(out: bytearray, values: list[str]) -> None:
 
 
 def _short_ascii(values: list[str]) -> str | None:
-    """All of them with their lengths as one text, each character of which is a byte; None: they are not all so."""
+    """Joins the strings, with their length prefixes, into one ASCII string.
+
+    Returns None if any is long or not ASCII.
+    """
     parts = [""] * (2 * len(values))
     parts[1::2] = values
     try:

@@ -1,7 +1,7 @@
-"""Keys and values in __consumer_offsets, __transaction_state and __share_group_state: the key is int16 record type and
-body, the value int16 version and body (org.apache.kafka.coordinator.common.runtime.CoordinatorRecordSerde).
+"""Encodes and decodes the records of __consumer_offsets, __transaction_state and __share_group_state.
 
-`folder` is the coordinator: "group", "transaction" or "share".
+A key is an int16 record type and a body. A value is an int16 version and a body (Kafka: CoordinatorRecordSerde).
+`folder` names the coordinator: "group", "transaction" or "share".
 """
 
 from struct import Struct
@@ -18,7 +18,7 @@ _int16 = Struct(">h")
 
 
 class UnknownRecordType(MalformedFrame):
-    """A record of a newer Kafka. Its loader skips such records with a warning; so may ours."""
+    """A record type from a newer Kafka. Loaders may skip it with a warning, as Kafka does."""
 
     def __init__(self, folder: str, record_type: int) -> None:
         super().__init__(f"unknown {folder} record type {record_type}", 0)
@@ -32,14 +32,14 @@ def frame_key(key: Message) -> bytes:
 
 
 def frame_value(value: Message, version: int) -> bytes | bytearray:
-    """Raises as Message.encode."""
+    """Encodes a record value. Raises the same errors as Message.encode."""
     out = bytearray(_int16.pack(version))
     value.encode_into(out, version)
     return out
 
 
 def frame_record(key: Message, value: Message | None, version: int) -> tuple[bytes, bytes | bytearray | None]:
-    """Key and value of a record; without a value it is a tombstone. Raises as Message.encode."""
+    """Encodes a record's key and value. A value of None is a tombstone. Raises the same errors as Message.encode."""
     return frame_key(key), None if value is None else frame_value(value, version)
 
 
@@ -51,7 +51,7 @@ def parse_key(folder: str, key: Buffer) -> Message:
 
 
 def parse_value(folder: str, key: Message, value: Buffer) -> tuple[Message, int]:
-    """(value, its version) of the record with this key. Raises MalformedFrame, for a version without schema too."""
+    """Returns (value, version) for the record with this key. Raises MalformedFrame, also for an unknown version."""
     version, pos = read_int16(value, 0)
     try:
         message, pos = persisted_class(folder, _names(folder, key.API_KEY)[1]).decode(value, version, pos)

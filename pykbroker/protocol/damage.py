@@ -1,10 +1,10 @@
-"""The errors of decoders: each says what does not follow the schema, and where."""
+"""Builds the MalformedFrame errors that decoders raise, with the problem and its position."""
 
 from pykbroker.errors import MalformedFrame
 
-# Of one array in a request. Kafka takes a million: what so many empty names ask for takes seconds and gigabytes here.
+# Limit per array in a request. Kafka allows a million, but here that many entries would take seconds and gigabytes.
 MAX_ELEMENTS = 100_000
-MAX_TAGS = 10_000  # of one struct, as in Kafka
+MAX_TAGS = 10_000  # tagged fields per struct, as in Kafka
 
 
 def truncated(pos: int, size: int) -> MalformedFrame:
@@ -12,12 +12,12 @@ def truncated(pos: int, size: int) -> MalformedFrame:
 
 
 def bad_length(name: str, length: int, pos: int) -> MalformedFrame:
-    """For lengths of strings and bytes: negative where null is not allowed, or behind the end."""
+    """Returns the error for a string or bytes length that is negative or runs past the end of the buffer."""
     return MalformedFrame(f"{name}: length {length} does not fit what is left", pos)
 
 
 def bad_count(name: str, count: int, pos: int) -> MalformedFrame:
-    """For array counts: negative where null is not allowed, or more than the bytes left can hold, or than allowed."""
+    """Returns the error for an array count that is negative, exceeds the remaining bytes or exceeds the limit."""
     if count > MAX_ELEMENTS:
         return MalformedFrame(f"{name}: {count} elements are more than {MAX_ELEMENTS} or than fit what is left", pos)
     return MalformedFrame(f"{name}: {count} elements do not fit what is left", pos)
@@ -32,7 +32,7 @@ def bad_tag(tag: int, pos: int) -> MalformedFrame:
 
 
 def damaged(problem: Exception, name: str, version: int) -> MalformedFrame:
-    """What a failed read of a generated decoder means; the position is where that decoder stood."""
+    """Converts a decoder's exception to MalformedFrame. Takes the position from the `pos` variable in the traceback."""
     pos = -1
     step = problem.__traceback__
     while step is not None:

@@ -1,5 +1,6 @@
-"""Hand-written twin of the encoder of what a member of a consumer group has, which may be partitions of thousands of
-topics. Equal to the generated codec on random records (tests/protocol/test_fast_assignment_record.py).
+"""A fast hand-written encoder for a consumer group member's assignment, which may span thousands of topics.
+
+tests/protocol/test_fast_assignment_record.py compares it with the generated codec on random records.
 """
 
 from struct import Struct
@@ -13,16 +14,16 @@ if TYPE_CHECKING:
         TopicPartitions,
     )
 
-CURRENT_ASSIGNMENT = 8  # type of the record, among those of the group coordinator
-_MAX_PARTITIONS = 31  # partitions with whose epochs the length of a tagged field takes one byte
+CURRENT_ASSIGNMENT = 8  # the group coordinator's record type
+_MAX_PARTITIONS = 31  # the most partitions whose epochs fit a tagged field with a one-byte length
 
-_pack_start = Struct(">hiib").pack  # version, member epoch, the one before, state
-# Topic id, partitions; one tagged field, its tag and length; as many epochs.
+_pack_start = Struct(">hiib").pack  # version, member epoch, previous member epoch, state
+# Packers by partition count: topic id, partitions, tag count, tag, tag length, one epoch per partition.
 _rows = [Struct(f">16sB{count}iBBBB{count}i").pack for count in range(_MAX_PARTITIONS + 1)]
 
 
 def frame_assignment(value: "ConsumerGroupCurrentMemberAssignmentValue") -> bytearray | None:
-    """None: it has something that the generated codec must write. Raises struct.error as that does."""
+    """Encodes the value, or returns None if it needs the generated codec. Raises struct.error."""
     if value.unknown_tags:
         return None
     out = bytearray(_pack_start(0, value.member_epoch, value.previous_member_epoch, value.state))

@@ -1,8 +1,7 @@
-"""Hand-written twin of FetchResponse's encoder: header pieces packed by struct, records left where they are.
+"""A fast hand-written FetchResponse encoder that does not copy the records.
 
-The answer is a list of parts: bytes, and whatever stands for the records of a partition (regions of segment files),
-whose total length is known. Equal to the generated codec on all golden vectors and on random messages
-(tests/protocol/test_fast_fetch.py).
+The response is a list of parts: bytes, and the segment file regions that hold each partition's records.
+tests/protocol/test_fast_fetch.py compares it with the generated codec on golden vectors and random messages.
 """
 
 from collections.abc import Sequence
@@ -40,8 +39,10 @@ class Aborted(Protocol):
 
 
 class Row(Protocol):
-    """One partition's answer. `diverging` is (epoch, end offset), `current_leader` (id, epoch); -1: no replica that the
-    client should rather read from."""
+    """One partition of the response.
+
+    `diverging` is (epoch, end offset) and `current_leader` is (id, epoch). `preferred_read_replica` is -1 for none.
+    """
 
     @property
     def partition_index(self) -> int: ...
@@ -78,7 +79,7 @@ def encode_fetch_response(
     session_id: int = 0,
     endpoints: Sequence[Endpoint] = (),
 ) -> tuple[list[object], int]:
-    """(parts, total size) of a response body. `topics` by id from v13 on, by name before."""
+    """Returns (parts, total size) of a response body. `topics` are identified by id from v13, by name before."""
     flexible = version >= FLEXIBLE_FROM
     out = bytearray(_TOP.pack(0, error_code, session_id) if version >= SESSIONS_FROM else 4)
     parts: list[object] = []

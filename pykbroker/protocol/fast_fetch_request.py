@@ -1,7 +1,7 @@
-"""Hand-written twin of FetchRequest's decoder: a flat row per partition, no objects.
+"""A fast hand-written FetchRequest decoder that returns one flat tuple per partition.
 
-Equal to the generated codec on all golden vectors and on random messages, but for what no leader of a partition needs:
-cluster id, replica directory, the follower's high watermark.
+It matches the generated codec, except that it drops fields that a partition leader does not need: the cluster id, the
+replica directory and the follower's high watermark.
 """
 
 from collections.abc import Callable
@@ -40,7 +40,7 @@ _UNPACK_ROW: Callable[[memoryview, int], tuple[int, int, int, int, int, int]] = 
 
 
 class FetchQuery(NamedTuple):
-    """A request. Topics by name up to v12, by id from v13 on; sessions default to none before v7."""
+    """A decoded Fetch request. Topics are names up to v12 and ids from v13. There is no session before v7."""
 
     replica_id: int
     max_wait_ms: int
@@ -56,7 +56,7 @@ class FetchQuery(NamedTuple):
 
 
 def decode_fetch_request(buf: memoryview, version: int, pos: int = 0) -> tuple[FetchQuery, int]:
-    """(request, position behind it). Raises MalformedFrame."""
+    """Returns (request, end position). Raises MalformedFrame."""
     try:
         return _decode_flexible(buf, version, pos) if version >= FLEXIBLE_FROM else _decode_fixed(buf, version, pos)
     except (error, IndexError) as problem:
@@ -91,7 +91,7 @@ def _decode_flexible(buf: memoryview, version: int, pos: int) -> tuple[FetchQuer
 
 
 def _count(buf: memoryview, pos: int, name: str) -> tuple[int, int]:
-    if 0 < (count := buf[pos]) < 128:  # nearly all of them
+    if 0 < (count := buf[pos]) < 128:  # fast path for a one-byte count
         return count - 1, pos + 1
     count, pos = read_length(buf, pos)
     if not 0 < count <= MAX_ELEMENTS + 1:
@@ -121,7 +121,7 @@ def _skip_tags(buf: memoryview, pos: int) -> int:
 
 
 def _read_replica_state(buf: memoryview, version: int, pos: int, replica_id: int) -> tuple[int, int, int]:
-    """Id and epoch of the tagged ReplicaState (KIP-903); `replica_id` when it is not there."""
+    """Returns (replica id, epoch, end position) from the tagged ReplicaState (KIP-903). Defaults to `replica_id`."""
     replica_epoch = NO_EPOCH
     count, pos = read_tag_count(buf, pos)
     for _ in range(count):

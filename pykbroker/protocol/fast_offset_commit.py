@@ -1,7 +1,7 @@
-"""Hand-written reader of the offset commits that clients send all day: a few partitions, nothing said about them.
+"""A fast hand-written decoder for typical OffsetCommit requests: few partitions and no commit metadata.
 
-Its answer is made while it reads, as it repeats the request. What is not plain is the generated codec's. Equal to that
-on random requests (tests/protocol/test_fast_offset_commit.py).
+It builds the success response while decoding. Other requests use the generated codec.
+tests/protocol/test_fast_offset_commit.py compares the two on random requests.
 """
 
 from functools import lru_cache
@@ -24,7 +24,7 @@ Row = tuple[str | Uuid, int, int, int]
 
 
 class Committer(NamedTuple):
-    """Whose offsets they are: the fields of OffsetCommitRequest with these names."""
+    """The fields of OffsetCommitRequest that identify the group and the member."""
 
     group_id: str
     generation_id_or_member_epoch: int
@@ -33,12 +33,14 @@ class Committer(NamedTuple):
 
 
 def read_plain_commit(buf: memoryview, version: int, pos: int) -> tuple[Committer, list[Row], bytearray] | None:
-    """Who commits what, and the frame that answers it when all goes well, but for its first 8 bytes; topics by name, by
-    id from v10 on. None: the request is not plain, or damaged."""
+    """Returns (committer, offsets, success response frame), or None if the request is unusual or malformed.
+
+    The caller fills in the frame's first 8 bytes. Topics are names before v10 and ids from v10.
+    """
     if version < FLEXIBLE_FROM:
         return None
     try:
-        # All lengths and counts are below 128, in one byte; 0 is null, which only the instance id may be.
+        # All lengths and counts must fit in one byte. 0 means null, which is valid only for the instance id.
         start, group = pos, buf[pos]
         pos += group + 4
         member = buf[pos]
@@ -81,7 +83,7 @@ def read_plain_commit(buf: memoryview, version: int, pos: int) -> tuple[Committe
             pos += 1
             answer.append(0)
         if buf[pos] or (count > 2 and len({row[0] for row in rows}) < count - 1):
-            return None  # a topic comes once in an answer
+            return None  # tagged fields, or a duplicate topic that the response would have to merge
         answer.append(0)
     except (error, IndexError, UnicodeDecodeError):
         return None
@@ -90,7 +92,7 @@ def read_plain_commit(buf: memoryview, version: int, pos: int) -> tuple[Committe
 
 @lru_cache(maxsize=1024)
 def _committer(raw: bytes) -> Committer:
-    """Of the bytes in front of the topics."""
+    """Decodes the request bytes that precede the topics."""
     end = raw[0]
     (epoch,) = _int32_at(raw, end)
     start = end + 4

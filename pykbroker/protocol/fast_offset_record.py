@@ -1,6 +1,6 @@
-"""Hand-written twin of the encoders of an offset commit's record: most of what a group coordinator writes.
+"""A fast hand-written encoder for offset commit records, the group coordinator's most frequent write.
 
-Equal to the generated codec on random records (tests/protocol/test_fast_offset_record.py), and to Kafka's bytes
+Tests compare it with the generated codec (tests/protocol/test_fast_offset_record.py) and with Kafka's bytes
 (tests/coordinator/test_log_records.py).
 """
 
@@ -15,9 +15,9 @@ from pykbroker.protocol.fast_assignment_record import CURRENT_ASSIGNMENT, frame_
 if TYPE_CHECKING:
     from pykbroker.protocol.persisted.group.offset_commit import OffsetCommitKey, OffsetCommitValue
 
-OFFSET_COMMIT = 1  # type of the record, among those of the group coordinator
+OFFSET_COMMIT = 1  # the group coordinator's record type
 VALUE_VERSION = 4
-_MAX_METADATA_BYTES = 126  # bytes whose length takes one
+_MAX_METADATA_BYTES = 126  # the longest metadata with a one-byte length prefix
 
 _pack_key = Struct(">hh").pack  # record type, length of the group id
 _pack_int16 = Struct(">h").pack
@@ -27,13 +27,12 @@ _pack_rest = Struct(">qBBB16s").pack  # commit timestamp; one tagged field, tag 
 
 
 def frame_group_record(key: Any, value: Any, version: int) -> tuple[bytes, bytes | bytearray | None]:
-    """As frame_record, for records of the group coordinator; what is neither a plain offset commit nor a member's
-    assignment is left to it."""
+    """Like frame_record(), with fast paths for offset commits and member assignments."""
     if version == VALUE_VERSION and key.API_KEY == OFFSET_COMMIT and value is not None:
         try:
             framed = _plain(key, value)
         except (error, ValueError):
-            framed = None  # the generated codec says what is wrong
+            framed = None  # fall back to the generated codec, which raises a clearer error
         if framed is not None:
             return framed
     elif version == 0 and key.API_KEY == CURRENT_ASSIGNMENT and value is not None:
@@ -57,7 +56,7 @@ def _plain(key: "OffsetCommitKey", value: "OffsetCommitValue") -> tuple[bytes, b
 
 @lru_cache(maxsize=1024)
 def offset_key(group: str, topic: str, partition: int) -> bytes:
-    """Groups commit the same partitions again and again."""
+    """Encodes an offset commit's key. Cached, because groups commit the same partitions repeatedly."""
     raw_group, raw_topic = group.encode(), topic.encode()
     parts = (_pack_key(OFFSET_COMMIT, len(raw_group)), raw_group, _pack_int16(len(raw_topic)), raw_topic)
     return b"".join((*parts, _pack_int32(partition)))

@@ -1,7 +1,7 @@
-"""Hand-written twin of the Produce codec: batches located as views, response rows packed by struct.
+"""A fast hand-written Produce codec. Record batches are returned as views into the frame.
 
-It knows only plain rows: a response with record errors, messages or leaders is the generated codec's. Equal to that on
-all golden vectors and on random messages (tests/protocol/test_fast_produce.py).
+Responses with record errors, messages or leaders need the generated codec. tests/protocol/test_fast_produce.py compares
+the two on golden vectors and random messages.
 """
 
 from collections.abc import Sequence
@@ -44,7 +44,7 @@ _PACK_ROW_V9 = Struct(">ihqqqBBB").pack  # no record errors, no message, no tags
 
 
 class ProduceQuery:
-    """A request. `topics` by name up to v12, by id from v13 on; records are views into the frame."""
+    """A decoded Produce request. Topics are names up to v12 and ids from v13. Records are views into the frame."""
 
     __slots__ = ("acks", "timeout_ms", "topics", "transactional_id")
 
@@ -58,7 +58,7 @@ class ProduceQuery:
 def decode_produce_request(
     buf: memoryview, version: int, pos: int = 0, most: int = MAX_ELEMENTS
 ) -> tuple[ProduceQuery, int]:
-    """(request, position behind it). Raises MalformedFrame, also for more than `most` topics or partitions."""
+    """Returns (request, end position). Raises MalformedFrame, also for more than `most` topics or partitions."""
     try:
         return _decode_flexible(buf, version, pos, most) if version >= FLEXIBLE_FROM else _decode_fixed(buf, pos, most)
     except (error, IndexError, UnicodeDecodeError) as problem:
@@ -66,7 +66,7 @@ def decode_produce_request(
 
 
 def _decode_flexible(buf: memoryview, version: int, pos: int, most: int) -> tuple[ProduceQuery, int]:
-    """Nearly all lengths and counts here are below 128: one byte, read in place."""
+    """Decodes a flexible version. One-byte lengths and counts, the common case, are read inline."""
     transactional_id = None
     if buf[pos]:
         transactional_id, pos = read_compact_nullable_string(buf, pos)
@@ -175,7 +175,7 @@ def _read_fixed_rows(buf: memoryview, pos: int, most: int) -> tuple[list[tuple[i
 
 
 def encode_produce_response(version: int, topics: Sequence[tuple[TopicKey, Sequence[ResponseRow]]]) -> bytearray:
-    """A response body of plain rows, throttle time 0."""
+    """Encodes a response body without error details, with throttle time 0."""
     out = bytearray()
     if version < FLEXIBLE_FROM:
         _encode_fixed(out, version, topics)

@@ -1,5 +1,7 @@
-"""FrameReader: feed bytes as they come, take whole frames. For clients, tools and tests; the server's connection has
-its own buffer, by the same rules (NetworkReceive; socket.request.max.bytes)."""
+"""Splits a byte stream into frames, for clients, tools and tests.
+
+The server's connections have their own buffer with the same rules (NetworkReceive; socket.request.max.bytes).
+"""
 
 from pykbroker.errors import MalformedFrame
 
@@ -18,8 +20,10 @@ class FrameReader:
         self._buffer += data
 
     def take(self) -> bytes | None:
-        """The next whole frame, or None. Raises MalformedFrame for a length that is negative or over the limit, as soon
-        as the length is there."""
+        """Returns the next complete frame, or None.
+
+        Raises MalformedFrame as soon as a length prefix is out of range.
+        """
         buffer = self._buffer
         if len(buffer) < PREFIX:
             return None
@@ -35,10 +39,10 @@ class FrameReader:
         return frame
 
     def pending(self) -> int:
-        """Bytes fed and not yet taken."""
+        """Returns the number of bytes that were fed but not yet taken."""
         return len(self._buffer)
 
 
 def frame(body: bytes | bytearray) -> bytes:
-    """The body behind its length prefix."""
+    """Returns the body with its length prefix."""
     return len(body).to_bytes(PREFIX, "big", signed=True) + body

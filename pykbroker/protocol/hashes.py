@@ -1,4 +1,4 @@
-"""Java's string hash and Kafka's murmur2: where a group, a transactional id or a key goes.
+"""Java's string hash and Kafka's murmur2, which map group ids, transactional ids and keys to partitions.
 
 org.apache.kafka.common.utils.Utils.murmur2, java.lang.String.hashCode. CRC-32C comes from the crc32c library.
 """
@@ -12,7 +12,7 @@ _SEED = 0x9747B28C
 
 
 def java_string_hash(text: str) -> int:
-    """A signed 32-bit hash over the UTF-16 code units."""
+    """Returns Java's String.hashCode(): a signed 32-bit hash of the UTF-16 code units."""
     value = 0
     if text.isascii():
         for unit in text.encode():
@@ -25,7 +25,7 @@ def java_string_hash(text: str) -> int:
 
 
 def murmur2(data: bytes) -> int:
-    """A signed 32-bit hash, as Kafka's default partitioner takes of a key."""
+    """Returns the signed 32-bit hash that Kafka's default partitioner computes for a key."""
     length = len(data)
     value = _SEED ^ length
     whole = length & ~3
@@ -39,11 +39,12 @@ def murmur2(data: bytes) -> int:
     return _signed(value ^ value >> 15)
 
 
-@lru_cache(256)  # every heartbeat and commit of a group asks
+@lru_cache(256)  # called for every heartbeat and offset commit
 def partition_for_id(text: str, partitions: int) -> int:
-    """The partition of __consumer_offsets, __transaction_state or __share_group_state for an id.
+    """Returns the partition of __consumer_offsets, __transaction_state or __share_group_state for an id.
 
-    Kafka takes the absolute value here (Utils.abs), and not the lower 31 bits as it does for keys."""
+    Kafka uses the absolute value here (Utils.abs), not the lower 31 bits as it does for keys.
+    """
     value = java_string_hash(text)
     return 0 if value == -_POSITIVE - 1 else abs(value) % partitions
 

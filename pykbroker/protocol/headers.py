@@ -1,6 +1,6 @@
-"""Request header v1-2 and response header v0-1, the fast way; embedded/headers.py holds the same as generated classes.
+"""A fast codec for request headers v1-2 and response headers v0-1. embedded/headers.py has the generated classes.
 
-Which version belongs to which request: ApiKeys.requestHeaderVersion, KIP-482. The client id is never compact.
+The header version follows ApiKeys.requestHeaderVersion (KIP-482). The client id is never a compact string.
 """
 
 from struct import Struct, error
@@ -26,7 +26,7 @@ class RequestHeader(NamedTuple):
 
 
 def decode_request_header(buf: Buffer, pos: int = 0) -> RequestHeader:
-    """Raises MalformedFrame, for an API key without versions too: nobody knows where its header ends."""
+    """Raises MalformedFrame, also for an unknown API key, because its header version is then unknown."""
     try:
         api_key, api_version, correlation_id, length = _FIXED.unpack_from(buf, pos)
     except error:
@@ -57,7 +57,7 @@ def decode_request_header(buf: Buffer, pos: int = 0) -> RequestHeader:
 def encode_request_header(
     out: bytearray, api_key: int, api_version: int, correlation_id: int, client_id: str | None
 ) -> None:
-    """Append the header of this request; no length prefix. Raises KeyError for a key without versions."""
+    """Appends a request header, without a length prefix. Raises KeyError for an unknown API key."""
     out += _PREFIX(api_key, api_version, correlation_id)
     write_nullable_string(out, client_id)
     if API_TABLE[api_key].request_header_version(api_version) == 2:
@@ -65,14 +65,14 @@ def encode_request_header(
 
 
 def encode_response_header(out: bytearray, api_key: int, api_version: int, correlation_id: int) -> None:
-    """Append the header of this response; no length prefix. Raises KeyError for a key without versions."""
+    """Appends a response header, without a length prefix. Raises KeyError for an unknown API key."""
     out += _CORRELATION(correlation_id)
     if API_TABLE[api_key].response_header_version(api_version) == 1:
         out.append(0)
 
 
 def decode_response_header(buf: Buffer, api_key: int, api_version: int, pos: int = 0) -> tuple[int, int]:
-    """(correlation id, position of the body). Raises MalformedFrame; KeyError for a key without versions."""
+    """Returns (correlation id, position of the body). Raises MalformedFrame, or KeyError for an unknown API key."""
     if not 0 <= pos <= len(buf) - 4:
         raise MalformedFrame("a response header needs 4 bytes", pos)
     correlation_id = int.from_bytes(buf[pos : pos + 4], "big", signed=True)

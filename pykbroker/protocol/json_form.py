@@ -1,8 +1,8 @@
-"""The JSON form of a message: Kafka's names in camelCase, bytes as base64, uuids as Kafka prints them.
+"""Converts messages to and from JSON: camelCase field names, base64 bytes, and uuids as Kafka prints them.
 
-A field that the version lacks is absent; so is a tagged field with its default. Unknown tagged fields of a nested
-struct stand in it under "unknown_tags"; those of the message itself are the caller's to show. Kafka: the generated
-JsonConverters; the form of the golden lines.
+Fields that the version lacks are omitted, as are tagged fields with default values. A nested struct's unknown tagged
+fields appear under "unknown_tags"; the caller handles those of the message itself. The golden vectors use this format.
+Kafka: the generated JsonConverters.
 """
 
 from base64 import b64decode, b64encode
@@ -26,13 +26,15 @@ MAX_TAG = 2**31 - 1
 
 
 def to_json(message: Message, version: int) -> dict[str, Any]:
-    """The JSON form, without the message's own unknown tags."""
+    """Returns the message's JSON form, without its top-level unknown tags."""
     return _plan(type(message).__name__, version).show(message)
 
 
 def from_json(name: str, version: int, value: Any) -> Message:
-    """The message of that name. Raises ValueError that says where the value does not fit the schema; KafkaError for a
-    version without schema. Every field that the version has must be there, but for tagged ones."""
+    """Builds the message class `name` from its JSON form. All untagged fields of the version are required.
+
+    Raises ValueError, with the path, if the value does not fit the schema. Raises KafkaError for an unknown version.
+    """
     message: Message = _plan(name, version).read(value)
     return message
 
@@ -72,7 +74,7 @@ class Misfit(ValueError):
 
 
 class _Plan:
-    """One struct in one version: what to show and to read, field by field."""
+    """The JSON converters for the fields of one struct in one version."""
 
     def __init__(self, schema: MessageSchema, struct: str, version: int) -> None:
         self.struct_class = schema.struct_class(struct)
@@ -142,7 +144,7 @@ def _struct_plan(message: str, struct: str, version: int) -> _Plan:
 
 
 def _converters(schema: MessageSchema, field: FieldSchema, version: int) -> tuple[Converter, Converter]:
-    """(value → JSON, JSON → value), neither of them for null. The second raises ValueError."""
+    """Returns the (value → JSON, JSON → value) converters for a non-null value. The second raises ValueError."""
     if field.struct is not None:
         plan = _struct_plan(schema.name, field.struct, version)
         show: Converter = plan.show

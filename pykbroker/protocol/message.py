@@ -5,7 +5,7 @@ from typing import Any, ClassVar, Self
 from pykbroker.errors import KafkaError
 from pykbroker.protocol.error_codes import ErrorCode
 
-# Default of list and struct parameters: a fresh one each time. (None would mean null.)
+# Default for list and struct parameters that means "create a new one". None is not usable because it means null.
 UNSET: Any = object()
 new = object.__new__
 
@@ -34,7 +34,7 @@ class Struct:
 
 
 class Message(Struct):
-    """A request, a response, a header, a record's key or value, data. API_KEY: of a record, its type; of data, -1."""
+    """A request, response, header, record key or value, or embedded data. A record's API_KEY is its record type."""
 
     __slots__ = ()
     API_KEY: ClassVar[int] = -1
@@ -44,18 +44,21 @@ class Message(Struct):
 
     @classmethod
     def decode(cls, buf: bytes | bytearray | memoryview, version: int, pos: int = 0) -> tuple[Self, int]:
-        """(message, position behind it). Raises MalformedFrame, or KafkaError UNSUPPORTED_VERSION without a schema."""
+        """Returns (message, end position). Raises MalformedFrame, or KafkaError for an unsupported version."""
         raise NotImplementedError
 
     def encode(self, version: int) -> bytearray:
-        """The bytes of the message in this version; errors as encode_into."""
+        """Returns the message encoded in this version. Raises the same errors as encode_into()."""
         out = bytearray()
         self.encode_into(out, version)
         return out
 
     def encode_into(self, out: bytearray, version: int) -> None:
-        """Append to `out`. Raises KafkaError UNSUPPORTED_VERSION when a field that may not be dropped does not exist in
-        this version, ValueError when a value does not fit its field (a bug of ours)."""
+        """Appends the encoded message to `out`.
+
+        Raises KafkaError(UNSUPPORTED_VERSION) if a non-ignorable field is set but missing from this version. Raises
+        ValueError if a value does not fit its field, which is a bug of ours.
+        """
         raise NotImplementedError
 
 

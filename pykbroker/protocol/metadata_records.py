@@ -1,5 +1,7 @@
-"""Values in the metadata log and in the remote log metadata topic: uvarint frame version 1, record type, version, body
-(org.apache.kafka.server.common.serialization.AbstractApiMessageSerde)."""
+"""Encodes and decodes the record values of the metadata log and the remote log metadata topic.
+
+A value is three uvarints (frame version 1, record type, version) and a body. Kafka: AbstractApiMessageSerde.
+"""
 
 from functools import cache
 
@@ -13,7 +15,7 @@ FRAME_VERSION = 1
 
 
 def frame_record(message: Message, version: int) -> bytes:
-    """The record as it stands in the log. Raises as Message.encode."""
+    """Encodes the record as it is stored in the log. Raises the same errors as Message.encode."""
     out = bytearray((FRAME_VERSION,))
     write_uvarint(out, message.API_KEY)
     write_uvarint(out, version)
@@ -22,8 +24,10 @@ def frame_record(message: Message, version: int) -> bytes:
 
 
 def parse_record(value: Buffer, folder: str = "metadata") -> tuple[Message, int]:
-    """(record, its version). `folder`: "metadata" or "storage". Raises MalformedFrame for an unknown frame version,
-    record type or record version, and for bytes left over: what we do not understand is never skipped."""
+    """Returns (record, version). `folder` is "metadata" or "storage".
+
+    Raises MalformedFrame for an unknown frame version, record type or record version, and for trailing bytes.
+    """
     frame_version, pos = read_uvarint(value, 0)
     if frame_version != FRAME_VERSION:
         raise MalformedFrame(f"metadata record of frame version {frame_version}, only {FRAME_VERSION} is known", 0)

@@ -70,15 +70,15 @@ def read_uuid(buf: Buffer, pos: int) -> tuple[Uuid, int]:
 
 
 def take(buf: Buffer, pos: int, length: int) -> bytes:
-    """A copy of `length` bytes."""
+    """Returns a copy of `length` bytes at `pos`."""
     if not 0 <= pos <= pos + length <= len(buf):
         raise bad_length("bytes", length, pos)
     return bytes(buf[pos : pos + length])
 
 
 def read_uvarint(buf: Buffer, pos: int) -> tuple[int, int]:
-    """An unsigned varint of at most 5 bytes that fits 32 bits."""
-    if 0 <= pos < len(buf) and buf[pos] < 128:  # nearly all of them
+    """Reads an unsigned 32-bit varint of at most 5 bytes."""
+    if 0 <= pos < len(buf) and buf[pos] < 128:  # fast path for a one-byte value
         return buf[pos], pos + 1
     value, pos = _read_base128(buf, pos, 5)
     if value > _UINT32_MAX:
@@ -87,7 +87,7 @@ def read_uvarint(buf: Buffer, pos: int) -> tuple[int, int]:
 
 
 def read_varint(buf: Buffer, pos: int) -> tuple[int, int]:
-    """A zigzag int32."""
+    """Reads a zigzag-encoded int32."""
     if 0 <= pos < len(buf) and (value := buf[pos]) < 128:
         return (value >> 1) ^ -(value & 1), pos + 1
     value, pos = read_uvarint(buf, pos)
@@ -102,7 +102,7 @@ def read_uvarlong(buf: Buffer, pos: int) -> tuple[int, int]:
 
 
 def read_varlong(buf: Buffer, pos: int) -> tuple[int, int]:
-    """A zigzag int64."""
+    """Reads a zigzag-encoded int64."""
     if 0 <= pos < len(buf) and (value := buf[pos]) < 128:
         return (value >> 1) ^ -(value & 1), pos + 1
     value, pos = read_uvarlong(buf, pos)
@@ -128,7 +128,7 @@ def _read_base128(buf: Buffer, pos: int, limit: int) -> tuple[int, int]:
 
 
 def read_length(buf: Buffer, pos: int) -> tuple[int, int]:
-    """A compact length as it stands on the wire (one more than the length; 0 is null). A negative int32 is refused."""
+    """Reads a raw compact length: the length plus one, or 0 for null. Rejects values over 31 bits."""
     value, pos = read_uvarint(buf, pos)
     if value > _INT32_MAX:
         raise MalformedFrame("length over 31 bits", pos)
@@ -136,7 +136,7 @@ def read_length(buf: Buffer, pos: int) -> tuple[int, int]:
 
 
 def read_string_length(buf: Buffer, pos: int) -> tuple[int, int]:
-    """As read_length, within Kafka's limit for strings."""
+    """Like read_length(), but enforces Kafka's limit for strings."""
     value, pos = read_uvarint(buf, pos)
     if value > MAX_STRING + 1:
         raise MalformedFrame(f"string of {value - 1} bytes", pos)
@@ -230,7 +230,7 @@ def write_uuid(out: bytearray, value: Uuid) -> None:
 
 
 def write_uvarint(out: bytearray, value: int) -> None:
-    """An unsigned varint of any size: uvarint and uvarlong alike."""
+    """Writes an unsigned varint of any size, so it also serves for uvarlong."""
     if value < 0:
         raise ValueError(f"unsigned varint of {value}")
     while value > 127:
@@ -240,21 +240,21 @@ def write_uvarint(out: bytearray, value: int) -> None:
 
 
 def write_varint(out: bytearray, value: int) -> None:
-    """A zigzag int32. Raises ValueError over 32 bits."""
+    """Writes a zigzag-encoded int32. Raises ValueError if the value is out of range."""
     if not -0x80000000 <= value <= 0x7FFFFFFF:
         raise ValueError(f"varint of {value}")
     write_uvarint(out, (value << 1) ^ (value >> 31))
 
 
 def write_varlong(out: bytearray, value: int) -> None:
-    """A zigzag int64. Raises ValueError over 64 bits."""
+    """Writes a zigzag-encoded int64. Raises ValueError if the value is out of range."""
     if not -0x8000000000000000 <= value <= 0x7FFFFFFFFFFFFFFF:
         raise ValueError(f"varlong of {value}")
     write_uvarint(out, (value << 1) ^ (value >> 63))
 
 
 def write_string_length(out: bytearray, value: int) -> None:
-    """A compact length: one more than the bytes of the string. Raises ValueError over Kafka's limit."""
+    """Writes a raw compact length (the string's size plus one). Raises ValueError above Kafka's limit."""
     if value > MAX_STRING + 1:
         raise ValueError(f"a string of {value - 1} bytes is over Kafka's limit of {MAX_STRING}")
     write_uvarint(out, value)
@@ -275,7 +275,7 @@ def write_nullable_string(out: bytearray, value: str | None) -> None:
 
 def write_compact_string(out: bytearray, value: str) -> None:
     raw = value.encode()
-    if len(raw) < 127:  # nearly all of them
+    if len(raw) < 127:  # fast path for a one-byte length
         out.append(len(raw) + 1)
     else:
         write_string_length(out, len(raw) + 1)

@@ -1,4 +1,7 @@
-"""The schemas as data (schemas.json, generated), for the JSON form and `pykbroker wire`; no broker loads it."""
+"""The message schemas as data (the generated schemas.json), for json_form and `pykbroker wire`.
+
+Brokers never load it.
+"""
 
 import json
 from functools import cache
@@ -17,7 +20,7 @@ class FieldSchema(NamedTuple):
     shown_type: str  # with Kafka's entity types: groupId, topicName, …
     type: str  # a primitive or the name of a struct
     struct: str | None  # the Python class of the struct
-    present: tuple[int, int]  # versions, both included
+    present: tuple[int, int]  # first and last version that have the field
     nullable: tuple[int, int] | None
     tag: int | None
     default: str | None
@@ -59,7 +62,7 @@ class MessageSchema(NamedTuple):
     highest: int
     flexible_from: int
     unstable: int | None
-    structs: dict[str, list[FieldSchema]]  # the message itself first
+    structs: dict[str, list[FieldSchema]]  # fields by struct name; the message itself comes first
 
     @property
     def fields(self) -> list[FieldSchema]:
@@ -75,13 +78,13 @@ class MessageSchema(NamedTuple):
 
 @cache
 def schemas() -> dict[str, MessageSchema]:
-    """Every message by its name; requests and responses under e.g. "FetchRequest"."""
+    """Returns all message schemas by name, such as "FetchRequest"."""
     return {row[0]: MessageSchema._make((*row[:8], _structs(row[8]))) for row in _data()["messages"]}
 
 
 @cache
 def removed_apis() -> dict[str, int]:
-    """APIs that still have a key, and no version any more."""
+    """Returns the APIs that still have a key but no supported version."""
     found: dict[str, int] = _data()["removed"]
     return found
 

@@ -269,7 +269,7 @@ def _listen(family: int, host: str, port: int, backlog: int) -> socket.socket:
     OPEN_SOCKETS.add(listening)
     try:
         listening.setblocking(False)
-        listening.setsockopt(socket.SOL_SOCKET, system.ALONE_ON_A_PORT, 1)
+        listening.setsockopt(socket.SOL_SOCKET, system.LISTENER_SOCKET_OPTION, 1)
         if family == socket.AF_INET6:
             listening.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 0 if host == "::" else 1)
         listening.bind((host, port))

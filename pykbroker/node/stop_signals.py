@@ -26,12 +26,12 @@ def stop_signals() -> "Iterator[AsyncIterator[str]]":
         if number != system.HANG_UP or signal.getsignal(number) is not signal.SIG_IGN
     ]
     wishes: _Wishes | None = None
-    system.hold_back(numbers)  # block the signals so that none is lost while handlers change
+    system.block_signals(numbers)  # block the signals so that none is lost while handlers change
     # Trio restores the handlers that it finds, so the signals are ignored after the receiver closes.
     handlers = {number: signal.signal(number, signal.SIG_IGN) for number in numbers}
     try:
         with trio.open_signal_receiver(*numbers) as received:
-            system.let_through(numbers)
+            system.unblock_signals(numbers)
             terminal.outlive_window()
             wishes = _Wishes(received)
             yield wishes

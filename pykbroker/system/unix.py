@@ -23,7 +23,7 @@ SOCKETS_ARE_FILES: Final = True
 _THIS_THREAD: Final = getattr(resource, "RUSAGE_THREAD", resource.RUSAGE_SELF)
 
 # The socket option for listeners. It lets a restarted broker bind its port again immediately.
-ALONE_ON_A_PORT: Final = socket.SO_REUSEADDR
+LISTENER_SOCKET_OPTION: Final = socket.SO_REUSEADDR
 # Whether an open file can keep other programs from renaming or deleting it.
 FILES_CAN_BE_HELD: bool = False
 CAN_AWAIT_PIPES: Final = True
@@ -178,12 +178,12 @@ def hung_up(sockets: Iterable[int]) -> list[int]:
     return [fd for fd, _ in poll.poll(0)]
 
 
-def hold_back(signals: Iterable[signal.Signals]) -> None:
-    """Blocks `signals` in this thread until let_through() is called."""
+def block_signals(signals: Iterable[signal.Signals]) -> None:
+    """Blocks `signals` in this thread until unblock_signals() is called."""
     signal.pthread_sigmask(signal.SIG_BLOCK, signals)
 
 
-def let_through(signals: Iterable[signal.Signals]) -> None:
+def unblock_signals(signals: Iterable[signal.Signals]) -> None:
     signal.pthread_sigmask(signal.SIG_UNBLOCK, signals)
 
 

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 Buffer = bytes | bytearray | memoryview
 
 SOCKETS_ARE_FILES: Final = False
-ALONE_ON_A_PORT: Final = socket.SO_EXCLUSIVEADDRUSE
+LISTENER_SOCKET_OPTION: Final = socket.SO_EXCLUSIVEADDRUSE
 ARRIVALS: Final = 0
 ENDS: Final = 0
 FILES_CAN_BE_HELD: bool = True
@@ -228,11 +228,11 @@ def _has_ended(handle: int) -> bool:
     return got == 0 or (got < 0 and ctypes.get_last_error() != _WOULD_BLOCK)
 
 
-def hold_back(signals: Iterable[signal.Signals]) -> None:
+def block_signals(signals: Iterable[signal.Signals]) -> None:
     """Does nothing, because Windows cannot block signals."""
 
 
-def let_through(signals: Iterable[signal.Signals]) -> None:
+def unblock_signals(signals: Iterable[signal.Signals]) -> None:
     """Does nothing, because Windows cannot block signals."""
 
 

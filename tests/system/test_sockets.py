@@ -52,7 +52,7 @@ def test_a_hang_up_is_noticed_and_looking_for_it_takes_no_bytes(pair):
 def test_a_port_has_one_listener():
     with socket.socket() as first, socket.socket() as second:
         for one in (first, second):
-            one.setsockopt(socket.SOL_SOCKET, system.ALONE_ON_A_PORT, 1)
+            one.setsockopt(socket.SOL_SOCKET, system.LISTENER_SOCKET_OPTION, 1)
         first.bind(("127.0.0.1", 0))
         first.listen()
         with pytest.raises(OSError, check=lambda error: error.errno == errno.EADDRINUSE):

@@ -7,8 +7,9 @@ import base64
 import contextlib
 import logging
 import re
-from collections.abc import Iterable, Iterator
-from typing import TYPE_CHECKING, NamedTuple
+from collections.abc import Callable, Iterable, Iterator
+from functools import partial
+from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
 from cryptography.exceptions import UnsupportedAlgorithm
 from cryptography.hazmat.primitives.serialization import (
@@ -31,6 +32,7 @@ if TYPE_CHECKING:
     from pykbroker.config.listener_config import ListenerConfig
 
 LOG = logging.getLogger(__name__)
+_T = TypeVar("_T")
 
 _CERTIFICATE = r"(?s)-----BEGIN (?:TRUSTED |X509 )?CERTIFICATE-----(.*?)-----END [A-Z0-9 ]*CERTIFICATE-----"
 _PRIVATE_KEY = r"(?s)(-----BEGIN [A-Z ]*PRIVATE KEY-----)(.*?)(-----END [A-Z ]*PRIVATE KEY-----)"
@@ -65,7 +67,7 @@ def keys(config: "ListenerConfig") -> list[KeyStore]:
         _require(bool(key), "ssl.keystore.certificate.chain is set, but not ssl.keystore.key")
         _require(bool(chain), "ssl.keystore.key is set, but not ssl.keystore.certificate.chain")
         _require(not path, "ssl.keystore.location and ssl.keystore.key are both set: remove one of them")
-        return [_from_pem("ssl.keystore.key", key, chain, key_password)]
+        return [_unlock(partial(_from_pem, "ssl.keystore.key", key, chain), key_password)]
     if not path:
         _require(not password, "ssl.keystore.password is set, but not ssl.keystore.location")
         return []
@@ -74,9 +76,9 @@ def keys(config: "ListenerConfig") -> list[KeyStore]:
     if kind == "PEM":
         _require(password is None, "ssl.keystore.password: a PEM file has no password; use ssl.key.password")
         text = _pem_text(setting, content)
-        return [_from_pem(setting, text, text, key_password)]
+        return [_unlock(partial(_from_pem, setting, text, text), key_password)]
     _require(password is not None, f"{setting}: ssl.keystore.password is missing")
-    return _from_java(setting, content, password, key_password or password)
+    return _unlock(partial(_from_java, setting, content), password, key_password or password)
 
 
 def trusted_certificates(config: "ListenerConfig", *, for_clients: bool = False) -> bytes | None:
@@ -93,7 +95,27 @@ def trusted_certificates(config: "ListenerConfig", *, for_clients: bool = False)
     if not path:
         _require(not password, "ssl.truststore.password is set, but not ssl.truststore.location")
         return None
-    return read_trust_store(f"ssl.truststore.location={path}", path, kind, password, for_clients=for_clients)
+    setting = f"ssl.truststore.location={path}"
+    return _unlock(partial(read_trust_store, setting, path, kind, for_clients=for_clients), password)
+
+
+def _unlock(read: Callable[..., _T], *passwords: str | None) -> _T:
+    """Returns read(*passwords). If that fails, tries the passwords with each backslash doubled. Raises ConfigError.
+
+    Two backslashes in a KAFKA_* variable are read as one, as in Kafka's image, but they may be meant literally.
+    """
+    try:
+        return read(*passwords)
+    except ConfigError as error:
+        doubled = tuple(password and password.replace("\\", "\\\\") for password in passwords)
+        if doubled == passwords:
+            raise
+        try:
+            store = read(*doubled)
+        except ConfigError:
+            raise error from None
+    LOG.warning("A TLS store opens only if each backslash in its password is doubled. Correct the password setting.")
+    return store
 
 
 def jvm_trusted_certificates(*, for_clients: bool = False) -> bytes | None:

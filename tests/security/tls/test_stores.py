@@ -169,3 +169,15 @@ def test_what_can_be_no_path_is_a_wrong_setting():
     config = listener(ssl_keystore_location="a\0b", ssl_keystore_password="x")
     with pytest.raises(ConfigError, match=r"ssl\.keystore\.location=a\\x00b' is not a valid path"):
         SslFactory(config, "SSL")
+
+
+@pytest.mark.parametrize(("locked_with", "is_warned"), [(rb"pa\ss", False), (rb"pa\\ss", True)])
+def test_two_backslashes_in_a_variables_password_may_be_meant_either_way(locked_with, is_warned, caplog):
+    """The variable has two backslashes, which the setting gets as one."""
+    one = server()
+    key = one.key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, BestAvailableEncryption(locked_with))
+    settings = {"ssl_keystore_type": "PEM", "ssl_keystore_key": key.decode(), "ssl_keystore_certificate_chain": one.pem}
+    assert subject(key_store(listener(**settings, ssl_key_password=r"pa\ss")).chain) == "CN=localhost"
+    assert ("backslash" in caplog.text) == is_warned
+    with pytest.raises(ConfigError, match="does not open the key"):
+        key_store(listener(**settings, ssl_key_password=r"wr\ong"))

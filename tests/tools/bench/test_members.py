@@ -105,7 +105,7 @@ def test_who_is_told_to_wait_says_the_same_again() -> None:
 def test_an_error_ends_the_measurement() -> None:
     (member,) = Classic.team("g", 1)
     refused = answer(JoinGroupResponse(error_code=ErrorCode.GROUP_MAX_SIZE_REACHED, protocol_name=""), members.JOIN)
-    with pytest.raises(RuntimeError, match="join is answered with error 81"):
+    with pytest.raises(RuntimeError, match="join failed with error 81"):
         member.hear(refused)
 
 

@@ -1,6 +1,9 @@
-"""What is started together: a broker, a controller, or both in one process. Kafka: KafkaRaftServer.
+"""Assembles and runs a node: a broker, a controller, or both in one process. Kafka: KafkaRaftServer.
 
-broker.py and controller_node.py are the two kinds; shared_server.py is what the roles of one node share,
-metadata_source.py where a broker hears of the cluster: of controller_server.py in this process, or of other nodes by
-observer_server.py. unsynced_files.py is the file system of a node in a test, and advanceable_clock.py its clock.
+broker, controller_node: the two kinds of node
+shared_server: the state that the roles of one node share
+metadata_source: a broker's source of metadata, either controller_server (in-process) or observer_server (remote)
+secured, client_files: `serve --tls` and `--user`, and the client configuration files that they write
+loop_clock, stop_signals: the event loop's clock, and the shutdown signals
+unsynced_files, advanceable_clock, machine_time: the file system and the clocks of a node in a test
 """

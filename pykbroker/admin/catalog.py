@@ -21,9 +21,15 @@ def entry_of(function: Callable[..., Awaitable[Any]]) -> Entry:
     return Entry(function, parameters_of(function, skip=1), result_of(function))
 
 
-def catalog() -> dict[str, Entry]:
-    """Returns all operations by name. Imports every module of admin/ to find them."""
+@cache
+def import_operations() -> None:
+    """Imports every module of admin/, which registers their operations."""
     package = import_module("pykbroker.admin")
     for module in walk_packages(package.__path__, f"{package.__name__}."):
         import_module(module.name)
+
+
+def catalog() -> dict[str, Entry]:
+    """Returns all operations by name."""
+    import_operations()
     return {name: entry_of(function) for name, function in sorted(OPERATIONS.items())}

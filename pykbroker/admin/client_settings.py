@@ -1,19 +1,17 @@
-"""What the client libraries are given to reach a KafkaBroker: address, login, authority, and timers for tests."""
+"""Operations that return the settings for client libraries: addresses, credentials, the CA and short timers."""
 
 import os
 from collections.abc import Callable
 from typing import Any, NamedTuple
 
 from pykbroker.admin.cluster import Cluster
-from pykbroker.admin.local.cluster import LocalCluster
 from pykbroker.admin.local.listener_security import ListenerSecurity, default_certificate_name
 from pykbroker.admin.operation import operation
 from pykbroker.node.advanceable_clock import MACHINE
 from pykbroker.node.client_files import kafka_python, librdkafka
 from pykbroker.node.secured import Secured
 
-# A client looks again soon for topics that were not there, and for a broker that was away. Each library knows these
-# settings for all its clients.
+# Clients retry soon after a missing topic or an unavailable broker. All clients of a library accept these settings.
 _LIBRDKAFKA = {
     "topic.metadata.refresh.interval.ms": 1000,
     "reconnect.backoff.ms": 20,
@@ -38,33 +36,33 @@ async def bootstrap_servers(cluster: Cluster) -> str:
 
 
 @operation
-async def listeners(kit: LocalCluster) -> dict[str, str]:
+async def listeners(cluster: Cluster) -> dict[str, str]:
     """Returns the bootstrap servers of each listener, by its name."""
-    return kit.nodes.listeners()
+    return cluster.listeners()
 
 
 @operation
-async def client_config(kit: LocalCluster, user: str | None = None, listener: str | None = None) -> dict[str, Any]:
+async def client_config(cluster: Cluster, user: str | None = None, listener: str | None = None) -> dict[str, Any]:
     """Returns settings for librdkafka's clients: address, credentials, certificates and short timers."""
     names = ("security.protocol", "sasl.mechanism", "ssl.certificate.location", "ssl.key.location")
-    return _settings(kit, user, listener, librdkafka, names) | _LIBRDKAFKA
+    return _settings(cluster, user, listener, librdkafka, names) | _LIBRDKAFKA
 
 
 @operation
-async def client_kwargs(kit: LocalCluster, user: str | None = None, listener: str | None = None) -> dict[str, Any]:
+async def client_kwargs(cluster: Cluster, user: str | None = None, listener: str | None = None) -> dict[str, Any]:
     """Returns arguments for kafka-python's clients: address, credentials, certificates and short timers."""
     names = ("security_protocol", "sasl_mechanism", "ssl_certfile", "ssl_keyfile")
-    return _settings(kit, user, listener, kafka_python, names) | _KAFKA_PYTHON
+    return _settings(cluster, user, listener, kafka_python, names) | _KAFKA_PYTHON
 
 
 @operation
-async def client_certificate(kit: LocalCluster, name: str) -> ClientCertificate:
+async def client_certificate(cluster: Cluster, name: str) -> ClientCertificate:
     """Returns the files of a client certificate with the subject CN=name, for mutual TLS."""
-    return _certificate(kit.nodes.secured, name)
+    return _certificate(cluster.secured, name)
 
 
 def _settings(
-    kit: LocalCluster,
+    cluster: Cluster,
     user: str | None,
     listener: str | None,
     for_library: Callable[[Secured, str, str | None], dict[str, str]],
@@ -72,27 +70,24 @@ def _settings(
 ) -> dict[str, Any]:
     """Returns a client's settings. `names`: the library's names of protocol, mechanism, certificate and key."""
     protocol, mechanism, certificate, key = names
-    security = _choose_listener(kit, user, listener)
+    security = _choose_listener(cluster, user, listener)
     settings = for_library(
-        security.secured, kit.nodes.listeners()[security.name], user if security.secured.users else None
+        security.secured, cluster.listeners()[security.name], user if security.secured.users else None
     )
     settings[protocol] = security.protocol
     if mechanism in settings and settings[mechanism] not in security.mechanisms:
         settings[mechanism] = security.mechanisms[0]
     if security.takes_kit_certificates:
-        name = default_certificate_name(kit.nodes.secured)
+        name = default_certificate_name(cluster.secured)
         if user is not None and security.identifies_by_certificate:
             name = user
-        settings[certificate] = settings[key] = _certificate(kit.nodes.secured, name).file
+        settings[certificate] = settings[key] = _certificate(cluster.secured, name).file
     return settings
 
 
-def _choose_listener(kit: LocalCluster, user: str | None, listener: str | None) -> ListenerSecurity:
+def _choose_listener(cluster: Cluster, user: str | None, listener: str | None) -> ListenerSecurity:
     """Returns the named listener, or else the first that can authenticate `user`. Raises ValueError."""
-    secured, node = kit.nodes.secured, next(iter(kit.nodes.all.values()))
-    # The kit has no folder if it has adopted the broker of `pykbroker serve`.
-    chosen = kit.options.settings if kit.nodes.folder else node.config.texts
-    candidates = [ListenerSecurity(endpoint, secured, chosen) for endpoint in node.endpoints]
+    secured, candidates = cluster.secured, cluster.listener_security()
     if listener is not None:
         known = ", ".join(each.name for each in candidates)
         if not (candidates := [each for each in candidates if each.name == listener.upper()]):

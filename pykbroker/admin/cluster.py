@@ -12,7 +12,9 @@ from pykbroker.admin.parts import HasParts
 from pykbroker.pending import NowOrLater, eventually
 
 if TYPE_CHECKING:
+    from pykbroker.admin.local.listener_security import ListenerSecurity
     from pykbroker.controller.controller import Controller
+    from pykbroker.node.secured import Secured
 
 T = TypeVar("T")
 P = ParamSpec("P")
@@ -44,6 +46,10 @@ class Brokers(ABC):
         if number not in self.ids:
             raise BrokerUnavailable(f"broker {number} was started elsewhere: open that broker's own page")
         return cast("T", await self._call(number, function, args, kwargs))
+
+    async def serving(self) -> list[int]:
+        """Returns the ids of the brokers that are serving."""
+        return list(await self.call_all(ping))
 
     async def call_any(self, function: BrokerCall[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
         """Runs the function on the first available broker. It may run twice if a broker stops during the call."""
@@ -87,18 +93,27 @@ class Cluster(HasParts, ABC):
 
     is_supervised = False  # true for `--brokers N`, where each broker is a process
 
-    def __init__(self, brokers: Brokers, nursery: trio.Nursery) -> None:
+    def __init__(self, brokers: Brokers, nursery: trio.Nursery, secured: "Secured") -> None:
         super().__init__()
         self.brokers = brokers
         self.nursery = nursery
+        self.secured = secured  # the users and the CA
         self.on_broker_start: list[Callable[[int], Awaitable[None]]] = []
         self.has_persistent_data = False  # true for `pykbroker serve` without --ephemeral
         self.has_test = False
 
     @property
-    @abstractmethod
     def bootstrap_servers(self) -> str:
         """The addresses of all brokers on the first listener."""
+        return next(iter(self.listeners().values()))
+
+    @abstractmethod
+    def listeners(self) -> dict[str, str]:
+        """Returns the addresses of all brokers by listener name."""
+
+    @abstractmethod
+    def listener_security(self) -> "list[ListenerSecurity]":
+        """Returns what clients need for each listener."""
 
     @property
     @abstractmethod
@@ -163,6 +178,11 @@ class Cluster(HasParts, ABC):
         """Returns the brokers' current diagnoses, including unconfirmed ones, because tests are often short."""
         lines = [line for lines in (await self.brokers.call_all(open_diagnoses)).values() for line in lines]
         return sorted(dict.fromkeys(lines), key=lambda line: line.startswith("perhaps"))[:MAX_REASONS]
+
+
+@broker_call(timeout=5.0)
+async def ping(local: LocalBroker) -> None:
+    """Succeeds if the broker is serving."""
 
 
 @broker_call

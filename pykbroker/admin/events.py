@@ -1,41 +1,66 @@
-"""The sentences in which the brokers say why something does not work."""
+"""Operations that return the brokers' diagnoses."""
 
-from pykbroker.admin.local.cluster import LocalCluster, Part
-from pykbroker.admin.local.node import Node
-from pykbroker.admin.operation import operation
+import os
+from typing import NamedTuple
+
+import trio
+
+from pykbroker.admin.cluster import Cluster
+from pykbroker.admin.local_broker import LocalBroker
+from pykbroker.admin.operation import broker_call, operation
 from pykbroker.diagnostics.event import Event
 
 
-class _Listening(Part):
-    def on_broker(self, node: Node) -> None:
-        node.broker.why.listeners.append(lambda _: self.kit.nodes.changes.happened())
+class BrokerEvents(NamedTuple):
+    """`incarnation` changes when the broker restarts, because the ids of its events then begin again at 1."""
+
+    incarnation: str
+    is_serving: bool
+    events: list[Event]
 
 
-def _told(kit: LocalCluster) -> list[Event]:
-    return sorted(
-        (one for node in kit.nodes.all.values() for one in node.broker.why.events()), key=lambda one: one.time
-    )
+class _Incarnation:
+    """Also wakes the waits at each new event."""
+
+    def __init__(self, local: LocalBroker) -> None:
+        self.id = os.urandom(8).hex()
+        local.broker.why.listeners.append(lambda _: local.changed())
+
+
+@broker_call(timeout=10.0, when_stopped=True)
+async def broker_events(local: LocalBroker, sweep: bool) -> BrokerEvents:
+    """Returns the recent and the open events. With `sweep`, runs the rules first."""
+    why, incarnation = local.broker.why, local.part(_Incarnation)
+    if sweep and local.is_serving:
+        with trio.CancelScope(shield=True):  # a cancelled sweep would lose the observations that it has taken
+            await why.sweep()
+    by_id = {event.id: event for event in (*why.events(), *why.open_events()) if event.id}
+    return BrokerEvents(incarnation.id, local.is_serving, list(by_id.values()))
+
+
+async def _all_events(cluster: Cluster, *, sweep: bool) -> list[Event]:
+    by_broker = await cluster.brokers.call_all(broker_events, sweep)
+    return sorted((event for own in by_broker.values() for event in own.events), key=lambda event: event.time)
 
 
 @operation
-async def events(kit: LocalCluster) -> list[Event]:
-    """What the brokers have found wrong, the newest last."""
-    for node in kit.nodes.serving():
-        await node.broker.why.sweep()
-    return _told(kit)
+async def events(cluster: Cluster) -> list[Event]:
+    """Returns the problems that the brokers have diagnosed, the newest last."""
+    return await _all_events(cluster, sweep=True)
 
 
 @operation
-async def wait_for_event(kit: LocalCluster, rule: str, timeout: float = 10.0) -> Event:
-    """The first sentence of this rule, as soon as it is told."""
-    kit.part(_Listening)
-    await events(kit)
-    return await kit.wait(
-        lambda: next((one for one in _told(kit) if one.rule == rule), None), lambda: f"{rule} has told nothing", timeout
-    )
+async def wait_for_event(cluster: Cluster, rule: str, *, timeout: float = 10.0) -> Event:
+    """Returns the first event of this rule, as soon as a broker has reported one. Raises TimeoutError."""
+
+    async def find() -> Event | None:
+        return next((event for event in await _all_events(cluster, sweep=False) if event.rule == rule), None)
+
+    await events(cluster)
+    return await cluster.wait(find, lambda: f"{rule} has told nothing", timeout)
 
 
 @operation
-async def reasons(kit: LocalCluster) -> list[str]:
-    """What is wrong now, as a wait says it when its time is up."""
-    return await kit.reasons()
+async def reasons(cluster: Cluster) -> list[str]:
+    """Returns the current problems, as the message of a timed-out wait lists them."""
+    return await cluster.reasons()

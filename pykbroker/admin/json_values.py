@@ -2,7 +2,6 @@
 
 import inspect
 import math
-from base64 import b64decode, b64encode
 from collections.abc import Callable, Mapping, Sequence
 from decimal import Decimal
 from enum import Enum
@@ -11,6 +10,7 @@ from types import NoneType, UnionType
 from typing import Any, NamedTuple, Union, get_args, get_origin, get_type_hints
 
 from pykbroker.serde import json_text
+from pykbroker.serde.json_bytes import bytes_from_json, bytes_to_json
 
 Schema = dict[str, Any]
 _PLAIN = {NoneType: "null", bool: "boolean", int: "integer", float: "number", str: "string"}
@@ -28,10 +28,7 @@ def to_json(value: Any) -> Any:
     if type(value) in _PLAIN:
         return value
     if isinstance(value, (bytes, bytearray, memoryview)):
-        try:
-            return str(value, "utf-8")
-        except UnicodeDecodeError:
-            return {"base64": b64encode(value).decode()}
+        return bytes_to_json(value)
     if isinstance(value, frozenset):
         value = sorted(value)
     if hasattr(value, "_asdict"):
@@ -134,8 +131,8 @@ def _read_bytes(value: Any, name: str) -> bytes | None:
         raise _wrong(name, "bytes", value)
     if type(value) is dict and list(value) == ["base64"]:
         try:
-            return b64decode("".join(str.split(value["base64"])), validate=True)
-        except (ValueError, TypeError):
+            return bytes_from_json(value)
+        except ValueError:
             raise _wrong(name, "base64", value["base64"]) from None
     try:
         return json_text.to_bytes(value)

@@ -1,9 +1,9 @@
-"""Operations that tell and move the leaders of partitions, and with them the coordinators."""
+"""Operations that return and move the leaders of partitions, and with them the coordinators."""
 
-from pykbroker.admin.local.cluster import LocalCluster
-from pykbroker.admin.local.nodes import Nodes
+from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.local.settling import PATIENCE, settle
-from pykbroker.admin.operation import operation
+from pykbroker.admin.local_broker import BrokerUnavailable, LocalBroker
+from pykbroker.admin.operation import broker_call, operation
 from pykbroker.controller.controller import Controller
 from pykbroker.controller.election_rules import may_lead, rules_of
 from pykbroker.controller.leader_election import PREFERRED, partition_change
@@ -15,50 +15,65 @@ from pykbroker.metadata.topics import NO_LEADER, PartitionImage, TopicImage
 
 
 @operation
-async def leader(kit: LocalCluster, topic: str, partition: int = 0) -> int | None:
-    """The id of the broker that leads the partition, if any does."""
-    await kit.nodes.spread()
-    if not kit.nodes.serving():
+async def leader(cluster: Cluster, topic: str, partition: int = 0) -> int | None:
+    """Returns the id of the broker that leads the partition, or None while the partition is offline."""
+    await cluster.spread()
+    try:
+        number = await cluster.brokers.call_any(leader_in_metadata, topic, partition)
+    except BrokerUnavailable:
         return None
-    found = find_partition(kit.nodes.any().broker.image, topic, partition).leader
-    return None if found == NO_LEADER else found
+    return None if number == NO_LEADER else number
+
+
+@broker_call
+async def leader_in_metadata(local: LocalBroker, topic: str, partition: int) -> int:
+    return find_partition(local.broker.image, topic, partition).leader
 
 
 @operation
-async def move_leader(kit: LocalCluster, topic: str, partition: int = 0, to: int | None = None) -> int:
-    """Makes the broker `to`, or any other, the partition's leader and preferred leader, and returns its id. A broker
-    without a replica takes over that of the old leader."""
-    controller = kit.nodes.controller_for("moving a leader")
+async def move_leader(cluster: Cluster, topic: str, partition: int = 0, to: int | None = None) -> int:
+    """Makes the broker `to`, or any other, the partition's leader and preferred leader, and returns its id.
+
+    A broker without a replica takes over the replica of the old leader.
+    """
+    controller = cluster.controller_for("moving a leader")
     before = find_partition(controller.image, topic, partition)
     if before.leader == NO_LEADER:
         raise ValueError(f"{topic}-{partition} has no leader to move: start one of the brokers {list(before.replicas)}")
-    successor = _successor(kit.nodes, before, to)
+    successor = await _successor(cluster, before, to)
     replaced = successor if successor in before.replicas else before.leader
-    await _reassign(controller, topic, partition, [successor, *(one for one in before.replicas if one != replaced)])
+    await _reassign(
+        controller, topic, partition, [successor, *(number for number in before.replicas if number != replaced)]
+    )
 
     async def elected() -> int | None:
         await controller.execute(lambda image: _elect_preferred(controller, image, topic, partition))
         return successor if find_partition(controller.image, topic, partition).leader == successor else None
 
-    new: int = await kit.wait(elected, lambda: f"broker {successor} is not in sync with {topic}-{partition}", PATIENCE)
-    await settle(kit)
+    new: int = await cluster.wait(
+        elected, lambda: f"broker {successor} is not in sync with {topic}-{partition}", PATIENCE
+    )
+    await settle(cluster)
     return new
 
 
 @operation
-async def coordinator(kit: LocalCluster, group: str | None = None, transactional_id: str | None = None) -> int | None:
-    """The id of the broker that coordinates the group or the transactional id, if any does."""
-    return await leader(kit, *await _state_partition(kit, group, transactional_id))
+async def coordinator(cluster: Cluster, group: str | None = None, *, transactional_id: str | None = None) -> int | None:
+    """Returns the id of the broker that coordinates the group or the transactional id, or None if none does."""
+    return await leader(cluster, *await _state_partition(cluster, group, transactional_id))
 
 
 @operation
 async def move_coordinator(
-    kit: LocalCluster, group: str | None = None, to: int | None = None, transactional_id: str | None = None
+    cluster: Cluster, group: str | None = None, to: int | None = None, *, transactional_id: str | None = None
 ) -> int:
     """Makes the broker `to`, or any other, the coordinator of the group or the transactional id, and returns its id.
-    All that share the partition of the internal topic move along."""
-    kit.nodes.controller_for("moving a coordinator")
-    return await move_leader(kit, *await _state_partition(kit, group, transactional_id), to)
+
+    All groups or transactional ids in the same partition of the internal topic move too. In a kit, that is all of
+    them by default.
+    """
+    cluster.controller_for("moving a coordinator")
+    return await move_leader(cluster, *await _state_partition(cluster, group, transactional_id), to)
 
 
 def find_topic(image: MetadataImage, name: str) -> TopicImage:
@@ -77,15 +92,16 @@ def find_partition(image: MetadataImage, topic: str, index: int) -> PartitionIma
     return partitions[index]
 
 
-def _successor(nodes: Nodes, partition: PartitionImage, wanted: int | None) -> int:
+async def _successor(cluster: Cluster, partition: PartitionImage, wanted: int | None) -> int:
+    serving = await cluster.brokers.serving()
     if wanted is not None:
-        if not nodes.named(wanted)[0].is_serving:
+        if cluster.brokers.named(wanted)[0] not in serving:
             raise ValueError(f"broker {wanted} is down and cannot lead: start({wanted}) first")
         return wanted
-    others = [node.number for node in nodes.serving() if node.number != partition.leader]
+    others = [number for number in serving if number != partition.leader]
     if not others:
         raise ValueError(f"only broker {partition.leader} runs: start another one first")
-    # Replicas in sync come first, and repeated moves go round.
+    # Replicas in sync come first, and repeated moves cycle through the brokers.
     return min(others, key=lambda number: (number not in partition.isr, number < partition.leader, number))
 
 
@@ -109,16 +125,26 @@ def _elect_preferred(controller: Controller, image: MetadataImage, name: str, in
     return ControllerResult([] if record is None else [record], None)
 
 
-async def _state_partition(kit: LocalCluster, group: str | None, transactional_id: str | None) -> tuple[str, int]:
-    """The partition whose leader is the coordinator. Its topic is created as for the first client that asks."""
-    broker = kit.nodes.any().broker
+async def _state_partition(cluster: Cluster, group: str | None, transactional_id: str | None) -> tuple[str, int]:
+    """Returns the partition whose leader is the coordinator."""
+    topic, index, is_new = await cluster.brokers.call_any(provide_state_partition, group, transactional_id)
+    if is_new:
+        await settle(cluster)
+    return topic, index
+
+
+@broker_call(timeout=60.0)
+async def provide_state_partition(
+    local: LocalBroker, group: str | None, transactional_id: str | None
+) -> tuple[str, int, bool]:
+    """Returns the internal topic, the partition, and whether this call had to create the topic."""
+    broker = local.broker
     if group is not None and transactional_id is None:
         topic, index = GROUP_METADATA_TOPIC, broker.groups.partition_for(group)
     elif transactional_id is not None and group is None:
         topic, index = TRANSACTION_STATE_TOPIC, broker.transactions.partition_for(transactional_id)
     else:
         raise ValueError("name either a group or a transactional_id")
-    if topic not in broker.image.topics:
+    if is_new := topic not in broker.image.topics:
         await InternalTopic(topic, broker).create()
-        await settle(kit)
-    return topic, index
+    return topic, index, is_new

@@ -10,29 +10,34 @@ from pykbroker.admin.plan import MAX_BROKERS
 
 @operation
 async def stop(cluster: Cluster, id: int | None = None) -> None:
-    """Stops a broker in order, or all without an id. Data and ports stay. Returns when others lead its partitions."""
+    """Stops a broker gracefully, or all without an id. Returns when other brokers lead its partitions.
+
+    The broker keeps its data and its port.
+    """
     await cluster.stop(id)
     await settle(cluster)
 
 
 @operation
 async def kill(cluster: Cluster, id: int | None = None) -> None:
-    """Ends a broker as a crash would, or all without an id. Data and ports stay. The broker is fenced at once, and
-    the call returns when the others know the new leaders."""
+    """Ends a broker as a crash would, or all without an id. Returns when the other brokers know the new leaders.
+
+    The broker is fenced immediately. It keeps its data and its port.
+    """
     await cluster.kill(id)
     await settle(cluster)
 
 
 @operation
 async def start(cluster: Cluster, id: int | None = None) -> None:
-    """Starts a broker again, or all that are down without an id. Returns when it serves and is in sync."""
+    """Restarts a broker, or all stopped brokers without an id. Returns when it is serving and in sync."""
     await cluster.start(id)
     await settle(cluster)
 
 
 @operation
 async def add_broker(cluster: Cluster) -> int:
-    """Adds an empty broker to a cluster, and returns its id when it serves."""
+    """Adds an empty broker to a cluster, and returns its id when it is serving."""
     cluster.controller_for("add_broker")
     if max(cluster.brokers.ids) >= MAX_BROKERS:
         raise ValueError(f"a cluster has at most {MAX_BROKERS} brokers")
@@ -43,5 +48,5 @@ async def add_broker(cluster: Cluster) -> int:
 
 @operation
 async def check_brokers(cluster: Cluster) -> None:
-    """Fails if a broker has ended by an error that no other call has reported."""
+    """Fails if a broker has ended with an error that no other call has reported."""
     cluster.check_brokers()

@@ -140,7 +140,7 @@ def _run(plan: Plan, options: Namespace, secured: "Secured | None") -> int:
             async def supervise() -> int:
                 nonlocal console
                 console = Console(plan, config, chosen, processes, ready, command)
-                console.has_persistent_data = not options.ephemeral
+                console.secured, console.has_persistent_data = secured, not options.ephemeral
                 return await console.run(*companions)
 
             return trio.run(supervise, clock=LoopClock())

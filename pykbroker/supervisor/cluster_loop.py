@@ -6,9 +6,13 @@ from typing import TYPE_CHECKING, Any, TypeVar
 import trio
 
 from pykbroker.admin.cluster import Brokers, Cluster
+from pykbroker.admin.local.listener_security import ListenerSecurity
 from pykbroker.admin.local_broker import BrokerUnavailable, LocalBroker
 from pykbroker.admin.operation import AsyncFunction, broker_call, is_in_process_only
 from pykbroker.admin.rpc.remote import send
+from pykbroker.controller.result import ControllerResult
+from pykbroker.ids import Endpoint
+from pykbroker.node.secured import Secured
 from pykbroker.node.shared_server import BrokerFailure
 from pykbroker.pending import NowOrLater, eventually
 from pykbroker.supervisor.supervisor import State
@@ -52,15 +56,19 @@ class SupervisedCluster(Cluster):
     is_supervised = True
 
     def __init__(self, console: "Console") -> None:
-        super().__init__(_RemoteBrokers(console), console.nursery)
+        super().__init__(_RemoteBrokers(console), console.nursery, console.secured or Secured(has_tls=False, users={}))
         self._console = console
         self._test_begins = trio.Lock()
         self.on_broker_start.append(self._continue_test)
         console.on_broker_start = self.on_broker_start
 
-    @property
-    def bootstrap_servers(self) -> str:
-        return ",".join(child.address for child in self._console.brokers.values() if child.address)
+    def listeners(self) -> dict[str, str]:
+        addresses = [child.address for child in self._console.brokers.values() if child.address]
+        return {self.secured.protocol: ",".join(addresses)}
+
+    def listener_security(self) -> list[ListenerSecurity]:
+        protocol = self.secured.protocol
+        return [ListenerSecurity(Endpoint(protocol, protocol, "", 0), self.secured, self._console.config.texts)]
 
     @property
     def controller(self) -> "Controller":
@@ -95,7 +103,7 @@ class SupervisedCluster(Cluster):
         async def is_started() -> bool | None:
             # A failing broker counts as serving until its process has ended, and only then can it be started.
             await self._command("start", number, State.SERVING)
-            return (await self.brokers.call_all(metadata_offset)).keys() >= set(self.brokers.named(number)) or None
+            return set(await self.brokers.serving()) >= set(self.brokers.named(number)) or None
 
         if not await self.within(START_TIMEOUT, is_started):
             name = "a broker" if number is None else f"broker {number}"
@@ -116,14 +124,19 @@ class SupervisedCluster(Cluster):
             raise LookupError(error)
 
     async def add_broker(self) -> int:
-        raise NotImplementedError("add_broker does not work with --brokers")
+        number = self._console.add_broker()
+        await self.start(number)
+        return number
 
     def check_brokers(self) -> None:
         for child in self._console.brokers.values():
-            if child.state is State.DIED:
-                raise BrokerFailure(f"broker {child.number} has died")
+            if failure := child.unreported_failure:
+                child.unreported_failure = ""
+                raise BrokerFailure(failure)
 
     async def spread(self) -> None:
+        # The fencing of a dead broker may still be in the controller's queue.
+        await self.controller.execute(lambda _: ControllerResult([], None))
         offset = self.controller.image.offset
 
         async def is_spread() -> bool | None:

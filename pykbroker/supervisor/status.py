@@ -5,6 +5,7 @@ from typing import TYPE_CHECKING, Any
 
 from pykbroker.supervisor.supervisor import LIVING, Child
 from pykbroker.system import resident_bytes
+from pykbroker.text.table import align
 
 if TYPE_CHECKING:
     from pykbroker.metadata.image import MetadataImage
@@ -69,8 +70,7 @@ def _row(child: Child, image: "MetadataImage", counts: PartitionCounts) -> Row:
 def as_text(shown: Row) -> list[str]:
     """For a person: one line per broker, then the whole."""
     rows = [COLUMNS, *(_cells(row) for row in shown["brokers"])]
-    widths = [max(len(row[column]) for row in rows) for column in range(len(COLUMNS))]
-    lines = ["  ".join(cell.ljust(width) for cell, width in zip(row, widths, strict=True)).rstrip() for row in rows]
+    lines = align(rows, gap=2)
     healthy = not shown["under_replicated"] and not shown["leaderless"]
     state = "all in sync" if healthy else (
         f"{shown['under_replicated']} with copies missing from the ISR, {shown['leaderless']} without a leader"

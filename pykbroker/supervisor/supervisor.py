@@ -84,6 +84,7 @@ class Child:
         self.pid = 0
         self.address = ""
         self.how = ""
+        self.unreported_failure = ""  # an end that no command has asked for, until check_brokers raises it
         self.deadline = float("inf")
         self.request: int | None = None
         self.is_being_killed = False
@@ -106,6 +107,12 @@ class Supervisor:
         for child in self.children.values():
             child.state = State.STARTING
         return [Start(number) for number in self.children]
+
+    def add(self) -> int:
+        """Adds a stopped broker, and returns its id."""
+        number = len(self.children) + 1
+        self.children[number] = Child(number)
+        return number
 
     # Requests
 
@@ -183,6 +190,7 @@ class Supervisor:
         if is_well or was_killed:
             effects = [Say(f"broker {number} {'stopped' if is_well else 'was killed'}"), *self._answer(child, "")]
         else:
+            child.unreported_failure = f"broker {number} has failed: it {child.how}"
             effects = [Say(self._obituary(child, before)), *self._answer(child, f"broker {number} {child.how}")]
         if self.is_stopping:
             return [*effects, *self._go_on_stopping(now)]

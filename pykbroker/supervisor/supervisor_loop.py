@@ -47,6 +47,7 @@ if TYPE_CHECKING:
     from pykbroker.admin.plan import Plan
     from pykbroker.config.broker_config import BrokerConfig
     from pykbroker.controller.controller import Controller
+    from pykbroker.node.secured import Secured
     from pykbroker.supervisor.cluster_loop import SupervisedCluster
 
 LOG = logging.getLogger("pykbroker.console")
@@ -83,6 +84,8 @@ class Console:
         self._changed = trio.Event()
         self.ready = trio.Event()
         self.findings = Findings()
+        self.config = config  # of the controller
+        self.secured: Secured | None = None
         self.has_persistent_data = True
         self.on_broker_start: list[Callable[[int], Awaitable[None]]] = []
         self._cluster: SupervisedCluster | None = None
@@ -106,6 +109,12 @@ class Console:
             self._cluster = SupervisedCluster(self)
             self._cluster.has_persistent_data = self.has_persistent_data
         return self._cluster
+
+    def add_broker(self) -> int:
+        """Adds a stopped broker, and returns its id. Raises ValueError if there is no port for it."""
+        if self._plan.first_port(len(self.brokers) + 1) > 65535:
+            raise ValueError(f"there is no port for another broker after --port {self._plan.port}")
+        return self._supervisor.add()
 
     def stop(self) -> None:
         """Stops all brokers in order. Unlike a second signal, a second call kills nothing."""

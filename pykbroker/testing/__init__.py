@@ -1,21 +1,13 @@
 """A Kafka for tests: `from pykbroker.testing import KafkaBroker`, or the pytest fixture `kafka`.
 
-A method of KafkaBroker (face/) calls an operation through a link; operations run on the brokers' event loop, and the
-HTTP port serves the same ones. A new ability is an `@operation`, a method, and its line in the async class.
+A method of KafkaBroker calls an operation of admin/ through a link. Operations run on the brokers' event loop, and the
+HTTP port serves the same ones. Every `@operation` is a method; api/ declares the documented ones for type checkers.
 
-kafka_broker, options   KafkaBroker and its arguments
-face/, aio              its methods, and how they become awaitable
-link                    how a method reaches the kit: thread_link with loop_thread, or process_link
-forks, monkey_patching  what keeps a kit working when the test forks, or uses gevent or eventlet
-remote/                 operations as JSON, for process_link and HTTP
-inside/, assembly       the kit on the loop: brokers, topics, groups, waits, the report
-faults/                 the list of requests, and rules that break them
-timing/                 the clock that tests wind on
-versions/               the answers of older releases
-plugin, own_address     the fixtures of pytest, and an address that is known before the broker is there
-record                  Record, and what becomes of a value that a test writes
-tables, saved_topic     files that fill a topic
-batches                 new records as batches, compressed if needed
+kafka_broker, api/, aio  KafkaBroker, its methods, and their awaitable forms
+link                     connects a method to the brokers: thread_link with loop_thread, or process_link with remote/
+forks, monkey_patching   keep a kit working when the test forks, or uses gevent or eventlet
+first_topics             creates the topics of `topics=`
+plugin, own_address      the pytest fixtures, and an address that is known before the broker starts
 
 All of it is imported when it is first used: pytest loads the plugin in every run.
 """

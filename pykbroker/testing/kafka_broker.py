@@ -1,10 +1,12 @@
 """KafkaBroker: a real broker, and what tests ask of it."""
 
 from collections.abc import Iterable, Mapping
-from typing import Any, Self
+from types import MethodType
+from typing import TYPE_CHECKING, Any, Self
 
 from pykbroker.admin import client_settings
 from pykbroker.admin.local.options import Options, as_texts, as_topics
+from pykbroker.admin.operation import OPERATIONS, AsyncFunction
 from pykbroker.testing.aio import awaitable
 from pykbroker.testing.api.brokers import AsyncBrokers, Brokers
 from pykbroker.testing.api.faults import AsyncBreaking, Breaking
@@ -12,7 +14,7 @@ from pykbroker.testing.api.filling import AsyncFilling, Filling
 from pykbroker.testing.api.inspection import AsyncLooking, Looking
 from pykbroker.testing.api.timing import AsyncTiming, Timing
 from pykbroker.testing.api.waits import AsyncWaiting, Waiting
-from pykbroker.testing.link import Link
+from pykbroker.testing.link import Link, method
 from pykbroker.testing.monkey_patching import patching_library
 from pykbroker.testing.thread_link import ThreadLink
 
@@ -86,9 +88,13 @@ class KafkaBroker(Brokers, Looking, Filling, Waiting, Breaking, Timing):
                 context.load_cert_chain(settings.pop("ssl_certfile"), settings.pop("ssl_keyfile"))
         return settings
 
-    def client_certificate(self, name: str) -> client_settings.ClientCertificate:
-        """Returns a client certificate with the subject CN=`name`, signed by the CA of `tls=True`."""
-        return self._call(client_settings.client_certificate, name)
+    client_certificate = method(client_settings.client_certificate)
+
+    if not TYPE_CHECKING:  # the type checker would accept every name
+
+        def __getattr__(self, name: str) -> Any:
+            """Returns an operation that has no typed method."""
+            return MethodType(method(_find_operation(self, name)), self)
 
     @property
     def aio(self) -> "AsyncKafkaBroker":
@@ -103,6 +109,12 @@ class AsyncKafkaBroker(AsyncBrokers, AsyncLooking, AsyncFilling, AsyncWaiting, A
     client_config = awaitable(KafkaBroker.client_config)
     client_kwargs = awaitable(KafkaBroker.client_kwargs)
     client_certificate = awaitable(KafkaBroker.client_certificate)
+
+    if not TYPE_CHECKING:
+
+        def __getattr__(self, name: str) -> Any:
+            """Returns an operation that has no typed method."""
+            return MethodType(awaitable(method(_find_operation(self, name))), self)
 
     async def __aenter__(self) -> Self:
         await self.start()
@@ -120,3 +132,14 @@ class AsyncKafkaBroker(AsyncBrokers, AsyncLooking, AsyncFilling, AsyncWaiting, A
     def listeners(self) -> dict[str, str]:
         """The bootstrap servers of each listener, by its name."""
         return self._waiting.listeners
+
+
+def _find_operation(owner: object, name: str) -> AsyncFunction:
+    """Raises AttributeError."""
+    if name not in OPERATIONS and not name.startswith("_"):
+        from pykbroker.admin.catalog import import_operations
+
+        import_operations()
+    if name not in OPERATIONS:
+        raise AttributeError(f"{type(owner).__name__!r} object has no attribute {name!r}", name=name, obj=owner)
+    return OPERATIONS[name]

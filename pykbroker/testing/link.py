@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
+from functools import wraps
 from typing import Concatenate, ParamSpec, Protocol, TypeVar
 
 from pykbroker.admin.local.cluster import LocalCluster
@@ -56,3 +57,15 @@ class Face:
         if (loop := running_loop()) and not IS_WORKER.get():
             raise RuntimeError(f"this wait would hold up the {loop} loop of this thread: await the same method of .aio")
         return self._call(operation, *arguments, **named)
+
+
+def method(operation: Operation[P, T]) -> Callable[Concatenate[Face, P], T]:
+    """Turns an operation into a method with the same parameters and docstring. One named `wait_…` waits for clients."""
+
+    @wraps(operation)
+    def call(self: Face, /, *arguments: P.args, **named: P.kwargs) -> T:
+        __tracebackhide__ = True
+        send = self._wait if operation.__name__.startswith("wait_") else self._call
+        return send(operation, *arguments, **named)
+
+    return call

@@ -35,7 +35,9 @@ class Connection:
         check: Callable[[Request], None],
         answer: Callable[[Request], Awaitable[Response]],
         streams: trio.CapacityLimiter,
+        max_body_bytes: int = MAX_BODY,
     ) -> None:
+        self._max_body_bytes = max_body_bytes
         self._socket = client
         self._check = check
         self._answer = answer
@@ -71,14 +73,18 @@ class Connection:
         headers = {name.decode(): value.decode("latin-1") for name, value in head.headers}
         request = Request(head.method.decode(), path, query, headers)
         self._check(request)
-        _check_size(int(headers.get("content-length", 0)))
+        self._check_size(int(headers.get("content-length", 0)))
         if self._http.they_are_waiting_for_100_continue:
             await self._send(h11.InformationalResponse(status_code=100, headers=[], reason="Continue"))
         body = bytearray()
         while isinstance(event := await self._next(deadline), h11.Data):
             body += event.data
-            _check_size(len(body))
+            self._check_size(len(body))
         return request._replace(body=bytes(body))
+
+    def _check_size(self, size: int) -> None:
+        if size > self._max_body_bytes:
+            raise Refusal(413, f"a body may have at most {self._max_body_bytes} bytes")
 
     async def _next(self, deadline: float) -> object:
         while (event := self._http.next_event()) is h11.NEED_DATA:
@@ -177,11 +183,6 @@ class Connection:
         deadline = monotonic() + PATIENCE
         while left:
             left = left[await _before(deadline, self._socket.send, left) :]
-
-
-def _check_size(size: int) -> None:
-    if size > MAX_BODY:
-        raise Refusal(413, f"a body may have at most {MAX_BODY} bytes")
 
 
 async def _before(deadline: float, step: Callable[[Any], Awaitable[T]], argument: object) -> T:

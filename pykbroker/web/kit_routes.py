@@ -11,11 +11,12 @@ from pykbroker.web.messages import Refusal, Request, Response, Route, json_respo
 from pykbroker.web.openapi import document
 from pykbroker.web.statuses import with_status
 
-_CATALOG = catalog()  # at import, which a worker thread does
+catalog()  # fills the caches at import, which runs in a worker thread
 
 
 class KitRoutes:
     def __init__(self, own: Cluster, kits: FreshKits) -> None:
+        self._catalog = catalog()
         self._own = own
         self._kits = kits
 
@@ -30,7 +31,7 @@ class KitRoutes:
         return [route._replace(answer=partial(with_status, route.answer)) for route in routes]
 
     async def _describe(self, _: Request) -> Response:
-        return json_response(document(_CATALOG))
+        return json_response(document(self._catalog))
 
     async def _list(self, _: Request) -> Response:
         return json_response(to_json(self._kits.all()))
@@ -44,10 +45,10 @@ class KitRoutes:
         return json_response(None)
 
     async def _call(self, request: Request, kit: str | None, name: str) -> Response:
-        if name not in _CATALOG:
-            near = get_close_matches(name.lower(), _CATALOG, 1)
+        if name not in self._catalog:
+            near = get_close_matches(name.lower(), self._catalog, 1)
             advice = f"did you mean {near[0]}?" if near else "GET /api/openapi.json lists them"
             raise Refusal(404, f"there is no operation {name}: {advice}")
-        entry = _CATALOG[name]
+        entry = self._catalog[name]
         target = self._own.run if kit is None else partial(self._kits.call, kit)
         return json_response(to_json(await target(entry.function, entry.parameters.read(request.json(), name))))

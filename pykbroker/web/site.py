@@ -2,12 +2,10 @@
 
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
-from functools import partial
 
 from pykbroker.admin.cluster import Cluster
 from pykbroker.web.api.endpoint import endpoints
-from pykbroker.web.diagnostics.routes import TellingRoutes
-from pykbroker.web.diagnostics.sources import reports
+from pykbroker.web.diagnostics.routes import diagnostic_routes
 from pykbroker.web.fresh_kits import FreshKits
 from pykbroker.web.kit_routes import KitRoutes
 from pykbroker.web.page_routes import page_routes
@@ -21,7 +19,7 @@ async def open_site(token: str | None, get_cluster: Callable[[], Cluster]) -> As
     cluster, kits = get_cluster(), FreshKits()
     try:
         routes = [endpoint.route(cluster) for endpoint in _ENDPOINTS]
-        routes += TellingRoutes(partial(reports, cluster), kits.call).routes()
+        routes += diagnostic_routes(cluster, kits.call)
         yield server(token, [*routes, *KitRoutes(cluster, kits).routes(), *_PAGE])
     finally:
         await kits.close()

@@ -1,20 +1,24 @@
 """How GET /api/events and its streams query the brokers."""
 
+from types import SimpleNamespace as Stand
+
 import pytest
 import trio
 
-from pykbroker.web.diagnostics.routes import MAX_POLLS_PER_SECOND, TellingRoutes
+from pykbroker.web.diagnostics.routes import MAX_POLLS_PER_SECOND, diagnostic_routes
 from pykbroker.web.messages import Refusal, Request
 
 
 async def sweeps(query):
     asked = []
 
-    async def source(question):
-        asked.append(question.sweep)
-        return []
+    async def call_all(_, sweep):
+        asked.append(sweep)
+        return {}
 
-    [route] = [one for one in TellingRoutes(source).routes() if one.path.endswith("/events")]
+    [route] = [
+        one for one in diagnostic_routes(Stand(brokers=Stand(call_all=call_all))) if one.path.endswith("/events")
+    ]
     await route.answer(Request("GET", "/api/events", query, {}), None)
     return asked
 
@@ -29,16 +33,18 @@ async def test_events_are_fresh_unless_the_caller_waives_that():
 async def test_many_streams_share_a_limited_number_of_polls(autojump_clock, streams, polls_per_second):
     sweeps = []
 
-    async def source(question):
-        sweeps.append(question.sweep)
-        return []
+    async def call_all(_, sweep):
+        sweeps.append(sweep)
+        return {}
 
     async def read():
         response = await route.answer(Request("GET", "/api/events/stream", "", {}), None)
         async for _ in response.body:
             pass
 
-    [route] = [one for one in TellingRoutes(source).routes() if one.path.endswith("/stream")]
+    [route] = [
+        one for one in diagnostic_routes(Stand(brokers=Stand(call_all=call_all))) if one.path.endswith("/stream")
+    ]
     with trio.move_on_after(10):
         async with trio.open_nursery() as nursery:
             for _ in range(streams):

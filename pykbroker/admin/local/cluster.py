@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 import trio
 
 from pykbroker.admin.cluster import Brokers, Cluster
+from pykbroker.admin.local.listener_security import ListenerSecurity
 from pykbroker.admin.local.node import Node
 from pykbroker.admin.local.nodes import Nodes, together
 from pykbroker.admin.local.options import Options
@@ -61,7 +62,7 @@ class LocalCluster(Cluster):
     brokers: _LocalBrokers
 
     def __init__(self, options: Options, nodes: Nodes, clock: AdvanceableClock, nursery: trio.Nursery) -> None:
-        super().__init__(_LocalBrokers(nodes), nursery)
+        super().__init__(_LocalBrokers(nodes), nursery, nodes.secured)
         self.options = options
         self.nodes = nodes
         self.clock = clock
@@ -105,9 +106,14 @@ class LocalCluster(Cluster):
         for part in self._hooks():
             part.on_broker(node)
 
-    @property
-    def bootstrap_servers(self) -> str:
-        return next(iter(self.nodes.listeners().values()))
+    def listeners(self) -> dict[str, str]:
+        return self.nodes.listeners()
+
+    def listener_security(self) -> list[ListenerSecurity]:
+        node = next(iter(self.nodes.all.values()))
+        # There is no folder if the cluster has adopted the broker of `pykbroker serve`.
+        chosen = self.options.settings if self.nodes.folder else node.config.texts
+        return [ListenerSecurity(endpoint, self.secured, chosen) for endpoint in node.endpoints]
 
     @property
     def controller(self) -> "Controller | None":

@@ -9,7 +9,7 @@ from pykbroker.admin import leaders, lifecycle
 from pykbroker.admin.faults import disks, min_isr
 from pykbroker.testing.aio import AsyncFace, awaitable
 from pykbroker.testing.api.fault import Fault
-from pykbroker.testing.link import Face, Link
+from pykbroker.testing.link import Face, Link, method
 
 
 class Brokers(Face, ABC):
@@ -38,37 +38,13 @@ class Brokers(Face, ABC):
             finally:
                 link.close()
 
-    def stop(self, id: int | None = None) -> None:
-        """Stops the broker in order: it hands its partitions over first. Its data and its port stay."""
-        self._call(lifecycle.stop, id)
-
-    def kill(self, id: int | None = None) -> None:
-        """Ends the broker as a crash would, and returns when the others know the new leaders. Data and port stay."""
-        self._call(lifecycle.kill, id)
-
-    def add_broker(self) -> int:
-        """Adds an empty broker to a cluster, and returns its id."""
-        return self._call(lifecycle.add_broker)
-
-    def leader(self, topic: str, partition: int = 0) -> int | None:
-        """The id of the broker that leads the partition; None while it is offline."""
-        return self._call(leaders.leader, topic, partition)
-
-    def move_leader(self, topic: str, partition: int = 0, to: int | None = None) -> int:
-        """Makes the broker `to`, or any other, the leader, and returns its id. A broker without a replica takes over
-        that of the old leader."""
-        return self._call(leaders.move_leader, topic, partition, to)
-
-    def coordinator(self, group: str | None = None, *, transactional_id: str | None = None) -> int | None:
-        """The id of the broker that coordinates the group or the transactional id; None while none does."""
-        return self._call(leaders.coordinator, group, transactional_id)
-
-    def move_coordinator(
-        self, group: str | None = None, to: int | None = None, *, transactional_id: str | None = None
-    ) -> int:
-        """Makes the broker `to`, or any other, the coordinator, and returns its id. By default the internal topics
-        have one partition, so all groups, or all transactional ids, move along."""
-        return self._call(leaders.move_coordinator, group, to, transactional_id)
+    stop = method(lifecycle.stop)
+    kill = method(lifecycle.kill)
+    add_broker = method(lifecycle.add_broker)
+    leader = method(leaders.leader)
+    move_leader = method(leaders.move_leader)
+    coordinator = method(leaders.coordinator)
+    move_coordinator = method(leaders.move_coordinator)
 
     def below_min_isr(self, topic: str, partition: int | None = None) -> Fault:
         """Followers of the partition, or of all, fall out of sync until one replica too few is left. The topic needs

@@ -13,12 +13,11 @@ from pykbroker.admin.records import read, transfer, write
 from pykbroker.admin.topics import Topic
 from pykbroker.config.broker_config import BrokerConfig
 from pykbroker.config.validate import validate_topic_overrides
-from pykbroker.diagnostics.event import Event
 from pykbroker.errors import KafkaError
 from pykbroker.serde import saved_topic
 from pykbroker.serde.record import Record, as_bytes, exact_headers
 from pykbroker.testing.aio import AsyncFace, awaitable
-from pykbroker.testing.link import Face
+from pykbroker.testing.link import Face, method
 
 
 class Looking(Face):
@@ -94,9 +93,7 @@ class Looking(Face):
         """The group's offsets by partition; none where it has committed nothing."""
         return self._call(groups.committed, group, topic)
 
-    def events(self) -> list[Event]:
-        """The sentences in which the brokers have said what is wrong, the newest last."""
-        return self._call(events.events)
+    events = method(events.events)
 
     def report(self) -> str:
         """What the broker has seen, as pytest shows it for a failed test."""

@@ -4,11 +4,10 @@ from collections.abc import Callable
 
 from pykbroker.admin import events, waits
 from pykbroker.admin.records import read
-from pykbroker.diagnostics.event import Event
 from pykbroker.node.advanceable_clock import MACHINE
 from pykbroker.serde.record import Record
 from pykbroker.testing.aio import AsyncFace, awaitable
-from pykbroker.testing.link import Face
+from pykbroker.testing.link import Face, method
 
 __tracebackhide__ = True
 
@@ -45,9 +44,7 @@ class Waiting(Face):
         """Until the group has at least so many members, which have their partitions and fetch from them."""
         self._wait(waits.wait_until_assigned, group, members, timeout)
 
-    def wait_for_event(self, rule: str, *, timeout: float = 10.0) -> Event:
-        """The first sentence of this rule, as soon as a broker has told it."""
-        return self._wait(events.wait_for_event, rule, timeout)
+    wait_for_event = method(events.wait_for_event)
 
     def wait_until_quiet(self, seconds: float = 0.2, *, timeout: float = 10.0) -> None:
         """Until nothing was written or committed for `seconds`: then assert that something is absent."""

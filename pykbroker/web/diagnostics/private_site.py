@@ -1,13 +1,14 @@
 """The routes of the private port. It is read-only, unless the broker belongs to a supervisor."""
 
+import sys
 from collections.abc import Callable
 from contextlib import nullcontext
 from functools import partial
 
+import pykbroker.admin.local.cluster  # noqa: F401  # loaded here, in a worker thread, and not by get_cluster() on the loop
 from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.rpc.remote import execute
-from pykbroker.web.diagnostics.routes import TellingRoutes
-from pykbroker.web.diagnostics.sources import reports
+from pykbroker.web.diagnostics.routes import diagnostic_routes
 from pykbroker.web.messages import Request, Response, Route, json_response
 from pykbroker.web.port import LOG
 from pykbroker.web.routing import Serve, server
@@ -16,9 +17,10 @@ from pykbroker.web.statuses import status_of
 
 def open_site(token: str, get_cluster: Callable[[], Cluster], accepts_calls: bool) -> nullcontext[Serve]:
     cluster = get_cluster()
-    routes = TellingRoutes(partial(reports, cluster)).routes()
+    routes = diagnostic_routes(cluster)
     if accepts_calls:
         routes.append(Route("POST", "/api/call", partial(_call, cluster)))
+        return nullcontext(server(token, routes, max_body_bytes=sys.maxsize))  # a call may carry a whole topic
     return nullcontext(server(token, routes))
 
 

@@ -1,44 +1,29 @@
-"""What one broker answers to a Question."""
+"""What one broker knows about a group, topic or client, for `pykbroker why NAME`."""
 
-import os
 from functools import partial
 from typing import TYPE_CHECKING, Any
-from weakref import WeakKeyDictionary
 
-import trio
-
+from pykbroker.admin.local_broker import LocalBroker
+from pykbroker.admin.operation import broker_call
 from pykbroker.diagnostics.view import View
 from pykbroker.ids import TopicPartition
 from pykbroker.pending import in_thread
 from pykbroker.state.groups import GroupView
 from pykbroker.text.near_names import closest
-from pykbroker.web.diagnostics.tail import Tail
 
 if TYPE_CHECKING:
     from pykbroker.node.broker import Broker
-    from pykbroker.web.diagnostics.question import Question, Report
 
-# A broker that starts again counts its events from 1 again.
-_LIVES: "WeakKeyDictionary[Broker, str]" = WeakKeyDictionary()
+Report = dict[str, Any]
 
 
-async def report(broker: "Broker", question: "Question", *, serves: bool) -> "Report":
-    """A broker that does not serve reports only its events, all as ended."""
-    why, number = broker.why, broker.node_id
-    result: Report = {"broker": number, "serves": serves, "life": _LIVES.setdefault(broker, os.urandom(8).hex())}
-    if serves:
-        if question.name is not None:
-            result |= _about(broker, question.name, question.topics)
-            if question.name and not (result["group"] or result["topic"] or result["connections"]):
-                result["similar"] = await in_thread(partial(closest, question.name, _known_names(broker)))
-        if question.watcher is not None:
-            result |= await Tail.of(broker, question.watcher).take()
-        if question.sweep:
-            with trio.CancelScope(shield=True):  # half a sweep would lose happenings
-                await why.sweep()
-    told = {one.id: one for one in (*why.events(), *why.open_events()) if one.id}
-    result["events"] = [one._asdict() | {"broker": number, "ended": one.ended or not serves} for one in told.values()]
-    return result
+@broker_call(timeout=10.0)
+async def about_name(local: LocalBroker, name: str, topics: tuple[str, ...] = ()) -> Report:
+    """Describes everything that has this name, and adds the offsets of `topics`."""
+    report = _about(local.broker, name, topics)
+    if name and not (report["group"] or report["topic"] or report["connections"]):
+        report["similar"] = await in_thread(partial(closest, name, _known_names(local.broker)))
+    return report
 
 
 def _about(broker: "Broker", name: str, topics: tuple[str, ...]) -> dict[str, Any]:

@@ -6,21 +6,27 @@ import os
 from collections.abc import AsyncGenerator, Awaitable, Callable, Iterator
 from functools import partial
 from time import monotonic
-from typing import Any
+from typing import Any, NamedTuple
 from urllib.parse import parse_qsl
 
 import trio
 
+from pykbroker.admin.cluster import Cluster
+from pykbroker.admin.events import BrokerEvents, broker_events
+from pykbroker.admin.local_broker import LocalBroker
+from pykbroker.admin.operation import AsyncFunction, broker_call
 from pykbroker.supervisor.merging import Merger, Told
-from pykbroker.web.diagnostics.question import Question, Report, Source
-from pykbroker.web.diagnostics.sources import reports as collect_reports
-from pykbroker.web.diagnostics.status import similar_names, standing, topics_of
+from pykbroker.web.diagnostics.report import about_name
+from pykbroker.web.diagnostics.status import similar_names, status, topics_of
+from pykbroker.web.diagnostics.tail import Tail
 from pykbroker.web.messages import STREAM, STREAM_COMMENT, Refusal, Request, Response, Route, json_response
 
 _LEVELS = ("error", "warning", "info")
-# A stream asks its brokers again and again, so it outlives their restarts and a slow reader holds nothing up.
-_PAUSE = 0.25
-_KEEP_ALIVE = 5.0
+# Runs `function(cluster, **arguments)` on the event loop of a cluster.
+_Run = Callable[[AsyncFunction, dict[str, Any]], Awaitable[Any]]
+# A stream polls its brokers, so it survives their restarts, and a slow reader does not block them.
+_POLL_INTERVAL = 0.25
+_KEEP_ALIVE_INTERVAL = 5.0
 MAX_POLLS_PER_SECOND = 32  # of all streams together, so that the brokers have time for other requests
 
 
@@ -31,47 +37,57 @@ class _Pace:
         self._last_poll = -math.inf
 
     async def wait(self) -> None:
-        self._last_poll = max(trio.current_time() + _PAUSE, self._last_poll + 1 / MAX_POLLS_PER_SECOND)
+        self._last_poll = max(trio.current_time() + _POLL_INTERVAL, self._last_poll + 1 / MAX_POLLS_PER_SECOND)
         await trio.sleep_until(self._last_poll)
 
 
-class TellingRoutes:
-    """`call_kit`: FreshKits.call, where there are fresh kits."""
+class _Poll(NamedTuple):
+    """`requests` has the results of take_requests."""
 
-    def __init__(self, own: Source, call_kit: Callable[..., Awaitable[Any]] | None = None) -> None:
-        self._own = own
-        self._call_kit = call_kit
+    events: dict[int, BrokerEvents]
+    requests: list[dict[str, Any]]
 
-    def routes(self) -> list[Route]:
-        pace = _Pace()
-        answers: dict[str, Callable[[Source, Request], Awaitable[Response]]]
-        answers = {"events": partial(_events, pace), "events/stream": partial(_stream, pace), "why": _why}
-        return [
-            Route("GET", rf"/api(?:/kits/(\w+))?/{path}", partial(self._answer, answer))
-            for path, answer in answers.items()
-        ]
 
-    async def _answer(
-        self, answer: Callable[[Source, Request], Awaitable[Response]], request: Request, kit: str | None
+def diagnostic_routes(cluster: Cluster, call_kit: Callable[..., Awaitable[Any]] | None = None) -> list[Route]:
+    """Returns the routes. `call_kit` is FreshKits.call, if the port has fresh kits."""
+
+    async def answer(
+        respond: Callable[[_Run, Request], Awaitable[Response]], request: Request, kit: str | None
     ) -> Response:
         if kit is None:
-            return await answer(self._own, request)
-        if (call := self._call_kit) is None:
+            return await respond(lambda function, arguments: function(cluster, **arguments), request)
+        if call_kit is None:
             raise Refusal(404, "this port has no kits")
-        return await answer(lambda question: call(kit, collect_reports, {"question": question}), request)
+        return await respond(partial(call_kit, kit), request)
+
+    pace = _Pace()
+    paths: dict[str, Callable[[_Run, Request], Awaitable[Response]]]
+    paths = {"events": partial(_events, pace), "events/stream": partial(_stream, pace), "why": _why}
+    return [Route("GET", rf"/api(?:/kits/(\w+))?/{path}", partial(answer, respond)) for path, respond in paths.items()]
 
 
-def _news(merger: Merger, reports: list[Report]) -> list[Told]:
-    found = sorted(((one["life"], event) for one in reports for event in one.get("events", ())), key=_time)
-    return merger.take_all(found)
+@broker_call(timeout=10.0)
+async def take_requests(local: LocalBroker, watcher: str) -> dict[str, Any]:
+    return await Tail.of(local.broker, watcher).take()
 
 
-def _time(row: tuple[str, Told]) -> float:
-    return float(row[1]["time"])
+async def _poll(cluster: Cluster, sweep: bool, watcher: str | None = None) -> _Poll:
+    requests = {} if watcher is None else await cluster.brokers.call_all(take_requests, watcher)
+    return _Poll(await cluster.brokers.call_all(broker_events, sweep), list(requests.values()))
 
 
-def _merged(reports: list[Report]) -> list[Told]:
-    _news(merger := Merger(), reports)
+def _news(merger: Merger, by_broker: dict[int, BrokerEvents]) -> list[Told]:
+    """Returns the events that have begun or ended. All events of a stopped broker count as ended."""
+    events = [
+        (own.incarnation, event._asdict() | {"broker": number, "ended": event.ended or not own.is_serving})
+        for number, own in by_broker.items()
+        for event in own.events
+    ]
+    return merger.take_all(sorted(events, key=lambda pair: float(pair[1]["time"])))
+
+
+def _merged(by_broker: dict[int, BrokerEvents]) -> list[Told]:
+    _news(merger := Merger(), by_broker)
     return merger.events()
 
 
@@ -82,56 +98,61 @@ def _flag(request: Request, name: str, *, default: bool) -> bool:
     return given in ("true", "1")
 
 
-async def _events(pace: _Pace, source: Source, request: Request) -> Response:
+async def _events(pace: _Pace, run: _Run, request: Request) -> Response:
     if STREAM in request.headers.get("accept", ""):
-        return await _stream(pace, source, request)
-    return json_response(_merged(await source(Question(sweep=_flag(request, "fresh", default=True)))))
+        return await _stream(pace, run, request)
+    poll = await run(_poll, {"sweep": _flag(request, "fresh", default=True)})
+    return json_response(_merged(poll.events))
 
 
-async def _why(source: Source, request: Request) -> Response:
-    name = dict(parse_qsl(request.query)).get("name")
-    reports = await source(Question(sweep=True, name=name))
-    if not any(one["serves"] for one in reports):
+async def _why(run: _Run, request: Request) -> Response:
+    return json_response(await run(_diagnose, {"name": dict(parse_qsl(request.query)).get("name")}))
+
+
+async def _diagnose(cluster: Cluster, name: str | None) -> dict[str, Any]:
+    by_broker = await cluster.brokers.call_all(broker_events, sweep=True)
+    absent = [number for number in cluster.brokers.ids if number not in by_broker or not by_broker[number].is_serving]
+    if absent == cluster.brokers.ids:
         raise Refusal(409, "no broker serves at the moment")
-    events = sorted((one for one in _merged(reports) if not one["ended"]), key=lambda one: _LEVELS.index(one["level"]))
+    events = [event for event in _merged(by_broker) if not event["ended"]]
+    events.sort(key=lambda event: _LEVELS.index(event["level"]))
     about: list[str] = []
+    similar: list[str] = []
     if name is not None:
+        reports = list((await cluster.brokers.call_all(about_name, name)).values())
         if topics := topics_of(name, reports):
-            reports = await source(Question(name=name, topics=topics))
-        events, about = standing(name, reports, events)
-    absent = [one["broker"] for one in reports if not one["serves"]]
-    similar = similar_names(name, reports)
-    return json_response({"events": events, "about": about, "absent_brokers": absent, "similar": similar})
+            reports = list((await cluster.brokers.call_all(about_name, name, topics)).values())
+        events, about = status(name, reports, events, all_serve=not absent)
+        similar = similar_names(name, reports)
+    return {"events": events, "about": about, "absent_brokers": absent, "similar": similar}
 
 
-async def _stream(pace: _Pace, source: Source, request: Request) -> Response:
-    question = Question(watcher=os.urandom(8).hex() if _flag(request, "requests", default=False) else None)
-    return Response(200, _follow(pace, source, question, await source(question._replace(sweep=True))), STREAM)
+async def _stream(pace: _Pace, run: _Run, request: Request) -> Response:
+    watcher = os.urandom(8).hex() if _flag(request, "requests", default=False) else None
+    return Response(200, _follow(pace, run, watcher, await run(_poll, {"sweep": True, "watcher": watcher})), STREAM)
 
 
-async def _follow(
-    pace: _Pace, source: Source, question: Question, reports: list[Report]
-) -> AsyncGenerator[bytes, None]:
-    _news(merger := Merger(), reports)
-    news = [one for one in merger.events() if not one["ended"]]
+async def _follow(pace: _Pace, run: _Run, watcher: str | None, poll: _Poll) -> AsyncGenerator[bytes, None]:
+    _news(merger := Merger(), poll.events)
+    news = [event for event in merger.events() if not event["ended"]]
     yield _message("ready", {})
     sent_at = monotonic()
     while True:
-        if (chunk := b"".join(_messages(news, reports))) or monotonic() - sent_at > _KEEP_ALIVE:
+        if (chunk := b"".join(_messages(news, poll.requests))) or monotonic() - sent_at > _KEEP_ALIVE_INTERVAL:
             yield chunk or STREAM_COMMENT
             sent_at = monotonic()
         await pace.wait()
         try:
-            reports = await source(question)
+            poll = await run(_poll, {"sweep": False, "watcher": watcher})
         except Refusal:  # the fresh kit has ended
             return
-        news = _news(merger, reports)
+        news = _news(merger, poll.events)
 
 
-def _messages(news: list[Told], reports: list[Report]) -> Iterator[bytes]:
-    for request in sorted((row for one in reports for row in one.get("requests", ())), key=lambda row: row["time"]):
+def _messages(news: list[Told], tails: list[dict[str, Any]]) -> Iterator[bytes]:
+    for request in sorted((row for tail in tails for row in tail["requests"]), key=lambda row: row["time"]):
         yield _message("request", request)
-    if skipped := sum(one.get("skipped", 0) for one in reports):
+    if skipped := sum(tail["skipped"] for tail in tails):
         yield _message("skipped", {"skipped": skipped})
     for event in news:
         yield _message("message", event)

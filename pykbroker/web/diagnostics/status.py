@@ -6,7 +6,7 @@ from typing import Any
 from pykbroker.supervisor.merging import Told
 from pykbroker.text import words
 from pykbroker.text.near_names import closest
-from pykbroker.web.diagnostics.question import Report
+from pykbroker.web.diagnostics.report import Report
 
 _Offsets = dict[tuple[str, int], tuple[int, int]]
 
@@ -25,7 +25,7 @@ def _read_by_group(reports: list[Report]) -> set[str]:
 
 
 def topics_of(name: str, reports: list[Report]) -> tuple[str, ...]:
-    """The topics whose offsets standing() needs; other brokers than the coordinator may lead them."""
+    """The topics whose offsets status() needs; other brokers than the coordinator may lead them."""
     return tuple(_read_by_group(reports) | ({name} if _first("topic", reports) else set()))
 
 
@@ -34,7 +34,7 @@ def similar_names(name: str | None, reports: list[Report]) -> list[str]:
     return [] if not name or any(_things(reports)) else closest(name, _all("similar", reports))
 
 
-def standing(name: str, reports: list[Report], events: list[Told]) -> tuple[list[Told], list[str]]:
+def status(name: str, reports: list[Report], events: list[Told], *, all_serve: bool) -> tuple[list[Told], list[str]]:
     """Those of `events` that concern the name, and a sentence for each thing that has the name."""
     groups = set(_all("member_of", reports))
     own = [
@@ -42,7 +42,7 @@ def standing(name: str, reports: list[Report], events: list[Told]) -> tuple[list
         for one in events
         if name in (one["group"], one["topic"], one["client"]) or (one["client"] is None and one["group"] in groups)
     ]
-    is_well = not own and all(one["serves"] for one in reports)
+    is_well = not own and all_serve
     return own, [
         f"{kind} {words.name(name)}{' is well' if is_well and works else ''}: {', '.join(figures)}."
         for kind, works, figures in _things(reports)

@@ -18,7 +18,7 @@ from pykbroker.security.acl_filter import AclFilter
 if TYPE_CHECKING:
     from pykbroker.protocol.message import Message
 
-ACLS_A_TURN: Final = 100  # scanning this many existing ACLs costs as much as handling one requested ACL
+ACLS_PER_WORK_ITEM: Final = 100  # scanning this many existing ACLs costs as much as handling one requested ACL
 # Limit on the ACLs listed in one DeleteAcls response. Each of many filters may match all ACLs.
 _MAX_MATCHES: Final = 200_000
 # The enum values UNKNOWN and ANY, which are not valid in a stored ACL.

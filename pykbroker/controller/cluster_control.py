@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from pykbroker.protocol.messages.broker_registration import BrokerRegistrationRequest, Feature
     from pykbroker.protocol.persisted.metadata.register_broker_record import RegisterBrokerRecord
 
-NOBODY = -1
+NO_BROKER = -1
 MANY_PARTITIONS = 1000
 
 
@@ -276,9 +276,9 @@ class ClusterControl:
         index: int,
         partition: PartitionImage,
         *,
-        remove: int = NOBODY,
-        add: int = NOBODY,
-        unclean: int = NOBODY,
+        remove: int = NO_BROKER,
+        add: int = NO_BROKER,
+        unclean: int = NO_BROKER,
     ) -> "list[Message]":
         def is_acceptable(replica: int) -> bool:
             if replica in (remove, unclean) or not (replica == add or self._is_active(replica)):

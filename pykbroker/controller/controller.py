@@ -17,7 +17,7 @@ from pykbroker.controller import activation
 from pykbroker.controller.broker_heartbeats import BrokerHeartbeats
 from pykbroker.controller.cluster_control import ClusterControl
 from pykbroker.controller.periodic_elections import PeriodicElections
-from pykbroker.controller.result import MAX_RECORDS_PER_USER_OP, TURN, ControllerResult, Deciding, at_one_go
+from pykbroker.controller.result import MAX_RECORDS_PER_USER_OP, TURN, ControllerResult, Deciding, run_to_completion
 from pykbroker.ids import ZERO_UUID, Endpoint, Uuid
 from pykbroker.metadata.delta import MetadataDelta, full_delta
 from pykbroker.metadata.features import (
@@ -210,7 +210,7 @@ class Controller:
                         return await pending.wait()
                     break
                 await give_way()
-        return await self.execute(lambda image: at_one_go(decide(image)))
+        return await self.execute(lambda image: run_to_completion(decide(image)))
 
     async def execute_many(self, decide: Callable[[MetadataImage], ControllerResult[T]], count: int) -> T:
         """Like execute(), but runs `decide` in a thread if `count`, the number of items, is large.

@@ -9,10 +9,10 @@ from pykbroker.controller.controller import Controller
 
 # Minimum seconds between two deadline checks, to avoid a busy loop.
 MINIMUM_PAUSE = 0.01
-# A deadline check that is LATE seconds overdue means that the event loop was stalled. It then yields TURNS times, so
+# A deadline check that is STALL_SECONDS seconds overdue means that the event loop was stalled. It then yields YIELDS_AFTER_STALL times, so
 # that queued heartbeats are read before any broker is fenced.
-LATE = 0.2
-TURNS = 20
+STALL_SECONDS = 0.2
+YIELDS_AFTER_STALL = 20
 
 
 class ControllerLoop:
@@ -61,8 +61,8 @@ class ControllerLoop:
 
     async def _on_deadline(self) -> None:
         clock = self._controller.clock
-        if clock.monotonic() - self._controller.next_deadline() > LATE:
-            for _ in range(TURNS):
+        if clock.monotonic() - self._controller.next_deadline() > STALL_SECONDS:
+            for _ in range(YIELDS_AFTER_STALL):
                 await trio.lowlevel.checkpoint()
         now = clock.monotonic()
         if now >= self._controller.next_deadline():

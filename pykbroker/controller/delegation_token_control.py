@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from pykbroker.protocol.message import Message
 
 # Computing this many HMACs takes under a millisecond. Sizes the token search that moves to a thread.
-HMACS_A_TURN: Final = 100
+HMACS_PER_WORK_ITEM: Final = 100
 _LATEST: Final = 2**63 - 1
 
 

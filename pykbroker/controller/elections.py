@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from pykbroker.controller.election_rules import allows_unclean, may_lead, rules_of
 from pykbroker.controller.leader_election import PREFERRED, UNCLEAN, partition_change
-from pykbroker.controller.result import LOOKS, ControllerResult, Deciding
+from pykbroker.controller.result import PARTITION_CHECKS_PER_YIELD, ControllerResult, Deciding
 from pykbroker.controller.topic_control import check_size
 from pykbroker.errors import KafkaError
 from pykbroker.metadata.image import MetadataImage
@@ -63,7 +63,7 @@ def elect_leaders(
             if wanted is not None or row.code != ErrorCode.ELECTION_NOT_NEEDED:
                 rows.append(row)
             count += 1
-            if count % LOOKS == 0:
+            if count % PARTITION_CHECKS_PER_YIELD == 0:
                 yield
     check_size(len(elections.records))
     return ControllerResult(elections.records, outcome)

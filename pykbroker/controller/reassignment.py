@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from pykbroker.controller.election_rules import allows_unclean, may_lead, rules_of
 from pykbroker.controller.leader_election import ONLINE, Assignment, partition_change
 from pykbroker.controller.new_partitions import check_replicas, default_directory
-from pykbroker.controller.result import LOOKS, ControllerResult, Deciding
+from pykbroker.controller.result import PARTITION_CHECKS_PER_YIELD, ControllerResult, Deciding
 from pykbroker.controller.topic_control import check_size
 from pykbroker.errors import KafkaError
 from pykbroker.metadata.image import MetadataImage
@@ -66,7 +66,7 @@ def alter_reassignments(
             record = None
         if record is not None:
             records.append(record)
-        if len(errors) % LOOKS == 0:
+        if len(errors) % PARTITION_CHECKS_PER_YIELD == 0:
             yield
     check_size(len(records))
     return ControllerResult(records, errors)

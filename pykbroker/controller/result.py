@@ -11,7 +11,7 @@ T = TypeVar("T")
 # Larger batches are rejected with POLICY_VIOLATION (QuorumController.MAX_RECORDS_PER_USER_OP).
 MAX_RECORDS_PER_USER_OP = 10_000
 TURN = 30  # topics or partitions handled before yielding to other tasks; takes a few milliseconds
-LOOKS = 300  # like TURN, for partitions that mostly need no change
+PARTITION_CHECKS_PER_YIELD = 300  # like TURN, for partitions that mostly need no change
 
 
 class ControllerResult(NamedTuple, Generic[T]):
@@ -25,7 +25,7 @@ class ControllerResult(NamedTuple, Generic[T]):
 Deciding: TypeAlias = Generator[None, None, ControllerResult[T]]
 
 
-def at_one_go(deciding: Deciding[T]) -> ControllerResult[T]:
+def run_to_completion(deciding: Deciding[T]) -> ControllerResult[T]:
     """Runs the generator to its end without yielding to other tasks, and returns its result."""
     while True:
         try:

@@ -20,7 +20,7 @@ LOG = getLogger("pykbroker.broker")
 RETRY_PAUSE: Final = 0.2
 REQUEST_TIMEOUT: Final = 2.0
 # Seconds without a response before a warning is logged.
-SILENCE: Final = 2.0
+WARN_AFTER_SECONDS: Final = 2.0
 _CONTROLLERS: Final = 2  # DescribeClusterRequest.EndpointType
 
 
@@ -32,7 +32,7 @@ async def cluster_id_of(
     Raises KafkaError(REQUEST_TIMED_OUT) after `timeout` seconds.
     """
     reason = "no controller was contacted"
-    silent_until = trio.current_time() + SILENCE
+    silent_until = trio.current_time() + WARN_AFTER_SECONDS
     with trio.move_on_after(timeout):
         while True:
             for where in controllers:

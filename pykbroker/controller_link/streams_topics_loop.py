@@ -27,7 +27,7 @@ _MAX_ERRORS: Final = 1000
 _BROKER_DEFAULT: Final = -1
 
 
-class _Wish(NamedTuple):
+class _QueuedCreation(NamedTuple):
     ctx: RequestContext
     topics: "list[CreatableTopic]"
     remember_ms: int
@@ -43,7 +43,7 @@ class StreamsTopicCreation:
         self._in_flight: set[str] = set()
         self._errors: dict[str, tuple[float, str]] = {}  # topic → (expiry time, error message)
         # bounded in practice by the number of topics in flight
-        self._send, self._wishes = trio.open_memory_channel[_Wish](inf)
+        self._send, self._wishes = trio.open_memory_channel[_QueuedCreation](inf)
 
     def create(self, ctx: RequestContext, topics: "Mapping[str, ConfiguredInternalTopic]", remember_ms: int) -> None:
         """Queues the topics for creation. Skips those in flight and those that failed in the last `remember_ms`."""
@@ -51,7 +51,7 @@ class StreamsTopicCreation:
         names = [name for name in topics if name not in self._in_flight and name not in failed]
         if names:
             self._in_flight.update(names)
-            self._send.send_nowait(_Wish(ctx, [_creatable(topics[name]) for name in names], remember_ms))
+            self._send.send_nowait(_QueuedCreation(ctx, [_creatable(topics[name]) for name in names], remember_ms))
 
     def errors(self, names: Iterable[str]) -> dict[str, str]:
         """Returns the recent creation error of each of `names` that has one."""
@@ -65,7 +65,7 @@ class StreamsTopicCreation:
             async for wish in self._wishes:
                 nursery.start_soon(self._create, wish, name="internal topics of a streams group")
 
-    async def _create(self, wish: _Wish) -> None:
+    async def _create(self, wish: _QueuedCreation) -> None:
         from pykbroker.protocol.messages.create_topics import CreateTopicsRequest
 
         names = [topic.name for topic in wish.topics]

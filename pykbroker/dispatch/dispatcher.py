@@ -25,8 +25,8 @@ from pykbroker.dispatch.served import SERVED as SERVED
 from pykbroker.errors import KafkaError, MalformedFrame, VersionRemoved, drop_traceback
 from pykbroker.handlers.cluster_operation import guarded
 from pykbroker.handlers.errors import UNEXPECTED, error_response, shorten_messages
-from pykbroker.handlers.large_messages import COLLECTIONS, count_rows, let_go
-from pykbroker.handlers.response_cache import MAX_CACHED_REQUEST_BYTES, PreparedAnswers
+from pykbroker.handlers.large_messages import GC_TUNING, count_rows, free_gradually
+from pykbroker.handlers.response_cache import MAX_CACHED_REQUEST_BYTES, ResponseCache
 from pykbroker.pending import eventually, in_thread
 from pykbroker.protocol.apis import API_TABLE, ApiInfo, ApiKey
 from pykbroker.protocol.error_codes import ErrorCode
@@ -124,7 +124,7 @@ class ServedApi:
         self.keeps_frame = False
         self.basis: Callable[[Services], object] | None = None
         self.variant: Callable[[Services, Any], object] = _only
-        self.prepared = PreparedAnswers()
+        self.prepared = ResponseCache()
         self.handle: Callable[[Services, RequestContext, Any], Any] = _forward
         # For requests that are decoded in a thread, where they are handled otherwise.
         self.handle_large: Callable[[Services, RequestContext, Any], Any] | None = None
@@ -400,7 +400,7 @@ class Session:
     def _answer_and_let_go(self, api: ServedApi, ctx: RequestContext, frame: memoryview, messages: list[Any]) -> Answer:
         """Of the request and its response; for a thread. Nobody else may change a response that has many rows."""
         answer = self._answer(api, ctx, frame, *messages)
-        let_go(messages)
+        free_gradually(messages)
         return answer
 
     def _answer(self, api: ServedApi, ctx: RequestContext, frame: memoryview, request: Any, response: Any) -> Answer:
@@ -519,7 +519,7 @@ class LargeRequest:
 
     async def finish(self) -> Answer:
         """Handles and answers. Raises MalformedFrame."""
-        with COLLECTIONS:
+        with GC_TUNING:
             return await self._finish()
 
     async def _finish(self) -> Answer:
@@ -537,7 +537,7 @@ class LargeRequest:
 
     def _fail(self, messages: list[Any], error: Exception) -> Answer:
         answer = self._session._fail(self._api, self._ctx, self._frame, messages[0] if messages else None, error)
-        let_go(messages)
+        free_gradually(messages)
         return answer
 
 

@@ -55,7 +55,7 @@ def api_versions(
     )
 
 
-def within_reach(
+def intersect_forwardable_apis(
     rows: Iterable[tuple[int, int, int]], controller: Mapping[int, tuple[int, int]] | None
 ) -> list[tuple[int, int, int]]:
     """Limits the forwardable APIs in `rows` to the versions that the controller supports.

@@ -45,7 +45,7 @@ def may_ask(ctx: RequestContext) -> bool:
     return ctx.security_protocol != "SSL" or ctx.principal != ANONYMOUS
 
 
-def require_proof(ctx: RequestContext) -> None:
+def require_token_requests_allowed(ctx: RequestContext) -> None:
     """Raises KafkaError unless the client may use the delegation token APIs."""
     if not may_ask(ctx):
         raise KafkaError(ErrorCode.DELEGATION_TOKEN_REQUEST_NOT_ALLOWED)
@@ -96,7 +96,7 @@ async def describe_tokens(
     node: Node, ctx: RequestContext, request: DescribeDelegationTokenRequest
 ) -> DescribeDelegationTokenResponse:
     """Describes the tokens that the client may see, filtered by the requested owners. Raises KafkaError."""
-    require_proof(ctx)
+    require_token_requests_allowed(ctx)
     secret_key = node.config.delegation_token_secret_key
     if not secret_key:
         raise KafkaError(ErrorCode.DELEGATION_TOKEN_AUTH_DISABLED)

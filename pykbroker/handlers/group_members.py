@@ -43,7 +43,7 @@ async def has_hidden(broker: Services, ctx: RequestContext, names: Iterable[str]
     return bool(await refused_names(broker, ctx, AclOperation.DESCRIBE, ResourceType.TOPIC, names))
 
 
-async def hide_some(
+async def hide_unauthorized_groups(
     broker: Services, ctx: RequestContext, groups: list[G], topics: Callable[[G], Iterable[str]], hide: Callable[[G], G]
 ) -> list[G]:
     """Returns `groups`, with hide(group) replacing each group that uses a topic that the client may not describe."""
@@ -56,7 +56,7 @@ async def hide_some(
     return shown
 
 
-async def tell_operations(broker: Services, ctx: RequestContext, groups: Iterable[Described]) -> None:
+async def set_authorized_operations(broker: Services, ctx: RequestContext, groups: Iterable[Described]) -> None:
     """Sets authorized_operations on each group that has no error."""
     for count, group in enumerate(groups, 1):
         if not group.error_code:

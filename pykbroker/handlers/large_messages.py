@@ -16,7 +16,7 @@ PIECE = 500  # partitions per piece; handling them takes a few milliseconds
 T = TypeVar("T")
 
 
-class Collections:
+class GcTuning:
     """Context manager that tunes garbage collection while large requests are in progress.
 
     Young collections are kept small because they block all threads. Older generations are rarely collected, because
@@ -49,7 +49,7 @@ class Collections:
                     gc.collect(1)  # collect now, while few objects exist, not during the next large request
 
 
-COLLECTIONS = Collections()
+GC_TUNING = GcTuning()
 
 
 def count_rows(response: Struct) -> int:
@@ -65,7 +65,7 @@ def count_rows(response: Struct) -> int:
     return count
 
 
-def let_go(messages: list[Any]) -> None:
+def free_gradually(messages: list[Any]) -> None:
     """Empties `messages`, freeing one entry at a time. Call it in a thread.
 
     Freeing 100,000 entries in one step would hold the GIL for about 50 ms. Lists inside the messages are not modified.
@@ -82,7 +82,7 @@ def let_go(messages: list[Any]) -> None:
 
 
 def empty(*collections: list[Any] | dict[Any, Any]) -> None:
-    """Empties lists and dicts in small steps, like let_go() does for messages."""
+    """Empties lists and dicts in small steps, like free_gradually() does for messages."""
     for rows in collections:
         while rows:
             if isinstance(rows, list):

@@ -17,10 +17,10 @@ from typing import Final
 MAX_CACHED_REQUEST_BYTES: Final = 1024
 _MAX_RESPONSE_BYTES: Final = 64 * 1024
 _MAX_CACHE_BYTES: Final = 1024 * 1024  # for all requests and responses of one API
-_LASTS: Final = 1.0  # seconds; limits how long other changes, such as this host's addresses, stay unnoticed
+_TTL_SECONDS: Final = 1.0  # seconds; limits how long other changes, such as this host's addresses, stay unnoticed
 
 
-class PreparedAnswers:
+class ResponseCache:
     """The cached responses of one API."""
 
     __slots__ = ("_answers", "_basis", "_expires", "_size")
@@ -37,7 +37,7 @@ class PreparedAnswers:
             self._answers.clear()
             self._size = 0
             self._basis = basis
-            self._expires = now + _LASTS
+            self._expires = now + _TTL_SECONDS
             return None
         answer = self._answers.get(question)
         return None if answer is None else answer[:]

@@ -7,11 +7,11 @@ from pykbroker.metadata.publisher import MetadataPublisher
 from pykbroker.system.threads import SHORT_TURNS
 
 # Seconds of work before yielding to other tasks. An update of thousands of partitions takes seconds.
-PIECE = 0.01
+TIME_SLICE_SECONDS = 0.01
 
 
 class PublisherLoop:
-    """Drives a MetadataPublisher. Up to PIECE seconds of work run inside publish(), and the rest runs in this task."""
+    """Drives a MetadataPublisher. Up to TIME_SLICE_SECONDS seconds of work run inside publish(), and the rest runs in this task."""
 
     def __init__(self, publisher: MetadataPublisher, clock: Clock) -> None:
         self._publisher = publisher
@@ -64,9 +64,9 @@ class PublisherLoop:
             self._backlog.set()
 
     def _take_piece(self) -> bool:
-        """Runs steps for up to PIECE seconds. Returns whether all steps are done."""
+        """Runs steps for up to TIME_SLICE_SECONDS seconds. Returns whether all steps are done."""
         publisher, now = self._publisher, self._clock.monotonic
-        end = now() + PIECE
+        end = now() + TIME_SLICE_SECONDS
         while publisher.step():
             if publisher.work is not None:
                 return False

@@ -58,7 +58,7 @@ def tags_from_json(value: Any) -> list[tuple[int, bytes]]:
     return tags
 
 
-class Misfit(ValueError):
+class SchemaMismatch(ValueError):
     """A value that does not fit the schema; `where` is the path to it, like topics[0].name."""
 
     def __init__(self, where: str, what: str) -> None:
@@ -68,7 +68,7 @@ class Misfit(ValueError):
 
     @classmethod
     def below(cls, step: str, error: ValueError) -> Self:
-        if not isinstance(error, Misfit):
+        if not isinstance(error, SchemaMismatch):
             return cls(step, str(error))
         return cls(f"{step}{'' if error.where.startswith('[') else '.'}{error.where}", error.what)
 
@@ -123,7 +123,7 @@ class _Plan:
             try:
                 setattr(struct, attribute, read(content))
             except ValueError as error:
-                raise Misfit.below(name, error) from None
+                raise SchemaMismatch.below(name, error) from None
         if not self.top and UNKNOWN_TAGS in value:
             struct.unknown_tags = tags_from_json(value[UNKNOWN_TAGS])
         return struct
@@ -205,7 +205,7 @@ def _reader_of_list(read_one: Converter) -> Converter:
             try:
                 items.append(read_one(item))
             except ValueError as error:
-                raise Misfit.below(f"[{index}]", error) from None
+                raise SchemaMismatch.below(f"[{index}]", error) from None
         return items
 
     return read

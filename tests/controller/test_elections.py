@@ -4,7 +4,7 @@ import pytest
 
 from pykbroker.config.broker_config import BrokerConfig
 from pykbroker.controller.elections import Outcome, elect_leaders
-from pykbroker.controller.result import ControllerResult, at_one_go
+from pykbroker.controller.result import ControllerResult, run_to_completion
 from pykbroker.metadata.image import MetadataImage
 from pykbroker.metadata.topics import RECOVERING, TopicImage
 from pykbroker.protocol.enums import ElectionType
@@ -28,7 +28,7 @@ def image(leader: int, isr: tuple[int, ...], *, down: tuple[int, ...] = ()) -> M
 
 
 def elect(state: MetadataImage, election: ElectionType, *partitions: int) -> ControllerResult[Outcome]:
-    return at_one_go(elect_leaders(state, CONFIG, election, [("t", partitions)]))
+    return run_to_completion(elect_leaders(state, CONFIG, election, [("t", partitions)]))
 
 
 def codes(result: ControllerResult[Outcome]) -> dict[int, int]:
@@ -68,8 +68,8 @@ def test_nobody_is_alive() -> None:
 
 
 def test_everything_tells_what_was_elected_or_could_not_be() -> None:
-    result = at_one_go(elect_leaders(image(2, (2, 1)), CONFIG, PREFERRED, None))
+    result = run_to_completion(elect_leaders(image(2, (2, 1)), CONFIG, PREFERRED, None))
     assert [(name, [row.partition for row in rows]) for name, rows in result.response] == [("t", [1])]
     assert len(result.records) == 1
-    failed = at_one_go(elect_leaders(image(2, (2,)), CONFIG, PREFERRED, None))
+    failed = run_to_completion(elect_leaders(image(2, (2,)), CONFIG, PREFERRED, None))
     assert codes(failed) == {1: ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE}

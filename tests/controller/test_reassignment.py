@@ -7,7 +7,7 @@ import pytest
 from pykbroker.config.broker_config import BrokerConfig
 from pykbroker.controller.leader_election import Assignment
 from pykbroker.controller.reassignment import Ongoing, Revert, Wanted, alter_reassignments, ongoing, revert, target
-from pykbroker.controller.result import at_one_go
+from pykbroker.controller.result import run_to_completion
 from pykbroker.errors import KafkaError
 from pykbroker.ids import DIRECTORY_UNASSIGNED
 from pykbroker.metadata.image import TOPIC_RESOURCE, ConfigsImage, MetadataImage
@@ -38,7 +38,7 @@ def alter(
 ) -> tuple[PartitionImage, KafkaError | None]:
     """The partition afterwards, and the error."""
     wanted = [Wanted("t", 0, replicas)]
-    result = at_one_go(alter_reassignments(state, CONFIG, wanted, may_change_factor=may_change_factor))
+    result = run_to_completion(alter_reassignments(state, CONFIG, wanted, may_change_factor=may_change_factor))
     partition = replayed(state, result.records).topics.partition("t", 0)
     assert partition is not None
     return partition, result.response[0]
@@ -71,7 +71,7 @@ def test_fewer_replicas_are_done_at_once_and_the_epoch_fences_the_rest() -> None
 
 def test_the_same_again_changes_nothing() -> None:
     state = image(partition_of((1, 2)))
-    result = at_one_go(alter_reassignments(state, CONFIG, [Wanted("t", 0, [1, 2])], may_change_factor=True))
+    result = run_to_completion(alter_reassignments(state, CONFIG, [Wanted("t", 0, [1, 2])], may_change_factor=True))
     assert (result.records, result.response) == ([], [None])
 
 
@@ -163,7 +163,7 @@ def test_what_goes_on() -> None:
 def test_one_batch_for_all_that_can_be() -> None:
     state = image(partition_of((1,)), partition_of((2,)))
     wanted = [Wanted("t", 0, [3]), Wanted("t", 1, [9]), Wanted("t", 1, [4])]
-    result = at_one_go(alter_reassignments(state, CONFIG, wanted, may_change_factor=True))
+    result = run_to_completion(alter_reassignments(state, CONFIG, wanted, may_change_factor=True))
     assert [error and error.code for error in result.response] == [None, ErrorCode.INVALID_REPLICA_ASSIGNMENT, None]
     after = replayed(state, result.records).topics.get("t")
     assert isinstance(after, TopicImage)

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from pykbroker.controller.result import MAX_RECORDS_PER_USER_OP, ControllerResult, at_one_go
+from pykbroker.controller.result import MAX_RECORDS_PER_USER_OP, ControllerResult, run_to_completion
 from pykbroker.controller.topic_control import Defaults, check_size, create_topics, delete_topics
 from pykbroker.errors import KafkaError
 from pykbroker.ids import Uuid
@@ -44,7 +44,7 @@ def create(
 ) -> ControllerResult[CreateTopicsResponse]:
     defaults = Defaults(4, 2, check_configs, describe_configs, random.Random(1), lambda: folds_names)
     request = CreateTopicsRequest(topics=list(topics), validate_only=validate_only)
-    return at_one_go(create_topics(image, request, defaults))
+    return run_to_completion(create_topics(image, request, defaults))
 
 
 def topic(name: str = "topic", partitions: int = 1, factor: int = 1, **fields: Any) -> CreatableTopic:

@@ -12,7 +12,7 @@ import trio
 
 from pykbroker.dispatch.dispatcher import LARGE_REQUEST, MANY_ROWS, LargeRequest, Suspended
 from pykbroker.errors import KafkaError, MalformedFrame
-from pykbroker.handlers.large_messages import Collections, count_rows, let_go
+from pykbroker.handlers.large_messages import GcTuning, count_rows, free_gradually
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.message import Message
@@ -145,7 +145,7 @@ async def test_older_objects_are_left_alone_while_there_is_one() -> None:
     async with trio.open_nursery() as nursery:
         nursery.start_soon(ask)
         nursery.start_soon(ask)
-    assert seen == [(min(before[0], Collections.YOUNG), Collections.RARELY, Collections.RARELY)] * 2
+    assert seen == [(min(before[0], GcTuning.YOUNG), GcTuning.RARELY, GcTuning.RARELY)] * 2
     assert gc.get_threshold() == before
 
 
@@ -162,7 +162,7 @@ def test_letting_go_leaves_lists_whole() -> None:
     only_ours = weakref.ref(thread := threading.Thread())
     messages = [DescribeGroupsResponse(groups=kept), DescribeGroupsRequest(groups=[thread]), None]
     del thread
-    let_go(messages)
+    free_gradually(messages)
     assert messages == []
     assert [row.group_id for row in kept] == GROUPS
     assert only_ours() is None

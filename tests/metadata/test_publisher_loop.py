@@ -8,7 +8,7 @@ from pykbroker.clock import ManualClock
 from pykbroker.metadata.delta import MetadataDelta
 from pykbroker.metadata.image import MetadataImage
 from pykbroker.metadata.publisher import MetadataPublisher, Steps
-from pykbroker.metadata.publisher_loop import PIECE, PublisherLoop
+from pykbroker.metadata.publisher_loop import TIME_SLICE_SECONDS, PublisherLoop
 from pykbroker.protocol.persisted.metadata.topic_record import TopicRecord
 from tests.metadata.history import uuid
 
@@ -22,7 +22,7 @@ class Work:
 
     def on_metadata_update(self, delta: MetadataDelta, image: MetadataImage) -> Iterator[None]:
         for _ in range(self.steps):
-            self.clock.advance(PIECE / 2)
+            self.clock.advance(TIME_SLICE_SECONDS / 2)
             self.done += 1
             yield
 

@@ -189,7 +189,7 @@ async def test_what_an_admin_has_been_answered_is_there_for_everybody(
         topics=[CreatableTopic(name=name, num_partitions=1, replication_factor=1) for name in names], timeout_ms=10_000
     )
     async with running(tmp_path) as (_, client):
-        monkeypatch.setattr(publisher_loop, "PIECE", 0)
+        monkeypatch.setattr(publisher_loop, "TIME_SLICE_SECONDS", 0)
         other = Client(await trio.open_tcp_stream("127.0.0.1", client.stream.socket.getpeername()[1]))
         for start in (0, 10, 20):
             part = CreateTopicsRequest(topics=creation.topics[start : start + 10], timeout_ms=10_000)
@@ -365,7 +365,7 @@ async def test_brokers_of_this_machine_are_found_under_a_host_name_that_means_no
 async def test_the_group_coordinator_is_found_and_its_topic_made(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(publisher_loop, "PIECE", 0.0)  # as if each step of taking over the topic were long
+    monkeypatch.setattr(publisher_loop, "TIME_SLICE_SECONDS", 0.0)  # as if each step of taking over the topic were long
     async with running(tmp_path, offsets_topic_num_partitions="3") as (broker, client):
         response = await client.ask(FindCoordinatorRequest(key_type=0, coordinator_keys=["group"]), 4)
         assert (response.coordinators[0].error_code, response.coordinators[0].node_id) == (0, NODE_ID)
@@ -459,7 +459,7 @@ async def test_many_partitions_hold_up_nobody(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, loop_clock: LoopClock
 ) -> None:
     """Each partition is a turn of its own here, when the topic is made and when the broker starts."""
-    monkeypatch.setattr("pykbroker.metadata.publisher_loop.PIECE", 0)
+    monkeypatch.setattr("pykbroker.metadata.publisher_loop.TIME_SLICE_SECONDS", 0)
     turns, seen = [0], set()
 
     async def count() -> None:

@@ -3,7 +3,7 @@
 from pykbroker.dispatch.dispatcher import advertised
 from pykbroker.dispatch.served import SERVED, TELEMETRY
 from pykbroker.errors import KafkaError
-from pykbroker.handlers.api_versions_view import api_versions, check_request, within_reach
+from pykbroker.handlers.api_versions_view import api_versions, check_request, intersect_forwardable_apis
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages.api_versions import ApiVersionsRequest, ApiVersionsResponse
 from pykbroker.request import RequestContext
@@ -24,5 +24,5 @@ def handle(broker: Services, ctx: RequestContext, request: ApiVersionsRequest) -
     served = {**SERVED, **TELEMETRY} if broker.image.configs.client_metrics_subscriptions else SERVED
     rows = advertised(served, broker.config.unstable_api_versions_enable)
     link = broker.controller
-    rows = within_reach(rows, link.controller_versions)
+    rows = intersect_forwardable_apis(rows, link.controller_versions)
     return api_versions(rows, broker.image, link.kraft_version, broker.config, ctx.api_version)

@@ -2,7 +2,7 @@
 
 from pykbroker.errors import KafkaError
 from pykbroker.handlers.authorization import split
-from pykbroker.handlers.group_members import tell_operations
+from pykbroker.handlers.group_members import set_authorized_operations
 from pykbroker.protocol.enums import AclOperation, ResourceType
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages.describe_groups import DescribedGroup, DescribeGroupsRequest, DescribeGroupsResponse
@@ -16,7 +16,7 @@ async def handle(broker: Services, ctx: RequestContext, request: DescribeGroupsR
     allowed, refused = await split(broker, ctx, AclOperation.DESCRIBE, ResourceType.GROUP, request.groups, str)
     groups = await broker.groups.describe_groups(ctx, allowed)
     if request.include_authorized_operations and ctx.api_version >= FIRST_VERSION_WITH_OPERATIONS:
-        await tell_operations(broker, ctx, groups)
+        await set_authorized_operations(broker, ctx, groups)
     return DescribeGroupsResponse(groups=[*map(_refusal, refused), *groups])
 
 

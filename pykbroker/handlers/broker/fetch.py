@@ -14,7 +14,7 @@ from pykbroker.config.validate_node import RACK_AWARE
 from pykbroker.errors import KafkaError
 from pykbroker.handlers.authorization import may, may_cluster
 from pykbroker.handlers.cluster_view import Endpoint, endpoints
-from pykbroker.handlers.large_messages import COLLECTIONS, empty
+from pykbroker.handlers.large_messages import GC_TUNING, empty
 from pykbroker.ids import Uuid
 from pykbroker.log.page_cache import NeedsDisk
 from pykbroker.pending import MANY, SLICE, Pending, eventually, give_way, in_thread, in_turns
@@ -61,7 +61,7 @@ SESSION_ERRORS = (
 _READ, _TOPIC = AclOperation.READ, ResourceType.TOPIC  # cached, because enum attribute lookups are slow
 _TOPIC_OF = attrgetter("row.topic")
 _ERROR_OF = attrgetter("error_code")
-Told = tuple[list[FetchedPartition], int, int]  # a response's (partitions, session id, error code)
+ResponseContent = tuple[list[FetchedPartition], int, int]  # a response's (partitions, session id, error code)
 
 
 def handle_frame(
@@ -81,7 +81,7 @@ async def _fetch_of_many(broker: Services, ctx: RequestContext, frame: bytes, po
         query, _ = decode_fetch_request(memoryview(frame), ctx.api_version, position)
         return query, rows_of(query)
 
-    with COLLECTIONS:
+    with GC_TUNING:
         query, rows = await in_thread(read)
         return await eventually(_fetch(broker, ctx, query, rows))
 
@@ -263,7 +263,7 @@ class Fetch:
 
         Those tasks may append, so it registers a listener and reads again before it waits.
         """
-        with COLLECTIONS:
+        with GC_TUNING:
             return await self._read_many()
 
     async def _read_many(self) -> RawResponse:
@@ -350,7 +350,7 @@ class Fetch:
 
         return await in_thread(encode)
 
-    async def _told_in_turns(self, fetched: list[FetchedPartition]) -> Told:
+    async def _told_in_turns(self, fetched: list[FetchedPartition]) -> ResponseContent:
         session, session_id = self.session, NO_SESSION
         self._count(fetched)
         if session is not None:
@@ -367,7 +367,7 @@ class Fetch:
             self._count_throttled(fetched)
         return fetched, session_id, 0
 
-    def _told(self, result: FetchResult) -> Told:
+    def _told(self, result: FetchResult) -> ResponseContent:
         """Selects the partitions for the response and records them in the fetch session as sent."""
         session, fetched, session_id = self.session, result.partitions, NO_SESSION
         if session is not None or self.ctx.usage is not None:
@@ -403,7 +403,7 @@ class Fetch:
                     if stats.readers is not None:
                         stats.readers.count(ctx, partition.topic_partition.topic, 0, one.size)
 
-    def _refusal(self, fetched: list[FetchedPartition]) -> Told | None:
+    def _refusal(self, fetched: list[FetchedPartition]) -> ResponseContent | None:
         """Returns an empty response if the session epoch has changed or the client is throttled, otherwise None."""
         session = self.session
         if session is not None and session.epoch != self.epoch:

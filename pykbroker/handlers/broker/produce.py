@@ -11,7 +11,7 @@ from pykbroker.diagnostics.events.produced import BatchRefused, note_refusal
 from pykbroker.errors import KafkaError, MalformedFrame, drop_traceback
 from pykbroker.handlers.authorization import may
 from pykbroker.handlers.cluster_view import endpoints
-from pykbroker.handlers.large_messages import COLLECTIONS, empty
+from pykbroker.handlers.large_messages import GC_TUNING, empty
 from pykbroker.ids import Uuid
 from pykbroker.log.flush_loop import flush_appended
 from pykbroker.log.unified_log import CLIENT, LogAppendInfo
@@ -109,7 +109,7 @@ async def _produce_many(broker: Services, ctx: RequestContext, frame: memoryview
         request, _ = decode_produce_request(frame, ctx.api_version, position)
         return request, check_first_batches(request, ctx.api_version), without_duplicates(request.topics)
 
-    with COLLECTIONS:
+    with GC_TUNING:
         request, are_plain, topics = await in_thread(read)
         produce = Produce(broker, ctx, request, are_plain)
         if not are_plain and request.transactional_id is not None:

@@ -3,7 +3,7 @@
 from typing import TYPE_CHECKING
 
 from pykbroker.errors import KafkaError
-from pykbroker.handlers.delegation_tokens_view import expiry_of_refused, require_proof
+from pykbroker.handlers.delegation_tokens_view import expiry_of_refused, require_token_requests_allowed
 from pykbroker.protocol.messages.renew_delegation_token import (
     RenewDelegationTokenRequest,
     RenewDelegationTokenResponse,
@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 
 async def handle(broker: Services, ctx: RequestContext, request: RenewDelegationTokenRequest) -> "Message":
-    require_proof(ctx)
+    require_token_requests_allowed(ctx)
     return await broker.controller.forward(ctx, request)
 
 

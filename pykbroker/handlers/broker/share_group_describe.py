@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 from pykbroker.errors import KafkaError
 from pykbroker.handlers.authorization import split
-from pykbroker.handlers.group_members import SHOWS_HIDDEN_TOPICS, hide_some, tell_operations
+from pykbroker.handlers.group_members import SHOWS_HIDDEN_TOPICS, hide_unauthorized_groups, set_authorized_operations
 from pykbroker.handlers.share_protocol import require_share_protocol
 from pykbroker.protocol.enums import AclOperation, ResourceType
 from pykbroker.protocol.error_codes import ErrorCode
@@ -30,8 +30,8 @@ async def handle(
     allowed, refused = await split(broker, ctx, AclOperation.DESCRIBE, ResourceType.GROUP, request.group_ids, str)
     groups = await broker.share_groups.describe(allowed)
     if request.include_authorized_operations:
-        await tell_operations(broker, ctx, groups)
-    groups = await hide_some(broker, ctx, groups, _topics, _hidden)
+        await set_authorized_operations(broker, ctx, groups)
+    groups = await hide_unauthorized_groups(broker, ctx, groups, _topics, _hidden)
     return ShareGroupDescribeResponse(groups=[*map(_refusal, refused), *groups])
 
 

@@ -8,7 +8,7 @@ from typing import Final
 
 from pykbroker.errors import KafkaError
 from pykbroker.handlers.authorization import split
-from pykbroker.handlers.group_members import hide_some, tell_operations
+from pykbroker.handlers.group_members import hide_unauthorized_groups, set_authorized_operations
 from pykbroker.handlers.streams_protocol import require_streams_protocol
 from pykbroker.protocol.enums import AclOperation, ResourceType
 from pykbroker.protocol.error_codes import ErrorCode
@@ -33,12 +33,12 @@ async def handle(
     allowed, refused = await split(broker, ctx, AclOperation.DESCRIBE, ResourceType.GROUP, request.group_ids, str)
     groups = await broker.groups.describe_streams_groups(allowed)
     if request.include_authorized_operations:
-        await tell_operations(broker, ctx, groups)
+        await set_authorized_operations(broker, ctx, groups)
     if request.include_topology_description:
         for group in groups:
             if not group.error_code:
                 group.topology_description_status = _NOT_STORED
-    groups = await hide_some(broker, ctx, groups, _topics, _hidden)
+    groups = await hide_unauthorized_groups(broker, ctx, groups, _topics, _hidden)
     return StreamsGroupDescribeResponse(groups=[*map(_refusal, refused), *groups])
 
 

@@ -6,7 +6,7 @@ from pykbroker.controller.client_quota_control import IP, Alteration, alter_clie
 from pykbroker.controller.controller import Controller
 from pykbroker.controller.result import ControllerResult
 from pykbroker.errors import KafkaError
-from pykbroker.handlers.large_messages import let_go
+from pykbroker.handlers.large_messages import free_gradually
 from pykbroker.metadata.image import MetadataImage, QuotaEntity
 from pykbroker.pending import compute, in_thread, up_to_many
 from pykbroker.protocol.messages.alter_client_quotas import (
@@ -49,7 +49,7 @@ def _response(
 ) -> AlterClientQuotasResponse:
     """Builds the response and empties both arguments gradually, because freeing them in one step holds the GIL."""
     response = AlterClientQuotasResponse(entries=[_row(entity, error) for entity, error in results.items()])
-    let_go(alterations)
+    free_gradually(alterations)
     while results:
         results.popitem()
     return response

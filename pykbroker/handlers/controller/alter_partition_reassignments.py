@@ -6,7 +6,7 @@ from pykbroker.controller.controller import Controller
 from pykbroker.controller.reassignment import Errors, Wanted, alter_reassignments
 from pykbroker.controller.result import Deciding
 from pykbroker.errors import KafkaError
-from pykbroker.handlers.large_messages import let_go
+from pykbroker.handlers.large_messages import free_gradually
 from pykbroker.handlers.shared import require_time
 from pykbroker.metadata.image import MetadataImage
 from pykbroker.pending import compute, in_turns
@@ -54,8 +54,8 @@ def _response(
             for topic in request.topics
         ],
     )
-    let_go(wanted)
-    let_go(errors)
+    free_gradually(wanted)
+    free_gradually(errors)
     return response
 
 

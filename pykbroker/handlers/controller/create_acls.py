@@ -17,7 +17,7 @@ async def handle(controller: Controller, ctx: RequestContext, request: CreateAcl
     require_acls(controller, ctx, AclOperation.ALTER)
     count = len(request.creations)
     acls = await compute(partial(_wanted, request), count)
-    effort = count + len(controller.image.acls) // acl_control.ACLS_A_TURN
+    effort = count + len(controller.image.acls) // acl_control.ACLS_PER_WORK_ITEM
     errors = await controller.execute_many(lambda image: acl_control.create_acls(image, acls), effort)
     return await compute(partial(_response, errors), count)
 

@@ -23,7 +23,7 @@ async def handle(controller: Controller, ctx: RequestContext, request: DeleteAcl
     require_acls(controller, ctx, AclOperation.ALTER)
     count = len(request.filters)
     valid, refused = await compute(partial(_read, request), count)
-    effort = count + len(controller.image.acls) // acl_control.ACLS_A_TURN
+    effort = count + len(controller.image.acls) // acl_control.ACLS_PER_WORK_ITEM
     deleted = await controller.execute_many(lambda image: acl_control.delete_acls(image, valid), effort)
     return await compute(partial(_response, refused, deleted), count + sum(map(len, deleted)))
 

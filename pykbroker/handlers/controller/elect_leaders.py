@@ -6,7 +6,7 @@ from pykbroker.controller.controller import Controller
 from pykbroker.controller.elections import Outcome, elect_leaders
 from pykbroker.controller.result import Deciding
 from pykbroker.errors import KafkaError
-from pykbroker.handlers.large_messages import let_go
+from pykbroker.handlers.large_messages import free_gradually
 from pykbroker.handlers.shared import require_time
 from pykbroker.metadata.image import MetadataImage
 from pykbroker.pending import compute
@@ -46,7 +46,7 @@ def _response(outcome: Outcome) -> ElectLeadersResponse:
             for topic, rows in outcome
         ]
     )
-    let_go(outcome)
+    free_gradually(outcome)
     return response
 
 

@@ -3,9 +3,9 @@
 from functools import partial
 
 from pykbroker.controller.controller import Controller
-from pykbroker.controller.delegation_token_control import HMACS_A_TURN, renew_token
+from pykbroker.controller.delegation_token_control import HMACS_PER_WORK_ITEM, renew_token
 from pykbroker.errors import KafkaError
-from pykbroker.handlers.delegation_tokens_view import expiry_of_refused, require_proof
+from pykbroker.handlers.delegation_tokens_view import expiry_of_refused, require_token_requests_allowed
 from pykbroker.protocol.messages.renew_delegation_token import (
     RenewDelegationTokenRequest,
     RenewDelegationTokenResponse,
@@ -16,7 +16,7 @@ from pykbroker.request import RequestContext
 async def handle(
     controller: Controller, ctx: RequestContext, request: RenewDelegationTokenRequest
 ) -> RenewDelegationTokenResponse:
-    require_proof(ctx)
+    require_token_requests_allowed(ctx)
     decide = partial(
         renew_token,
         config=controller.config,
@@ -25,7 +25,7 @@ async def handle(
         secret=bytes(request.hmac),
         period=request.renew_period_ms,
     )
-    expiry = await controller.execute_many(decide, len(controller.image.delegation_tokens) // HMACS_A_TURN)
+    expiry = await controller.execute_many(decide, len(controller.image.delegation_tokens) // HMACS_PER_WORK_ITEM)
     return RenewDelegationTokenResponse(expiry_timestamp_ms=expiry)
 
 

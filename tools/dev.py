@@ -37,7 +37,7 @@ WORKERS = {
 OPTIONS_WITH_VALUE = ("-k", "-m", "--ignore", "--ignore-glob", "--deselect")
 # The commands use private names of kafka-python. The other tests exercise sockets, codecs and Avro.
 DEPENDENCY_TESTS = {
-    "tests": ["tests/record", "tests/network", "tests/web/records/test_avro.py"],
+    "tests": ["tests/record", "tests/network", "tests/serde/test_avro.py"],
     "compat_tests": [
         "compat_tests/confluent/test_confluent.py::test_every_codec_round_trips",
         "compat_tests/commands/test_connecting.py",

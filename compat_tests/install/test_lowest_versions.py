@@ -14,7 +14,7 @@ pytestmark = [pytest.mark.slow, pytest.mark.own_broker, pytest.mark.timeout(600)
 MODULES = ("trio", "crc32c", "zstandard", "cramjam", "cryptography", "jwt", "h11", "fastavro", "argcomplete", "kafka")
 MODULES += ("xxhash",)
 # Tasks, sockets, TLS, records, Avro, and a broker with every codec.
-UNIT_TESTS = ("-m", "not slow", "tests/record", "tests/network", "tests/web/records/test_avro.py")
+UNIT_TESTS = ("-m", "not slow", "tests/record", "tests/network", "tests/serde/test_avro.py")
 UNIT_TESTS += ("tests/coordinator/group/modern/test_xxh3.py",)
 EVERY_CODEC = ("compat_tests/confluent/test_confluent.py::test_every_codec_round_trips",)
 

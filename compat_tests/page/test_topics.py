@@ -16,7 +16,7 @@ from pykbroker.record.batch import stamp
 from pykbroker.record.builder import build_batch
 from pykbroker.record.compression import Codec
 from pykbroker.serde import saved_topic
-from tests.web.records.test_avro import DATUM, ORDER, SHOWN, encoded
+from tests.serde.test_avro import DATUM, ORDER, SHOWN, encoded
 from tests.web.served import COMMAND, Served, served
 from tests.web.test_topics import binary
 

@@ -56,3 +56,10 @@ def test_damage_raises_nothing(version, codec):
     for position in range(4, len(whole)):
         for byte in (0, 1, 255, dice.randrange(256)):
             read(whole[:position] + bytes([byte]) + whole[position + 1 :], version)
+
+
+def test_a_record_that_is_cut_off_shows_its_key_and_the_start_of_its_value():
+    rows = [PartitionProduceData(2, bytes(build_batch([(b"k", b"v" * 5000, [], 5)])))]
+    request = ProduceRequest(topic_data=[TopicProduceData(name=TOPIC.name, partition_data=rows)])
+    head = struct.pack(">hhih", 0, 8, 1, -1) + bytes(request.encode(8))[:200]
+    assert read(head, 8).records == [(b"k", b"v" * 16, True)]

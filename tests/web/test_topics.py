@@ -14,7 +14,7 @@ from confluent_kafka import Consumer, Producer, TopicPartition
 from pykbroker.serde import saved_topic
 from pykbroker.serde.record import NewRecord
 from tests.handlers.cluster_asker import eventually
-from tests.web.records.test_avro import DATUM, ORDER, SHOWN, encoded, record_type
+from tests.serde.test_avro import DATUM, ORDER, SHOWN, encoded, record_type
 from tests.web.served import served
 
 NAMES = (f"t{number}" for number in count())

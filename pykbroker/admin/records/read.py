@@ -69,7 +69,7 @@ async def _read_rows(reader: PartitionReader, max_work: int, *, committed: bool)
     while not reader.scanner.is_done and reader.scanner.work < max_work:
         hits, transactions = await reader.read()
         rows += [
-            (offset, key, value, [(name_bytes(name), data) for name, data in headers], timestamp)
+            (offset, key, value, [(name_bytes(name), data) for name, data in headers] if headers else [], timestamp)
             for (offset, timestamp, key, value, headers, _), _ in hits
             if not committed or transactions.get(offset) != ABORTED
         ]
@@ -147,7 +147,7 @@ class TopicReader:
 
 def _record(topic: str, partition: int, row: _Row) -> Record:
     offset, key, value, raw_headers, timestamp = row
-    headers = [(decode_header_name(name), data) for name, data in raw_headers]
+    headers = [(decode_header_name(name), data) for name, data in raw_headers] if raw_headers else []
     return Record(topic, partition, offset, key, value, headers, timestamp)
 
 

@@ -3,7 +3,7 @@
 import json
 import re
 from bisect import bisect_left
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from itertools import count
 from typing import NamedTuple
 
@@ -106,32 +106,37 @@ class Scanner:
             batch = piece[position : position + size]
             header = unpack_header(batch) if batch[MAGIC_OFFSET] == CURRENT_MAGIC else None
             self.work += _BATCH_WORK
-            for record in self._candidates(header, batch, query):
-                self.skip(record.offset, record.offset)
-                if query is None or query.filter.matches(record):
-                    hits.append(Hit(record, header))
-                if query is not None and (len(hits) == query.limit or next(decoded) == _MAX_DECODED_RECORDS):
-                    return hits
+            records = self._candidates(header, batch, query)
+            if query is None:
+                hits += [Hit(record, header) for record in records]
+                if hits:
+                    self.skip(hits[-1].record.offset, hits[-1].record.offset)
+            else:
+                for record in records:
+                    self.skip(record.offset, record.offset)
+                    if query.filter.matches(record):
+                        hits.append(Hit(record, header))
+                    if len(hits) == query.limit or next(decoded) == _MAX_DECODED_RECORDS:
+                        return hits
             if header is not None:
                 self.skip(header.base_offset, header.last_offset)
             if self.work > max_work:
                 break
         return hits
 
-    def _candidates(self, header: BatchHeader | None, batch: bytes, query: Query | None) -> Iterator[Record]:
+    def _candidates(self, header: BatchHeader | None, batch: bytes, query: Query | None) -> Iterable[Record]:
         if header is not None and (header.is_control or not header.record_count):
-            return iter(())
+            return ()
         if header is None or query is None:
             return self._decode_all(batch)
         payload = bytes(decompress(header.codec, batch[HEADER_SIZE:]))
         self.work += len(payload)
-        return self._decode_some(header, payload, query.filter) if query.filter.may_match(payload) else iter(())
+        return self._decode_some(header, payload, query.filter) if query.filter.may_match(payload) else ()
 
-    def _decode_all(self, batch: bytes) -> Iterator[Record]:
-        for record in list(iterate_records(batch))[:: self._direction]:
-            self.work += _DECODING_WORK + len(record.value or b"")
-            if self.low <= record.offset < self.high:
-                yield record
+    def _decode_all(self, batch: bytes) -> list[Record]:
+        records, low, high = list(iterate_records(batch)), self.low, self.high
+        self.work += _DECODING_WORK * len(records) + sum([len(record.value or b"") for record in records])
+        return [record for record in records[:: self._direction] if low <= record.offset < high]
 
     def _decode_some(self, header: BatchHeader, payload: bytes, record_filter: RecordFilter) -> Iterator[Record]:
         starts, single = _starts(payload), header._replace(record_count=1)

@@ -75,7 +75,7 @@ async def clear(cluster: Cluster) -> None:
     await _clear_parts(cluster)
     if cluster.is_supervised:
         await cluster.brokers.call_all(clear_process_parts)
-    with reporting_loss(cluster, "clear"):
+    async with reporting_loss(cluster, "clear"):
         await cluster.brokers.call_all(delete_all_records)
 
 

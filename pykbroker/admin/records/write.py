@@ -4,12 +4,14 @@ from collections.abc import Iterator
 from itertools import count
 from typing import NamedTuple
 
+import trio
+
 from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.local_broker import BrokerUnavailable, LocalBroker
 from pykbroker.admin.operation import broker_call, operation
 from pykbroker.admin.topics import ensure_topic, no_such_topic
 from pykbroker.errors import KafkaError
-from pykbroker.pending import compute, give_way, in_thread
+from pykbroker.pending import Turn, compute, in_thread
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages.produce import PartitionProduceData, ProduceRequest, TopicProduceData
 from pykbroker.record.builder import decode_header_name
@@ -116,7 +118,9 @@ async def write_all(cluster: Cluster, target: Target, records: list[NewRecord], 
         place = f"record {index + 1}" if line is None else f"line {line}"
         return KafkaError(code, f"{place}: {problem}; {words.count(written, 'record')} written")
 
-    for batch in await (in_thread(encode) if may_compress else compute(encode, len(records))):
+    batches = await (in_thread(encode) if may_compress else compute(encode, len(records)))
+    turn = Turn(trio.current_time)
+    for batch in batches:
         if len(batch.data) > (limit := target.max_message_bytes):
             problem = f"the record is larger than max.message.bytes of {target.topic} allows ({limit:,})"
             raise rejection(ErrorCode.MESSAGE_TOO_LARGE, batch.indexes[0], problem)
@@ -125,7 +129,8 @@ async def write_all(cluster: Cluster, target: Target, records: list[NewRecord], 
         except RecordRejected as error:
             raise rejection(error.code, error.index, error.message or "the record is invalid") from None
         written += len(batch.indexes)
-        await give_way()
+        if turn.is_over:
+            await turn.pass_on()
     return written
 
 

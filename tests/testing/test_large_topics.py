@@ -1,0 +1,30 @@
+"""The kit reads a topic in pieces, and keeps the order of arrival across them."""
+
+import pytest
+
+from pykbroker.admin.records import read
+from pykbroker.testing import KafkaBroker
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("brokers", [1, 3])
+def test_pieces_keep_the_order_of_arrival(brokers, monkeypatch):
+    monkeypatch.setattr(read, "MAX_PIECE_WORK", 1)  # one read for each call
+    with KafkaBroker(brokers=brokers) as kafka:
+        topic = kafka.create_topic(partitions=3)
+        written = [
+            kafka.produce(topic, bytes(5000), partition=number * number // 7 % 3, timestamp=1000 - number)
+            for number in range(40)
+        ]
+        assert kafka.records(topic) == written
+        assert kafka.wait_for_records(topic, 40) == written
+
+
+@pytest.mark.slow
+def test_save_does_not_leave_out_a_partition_without_a_leader(tmp_path):
+    with KafkaBroker(brokers=2) as kafka:
+        topic = kafka.create_topic(partitions=2)
+        kafka.stop(1)
+        with pytest.raises(LookupError, match="has no leader"):
+            kafka.save(topic, tmp_path / "saved")
+    assert not (tmp_path / "saved").exists()

@@ -74,9 +74,10 @@ class Reader:
             raise Failure("joining the group took too long: its coordinator is gone, or a rebalance does not end")
         records: list[Record] = []
         for partition, batch in self._consumer.poll(_POLL_MS, min(limit, _MAX_POLL_RECORDS)).items():
+            topic, number = partition
             end = inf if self._ends is None else self._ends.get(partition, 0)
             kept = [
-                Record(*partition, record.offset, record.key, record.value, record.headers, record.timestamp)
+                Record(topic, number, record.offset, record.key, record.value, record.headers, record.timestamp)
                 for record in batch
                 if record.offset < end
             ]

@@ -102,5 +102,5 @@ def test_a_consumer_of_the_end_misses_nothing_once_it_is_assigned(kafka: KafkaBr
         with kafka.fail("OffsetCommit", "GROUP_AUTHORIZATION_FAILED"), pytest.raises(KafkaException):
             reader.commit(asynchronous=False)
         report = kafka.report()
-    assert f"group {group}: Stable, lag 1" in report
+    assert f"group {group}: Stable, lag unknown" in report
     assert re.search(rf"client {protocol}-1\n(  .*\n)*  .*OffsetCommit.*GROUP_AUTHORIZATION_FAILED", report)

@@ -2,14 +2,19 @@
 
 import logging
 from collections import Counter
-from collections.abc import Iterator
-from contextlib import contextmanager
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
 from typing import NamedTuple
 
-from pykbroker.admin.groups import Groups
-from pykbroker.admin.local.cluster import LocalCluster
-from pykbroker.ids import TopicPartition
+import trio
+
+from pykbroker.admin.cluster import Cluster
+from pykbroker.admin.groups import describe_groups
+from pykbroker.admin.local_broker import LocalBroker
+from pykbroker.admin.operation import broker_call
 from pykbroker.metadata.topic_names import is_internal
+from pykbroker.state.groups import is_coordinator
+from pykbroker.state.model import Group
 from pykbroker.text import words
 
 LOG = logging.getLogger("pykbroker.testing")
@@ -21,17 +26,21 @@ class _Log(NamedTuple):
     compactable_bytes: int
 
 
-@contextmanager
-def reporting_loss(kit: LocalCluster, action: str) -> Iterator[None]:
+_Logs = dict[tuple[str, int], _Log]
+
+
+@asynccontextmanager
+async def reporting_loss(cluster: Cluster, action: str) -> AsyncIterator[None]:
     """Logs a warning after the block, also if the block fails or is cancelled."""
-    if not kit.has_persistent_data:
+    if not cluster.has_persistent_data:
         yield
         return
-    logs, groups = _logs(kit), _offsets(kit)
+    logs, groups = await _logs(cluster), await describe_groups(cluster)
     try:
         yield
     finally:
-        losses = _lost_records(logs, _logs(kit)) + _lost_offsets(kit, groups)
+        with trio.CancelScope(shield=True):
+            losses = _lost_records(logs, await _logs(cluster)) + await _lost_offsets(cluster, groups)
         if len(losses) > _MAX_LISTED:
             losses[_MAX_LISTED:] = [f"data of {len(losses) - _MAX_LISTED:,} more topics and groups"]
         LOG.warning(
@@ -41,39 +50,49 @@ def reporting_loss(kit: LocalCluster, action: str) -> Iterator[None]:
         )
 
 
-def _logs(kit: LocalCluster) -> dict[TopicPartition, _Log]:
-    return {
-        partition.topic_partition: _Log(log.log_start_offset, log.size if "compact" in log.config.cleanup_policy else 0)
-        for node in kit.nodes.serving()
-        for partition in node.broker.replicas
-        for log in [partition.log]
-        if not is_internal(partition.topic_partition.topic)
-    }
+async def _logs(cluster: Cluster) -> _Logs:
+    reported = await cluster.brokers.call_all(read_logs)
+    return {(topic, number): log for logs in reported.values() for topic, number, log in logs}
 
 
-def _offsets(kit: LocalCluster) -> dict[str, set[TopicPartition]]:
-    groups = Groups(kit.nodes)
-    return {name: set(groups.committed(name)) for name in groups.names()}
+@broker_call
+async def read_logs(local: LocalBroker) -> list[tuple[str, int, _Log]]:
+    return [
+        (topic, number, _Log(log.log_start_offset, log.size if "compact" in log.config.cleanup_policy else 0))
+        for partition in local.broker.replicas
+        for (topic, number), log in [(partition.topic_partition, partition.log)]
+        if partition.is_leader and not is_internal(topic)
+    ]
 
 
-def _lost_records(before: dict[TopicPartition, _Log], after: dict[TopicPartition, _Log]) -> list[str]:
+def _lost_records(before: _Logs, after: _Logs) -> list[str]:
     records: Counter[str] = Counter()
     compacted: Counter[str] = Counter()
-    for partition in sorted(before.keys() & after.keys()):
-        old, new = before[partition], after[partition]
+    for topic, number in sorted(before.keys() & after.keys()):
+        old, new = before[topic, number], after[topic, number]
         if new.start_offset > old.start_offset:
-            records[partition.topic] += new.start_offset - old.start_offset
+            records[topic] += new.start_offset - old.start_offset
         elif new.compactable_bytes < old.compactable_bytes:
-            compacted[partition.topic] += old.compactable_bytes - new.compactable_bytes
+            compacted[topic] += old.compactable_bytes - new.compactable_bytes
     return [f"{words.count(count, 'record')} of {topic}" for topic, count in records.items()] + [
         f"{words.size(size)} of {topic} by compaction" for topic, size in compacted.items()
     ]
 
 
-def _lost_offsets(kit: LocalCluster, before: dict[str, set[TopicPartition]]) -> list[str]:
-    groups = Groups(kit.nodes)
+async def _lost_offsets(cluster: Cluster, before: dict[str, Group]) -> list[str]:
+    """Leaves out the groups whose coordinator has stopped, because their offsets are only unavailable."""
+    after, reported = await describe_groups(cluster), await cluster.brokers.call_all(coordinated, list(before))
     return [
         f"{words.count(len(lost), 'committed offset')} of group {words.name(name)}"
-        for name, partitions in before.items()
-        if groups.find(name) is not None and (lost := partitions - groups.committed(name).keys())
+        for name in sorted({name for names in reported.values() for name in names})
+        if (lost := _committed_partitions(before[name]) - _committed_partitions(after.get(name)))
     ]
+
+
+@broker_call
+async def coordinated(local: LocalBroker, names: list[str]) -> list[str]:
+    return [name for name in names if is_coordinator(local.broker, name)]
+
+
+def _committed_partitions(group: Group | None) -> set[tuple[str, int]]:
+    return {(topic, number) for topic, offsets in (group.offsets if group else {}).items() for number in offsets}

@@ -1,61 +1,106 @@
-"""What the brokers have seen, in words: for a failed test, and for a wait whose time is up."""
+"""Describes what the brokers have seen, for a failed test and for a wait that times out."""
 
 from collections.abc import Iterator
 from itertools import groupby
+from typing import NamedTuple
 
+from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.events import events
 from pykbroker.admin.faults.exchange import Exchange
 from pykbroker.admin.faults.registry import faults
 from pykbroker.admin.faults.requests import Requests
-from pykbroker.admin.fetches import Fetches
-from pykbroker.admin.groups import Backlog, Groups
-from pykbroker.admin.local.cluster import LocalCluster
-from pykbroker.admin.operation import operation
-from pykbroker.admin.topics import describe_topic, topics
+from pykbroker.admin.fetches import activity_of
+from pykbroker.admin.groups import describe_group, describe_groups
+from pykbroker.admin.local_broker import LocalBroker
+from pykbroker.admin.operation import broker_call, operation
+from pykbroker.admin.topics import describe_topics, topic_names
 from pykbroker.node.advanceable_clock import MACHINE
+from pykbroker.state.lag import Lag, Position, positions
+from pykbroker.state.model import Topic
 
-_MOST_NAMED = 12  # in one sentence
-_MOST_LINES = 50  # of topics, of groups, of clients
+_MAX_NAMED = 12  # in one sentence
+_MAX_LINES = 50  # of topics, of groups, of clients
 _LAST_REQUESTS = 8  # of each client; as many earlier errors come before them
 
 
+class _Run(NamedTuple):
+    """Equal requests in a row, of one client to one broker. `began` is the time of the last."""
+
+    began: float
+    text: str
+    outcome: str
+    repeats: int
+
+
 @operation
-async def report(kit: LocalCluster) -> str:
-    """Topics with their offsets, groups with members and lag, faults, and each client's last requests, as text."""
-    lines = await kit.reasons()
-    lines += shortened([f"why, earlier: {event.text}" for event in await events(kit) if event.ended])
-    lines += [f"broker {node.number} does not run" for node in kit.nodes.all.values() if not node.is_serving]
-    if kit.nodes.serving():
-        lines += shortened([await _topic(kit, name) for name in await topics(kit)], _MOST_LINES) or ["no topics"]
-        lines += shortened([await _group(kit, name) for name in Groups(kit.nodes).names()], _MOST_LINES)
-    lines += [f"fault {fault.description}: fired {fault.fired}×" for fault in await faults(kit)]
+async def report(cluster: Cluster) -> str:
+    """Returns a text with topics and offsets, groups with members and lag, faults, and each client's last requests."""
+    lines = await cluster.reasons()
+    lines += shortened([f"why, earlier: {event.text}" for event in await events(cluster) if event.ended])
+    serving = await cluster.brokers.call_all(topic_names)
+    lines += [f"broker {number} does not run" for number in cluster.brokers.ids if number not in serving]
+    if serving:
+        names, groups = next(iter(serving.values())), list(await describe_groups(cluster))
+        topics = await describe_topics(cluster, names[:_MAX_LINES])
+        lines += [*map(_about_topic, topics.values()), *_more(names)] or ["no topics"]
+        lines += [await _about_group(cluster, name) for name in groups[:_MAX_LINES]] + _more(groups)
+    lines += [f"fault {fault.description}: fired {fault.fired}×" for fault in await faults(cluster)]
+    by_client: dict[str, list[_Run]] = {}
+    for reported in (await cluster.brokers.call_all(last_requests)).values():
+        for client, runs in reported.items():
+            by_client.setdefault(client, []).extend(runs)
+    clients = [
+        "\n  ".join([f"client {_name(name)}", *map(_about_run, _last(sorted(runs)))])
+        for name, runs in by_client.items()
+    ]
+    return "\n".join(lines + (shortened(clients, _MAX_LINES) or ["no client has sent a request"]))
+
+
+def _about_topic(topic: Topic) -> str:
+    rows = [f"{topic.name}-{number} {offsets.start} to {offsets.log_end}" for number, offsets in topic.offsets.items()]
+    return f"topic {topic.name}: " + (f"offsets of {', '.join(shortened(rows))}" if rows else "no leader")
+
+
+async def _about_group(cluster: Cluster, name: str) -> str:
+    if (group := await describe_group(cluster, name)) is None:
+        return f"group {_name(name)}: Dead"
+    topics = await describe_topics(cluster, group.topics)
+    head = f"group {_name(name)}: {group.state}, {Lag.of(group, topics)}"
+    rows = shortened(list(map(about_position, positions(group, topics))))
+    return "\n  ".join([head, *await about_members(cluster, name), *rows])
+
+
+def about_position(position: Position) -> str:
+    partition, offset, offsets, _ = position
+    if offsets is None:
+        return f"partition {partition} without a leader"
+    return f"partition {partition} at {'no offset' if offset is None else offset} of {offsets.records_end}"
+
+
+@broker_call(when_stopped=True)
+async def last_requests(local: LocalBroker) -> dict[str, list[_Run]]:
+    """Returns the last requests of each client to this broker."""
     by_client: dict[str, list[Exchange]] = {}
-    for exchange in kit.part(Requests).kept:
-        by_client.setdefault(exchange.client_id or "", []).append(exchange)
-    clients = ["\n  ".join([f"client {_name(name)}", *_last_requests(own)]) for name, own in by_client.items()]
-    return "\n".join(lines + (shortened(clients, _MOST_LINES) or ["no client has sent a request"]))
+    for exchange in local.cluster.part(Requests).kept:
+        if exchange.node is local.node:
+            by_client.setdefault(exchange.client_id or "", []).append(exchange)
+    return {client: _last(list(_runs(exchanges))) for client, exchanges in by_client.items()}
 
 
-async def _topic(kit: LocalCluster, name: str) -> str:
-    offsets = (await describe_topic(kit, name)).offsets
-    rows = [f"{name}-{number} {start} to {end}" for number, (start, end) in offsets.items()]
-    return f"topic {name}: offsets of {', '.join(shortened(rows))}" if rows else f"topic {name}: no leader"
+def _runs(exchanges: list[Exchange]) -> Iterator[_Run]:
+    for (text, outcome), equal in groupby(exchanges, _request):
+        times = [exchange.began for exchange in equal]
+        yield _Run(times[-1], text, outcome, len(times))
 
 
-async def _group(kit: LocalCluster, name: str) -> str:
-    positions = await Backlog(kit.nodes, name, None).positions()
-    group = Groups(kit.nodes).get(name)
-    head = f"group {_name(name)}: {'Dead' if group is None else group.state}, lag {sum(one.lag for one in positions)}"
-    return "\n  ".join([head, *about_members(kit, name), *shortened([f"partition {one}" for one in positions])])
+def _last(runs: list[_Run]) -> list[_Run]:
+    failed = [run for run in runs[:-_LAST_REQUESTS] if run.outcome]
+    return [*failed[-_LAST_REQUESTS:], *runs[-_LAST_REQUESTS:]]
 
 
-def _last_requests(exchanges: list[Exchange]) -> Iterator[str]:
-    """Equal requests in a row are one line."""
-    runs = [(text, outcome, list(same)) for (text, outcome), same in groupby(exchanges, _request)]
-    failed = [run for run in runs[:-_LAST_REQUESTS] if run[1]]
-    for text, outcome, same in (*failed[-_LAST_REQUESTS:], *runs[-_LAST_REQUESTS:]):
-        times = f" ({len(same)}×)" if len(same) > 1 else ""
-        yield f"{MACHINE.monotonic() - same[-1].began:5.1f} s ago  {text}{times}{outcome and ': '}{outcome}"
+def _about_run(run: _Run) -> str:
+    times = f" ({run.repeats}×)" if run.repeats > 1 else ""
+    return f"{MACHINE.monotonic() - run.began:5.1f} s ago  {run.text}{times}{run.outcome and ': '}{run.outcome}"
 
 
 def _request(exchange: Exchange) -> tuple[str, str]:
@@ -64,24 +109,27 @@ def _request(exchange: Exchange) -> tuple[str, str]:
     return " ".join([exchange.api, f"v{exchange.version}", *shortened(names)]), " ".join(filter(None, outcome))
 
 
-def about_members(kit: LocalCluster, group: str) -> list[str]:
-    """When each member last fetched, or why there is none."""
-    groups, last = Groups(kit.nodes), kit.part(Fetches).last
-    if groups.get(group) is None:
-        others = ", ".join(shortened(list(map(_name, groups.names()))))
+async def about_members(cluster: Cluster, name: str) -> list[str]:
+    """Says when each member last fetched, or why there is none."""
+    if (group := await describe_group(cluster, name, share_offsets=False)) is None:
+        others = ", ".join(shortened(list(map(_name, await describe_groups(cluster)))))
         return ["nobody knows it" + (others and f" (the groups are: {others})")]
-    now = MACHINE.monotonic()
-    told = [
-        f"member {_name(name)} " + (f"last polled {now - last[name]:.1f} s ago" if name in last else "has not polled")
-        for name in (member.client_id for member in groups.members(group))
-    ]
-    return shortened(told) or ["no members"]
+    activities, lines = await activity_of(cluster, group), []
+    for member in group.members:
+        polled = activities[member.client].polled.values()
+        when = f"last polled {MACHINE.monotonic() - max(polled):.1f} s ago" if polled else "has not polled"
+        lines.append(f"member {_name(member.client)} {when}")
+    return shortened(lines) or ["no members"]
 
 
-def shortened(texts: list[str], most: int = _MOST_NAMED) -> list[str]:
-    return texts if len(texts) <= most else [*texts[:most], f"and {len(texts) - most} more"]
+def shortened(texts: list[str], limit: int = _MAX_NAMED) -> list[str]:
+    return [*texts[:limit], *_more(texts, limit)]
+
+
+def _more(texts: list[str], limit: int = _MAX_LINES) -> list[str]:
+    return [f"and {len(texts) - limit} more"] if len(texts) > limit else []
 
 
 def _name(text: str) -> str:
-    """A client chooses its names, which may hold line ends and escape codes."""
+    """Quotes a name if needed. Clients choose their names, which may contain line ends and escape codes."""
     return text if text and text.isprintable() else repr(text)

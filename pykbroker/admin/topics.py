@@ -1,24 +1,27 @@
-"""Topics: created and described without a client."""
+"""Creates, deletes and describes topics."""
 
 from difflib import get_close_matches
 from itertools import count
 from typing import NamedTuple
 
-from pykbroker.admin.local.cluster import LocalCluster, Part
-from pykbroker.admin.operation import operation
-from pykbroker.admin.reader import led_partitions
+from pykbroker.admin.cluster import Cluster
+from pykbroker.admin.local_broker import LocalBroker
+from pykbroker.admin.operation import broker_call, operation
 from pykbroker.errors import KafkaError
 from pykbroker.metadata.topic_names import is_internal
+from pykbroker.pending import in_turns
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages.create_topics import CreatableTopic, CreatableTopicConfig, CreateTopicsRequest
 from pykbroker.protocol.messages.delete_topics import DeleteTopicsRequest, DeleteTopicState
+from pykbroker.state import model
+from pykbroker.state.topics import led_logs, offsets_of, read_topic
 
-PATIENCE = 10  # seconds for what the brokers do among themselves
-BROKER_DEFAULT = -1  # of partitions and replicas
+TIMEOUT = 10  # seconds for the brokers to agree on a change
+BROKER_DEFAULT = -1  # as the number of partitions or replicas
 
 
 class Topic(NamedTuple):
-    """`settings`: those of its own. `offsets`: log start and end of each partition that has a leader."""
+    """`settings`: the topic's own configs. `offsets`: log start and end of each partition that has a leader."""
 
     partitions: int
     replicas: int
@@ -26,87 +29,142 @@ class Topic(NamedTuple):
     offsets: dict[int, tuple[int, int]]
 
 
-class _Names(Part):
-    def __init__(self, kit: LocalCluster) -> None:
-        super().__init__(kit)
-        self.fresh = (f"topic-{number}" for number in count(1))
+class _FreshNames:
+    def __init__(self, _: Cluster) -> None:
+        self.names = (f"topic-{number}" for number in count(1))
 
 
 @operation
 async def create_topic(
-    kit: LocalCluster,
+    cluster: Cluster,
     name: str | None = None,
     partitions: int = 1,
     replicas: int = 1,
     settings: dict[str, str] | None = None,
 ) -> str:
-    """Creates a topic and returns its name, a fresh one where none is given. An equal topic may exist already."""
+    """Creates a topic and returns its name, which is generated if none is given. An equal topic may exist already."""
     if name is None:
-        name = next(one for one in kit.part(_Names).fresh if one not in kit.nodes.any().broker.image.topics)
-    if not await ensure_topic(kit, name, partitions, replicas, settings or {}):
-        there = await describe_topic(kit, name)
-        if there[:3] != (partitions, replicas, settings or {}):
-            how = f"partitions={there.partitions}, replicas={there.replicas}, settings={there.settings}"
+        taken = set(await topics(cluster))
+        name = next(fresh for fresh in cluster.part(_FreshNames).names if fresh not in taken)
+    if not await ensure_topic(cluster, name, partitions, replicas, settings or {}):
+        existing = await describe_topic(cluster, name)
+        if existing[:3] != (partitions, replicas, settings or {}):
+            how = f"partitions={existing.partitions}, replicas={existing.replicas}, settings={existing.settings}"
             raise KafkaError(ErrorCode.TOPIC_ALREADY_EXISTS, f"Topic {name!r} already exists, with {how}")
     return name
 
 
-def creation_request(name: str, partitions: int, replicas: int, settings: dict[str, str]) -> CreateTopicsRequest:
+async def ensure_topic(
+    cluster: Cluster, name: str, partitions: int, replicas: int, settings: dict[str, str], *, may_exist: bool = True
+) -> bool:
+    """Creates the topic and waits until all brokers serve it. Returns whether it is new. Raises KafkaError."""
+    if abs(partitions) >= 2**31 or abs(replicas) >= 2**15:
+        raise ValueError("no topic can have that many partitions or replicas")
+    is_new = await cluster.brokers.call_any(request_creation, name, partitions, replicas, settings, may_exist)
+
+    async def is_served() -> bool | None:
+        return all((await cluster.brokers.call_all(serves_topic, name)).values()) or None
+
+    await cluster.wait(is_served, lambda: f"not all brokers know the topic {name}", TIMEOUT)
+    return is_new
+
+
+@broker_call
+async def request_creation(
+    local: LocalBroker, name: str, partitions: int, replicas: int, settings: dict[str, str], may_exist: bool
+) -> bool:
     configs = [CreatableTopicConfig(name=key, value=value) for key, value in settings.items()]
     topic = CreatableTopic(name=name, num_partitions=partitions, replication_factor=replicas, configs=configs)
-    return CreateTopicsRequest(topics=[topic], timeout_ms=PATIENCE * 1000)
-
-
-async def ensure_topic(kit: LocalCluster, name: str, partitions: int, replicas: int, settings: dict[str, str]) -> bool:
-    """Returns when all brokers know the topic; True: it is new. Raises KafkaError."""
-    [row] = (await kit.nodes.any().client.ask(creation_request(name, partitions, replicas, settings))).topics
-    if row.error_code not in (ErrorCode.NONE, ErrorCode.TOPIC_ALREADY_EXISTS):
-        raise KafkaError(ErrorCode(row.error_code), row.error_message)
-
-    def is_known() -> bool | None:
-        is_led = sum(1 for _ in led_partitions(kit.nodes, name)) >= row.num_partitions
-        return (is_led and all(name in node.broker.image.topics for node in kit.nodes.serving())) or None
-
-    await kit.wait(is_known, lambda: f"not all brokers know the topic {name}", PATIENCE)
-    return not row.error_code
-
-
-@operation
-async def delete_topic(kit: LocalCluster, topic: str) -> None:
-    """Deletes a topic with its records and the groups' offsets for it, and returns when no broker has it."""
-    request = DeleteTopicsRequest(topics=[DeleteTopicState(name=topic)], timeout_ms=PATIENCE * 1000)
-    [result] = (await kit.nodes.any().client.ask(request)).responses
-    if result.error_code == ErrorCode.UNKNOWN_TOPIC_OR_PARTITION:
-        raise KafkaError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, await no_such_topic(kit, topic))
-    if result.error_code:
+    [result] = (await local.client.ask(CreateTopicsRequest(topics=[topic], timeout_ms=TIMEOUT * 1000))).topics
+    if result.error_code and not (may_exist and result.error_code == ErrorCode.TOPIC_ALREADY_EXISTS):
         raise KafkaError(ErrorCode(result.error_code), result.error_message)
+    return not result.error_code
 
-    def is_gone() -> bool | None:
+
+@broker_call
+async def serves_topic(local: LocalBroker, name: str) -> bool:
+    """Returns whether this broker knows the topic, and leads the partitions that it should."""
+    broker = local.broker
+    if (topic := broker.image.topics.get(name)) is None:
+        return False
+    led = {number for number, _ in led_logs(broker, name)}
+    return all(number in led for number, partition in topic.partitions.items() if partition.leader == broker.node_id)
+
+
+@operation
+async def delete_topic(cluster: Cluster, topic: str) -> None:
+    """Deletes a topic with its records and the groups' offsets for it, and returns when no broker has it."""
+    if (deleted := await cluster.brokers.call_any(request_deletion, topic)) is None:
+        raise KafkaError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, await no_such_topic(cluster, topic))
+
+    async def is_gone() -> bool | None:
         # The id decides, because a client may have created the topic again.
-        known = (node.broker.image.topics.get(topic) for node in kit.nodes.serving())
-        return all(found is None or found.id != result.topic_id for found in known) or None
+        return deleted not in (await cluster.brokers.call_all(topic_id, topic)).values() or None
 
-    await kit.wait(is_gone, lambda: f"a broker still has the topic {topic}", PATIENCE)
+    await cluster.wait(is_gone, lambda: f"a broker still has the topic {topic}", TIMEOUT)
+
+
+@broker_call
+async def request_deletion(local: LocalBroker, name: str) -> str | None:
+    """Returns the id of the deleted topic, or None if there is no such topic."""
+    request = DeleteTopicsRequest(topics=[DeleteTopicState(name=name)], timeout_ms=TIMEOUT * 1000)
+    [result] = (await local.client.ask(request)).responses
+    if result.error_code not in (ErrorCode.NONE, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION):
+        raise KafkaError(ErrorCode(result.error_code), result.error_message)
+    return None if result.error_code else str(result.topic_id)
+
+
+@broker_call
+async def topic_id(local: LocalBroker, name: str) -> str | None:
+    topic = local.broker.image.topics.get(name)
+    return None if topic is None else str(topic.id)
 
 
 @operation
-async def topics(kit: LocalCluster) -> list[str]:
-    """The names of all topics, without Kafka's internal ones."""
-    return sorted(topic.name for topic in kit.nodes.any().broker.image.topics if not is_internal(topic.name))
+async def topics(cluster: Cluster) -> list[str]:
+    """Returns the names of all topics, except Kafka's internal ones."""
+    return await cluster.brokers.call_any(topic_names)
+
+
+@broker_call
+async def topic_names(local: LocalBroker) -> list[str]:
+    return sorted(name for name in local.broker.image.topics.names() if not is_internal(name))
 
 
 @operation
-async def describe_topic(kit: LocalCluster, topic: str) -> Topic:
-    """The topic's partitions, replicas, own settings and offsets."""
-    image = kit.nodes.any().broker.image
-    found = image.topics.get(topic)
-    if found is None:
-        raise KafkaError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, await no_such_topic(kit, topic))
-    logs = {one.topic_partition.partition: one.log for one in led_partitions(kit.nodes, topic)}
-    offsets = {number: (logs[number].log_start_offset, logs[number].log_end_offset) for number in sorted(logs)}
-    return Topic(len(found.partitions), len(found.partitions[0].replicas), dict(image.configs.topic(topic)), offsets)
+async def describe_topic(cluster: Cluster, topic: str) -> Topic:
+    """Returns the topic's partitions, replicas, own settings and offsets."""
+    if (described := (await describe_topics(cluster, [topic])).get(topic)) is None:
+        raise KafkaError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, await no_such_topic(cluster, topic))
+    ranges = {number: (offsets.start, offsets.log_end) for number, offsets in described.offsets.items()}
+    return Topic(len(described.partitions), len(described.partitions[0].replicas), dict(described.settings), ranges)
 
 
-async def no_such_topic(kit: LocalCluster, topic: str) -> str:
-    similar = get_close_matches(topic, await topics(kit), 1, 0.75)
+async def describe_topics(
+    cluster: Cluster, names: list[str], *, read_committed: bool = False
+) -> dict[str, model.Topic]:
+    """Returns those of the topics that a serving broker knows, with the offsets from all leaders."""
+    merged: dict[str, model.Topic] = {}
+    for reported in (await cluster.brokers.call_all(read_topics, names, read_committed)).values():
+        for topic in reported:
+            if (first := merged.setdefault(topic.name, topic)).id == topic.id:
+                first.partitions.update({number: topic.partitions[number] for number in topic.offsets})
+    return merged
+
+
+@broker_call
+async def read_topics(local: LocalBroker, names: list[str], read_committed: bool) -> list[model.Topic]:
+    """Returns the topics with the offsets of the partitions that this broker leads."""
+    known = [topic for topic in await in_turns(read_topic(local.broker, name) for name in names) if topic]
+    await in_turns(
+        topic.set_offsets(number, offsets_of(log, read_committed=read_committed))
+        for topic in known
+        for number, log in led_logs(local.broker, topic.name)
+        if number in topic.partitions  # partitions may be added between two turns
+    )
+    return known
+
+
+async def no_such_topic(cluster: Cluster, topic: str) -> str:
+    similar = get_close_matches(topic, await topics(cluster), 1, 0.75)
     return f"there is no topic {topic!r}" + (f", but {similar[0]!r}" if similar else "")

@@ -1,112 +1,117 @@
-"""Waits for records, groups and silence, and what each says when its time is up."""
+"""Waits for groups and for quiet, and explains a timeout."""
 
-from pykbroker.admin.fetches import Fetches
-from pykbroker.admin.groups import Backlog, Groups
-from pykbroker.admin.local.cluster import LocalCluster
-from pykbroker.admin.operation import operation
-from pykbroker.admin.reader import TopicReader
-from pykbroker.admin.report import about_members, shortened
-from pykbroker.admin.topics import no_such_topic
+from pykbroker.admin.cluster import Cluster
+from pykbroker.admin.fetches import activity_of, unfetched
+from pykbroker.admin.groups import describe_group, describe_groups
+from pykbroker.admin.local_broker import LocalBroker
+from pykbroker.admin.operation import broker_call, operation
+from pykbroker.admin.report import about_members, about_position, shortened
+from pykbroker.admin.topics import describe_topics, no_such_topic, topic_id
 from pykbroker.metadata.topic_names import GROUP_METADATA_TOPIC
 from pykbroker.node.advanceable_clock import MACHINE
-from pykbroker.serde.record import Record
+from pykbroker.state.lag import Position, positions
 
 
 @operation
-async def wait_for_records(kit: LocalCluster, topic: str, count: int = 1, timeout: float = 10.0) -> list[Record]:
-    """The topic's records since the start or clear, as soon as there are at least `count`."""
-    reader = TopicReader(kit.nodes, topic)
+async def wait_until_consumed(cluster: Cluster, group: str, topic: str | None = None, timeout: float = 10.0) -> None:
+    """Waits until the group has committed all records that it can read, in `topic` or in all of its topics."""
+
+    async def read_positions() -> list[Position]:
+        if (described := await describe_group(cluster, group)) is None:
+            return []
+        names = described.topics if topic is None else [topic]
+        return list(positions(described, await describe_topics(cluster, names, read_committed=True), names))
+
+    async def is_consumed() -> bool | None:
+        current = await read_positions()
+        return True if current and all(position.is_at_end for position in current) else None
 
     async def missing() -> str:
-        told = f"{topic} has {reader.catch_up()} of {count} records"
-        if not kit.nodes.serving():
-            return f"{told}; no broker runs"
-        if topic not in kit.nodes.any().broker.image.topics:
-            return f"{told}; {await no_such_topic(kit, topic)}"
-        hidden = TopicReader(kit.nodes, topic, committed=False).catch_up() - reader.catch_up()
-        return f"{told}; {hidden} more are aborted or wait for the end of a transaction" if hidden > 0 else told
-
-    return await kit.wait(lambda: reader.read() if reader.catch_up() >= count else None, missing, timeout)
-
-
-@operation
-async def poll_records(kit: LocalCluster, topic: str, offsets: dict[int, int], timeout: float = 10.0) -> list[Record]:
-    """The records from these offsets of their partitions on, as soon as there is one; none when the time is up."""
-    reader = TopicReader(kit.nodes, topic, offsets=offsets)
-    return await kit.within(timeout, lambda: reader.read() or None) or []
-
-
-@operation
-async def wait_until_consumed(kit: LocalCluster, group: str, topic: str | None = None, timeout: float = 10.0) -> None:
-    """Waits until the group has committed all records that it can read, of `topic` or of all that it reads."""
-    backlog = Backlog(kit.nodes, group, topic)
-
-    async def is_read() -> bool | None:
-        positions = await backlog.positions()
-        return True if positions and all(position.is_at_end for position in positions) else None
-
-    async def missing() -> str:
-        late = [position for position in await backlog.positions() if not position.is_at_end]
-        told = [*shortened([f"partition {position}" for position in late]), *about_members(kit, group)]
-        if topic is not None and kit.nodes.serving() and topic not in kit.nodes.any().broker.image.topics:
-            told.append(await no_such_topic(kit, topic))
-        reached = kit.part(Fetches).offsets(Groups(kit.nodes).members(group))
-        if late and all(reached.get(position.partition, -1) >= position.end for position in late):
-            told.append(
+        late = [position for position in await read_positions() if not position.is_at_end]
+        parts = [*shortened(list(map(about_position, late))), *await about_members(cluster, group)]
+        ids = {} if topic is None else await cluster.brokers.call_all(topic_id, topic)
+        if topic is not None and ids and not any(ids.values()):
+            parts.append(await no_such_topic(cluster, topic))
+        if late and await _are_fetched(cluster, group, late):
+            parts.append(
                 "and its members are at the end without a commit: automatic commits come up to 5 s after the work "
                 "(auto.commit.interval.ms), and a new group skips older records (auto.offset.reset=latest)"
             )
-        return f"group {group}: {', '.join(told)}"
+        return f"group {group}: {', '.join(parts)}"
 
-    _ = await kit.wait(is_read, missing, timeout)
+    _ = await cluster.wait(is_consumed, missing, timeout)
+
+
+async def _are_fetched(cluster: Cluster, name: str, late: list[Position]) -> bool:
+    """Returns whether the group's members have fetched these partitions to the end."""
+    if (group := await describe_group(cluster, name, share_offsets=False)) is None:
+        return False
+    activities = await activity_of(cluster, group)
+    reached = {
+        partition: activities[member.client].offsets.get(str(partition), -1)
+        for member in group.members
+        for partition in member.partitions
+    }
+    return all(at.offsets is not None and reached.get(at.partition, -1) >= at.offsets.records_end for at in late)
 
 
 @operation
-async def wait_until_assigned(kit: LocalCluster, group: str, members: int = 1, timeout: float = 10.0) -> None:
-    """Waits until the group has at least so many members, which have their partitions and fetch from them."""
-    groups, fetches = Groups(kit.nodes), kit.part(Fetches)
+async def wait_until_assigned(cluster: Cluster, group: str, members: int = 1, timeout: float = 10.0) -> None:
+    """Waits until the group has at least `members` members, which have their partitions and fetch from them."""
 
-    def obstacle() -> str | None:
-        present = groups.members(group)
-        if len(present) < members:
-            return f"{len(present)} of {members} members"
-        if not groups.is_stable(group):
+    async def obstacle() -> str | None:
+        described = await describe_group(cluster, group, share_offsets=False)
+        if described is None or len(described.members) < members:
+            return f"{len(described.members) if described else 0} of {members} members"
+        if described.state != "Stable":
             return "it is rebalancing"
-        if not groups.has_work(group):
+        if not any(member.partitions or member.tasks.get("active") for member in described.members):
             return "no member has a partition"
-        idle = [str(partition) for member in present for partition in fetches.unfetched(group, member)]
+        groups = await describe_groups(cluster) | {group: described}
+        idle = list(map(str, unfetched(described, groups.values(), await activity_of(cluster, described))))
         return f"nobody fetches from {', '.join(shortened(idle))}" if idle else None
 
-    def missing() -> str:
-        return f"group {group}: {', '.join(filter(None, [obstacle(), *about_members(kit, group)]))}"
+    async def is_assigned() -> bool | None:
+        return None if await obstacle() else True
 
-    _ = await kit.wait(lambda: None if obstacle() else True, missing, timeout)
+    async def missing() -> str:
+        return f"group {group}: {', '.join(filter(None, [await obstacle(), *await about_members(cluster, group)]))}"
+
+    _ = await cluster.wait(is_assigned, missing, timeout)
 
 
 @operation
-async def wait_until_quiet(kit: LocalCluster, seconds: float = 0.2, timeout: float = 10.0) -> None:
-    """Waits until nothing was written or committed for so many seconds."""
+async def wait_until_quiet(cluster: Cluster, seconds: float = 0.2, timeout: float = 10.0) -> None:
+    """Waits until nothing was written or committed for `seconds`."""
     if not 0 <= seconds <= timeout:
         raise ValueError(f"{seconds:g} s of quiet do not fit into a timeout of {timeout:g} s")
-    ends = MACHINE.monotonic() + timeout
-    before = _progress(kit)
+    deadline = MACHINE.monotonic() + timeout
+    before = await _progress(cluster)
 
-    def moved() -> list[str] | None:
+    async def moved() -> list[str] | None:
         nonlocal before
-        earlier, before = before, _progress(kit)
-        return [name for name, state in before.items() if state != earlier.get(name)] or None
+        now = await _progress(cluster)
+        earlier, before = before, now
+        return [name for name, state in now.items() if state != earlier.get(name)] or None
 
-    while busy := await kit.within(seconds, moved):
-        if MACHINE.monotonic() + seconds > ends:
+    while busy := await cluster.within(seconds, moved):
+        if MACHINE.monotonic() + seconds > deadline:
             raise TimeoutError(f"not within {timeout:g} s: still moving: {', '.join(shortened(busy))}")
 
 
-def _progress(kit: LocalCluster) -> dict[str, object]:
-    """Offsets count by their values, since some consumers commit the same ones again and again."""
-    groups = Groups(kit.nodes)
-    progress: dict[str, object] = {f"the offsets of group {name}": groups.committed(name) for name in groups.names()}
-    for node in kit.nodes.serving():
-        for partition in node.broker.replicas:
-            if partition.is_leader and partition.topic_partition.topic != GROUP_METADATA_TOPIC:
-                progress[f"partition {partition.topic_partition}"] = partition.log.log_end_offset
+async def _progress(cluster: Cluster) -> dict[str, object]:
+    """Compares committed offsets by value, because some consumers commit the same ones again and again."""
+    groups = await describe_groups(cluster)
+    progress: dict[str, object] = {f"the offsets of group {name}": group.offsets for name, group in groups.items()}
+    for ends in (await cluster.brokers.call_all(log_ends)).values():
+        progress |= {f"partition {name}": end for name, end in ends.items()}
     return progress
+
+
+@broker_call
+async def log_ends(local: LocalBroker) -> dict[str, int]:
+    return {
+        str(partition.topic_partition): partition.log.log_end_offset
+        for partition in local.broker.replicas
+        if partition.is_leader and partition.topic_partition.topic != GROUP_METADATA_TOPIC
+    }

@@ -9,7 +9,6 @@
 """
 
 from collections.abc import Iterable, Iterator, Mapping
-from math import inf
 from typing import NamedTuple
 
 from pykbroker.ids import TopicPartition
@@ -50,6 +49,11 @@ class Position(NamedTuple):
     offset: int | None
     offsets: Offsets | None
     lag: int | None
+
+    @property
+    def is_at_end(self) -> bool:
+        """Returns whether nothing is left to read. Without an offset, that is certain only in an empty partition."""
+        return not may_have_records(self.offsets) if self.lag is None else self.lag == 0
 
 
 def positions(group: Group, topics: Mapping[str, Topic], names: Iterable[str] | None = None) -> Iterator[Position]:
@@ -101,15 +105,13 @@ class EndSearch:
     """Finds Offsets.records_end by going back from the high watermark, one batch at a time.
 
     Until `is_done`, the caller reads the batch that contains the offset `end - 1` and passes it to take().
-    Records from `stable_end` on are skipped too, as a read_committed consumer cannot read them yet.
     """
 
-    def __init__(self, start: int, end: int, stable_end: float = inf, max_batches: float = MAX_SKIPPED_BATCHES) -> None:
+    def __init__(self, start: int, end: int, max_batches: float = MAX_SKIPPED_BATCHES) -> None:
         self.end = end
         self.is_done = end <= start
         self.aborted: set[int] = set()  # ids of the producers whose next marker is an abort
         self._start = start
-        self._stable_end = stable_end
         self._batches_left = max_batches
 
     def take(self, batch: bytes) -> None:
@@ -135,5 +137,4 @@ class EndSearch:
                 self.aborted.discard(header.producer_id)
             return header.base_offset
         is_aborted = header.is_transactional and header.producer_id in self.aborted
-        is_skipped = is_aborted or not header.record_count or header.base_offset >= self._stable_end
-        return header.base_offset if is_skipped else self.end
+        return header.base_offset if is_aborted or not header.record_count else self.end

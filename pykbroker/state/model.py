@@ -38,15 +38,18 @@ class Topic(NamedTuple):
     """`partitions` is sorted by number. `settings` has the configs that are set for this topic itself."""
 
     name: str
-    id: str
     is_internal: bool
     partitions: dict[int, Partition]
+    id: str = ""
     settings: Mapping[str, str] = _EMPTY
 
     @property
     def offsets(self) -> dict[int, Offsets]:
         """Returns the offsets that leaders have reported, by partition."""
         return {number: partition.offsets for number, partition in self.partitions.items() if partition.offsets}
+
+    def set_offsets(self, number: int, offsets: Offsets) -> None:
+        self.partitions[number] = self.partitions[number]._replace(offsets=offsets)
 
 
 class Member(NamedTuple):

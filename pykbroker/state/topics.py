@@ -23,7 +23,7 @@ def read_topic(broker: "Services", name: str) -> Topic | None:
         number: Partition(partition.leader, list(partition.replicas), list(partition.isr))
         for number, partition in sorted(topic.partitions.items())
     }
-    return Topic(name, str(topic.id), is_internal(name), partitions, dict(broker.image.configs.topic(name)))
+    return Topic(name, is_internal(name), partitions, str(topic.id), dict(broker.image.configs.topic(name)))
 
 
 def led_logs(broker: "Services", name: str) -> Iterator[tuple[int, "UnifiedLog"]]:
@@ -43,16 +43,25 @@ def offsets_of(log: "UnifiedLog", earlier: Offsets | None = None, *, read_commit
     if earlier is not None and (earlier.start, earlier.end) == (start, end):
         records_end = earlier.records_end
     else:
-        search = EndSearch(start, end, log.last_stable_offset, inf) if read_committed else EndSearch(start, end)
+        search = _stable_search(log) if read_committed else EndSearch(start, end)
         while not search.is_done:
             search.take(_start_of_batch(log, search.end - 1))
         records_end = search.end
     return Offsets(start, end, records_end, log.log_end_offset, log.size, removed is not None and removed.end == start)
 
 
+def _stable_search(log: "UnifiedLog") -> EndSearch:
+    """Starts at the last stable offset. A transaction that began before it may have been aborted after it."""
+    search = EndSearch(log.log_start_offset, stable := log.last_stable_offset, inf)
+    if stable < log.high_watermark:
+        later = log.aborted_transactions(stable, log.high_watermark)
+        search.aborted = {aborted.producer_id for aborted in later if aborted.first_offset < stable}
+    return search
+
+
 def _start_of_batch(log: "UnifiedLog", offset: int) -> bytes:
     try:
-        regions = log.read(offset, 1, upper_bound=log.high_watermark, min_one=True).regions
+        _, regions, _ = log.read(offset, 1, upper_bound=log.high_watermark, min_one=True)
         return read_region(regions[0]._replace(length=min(regions[0].length, MAX_MARKER_BYTES))) if regions else b""
     except (KafkaError, OSError):  # a batch that cannot be read counts as records; fetches report the error
         return b""

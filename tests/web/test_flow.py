@@ -2,18 +2,19 @@
 
 import pytest
 
-from pykbroker.web.api.flow.group_state import GroupState, Member
+from pykbroker.state.model import Group, Member, Offsets
 from pykbroker.web.api.flow.picture import Picture
 from pykbroker.web.api.flow.scan import Changes, Trouble
 
-MEMBER = Member("m", "reader", "host", {"t": [0]}, {})
+MEMBER = Member("m", "reader", "host", frozenset("t"), frozenset([("t", 0)]))
 
 
-def sample(picture, second, end, offset, *, start=0, runs=True, topic_id="a", **more):
+def sample(picture, second, end, offset, *, start=0, runs=True, topic_id="a", markers=0, **more):
     members, subscribed = ([MEMBER], ["t"]) if runs else ([], [])
     offsets = {} if offset is None else {"t": {0: offset}}
-    group = GroupState("classic", "consumer", "Stable", 1, None, members, subscribed, [], offsets, {})
-    changes = Changes("", False, False, 0, {"t": (topic_id, 1, [(0, start, end, 10 * end)])}, {"g": group}, [], [], [])
+    group = Group("g", "classic", "Stable", members, subscribed, offsets)
+    led = {0: Offsets(start, end, end - markers, size=10 * end)}
+    changes = Changes("", False, False, 0, {"t": (topic_id, 1, led)}, {"g": group}, [], [], [])
     list(picture.update({1: [changes._replace(**more)]}, second))
     return picture.groups["g"]
 
@@ -48,7 +49,10 @@ def test_a_group_that_no_longer_commits_is_stuck():
 
 
 def test_the_marker_of_a_transaction_is_no_backlog():
-    assert story(lambda _: 11, lambda _: 10) == "keeps_up"
+    picture = Picture()
+    for second in range(120):
+        group = sample(picture, second, 11, 10, markers=1)
+        assert (group.health, group.lag) == ("keeps_up", 0)
 
 
 def test_a_stopped_group_is_red_only_until_it_starts_again():

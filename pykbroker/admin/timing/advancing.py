@@ -51,7 +51,7 @@ async def advance_clock(kit: LocalCluster, seconds: float) -> None:
         raise ValueError(f"time does not go back: {seconds:g} s")
     if not kit.clock.advanced_seconds + seconds <= MAX_ADVANCE_SECONDS:
         raise ValueError(f"the clock advances by at most 100 years in all, not by {seconds:g} s more")
-    with reporting_loss(kit, f"advance_clock ({words.duration(seconds)})"):
+    async with reporting_loss(kit, f"advance_clock ({words.duration(seconds)})"):
         await kit.part(Advancer).advance(seconds)
 
 

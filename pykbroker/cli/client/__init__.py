@@ -6,7 +6,8 @@ signals                 SIGTERM and SIGHUP stop a command as Ctrl-C does
 client_config, config_file    which broker and how to log in; the formats of --config
 connection              the clients of kafka-python, and their errors as sentences
 gaps                    what kafka-python lacks; the only module that uses its private parts
-topic_facts, group_facts    what the brokers tell
+topic_facts, group_facts    fill the types of state/model.py from Kafka's responses
+records_end                 where the records of a partition end, for the lag
 topics, groups, produce, consume, saving    the commands
 reader, writer          records out of topics and into them
 source, template, screen    input files, the format of consume -f, and tables and questions

@@ -1,44 +1,37 @@
-"""What the brokers tell about groups."""
+"""Fills state.model.Group from the responses of any Kafka."""
 
-from typing import Any, NamedTuple
+from types import SimpleNamespace
+from typing import Any
 
-from kafka import TopicPartition, errors
+from kafka import errors
 
 from pykbroker.cli.client import kafka_python_patches
 from pykbroker.cli.client.connection import Kafka, check, check_text
+from pykbroker.cli.client.kafka_python_patches import OwnRequest
 from pykbroker.cli.client.screen import missing
-from pykbroker.cli.client.topic_facts import Offsets
+from pykbroker.ids import TopicPartition
+from pykbroker.protocol.messages import consumer_group_describe as consumer
+from pykbroker.protocol.messages import describe_share_group_offsets as share_offsets
+from pykbroker.protocol.messages import share_group_describe as share
+from pykbroker.state.groups import member_of, subscribed_topics
+from pykbroker.state.model import Group, Member, by_topic
+
+# Request, version and response, by the type of group. kafka-python describes only classic groups.
+_DESCRIBE: dict[str, tuple[Any, int, Any]] = {
+    "consumer": (consumer.ConsumerGroupDescribeRequest, 0, consumer.ConsumerGroupDescribeResponse),
+    "share": (share.ShareGroupDescribeRequest, 1, share.ShareGroupDescribeResponse),
+}
+_SHARE_LAG_VERSION = 1  # of DescribeShareGroupOffsets
+_NOT_DESCRIBED = ""  # as the protocol of a group
 
 
-class Member(NamedTuple):
-    id: str
-    client: str
-    host: str
-    topics: list[str]
-    partitions: list[TopicPartition]
+def is_described(group: Group) -> bool:
+    """Returns whether the members are known. They are not for streams and Connect groups, or if ACLs deny it."""
+    return group.protocol != _NOT_DESCRIBED
 
 
-class Group(NamedTuple):
-    """`members`: None for the types whose members are not asked for, such as streams and connect."""
-
-    name: str
-    type: str
-    state: str
-    members: list[Member] | None
-    committed: Offsets
-
-    @property
-    def owners(self) -> dict[TopicPartition, Member]:
-        return {partition: member for member in self.members or () for partition in member.partitions}
-
-    @property
-    def topics(self) -> list[str]:
-        subscribed = {topic for member in self.members or () for topic in member.topics}
-        return sorted(subscribed | {partition.topic for partition in (*self.committed, *self.owners)})
-
-    @property
-    def is_active(self) -> bool:
-        return self.state not in ("Empty", "Dead") if self.members is None else bool(self.members)
+def is_active(group: Group) -> bool:
+    return bool(group.members) if is_described(group) else group.state not in ("Empty", "Dead")
 
 
 def listed(kafka: Kafka) -> dict[str, Any]:
@@ -46,67 +39,89 @@ def listed(kafka: Kafka) -> dict[str, Any]:
 
 
 def find(kafka: Kafka, names: list[str] | None = None) -> dict[str, Group]:
-    """Those of `names` that exist, or all that the user may see."""
+    """Returns those of `names` that exist, or all groups that the user may see."""
     rows = {name: row for name, row in sorted(listed(kafka).items()) if names is None or name in names}
     try:
         return _described(kafka, rows)
     except errors.GroupAuthorizationFailedError:
         if names:
             raise
-    # A user who may describe the cluster is told the names of all groups, but not more of each.
-    found: dict[str, Group] = {}
+    # A user who may describe the cluster gets the names of all groups, but may not be allowed to describe each.
+    groups: dict[str, Group] = {}
     for name, row in rows.items():
         try:
-            found |= _described(kafka, {name: row})
+            groups |= _described(kafka, {name: row})
         except errors.GroupAuthorizationFailedError:
-            found[name] = Group(name, _type(row), row.get("group_state", ""), None, {})
-    return found
+            groups[name] = _listed_group(name, row)
+    return groups
 
 
 def require(kafka: Kafka, names: list[str]) -> list[Group]:
-    """Raises Failure if one does not exist."""
-    found = find(kafka, names)
+    """Returns the groups. Raises Failure if one does not exist."""
+    groups = find(kafka, names)
     for name in names:
-        if name not in found:
+        if name not in groups:
             raise missing("group", name, listed(kafka))
-    return list(found.values())
+    return list(groups.values())
 
 
-def _type(row: dict[str, Any]) -> str:
+def _listed_group(name: str, row: dict[str, Any]) -> Group:
     kind = str(row.get("group_type") or "classic").lower()
-    return row["protocol_type"] if kind == "classic" and row["protocol_type"] not in ("", "consumer") else kind
+    if kind == "classic" and row["protocol_type"] not in ("", "consumer"):
+        kind = row["protocol_type"]
+    return Group(name, kind, row.get("group_state", ""), [], [], {}, protocol=_NOT_DESCRIBED)
 
 
 def _described(kafka: Kafka, rows: dict[str, Any]) -> dict[str, Group]:
-    types = {name: _type(row) for name, row in rows.items()}
-    classic = kafka.ask(kafka.admin.describe_groups, [name for name in rows if types[name] == "classic"])
-    offsets = kafka.ask(kafka.admin.list_group_offsets, [name for name in rows if types[name] != "share"])
-    found = {}
-    for name, kind in types.items():
-        members = None
-        if kind == "classic":
-            if classic[name]["group_state"] != "Dead":  # a group may be deleted after it was listed
+    groups = {name: _listed_group(name, row) for name, row in rows.items()}
+    classic = kafka.ask(kafka.admin.describe_groups, [name for name in rows if groups[name].type == "classic"])
+    commits = kafka.ask(kafka.admin.list_group_offsets, [name for name in rows if groups[name].type != "share"])
+    for name in rows:
+        group = groups[name]._replace(offsets=by_topic({key: at.offset for key, at in commits.get(name, {}).items()}))
+        if group.type == "classic":
+            state = classic[name]["group_state"]
+            if state != "Dead":  # a group may be deleted after it was listed
                 check_text(name, classic[name]["error"])
-            members = sorted(map(_classic_member, classic[name]["members"]))
-        elif kind in kafka_python_patches.DESCRIBED:
-            answer = kafka.ask(kafka_python_patches.describe_group, kafka.admin, kind, name)
-            check(name, answer.error_code, answer.error_message)
-            members = sorted(map(_member, answer.members))
-        committed = {partition: one.offset for partition, one in offsets.get(name, {}).items() if one.offset >= 0}
-        found[name] = Group(name, kind, classic.get(name, rows[name]).get("group_state", ""), members, committed)
-    return found
+            group = _with_members(group._replace(state=state), list(map(_classic_member, classic[name]["members"])))
+        elif group.type in _DESCRIBE:
+            request, version, response = _DESCRIBE[group.type]
+            described = _from_coordinator(kafka, name, OwnRequest(request(group_ids=[name]), version, response))
+            group = _with_members(group, list(map(_member, described.members)))
+        groups[name] = _with_share_offsets(kafka, group) if group.type == "share" else group
+    return groups
+
+
+def _from_coordinator(kafka: Kafka, name: str, request: OwnRequest) -> Any:
+    described = kafka.ask(kafka_python_patches.send_to_coordinator, kafka.admin, request, name).groups[0]
+    check(name, described.error_code, described.error_message)
+    return described
+
+
+def _with_members(group: Group, members: list[Member]) -> Group:
+    members.sort(key=lambda member: member.id)
+    return group._replace(members=members, subscribed=sorted(subscribed_topics(members)), protocol="consumer")
+
+
+def _with_share_offsets(kafka: Kafka, group: Group) -> Group:
+    request = share_offsets.DescribeShareGroupOffsetsRequest(
+        [share_offsets.DescribeShareGroupOffsetsRequestGroup(group.name, topics=None)]
+    )
+    if not kafka_python_patches.supports(kafka.admin, request, _SHARE_LAG_VERSION):
+        return group
+    message = OwnRequest(request, _SHARE_LAG_VERSION, share_offsets.DescribeShareGroupOffsetsResponse)
+    return group.with_share_offsets(_from_coordinator(kafka, group.name, message))
 
 
 def _classic_member(row: dict[str, Any]) -> Member:
-    """During a rebalance a member has neither subscription nor assignment."""
+    """Converts a classic member, which has neither subscription nor assignment during a rebalance."""
     subscription, assignment = row["member_metadata"], row["member_assignment"]
     topics = subscription["topics"] if isinstance(subscription, dict) else []
     assigned = assignment["assigned_partitions"] if isinstance(assignment, dict) else []
-    partitions = sorted(TopicPartition(one["topic"], number) for one in assigned for number in one["partitions"])
-    return Member(row["member_id"], row["client_id"], row["client_host"].lstrip("/"), topics, partitions)
+    partitions = (TopicPartition(topic["topic"], number) for topic in assigned for number in topic["partitions"])
+    return member_of(SimpleNamespace(**row), topics, partitions)
 
 
 def _member(row: Any) -> Member:
     assigned = row.assignment.topic_partitions
-    partitions = sorted(TopicPartition(one.topic_name, number) for one in assigned for number in one.partitions)
-    return Member(row.member_id, row.client_id, row.client_host.lstrip("/"), row.subscribed_topic_names, partitions)
+    partitions = (TopicPartition(topic.topic_name, number) for topic in assigned for number in topic.partitions)
+    return member_of(row, row.subscribed_topic_names, partitions)

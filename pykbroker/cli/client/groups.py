@@ -8,12 +8,13 @@ from typing import Any
 
 from kafka import OffsetAndMetadata, TopicPartition, errors
 
-from pykbroker.cli.client import group_facts, topic_facts
+from pykbroker.cli.client import group_facts, records_end, topic_facts
 from pykbroker.cli.client.connection import Kafka, check_text
-from pykbroker.cli.client.group_facts import Group
 from pykbroker.cli.client.screen import Failure, confirm, figure, remark, result, table
 from pykbroker.cli.client.topic_facts import END, Offsets
 from pykbroker.cli.output import as_json
+from pykbroker.state.lag import Lag, positions
+from pykbroker.state.model import Group, Member, Topic
 from pykbroker.text import words
 
 Report = dict[str, Any]  # a group as --json prints it
@@ -51,53 +52,65 @@ def _add_trend(kafka: Kafka, reports: list[Report], seconds: float) -> None:
 
 
 def _reports(kafka: Kafka, groups: Collection[Group]) -> list[Report]:
-    topics = topic_facts.find(kafka)
-    read = {partition for group in groups for partition in (*group.committed, *group.owners)}
-    ends = topic_facts.offsets(kafka, read.intersection(topic_facts.with_leader(topics.values())), END)
-    return [_report(group, ends, topics) for group in groups]
+    wanted = {name for group in groups for name in group.topics}
+    existing = [topic for topic in topic_facts.find(kafka).values() if topic.name in wanted]
+    topics = {topic.name: topic for topic in topic_facts.with_offsets(kafka, existing)}
+    # Only a partition in which a group seems to lag is worth a fetch.
+    lagging = {
+        at.partition: at.offsets for group in groups for at in positions(group, topics) if at.offsets and at.lag != 0
+    }
+    ends = records_end.find(kafka, {key: topics[key.topic].partitions[key.partition] for key in lagging})
+    for key, offsets in lagging.items():
+        topics[key.topic].set_offsets(key.partition, offsets._replace(records_end=ends[key]))
+    return [_report(group, topics) for group in groups]
 
 
-def _report(group: Group, ends: Offsets, topics: Collection[str]) -> Report:
-    owners, rows = group.owners, []
-    for partition in sorted({*group.committed, *owners}):
-        committed, end = group.committed.get(partition), ends.get(partition)
-        lag = None if committed is None or end is None else end - committed
-        client = owners[partition].client if partition in owners else None
-        rows.append(partition._asdict() | {"committed": committed, "end": end, "lag": lag, "client": client})
-    lags = [max(0, row["lag"]) for row in rows if row["lag"] is not None]
+def _report(group: Group, topics: dict[str, Topic]) -> Report:
+    clients = {partition: member.client for member in group.members for partition in member.partitions}
+    rows = [
+        partition._asdict()
+        | {"committed": offset, "end": offsets and offsets.end, "lag": lag, "client": clients.get(partition)}
+        for partition, offset, offsets, lag in positions(group, topics)
+        if offset is not None or partition in clients
+    ]
+    total = Lag.of(group, topics)
     return {
         "name": group.name,
         "type": group.type,
         "state": group.state,
         "topics": group.topics,
         "missing_topics": [name for name in group.topics if name not in topics],
-        "lag": sum(lags) if lags else None,
-        "members": None if group.members is None else [member._asdict() for member in group.members],
+        "lag": total.records,
+        "unknown_partitions": total.unknown_partitions,
+        "members": list(map(_member_report, group.members)) if group_facts.is_described(group) else None,
         "partitions": rows,
     }
 
 
+def _member_report(member: Member) -> Report:
+    reading = {"topics": sorted(member.topics), "partitions": sorted(member.partitions)}
+    return {"id": member.id, "client": member.client, "host": member.host, **reading}
+
+
 def _summary(report: Report) -> list[str]:
-    return [words.name(report["name"]), words.names(report["topics"]) or "-", _standing(report), _members(report)]
+    return [words.name(report["name"]), words.names(report["topics"]) or "-", _status(report), _members(report)]
 
 
-def _standing(report: Report) -> str:
+def _status(report: Report) -> str:
     parts = [f"the topic {words.name(name)} doesn't exist" for name in report["missing_topics"][:1]]
-    if report["lag"]:
-        parts.append(f"{report['lag']:,} behind")
+    lag, rows = Lag(report["lag"], report["unknown_partitions"]), report["partitions"]
+    if lag.records or (lag.records == 0 and lag.unknown_partitions):
+        parts.append(str(lag))
         if rate := report.get("lag_per_second"):
             parts.append(f"{'growing' if rate > 0 else 'shrinking'} by {abs(round(rate) or rate):,}/s")
-    rows = report["partitions"]
     if any(row["end"] is None for row in rows):
         parts.append("a partition has no leader")
-    if any((row["lag"] or 0) < 0 for row in rows):
-        parts.append("an offset lies beyond the end")
-    if report["lag"] is not None and (unread := sum(row["committed"] is None and bool(row["end"]) for row in rows)):
-        parts.append(f"nothing committed in {words.count(unread, 'partition')}")
-    if parts or report["lag"] == 0:
+    if any(row["lag"] is not None and row["committed"] > row["end"] for row in rows):
+        parts.append("an offset is past the end")
+    if parts or lag.records == 0:
         return ", ".join(parts) or "up to date"
     is_known = report["members"] is not None and report["type"] != "share"
-    return "nothing committed" if is_known else f"a {report['type']} group"
+    return f"{lag}, " + ("nothing committed" if is_known else f"a {report['type']} group")
 
 
 def _members(report: Report) -> str:
@@ -113,7 +126,7 @@ def _members(report: Report) -> str:
 def _describe(kafka: Kafka, options: Namespace) -> None:
     for report in _reports(kafka, group_facts.require(kafka, options.names)):
         kind = f"{report['type']}, {report['state']}"
-        result(options, f"{words.name(report['name'])} ({kind}): {_standing(report)}, {_members(report)}", **report)
+        result(options, f"{words.name(report['name'])} ({kind}): {_status(report)}, {_members(report)}", **report)
         if report["partitions"] and not options.json:
             keys = ("partition", "committed", "end", "lag")
             rows = [
@@ -131,9 +144,9 @@ def _describe(kafka: Kafka, options: Namespace) -> None:
 def _reset(kafka: Kafka, options: Namespace) -> None:
     group, targets = _plan(kafka, options)
     name = words.name(group.name)
-    moves = [one._asdict() | {"from": group.committed.get(one), "to": target} for one, target in targets.items()]
+    moves = [one._asdict() | {"from": group.offset(*one), "to": target} for one, target in targets.items()]
     if not options.json:
-        table(_move(one, group.committed.get(one), target) for one, target in targets.items())
+        table(_move(one, group.offset(*one), target) for one, target in targets.items())
     if options.dry_run:
         result(options, "Nothing was changed.", name=group.name, changed=False, partitions=moves)
         return
@@ -147,7 +160,7 @@ def _plan(kafka: Kafka, options: Namespace) -> tuple[Group, Offsets]:
     name, *topics = options.names
     if topics and name not in group_facts.listed(kafka):
         remark(f"There is no group {words.name(name)} yet: a reset creates it.")
-        group = Group(name, "classic", "Empty", [], {})
+        group = Group(name, "classic", "Empty", [], [], {})
     else:
         [group] = group_facts.require(kafka, [name])
     if group.type == "share":
@@ -176,8 +189,8 @@ def _commit(kafka: Kafka, name: str, targets: Offsets) -> None:
 
 
 def _require_stopped(group: Group) -> None:
-    if group.is_active:
-        clients = words.names(member.client for member in group.members or ()) or "its members"
+    if group_facts.is_active(group):
+        clients = words.names(member.client for member in group.members) or "its members"
         raise Failure(f"{words.name(group.name)} is still reading: stop {clients} first. Nothing was changed.")
 
 

@@ -13,17 +13,9 @@ from kafka.protocol.metadata import MetadataRequest
 from kafka.protocol.producer import ProduceRequest
 from kafka.record import default_records, legacy_records
 
-from pykbroker.protocol.messages import consumer_group_describe as consumer
-from pykbroker.protocol.messages import share_group_describe as share
 from pykbroker.record.builder import decode_header_name
 from pykbroker.record.compression import Codec, compress, decompress
 from pykbroker.serde.record import NewRecord
-
-# By the type of group: API key, version, request, response.
-DESCRIBED: dict[str, tuple[int, int, Any, Any]] = {
-    "consumer": (69, 0, consumer.ConsumerGroupDescribeRequest, consumer.ConsumerGroupDescribeResponse),
-    "share": (77, 1, share.ShareGroupDescribeRequest, share.ShareGroupDescribeResponse),
-}
 
 
 def add_snappy() -> None:
@@ -110,14 +102,18 @@ def positions(reader: Any) -> dict[Any, int]:
 def auto_create(admin: Any, topic: str) -> int:
     """Asks for the topic as a producer does. The error code, unless it only says that the topic is not there yet."""
     request = MetadataRequest(topics=[MetadataRequest.MetadataRequestTopic(name=topic)], allow_auto_topic_creation=True)
-    code: int = _send(admin, request, None).topics[0].error_code
+    code: int = send(admin, request, None).topics[0].error_code
     return 0 if errors.for_code(code).retriable else code
 
 
-def describe_group(admin: Any, kind: str, name: str) -> Any:
-    """A group of a type in DESCRIBED, as its coordinator tells it."""
-    coordinator = admin._manager.run(admin._find_coordinator_id, name)
-    return _send(admin, _Describe(kind, name), coordinator).groups[0]
+def supports(admin: Any, request: Any, version: int) -> bool:
+    """Returns whether the cluster serves this version of one of our own requests."""
+    lowest, highest = admin._manager.broker_version_data.api_versions.get(request.API_KEY, (0, -1))
+    return bool(lowest <= version <= highest)
+
+
+def send_to_coordinator(admin: Any, request: Any, group: str) -> Any:
+    return send(admin, request, admin._manager.run(admin._find_coordinator_id, group))
 
 
 def flush(producer: Any, timeout: float) -> None:
@@ -138,23 +134,23 @@ def produce_batch(admin: Any, topic: str, partition: int, leader: int, batch: by
     """Raises KafkaError."""
     data = [(topic, [(partition, batch)])]
     request = ProduceRequest(transactional_id=None, acks=-1, timeout_ms=30_000, topic_data=data, max_version=9)
-    if code := _send(admin, request, leader).responses[0].partition_responses[0].error_code:
+    if code := send(admin, request, leader).responses[0].partition_responses[0].error_code:
         raise errors.for_code(code)()
 
 
-def _send(admin: Any, request: Any, broker: int | None) -> Any:
+def send(admin: Any, request: Any, broker: int | None, timeout: float | None = None) -> Any:
     async def exchange() -> Any:
-        return await admin._manager.send(request, node_id=broker)
+        return await admin._manager.send(request, node_id=broker, request_timeout_ms=timeout and timeout * 1000)
 
     return admin._manager.run(exchange)
 
 
-class _Describe:
-    """Our own messages, in the three roles that kafka-python's parser knows: request, header and response class."""
+class OwnRequest:
+    """Wraps one of our own messages for kafka-python, as request, header and response class. Flexible versions only."""
 
-    def __init__(self, kind: str, name: str) -> None:
-        self.API_KEY, self.API_VERSION, request, self._response = DESCRIBED[kind]
-        self._request = request(group_ids=[name])
+    def __init__(self, request: Any, version: int, response: Any, client_id_suffix: str = "") -> None:
+        self.API_KEY, self.API_VERSION = int(request.API_KEY), version
+        self._request, self._response, self._client_id_suffix = request, response, client_id_suffix
         self.header = self
 
     def with_header(self, correlation_id: int, client_id: str) -> None:
@@ -163,7 +159,7 @@ class _Describe:
             request_api_key=self.API_KEY,
             request_api_version=self.API_VERSION,
             correlation_id=correlation_id,
-            client_id=client_id,
+            client_id=client_id + self._client_id_suffix,
         )
 
     def encode(self, **_: bool) -> bytes:

@@ -1,7 +1,7 @@
-"""What the brokers tell about topics. No question here creates one."""
+"""Fills state.model.Topic from the responses of any Kafka. No request here creates a topic."""
 
 from collections.abc import Iterable
-from typing import Any, NamedTuple
+from typing import Any
 
 from kafka import TopicPartition, errors
 from kafka.admin import ConfigResource
@@ -10,28 +10,16 @@ from pykbroker.cli.client import kafka_python_patches
 from pykbroker.cli.client.connection import Kafka, check
 from pykbroker.cli.client.screen import Failure, missing, remark
 from pykbroker.serde.position import Position
+from pykbroker.state import model
+from pykbroker.state.model import Partition, Topic
 from pykbroker.text import words
 
 START, END = -2, -1  # as timestamps of ListOffsets
 Offsets = dict[TopicPartition, int]
 
 
-class Replicas(NamedTuple):
-    """`leader`: -1 while there is none."""
-
-    leader: int
-    replicas: list[int]
-    in_sync: list[int]
-
-
-class Topic(NamedTuple):
-    name: str
-    is_internal: bool
-    partitions: dict[TopicPartition, Replicas]
-
-
 def find(kafka: Kafka, names: Iterable[str] | None = None) -> dict[str, Topic]:
-    """Those of `names` that exist, or all."""
+    """Returns those of `names` that exist, or all topics, without offsets."""
     found = {}
     for row in kafka.ask(kafka.admin.describe_topics, None if names is None else list(names)):
         if row["error_code"] == errors.InvalidTopicError.errno:
@@ -43,15 +31,17 @@ def find(kafka: Kafka, names: Iterable[str] | None = None) -> dict[str, Topic]:
 
 
 def _topic(row: dict[str, Any]) -> Topic:
-    partitions = {}
-    for one in sorted(row["partitions"], key=lambda one: one["partition_index"]):
-        replicas = Replicas(one["leader_id"], one["replica_nodes"], one["isr_nodes"])
-        partitions[TopicPartition(row["name"], one["partition_index"])] = replicas
-    return Topic(row["name"], row["is_internal"], partitions)
+    partitions = {
+        partition["partition_index"]: Partition(
+            partition["leader_id"], partition["replica_nodes"], partition["isr_nodes"]
+        )
+        for partition in row["partitions"]
+    }
+    return Topic(row["name"], row["is_internal"], dict(sorted(partitions.items())))
 
 
 def require(kafka: Kafka, names: list[str]) -> list[Topic]:
-    """Raises Failure if one does not exist."""
+    """Returns the topics. Raises Failure if one does not exist."""
     found = find(kafka, names)
     for name in names:
         if name not in found:
@@ -60,7 +50,7 @@ def require(kafka: Kafka, names: list[str]) -> list[Topic]:
 
 
 def with_leader(topics: Iterable[Topic]) -> list[TopicPartition]:
-    return [partition for topic in topics for partition, own in topic.partitions.items() if own.leader >= 0]
+    return [TopicPartition(topic.name, n) for topic in topics for n, own in topic.partitions.items() if own.leader >= 0]
 
 
 def chosen(topics: Iterable[Topic], numbers: list[int] | None = None) -> list[TopicPartition]:
@@ -68,12 +58,11 @@ def chosen(topics: Iterable[Topic], numbers: list[int] | None = None) -> list[To
     found = []
     for topic in topics:
         for number in sorted(set(numbers or range(len(topic.partitions)))):
-            partition = TopicPartition(topic.name, number)
-            if partition not in topic.partitions:
+            if number not in topic.partitions:
                 raise Failure(f"{topic.name} has no partition {number}: its last is {len(topic.partitions) - 1}")
-            if topic.partitions[partition].leader < 0:
+            if topic.partitions[number].leader < 0:
                 raise Failure(f"partition {number} of {topic.name} has no leader: start the brokers that hold it")
-            found.append(partition)
+            found.append(TopicPartition(topic.name, number))
     return found
 
 
@@ -82,6 +71,16 @@ def offsets(
 ) -> Offsets:
     found = kafka.ask(kafka.admin.list_partition_offsets, dict.fromkeys(partitions, time), isolation)
     return {partition: one.offset for partition, one in sorted(found.items())}
+
+
+def with_offsets(kafka: Kafka, topics: list[Topic]) -> list[Topic]:
+    """Adds the offsets of the partitions that have a leader. Their `records_end` is the high watermark."""
+    led = with_leader(topics)
+    starts, ends = offsets(kafka, led, START), offsets(kafka, led, END)
+    by_name = {topic.name: topic._replace(partitions=dict(topic.partitions)) for topic in topics}
+    for key, end in ends.items():
+        by_name[key.topic].set_offsets(key.partition, model.Offsets(starts[key], end, end))
+    return list(by_name.values())
 
 
 def offsets_at(kafka: Kafka, position: Position, ends: Offsets) -> Offsets:

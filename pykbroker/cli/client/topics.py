@@ -12,8 +12,9 @@ from pykbroker.capture.redaction import redact_text
 from pykbroker.cli.client import group_facts, topic_facts
 from pykbroker.cli.client.connection import Kafka, check, check_text
 from pykbroker.cli.client.screen import confirm, figure, remark, result, table
-from pykbroker.cli.client.topic_facts import END, START, Topic
+from pykbroker.cli.client.topic_facts import END
 from pykbroker.cli.output import as_json
+from pykbroker.state.model import Partition, Topic
 from pykbroker.text import words
 
 Report = dict[str, Any]  # a topic as --json prints it
@@ -36,8 +37,6 @@ def _list(kafka: Kafka, options: Namespace) -> None:
 
 
 def _reports(kafka: Kafka, topics: list[Topic]) -> list[Report]:
-    led = topic_facts.with_leader(topics)
-    starts, ends = topic_facts.offsets(kafka, led, START), topic_facts.offsets(kafka, led, END)
     sizes = topic_facts.sizes(kafka, topics)
     readers = defaultdict(list)
     for group in group_facts.find(kafka).values():
@@ -46,17 +45,22 @@ def _reports(kafka: Kafka, topics: list[Topic]) -> list[Report]:
     return [
         {
             "name": topic.name,
-            "records": sum(ends[one] - starts[one] for one in topic.partitions if one in ends),
-            "bytes": sum(sizes.get(one, 0) for one in topic.partitions) if sizes else None,
+            "records": sum(offsets.end - offsets.start for offsets in topic.offsets.values()),
+            "bytes": sum(sizes.get((topic.name, number), 0) for number in topic.partitions) if sizes else None,
             "groups": readers[topic.name],
             "partitions": [
-                {"partition": one.partition, "start": starts.get(one), "end": ends.get(one), "bytes": sizes.get(one)}
-                | replicas._asdict()
-                for one, replicas in topic.partitions.items()
+                _partition_report(number, partition, sizes.get((topic.name, number)))
+                for number, partition in topic.partitions.items()
             ],
         }
-        for topic in topics
+        for topic in topic_facts.with_offsets(kafka, topics)
     ]
+
+
+def _partition_report(number: int, partition: Partition, size: int | None) -> Report:
+    start, end = partition.offsets[:2] if partition.offsets else (None, None)
+    brokers = {"leader": partition.leader, "replicas": partition.replicas, "in_sync": partition.in_sync}
+    return {"partition": number, "start": start, "end": end, "bytes": size, **brokers}
 
 
 def _summary(report: Report) -> list[str]:
@@ -156,7 +160,7 @@ def _alter(kafka: Kafka, options: Namespace) -> None:
     configs, unset = dict(options.set or ()), options.unset or []
     shown = _redacted(configs)
     changes = configs | dict.fromkeys(unset, (AlterConfigOp.DELETE, None))
-    for name, _, partitions in topic_facts.require(kafka, options.names):
+    for name, _, partitions, *_ in topic_facts.require(kafka, options.names):
         count = options.partitions or len(partitions)
         # A first pass only validates, so that a mistake in one half leaves the other undone.
         for is_trial in (True, False):

@@ -6,18 +6,18 @@ from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
 from typing import Any
 
-from kafka import KafkaProducer, TopicPartition, errors
+from kafka import KafkaProducer, errors
 from kafka.partitioner import StickyPartitioner
 
 from pykbroker.cli.client import kafka_python_patches, topic_facts, topics
 from pykbroker.cli.client.connection import Kafka, check, told
 from pykbroker.cli.client.screen import Failure, remark, result
-from pykbroker.cli.client.topic_facts import Topic
 from pykbroker.record.compression import CODEC_NAMES
 from pykbroker.serde.batches import batch_of, fitting_batch, size_of
 from pykbroker.serde.partitioners import MURMUR2
 from pykbroker.serde.record import NewRecord
 from pykbroker.serde.text import MAX_PIECE
+from pykbroker.state.model import Topic
 from pykbroker.text import words
 
 # kafka-python's producer buffers without a limit, so the writer waits for it after this many bytes.
@@ -104,7 +104,7 @@ class Writer:
 
     def _send_alone(self, record: NewRecord) -> None:
         self._flush()
-        name, _, partitions = self.topic
+        name, partitions = self.topic.name, self.topic.partitions
         number, now = record.partition, time.time_ns() // 1_000_000
         if number is None:
             number = MURMUR2.partition(record.key or b"", len(partitions))
@@ -112,9 +112,7 @@ class Writer:
             batch = fitting_batch([record], now, self._max_bytes)
         else:
             batch = batch_of([record], now, CODEC_NAMES[self._compression or "none"])
-        kafka_python_patches.produce_batch(
-            self._kafka.admin, name, number, partitions[TopicPartition(name, number)].leader, batch
-        )
+        kafka_python_patches.produce_batch(self._kafka.admin, name, number, partitions[number].leader, batch)
         self._written += 1
 
     def _note(self, line: int | None, outcome: Any) -> None:

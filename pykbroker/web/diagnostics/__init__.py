@@ -3,7 +3,6 @@
 private_port  the loopback port that every pykbroker opens for `pykbroker why` and `pykbroker watch`
 private_site  the routes of the private port
 routes        /api/events, its stream and /api/why
-report        what one broker knows about a group, topic or client
 status        describes a group, topic or client from the reports of all brokers
 tail          the requests of one broker, for one watcher
 """

@@ -16,8 +16,7 @@ from pykbroker.admin.events import BrokerEvents, broker_events
 from pykbroker.admin.local_broker import LocalBroker
 from pykbroker.admin.operation import AsyncFunction, broker_call
 from pykbroker.supervisor.merging import Merger, Told
-from pykbroker.web.diagnostics.report import about_name
-from pykbroker.web.diagnostics.status import similar_names, status, topics_of
+from pykbroker.web.diagnostics.status import status
 from pykbroker.web.diagnostics.tail import Tail
 from pykbroker.web.messages import STREAM, STREAM_COMMENT, Refusal, Request, Response, Route, json_response
 
@@ -119,11 +118,7 @@ async def _diagnose(cluster: Cluster, name: str | None) -> dict[str, Any]:
     about: list[str] = []
     similar: list[str] = []
     if name is not None:
-        reports = list((await cluster.brokers.call_all(about_name, name)).values())
-        if topics := topics_of(name, reports):
-            reports = list((await cluster.brokers.call_all(about_name, name, topics)).values())
-        events, about = status(name, reports, events, all_serve=not absent)
-        similar = similar_names(name, reports)
+        events, about, similar = await status(cluster, name, events, all_serve=not absent)
     return {"events": events, "about": about, "absent_brokers": absent, "similar": similar}
 
 

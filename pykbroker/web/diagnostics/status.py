@@ -1,84 +1,111 @@
-"""How a group, topic or client is, from the reports of all brokers. Without I/O."""
+"""Describes the group, topic or client that has a given name, for `pykbroker why NAME`."""
 
-from collections.abc import Iterator
-from typing import Any
+from collections.abc import Iterator, Mapping
+from functools import partial
+from typing import NamedTuple
 
+from pykbroker.admin.cluster import Cluster
+from pykbroker.admin.groups import describe_group
+from pykbroker.admin.local_broker import LocalBroker
+from pykbroker.admin.operation import broker_call
+from pykbroker.admin.topics import describe_topics
+from pykbroker.pending import in_thread
+from pykbroker.state.groups import coordinated_groups, subscribed_topics
+from pykbroker.state.lag import Lag
+from pykbroker.state.model import Group, Topic
 from pykbroker.supervisor.merging import Told
 from pykbroker.text import words
 from pykbroker.text.near_names import closest
-from pykbroker.web.diagnostics.report import Report
-
-_Offsets = dict[tuple[str, int], tuple[int, int]]
 
 
-def _first(key: str, reports: list[Report]) -> Any:
-    return next((one[key] for one in reports if one.get(key) is not None), None)
+class Status(NamedTuple):
+    """`events` concern the name. `about` has a sentence for each thing with the name. If none has it, see `similar`."""
+
+    events: list[Told]
+    about: list[str]
+    similar: list[str]
 
 
-def _all(key: str, reports: list[Report]) -> list[Any]:
-    return [row for one in reports for row in one.get(key, ())]
+class _Uses(NamedTuple):
+    """`readers`: the groups that read a topic of the name. The other fields are about a client id of the name."""
+
+    readers: list[str]
+    member_of: list[str]
+    connections: int
 
 
-def _read_by_group(reports: list[Report]) -> set[str]:
-    group = _first("group", reports)
-    return set() if group is None else {row[0] for row in group["assigned"] or group["committed"]}
-
-
-def topics_of(name: str, reports: list[Report]) -> tuple[str, ...]:
-    """The topics whose offsets status() needs; other brokers than the coordinator may lead them."""
-    return tuple(_read_by_group(reports) | ({name} if _first("topic", reports) else set()))
-
-
-def similar_names(name: str | None, reports: list[Report]) -> list[str]:
-    """Returns the groups, topics and clients that an unknown name may mean, the closest first."""
-    return [] if not name or any(_things(reports)) else closest(name, _all("similar", reports))
-
-
-def status(name: str, reports: list[Report], events: list[Told], *, all_serve: bool) -> tuple[list[Told], list[str]]:
-    """Those of `events` that concern the name, and a sentence for each thing that has the name."""
-    groups = set(_all("member_of", reports))
+async def status(cluster: Cluster, name: str, events: list[Told], *, all_serve: bool) -> Status:
+    group = await describe_group(cluster, name)
+    topics = await describe_topics(cluster, sorted({name, *(group.topics if group else ())}))
+    reported = (await cluster.brokers.call_all(uses_of, name)).values()
+    uses = _Uses(
+        [reader for part in reported for reader in part.readers],
+        [joined for part in reported for joined in part.member_of],
+        sum(part.connections for part in reported),
+    )
     own = [
-        one
-        for one in events
-        if name in (one["group"], one["topic"], one["client"]) or (one["client"] is None and one["group"] in groups)
+        event
+        for event in events
+        if name in (event["group"], event["topic"], event["client"])
+        or (event["client"] is None and event["group"] in uses.member_of)
     ]
-    is_well = not own and all_serve
-    return own, [
-        f"{kind} {words.name(name)}{' is well' if is_well and works else ''}: {', '.join(figures)}."
-        for kind, works, figures in _things(reports)
+    about = [
+        f"{kind} {words.name(name)}{' is well' if works and all_serve and not own else ''}: {', '.join(figures)}."
+        for kind, works, figures in _things(name, group, topics, uses)
     ]
+    if about or not name:
+        return Status(own, about, [])
+    candidates = (await cluster.brokers.call_all(similar_names, name)).values()
+    return Status(own, about, closest(name, [similar for part in candidates for similar in part]))
 
 
-def _things(reports: list[Report]) -> Iterator[tuple[str, bool, list[str]]]:
-    offsets = {(topic, number): (start, end) for topic, number, start, end in _all("offsets", reports)}
-    if (group := _first("group", reports)) is not None:
-        yield "Group", group["is_stable"], list(_of_group(group, offsets))
-    if (topic := _first("topic", reports)) is not None:
-        spans = [end - start for (name, _), (start, end) in offsets.items() if name == topic["name"]]
-        leaderless, readers = topic["partitions"] - len(spans), _all("readers", reports)
+@broker_call(timeout=10.0)
+async def uses_of(local: LocalBroker, name: str) -> _Uses:
+    groups = list(coordinated_groups(local.broker, with_members=True))
+    return _Uses(
+        [group.name for group in groups if name in subscribed_topics(group.members)],
+        [group.name for group in groups if any(member.client == name for member in group.members)],
+        sum(session.client_id == name for session in local.broker.why.sampler.sessions),
+    )
+
+
+@broker_call(timeout=10.0)
+async def similar_names(local: LocalBroker, name: str) -> list[str]:
+    broker = local.broker
+    clients = {session.client_id for session in broker.why.sampler.sessions if session.client_id}
+    known = [*clients, *(group.name for group in coordinated_groups(broker)), *broker.image.topics.names()]
+    return await in_thread(partial(closest, name, known))
+
+
+def _things(
+    name: str, group: Group | None, topics: Mapping[str, Topic], uses: _Uses
+) -> Iterator[tuple[str, bool, list[str]]]:
+    """Yields the kind of each thing with the name, whether it works, and its figures."""
+    if group is not None:
+        yield "Group", group.state == "Stable", list(_about_group(group, topics))
+    if (topic := topics.get(name)) is not None:
+        spans = [offsets.end - offsets.start for offsets in topic.offsets.values()]
+        leaderless = len(topic.partitions) - len(spans)
         figures = [
-            words.count(topic["partitions"], "partition"),
+            words.count(len(topic.partitions), "partition"),
             f"{leaderless:,} without a leader" if leaderless else words.count(sum(spans), "offset"),
-            f"read by {words.names(readers)}" if readers else "no group reads it now",
+            f"read by {words.names(uses.readers)}" if uses.readers else "no group reads it now",
         ]
         yield "Topic", not leaderless, figures
-    connections, groups = sum(one.get("connections", 0) for one in reports), _all("member_of", reports)
-    if connections or groups:
-        membership = f"member of {words.names(groups)}" if groups else "in no group"
-        yield "Client", connections > 0, [words.count(connections, "connection"), membership]
+    if uses.connections or uses.member_of:
+        membership = f"member of {words.names(uses.member_of)}" if uses.member_of else "in no group"
+        yield "Client", uses.connections > 0, [words.count(uses.connections, "connection"), membership]
 
 
-def _of_group(group: dict[str, Any], offsets: _Offsets) -> Iterator[str]:
-    committed = {(topic, number): offset for topic, number, offset in group["committed"]}
-    read = {(topic, number) for topic, number in group["assigned"]} or set(committed)
-    yield words.count(group["members"], "member")
-    if group["members"] and not group["is_stable"]:
+def _about_group(group: Group, topics: Mapping[str, Topic]) -> Iterator[str]:
+    assigned: set[tuple[str, int]] = {partition for member in group.members for partition in member.partitions}
+    read = assigned or {(topic, number) for topic, offsets in group.offsets.items() for number in offsets}
+    yield words.count(len(group.members), "member")
+    if group.members and group.state != "Stable":
         yield "rebalancing"
     if read:
         yield f"{words.count(len(read), 'partition')} of {words.names(topic for topic, _ in read)}"
-    if known := read & committed.keys() & offsets.keys():
-        behind = sum(max(0, offsets[tp][1] - max(offsets[tp][0], committed[tp])) for tp in known)
-        is_whole = all(tp in offsets and offsets[tp][0] == offsets[tp][1] for tp in read - known)
-        yield f"{behind:,} behind" + ("" if is_whole else f" on {len(known):,} of them")
-    elif not read & committed.keys():
+    if not group.offsets:
         yield "no committed offsets"
+    if group.topics:
+        yield str(Lag.of(group, topics))

@@ -2,7 +2,7 @@
 
 import pytest
 
-from pykbroker.admin.groups import Groups
+from pykbroker.admin.groups import describe_group
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages.consumer_group_heartbeat import ConsumerGroupHeartbeatRequest
 from pykbroker.protocol.messages.find_coordinator import FindCoordinatorRequest
@@ -83,8 +83,8 @@ def member(request, kafka):
 
 def members(kafka):
     async def client_ids(kit):
-        group = Groups(kit.nodes).get("g")
-        return sorted(member.client_id for _, member in group.members.items()) if group else []
+        group = await describe_group(kit, "g")
+        return sorted(member.client for member in group.members) if group else []
 
     return kafka._call(client_ids)
 

@@ -2,7 +2,6 @@
 
 sampling     Flow, the part of a Site that takes the samples
 scan         inside a broker: what has changed since the last sample
-group_state  a group of any kind as its coordinator has it
 picture      the samples of all brokers put together, without I/O; of topic and group
 series       a figure over time
 steps        long work in short steps, and what it costs

@@ -7,16 +7,16 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import StrEnum
 
-from pykbroker.web.api.flow.group_state import GroupState
+from pykbroker.state import model
+from pykbroker.state.lag import Lag, partition_lag
 from pykbroker.web.api.flow.series import Series
 from pykbroker.web.api.flow.steps import Steps
 from pykbroker.web.api.flow.topic import Partition, Topic
 
 HISTORY = 900.0  # seconds, as are the next
 _LATE = 10.0  # a commit that leaves older records unread is late
-_LONGEST_COMMIT_PAUSE = 45.0  # Kafka Streams commits every 30 s
+_MAX_COMMIT_PAUSE = 45.0  # Kafka Streams commits every 30 s
 _TREND = 10.0
-_MARKER = 1  # the end of a transaction takes an offset, which some clients never commit
 
 
 class Health(StrEnum):
@@ -47,29 +47,27 @@ class Position:
     is_past_end: bool = False
     lags: Series = field(default_factory=lambda: Series(HISTORY))
 
-    def move(self, offset: int | None, lag: int | None, last_sample: float) -> int:
+    def move(self, offset: int | None, share_lag: int | None, last_sample: float) -> int:
         """Returns the number of records that were read."""
-        before, self.offset, partition = self.offset, offset, self.partition
+        before, self.offset, offsets = self.offset, offset, self.partition.offsets
         if offset != before:
             self.moved_after = last_sample
-        if offset is None or partition.leader is None:
-            self.lag, self.is_past_end = None, False
+        self.lag, self.is_past_end = partition_lag(offset, offsets, share_lag), False
+        if offset is None or offsets is None:
             return 0
         # A new commit may be past an end that another broker reported a moment earlier.
-        self.is_past_end = offset == before and offset > partition.end
-        left = max(partition.end - max(offset, partition.start), 0)
-        self.lag = left if lag is None else min(lag, left)
-        return 0 if before is None else max(min(offset, partition.end) - max(before, partition.start), 0)
+        self.is_past_end = offset == before and offset > offsets.end
+        return 0 if before is None else max(min(offset, offsets.end) - max(before, offsets.start), 0)
 
     def is_late(self, now: float) -> bool:
-        due = self.partition.ends.at(max(self.moved_after - _LATE, now - _LONGEST_COMMIT_PAUSE))
-        return due is not None and (self.lag or 0) - _MARKER > self.partition.end - due
+        due = self.partition.ends.at(max(self.moved_after - _LATE, now - _MAX_COMMIT_PAUSE))
+        return due is not None and (self.lag or 0) > self.partition.last.records_end - due
 
 
 class Group:
     """`rates`: records per second by topic. `growth`: of the lag, per second. `rules`: of its open warnings."""
 
-    def __init__(self, name: str, state: GroupState, now: float) -> None:
+    def __init__(self, name: str, state: model.Group, now: float) -> None:
         self.name = name
         self.state = state
         self.coordinator: int | None = None
@@ -78,12 +76,13 @@ class Group:
         self.missing: list[str] = []
         self.rules: list[str] = []
         self.lag: int | None = None
+        self.unknown_partitions = 0
         self.growth = 0.0
         self.health = Health.UNKNOWN
         self.first_seen = self.seen = self._had_members = self._was_stopped = self._committed = now
         self._commit_pause = 0.0
         self._lone_commits = 0  # since it last had members
-        self._lags = Series(2 * _LONGEST_COMMIT_PAUSE)
+        self._lags = Series(2 * _MAX_COMMIT_PAUSE)
         self._read: dict[str, Series] = {}
 
     @property
@@ -94,10 +93,10 @@ class Group:
         """Rates count from `since`."""
         state, positions, has_read = self.state, {}, False
         self.missing = [name for name in state.subscribed if name not in topics]
-        names = sorted(name for name in {*state.subscribed, *state.offsets} if name in topics)
+        names = [name for name in state.topics if name in topics]
         self._read = {name: self._read.get(name) or Series() for name in names}
         for name, read in self._read.items():
-            offsets, lags, records = state.offsets.get(name, {}), state.lags.get(name, {}), 0
+            offsets, lags, records = state.offsets.get(name, {}), state.share_lags.get(name, {}), 0
             for number, partition in enumerate(topics[name].partitions):
                 one = self.positions.get((name, number))
                 if one is None or one.partition is not partition:
@@ -134,12 +133,12 @@ class Group:
             self._was_stopped = now
 
     def _sum_up(self) -> None:
-        now, lags = self.seen, [one.lag for one in self.positions.values() if one.lag is not None]
-        self.lag, self.growth = sum(lags) if lags else None, 0.0
+        now, self.growth = self.seen, 0.0
+        self.lag, self.unknown_partitions = Lag.total((at.lag, at.partition.offsets) for at in self.positions.values())
         if self.lag is not None:
             self._lags.add(now, self.lag)
             # The lows of two periods with a commit each hide the rise between commits.
-            period = min(max(self._commit_pause, _TREND), _LONGEST_COMMIT_PAUSE)
+            period = min(max(self._commit_pause, _TREND), _MAX_COMMIT_PAUSE)
             start = self._was_stopped if self._is_active() else self.first_seen
             first, middle = max(now - 2 * period, start), max(now - period, start)
             if middle < now and (earlier := self._lags.between(first, middle)):
@@ -149,7 +148,7 @@ class Group:
         """Consumers that assign partitions themselves are no members, but commit again and again."""
         if self._lone_commits < 2:
             return bool(self.state.members)
-        return self.seen - self._committed < min(_LATE + 2 * self._commit_pause, 3 * _LONGEST_COMMIT_PAUSE)
+        return self.seen - self._committed < min(_LATE + 2 * self._commit_pause, 3 * _MAX_COMMIT_PAUSE)
 
     def _judge(self) -> Health:
         now, subscribed = self.seen, set(self.state.subscribed)
@@ -160,7 +159,7 @@ class Group:
         if any(one.is_past_end for one in wanted):
             return Health.PAST_END
         behind = [one for one in wanted if one.lag]
-        arriving = sum(one.partition.ends.rate(now - _LONGEST_COMMIT_PAUSE, now) for one in behind)
+        arriving = sum(one.partition.ends.rate(now - _MAX_COMMIT_PAUSE, now) for one in behind)
         if not self._is_active():
             return Health.PILES_UP if arriving else Health.STOPPED
         if late := [one for one in behind if one.is_late(now)]:
@@ -169,7 +168,7 @@ class Group:
             return Health.UNKNOWN
         if all(one.lag is None for one in wanted):
             return Health.NO_OFFSETS
-        is_recent = sum((one.lag or 0) - _MARKER for one in behind) <= arriving * _LONGEST_COMMIT_PAUSE
+        is_recent = sum(one.lag or 0 for one in behind) <= arriving * _MAX_COMMIT_PAUSE
         return Health.KEEPS_UP if is_recent else Health.BEHIND
 
     def _judge_late(self, late: list[Position]) -> Health:
@@ -177,6 +176,6 @@ class Group:
             return Health.CATCHES_UP
         if self.seen - self._was_stopped < 2 * _TREND:  # it has only just begun with its backlog
             return Health.BEHIND
-        if all(one.moved_after <= self.seen - _LONGEST_COMMIT_PAUSE for one in late):
+        if all(one.moved_after <= self.seen - _MAX_COMMIT_PAUSE for one in late):
             return Health.STUCK
         return Health.FALLS_BEHIND if self.growth else Health.BEHIND

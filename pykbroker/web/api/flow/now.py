@@ -103,7 +103,7 @@ class _Choice:
             yield
         for name in self._best("topics", ranks):
             if topic := topics.get(name):
-                bars = tuple(one.end - one.start for one in topic.partitions[:_MOST_BARS])
+                bars = tuple(one.last.end - one.last.start for one in topic.partitions[:_MOST_BARS])
                 offline = sum(one.leader is None for one in topic.partitions)
                 self.result.topics.append(FlowTopic(name, True, topic.records, topic.rate, bars, offline))
             else:

@@ -5,8 +5,8 @@ from collections.abc import Iterable
 from math import inf
 from typing import Generic, TypeVar
 
+from pykbroker.state import model
 from pykbroker.web.api.flow.group import HISTORY, Group, Health
-from pykbroker.web.api.flow.group_state import GroupState
 from pykbroker.web.api.flow.scan import Changes, Moved, TopicState, Trouble
 from pykbroker.web.api.flow.series import Series
 from pykbroker.web.api.flow.steps import Steps
@@ -19,8 +19,8 @@ _RATE_OVER = 10.0  # seconds, as are the next
 _WRITER_STAYS = 300.0
 _READER_STAYS = 10.0
 _ORPHAN_STAYS = 60.0  # a group whose coordinator is down
-_MOST_POINTS = 250_000  # in the histories of all groups, 16 bytes each
-_MOST_LINKS = 20_000
+_MAX_POINTS = 250_000  # in the histories of all groups, 16 bytes each
+_MAX_LINKS = 20_000
 
 
 class _Reports(Generic[T]):
@@ -59,7 +59,7 @@ class _Links:
         for client, topic, records in moved:
             if link := self._links.get((client, topic)):
                 total = link[1]
-            elif len(self._links) < _MOST_LINKS:
+            elif len(self._links) < _MAX_LINKS:
                 total = Series()
                 total.add(samples[max(len(samples) - 2, 0)], 0)
             else:
@@ -88,7 +88,7 @@ class Picture:
         self.troubles: list[Trouble] = []
         self.now = 0.0
         self._topic_reports: _Reports[TopicState] = _Reports()
-        self._group_reports: _Reports[GroupState] = _Reports()
+        self._group_reports: _Reports[model.Group] = _Reports()
         self._written, self._fetched = _Links(_WRITER_STAYS), _Links(_READER_STAYS)
         self._samples: deque[float] = deque()  # their times, from the one at which rates begin
         self._flowing: set[str] = set()
@@ -165,7 +165,7 @@ class Picture:
                 readers.setdefault(topic, {})[name] = group.rates.get(topic, 0.0)
         self.readers = readers
         if points:
-            self._next_record = now + HISTORY * points / _MOST_POINTS
+            self._next_record = now + HISTORY * points / _MAX_POINTS
 
     def _attribute_fetches(self, now: float) -> Steps:
         """A Fetch names no group, so the client id decides. Records are estimated from bytes."""

@@ -2,19 +2,22 @@
 
 from dataclasses import dataclass, field
 
+from pykbroker.state.model import Offsets
 from pykbroker.web.api.flow.scan import TopicState
 from pykbroker.web.api.flow.series import Series
 
 
 @dataclass(slots=True)
 class Partition:
-    """`size`: bytes on the leader. Without a `leader` behind this port the figures are the last that were seen."""
+    """`leader` is None unless one of this port's brokers leads it. `last` then has the last offsets seen."""
 
     leader: int | None = None
-    start: int = 0
-    end: int = 0
-    size: int = 0
-    ends: Series = field(default_factory=Series)
+    last: Offsets = Offsets(0, 0, 0)  # noqa: RUF009
+    ends: Series = field(default_factory=Series)  # of records_end
+
+    @property
+    def offsets(self) -> Offsets | None:
+        return None if self.leader is None else self.last
 
 
 @dataclass(slots=True)
@@ -29,15 +32,15 @@ class Topic:
     rate: float = 0.0
 
     def update(self, reports: dict[int, TopicState], now: float) -> None:
-        for one in self.partitions:
-            one.leader = None
+        for partition in self.partitions:
+            partition.leader = None
         for broker, (topic_id, count, led) in reports.items():
             if topic_id != self.id:
                 continue
             self.partitions += [Partition() for _ in range(len(self.partitions), count)]
-            for number, start, end, size in led:
-                one = self.partitions[number]
-                one.leader, one.start, one.end, one.size = broker, start, end, size
-                one.ends.add(now, end)
-        self.records = sum(one.end - one.start for one in self.partitions)
-        self.size = sum(one.size for one in self.partitions)
+            for number, offsets in led.items():
+                partition = self.partitions[number]
+                partition.leader, partition.last = broker, offsets
+                partition.ends.add(now, offsets.records_end)
+        self.records = sum(partition.last.end - partition.last.start for partition in self.partitions)
+        self.size = sum(partition.last.size for partition in self.partitions)

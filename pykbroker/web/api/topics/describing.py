@@ -6,9 +6,10 @@ from typing import NamedTuple
 from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.local_broker import LocalBroker
 from pykbroker.admin.operation import broker_call
-from pykbroker.metadata.topic_names import is_internal
-from pykbroker.pending import in_thread, pause_after
+from pykbroker.admin.topics import describe_topics
+from pykbroker.pending import in_thread
 from pykbroker.protocol.messages.describe_configs import DescribeConfigsRequest, DescribeConfigsResource
+from pykbroker.state.topics import read_topic
 from pykbroker.text.near_names import closest
 from pykbroker.web.api.endpoint import endpoint
 from pykbroker.web.api.flow.sampling import Flow
@@ -77,13 +78,6 @@ class GroupPosition(NamedTuple):
     offset: int
 
 
-class _Log(NamedTuple):
-    start: int
-    end: int
-    size: int
-    is_cut_by_retention: bool
-
-
 @endpoint("GET", "/api/topics/describe")
 async def one_topic(cluster: Cluster, name: str, skip: int = 0, limit: int = 100) -> TopicAnswer:
     """One topic. `skip` and `limit` choose among its partitions."""
@@ -91,12 +85,12 @@ async def one_topic(cluster: Cluster, name: str, skip: int = 0, limit: int = 100
     picture = await cluster.part(Flow).picture()
     if topic is None:
         return TopicAnswer(None, await in_thread(partial(closest, name, list(picture.topics))))
-    answers = await cluster.brokers.call_all(led_logs, name)
-    logs = {number: log for answer in answers.values() for number, log in answer.items()}
+    described = (await describe_topics(cluster, [name])).get(name)
+    logs = described.offsets if described else {}
     topic = topic._replace(
         listed=[
-            one._replace(start=log.start, end=log.end, size=log.size) if (log := logs.get(one.partition)) else one
-            for one in topic.listed
+            row._replace(start=log.start, end=log.end, size=log.size) if (log := logs.get(row.partition)) else row
+            for row in topic.listed
         ],
         records=sum(log.end - log.start for log in logs.values()),
         size=sum(log.size for log in logs.values()),
@@ -119,30 +113,17 @@ async def group_positions(cluster: Cluster, topic: str, partition: int) -> list[
 
 @broker_call
 async def metadata_of(local: LocalBroker, name: str, skip: int = 0, limit: int = 0) -> TopicDescription | None:
-    topic = local.broker.image.topics.get(name)
+    topic = read_topic(local.broker, name)
     if topic is None:
         return None
     listed = [
-        ListedPartition(number, one.leader if one.leader >= 0 else None, list(one.replicas), list(one.isr))
-        for number, one in sorted(topic.partitions.items())[page_of(skip, limit)]
+        ListedPartition(number, leader if leader >= 0 else None, replicas, in_sync)
+        for number, (leader, replicas, in_sync, _) in list(topic.partitions.items())[page_of(skip, limit)]
     ]
     config = local.broker.dynamic_config.topic_config(name)
     cleanup = list(config.cleanup_policy), config.retention_ms, config.retention_bytes
     configs = await _differing(local, name)
-    return TopicDescription(name, str(topic.id), is_internal(name), len(topic.partitions), listed, configs, *cleanup)
-
-
-@broker_call
-async def led_logs(local: LocalBroker, name: str) -> dict[int, _Log]:
-    topic, logs = local.broker.image.topics.get(name), {}
-    for number in topic.partitions if topic else ():
-        partition = local.broker.replicas.find(name, number)
-        if partition is not None and partition.is_leader:
-            log, removed = partition.log, partition.log.removed_by_retention
-            is_cut = removed is not None and removed.end == log.log_start_offset
-            logs[number] = _Log(log.log_start_offset, log.high_watermark, log.size, is_cut)
-        await pause_after(number + 1)
-    return logs
+    return TopicDescription(name, topic.id, topic.is_internal, len(topic.partitions), listed, configs, *cleanup)
 
 
 async def _differing(local: LocalBroker, name: str) -> list[TopicConfig]:

@@ -1,0 +1,29 @@
+"""`pykbroker groups` finds the lag with Kafka's own requests, so it is the same on Apache Kafka."""
+
+import pytest
+
+from compat_tests.commands.running import Commands
+from compat_tests.lagging import EXPECTED, create_lagging_groups
+from pykbroker.testing import KafkaBroker
+
+
+@pytest.mark.timeout(300)
+def test_deleted_records_and_the_ends_of_transactions_are_no_lag(bootstrap, capfd):
+    create_lagging_groups(bootstrap)
+    cli = Commands(bootstrap, capfd)
+    while cli.json("topics after-abort")["records"] < 29:  # the last marker is written after the abort has returned
+        pass
+    groups = {group["name"]: (group["lag"], group["unknown_partitions"]) for group in cli.json("groups")}
+    assert {name: groups[name] for name in EXPECTED} == EXPECTED
+    assert "without-commit\twithout-commit\t0 behind, lag unknown in 1 partition\t" in cli("groups")
+    assert "an offset is past the end" in cli("groups past-the-end")
+
+
+@pytest.mark.own_broker
+def test_the_lag_is_shown_while_fetches_are_held(capfd):
+    with KafkaBroker() as kafka:
+        create_lagging_groups(kafka.bootstrap_servers)
+        cli = Commands(kafka.bootstrap_servers, capfd)
+        with kafka.hold("Fetch"):
+            assert cli.json("groups after-retention")["lag"] == 40
+        assert "may include transaction markers" in cli.remarks

@@ -1,0 +1,52 @@
+import pytest
+
+from pykbroker.record.builder import SimpleRecord, build_batch
+from pykbroker.record.control import end_transaction_batch
+from pykbroker.state.lag import MAX_MARKER_BYTES, MAX_SKIPPED_BATCHES, EndSearch, Lag, partition_lag
+from pykbroker.state.model import Offsets
+
+
+def batch(offset, kind):
+    """Kinds: p is a plain record, t and u are records of two transactions, C and A commit and abort t."""
+    if kind in "CA":
+        ids = {"producer_id": 1, "producer_epoch": 0, "coordinator_epoch": 0}
+        return end_transaction_batch(commit=kind == "C", timestamp=0, base_offset=offset, **ids)
+    producer = {} if kind == "p" else {"producer_id": 1 + (kind == "u"), "is_transactional": True}
+    return build_batch([SimpleRecord(None, bytes(500), (), 0)], base_offset=offset, **producer)
+
+
+def records_end(log, start=0):
+    """A space in `log` is an offset that compaction has removed."""
+    search = EndSearch(start, len(log))
+    while not search.is_done:
+        offset = next(offset for offset in range(search.end - 1, len(log)) if log[offset] != " ")
+        search.take(bytes(batch(offset, log[offset])[:MAX_MARKER_BYTES]))
+    return search.end
+
+
+@pytest.mark.parametrize(
+    ("log", "end"),
+    [("", 0), ("pp", 2), ("ttC", 2), ("tt", 2), ("ttA", 0), ("tCttA", 1), ("tpttA", 2), ("tutA", 2), ("p  A", 1)],
+)
+def test_markers_and_aborted_records_at_the_end_are_skipped(log, end):
+    assert records_end(log) == end
+
+
+def test_the_search_is_bounded():
+    assert records_end("ptttA", start=3) == 3
+    assert records_end("t" * 100 + "A") == 101 - MAX_SKIPPED_BATCHES
+
+
+@pytest.mark.parametrize(
+    ("offset", "share_lag", "lag"),
+    [(70, None, 30), (10, None, 40), (100, None, 0), (500, None, 0), (None, None, None), (70, 6, 5), (70, 1, 0)],
+)
+def test_the_lag_of_a_partition(offset, share_lag, lag):
+    assert partition_lag(offset, Offsets(60, 101, 100), share_lag) == lag
+
+
+def test_a_total_says_what_it_leaves_out():
+    filled, empty = Offsets(0, 5, 5), Offsets(5, 5, 5)
+    assert str(Lag.total([(1200, filled), (None, empty)])) == "1,200 behind"
+    assert str(Lag.total([(0, filled), (None, filled), (None, None)])) == "0 behind, lag unknown in 2 partitions"
+    assert str(Lag.total([(None, filled)])) == "lag unknown"

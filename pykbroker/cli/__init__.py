@@ -1,6 +1,6 @@
 """The command line. Each command's module is imported only when the command runs.
 
-main, words                picks the command; suggestions for unknown commands and options
+main, hints                picks the command; suggestions for unknown commands and options
 parser, output, progress   argument parsing, output lines and the progress bar, for all commands
 serve                      the options of `pykbroker serve`
 directories, http_port     its data directories; its --http-* options

@@ -1,6 +1,6 @@
 """ConfigError: the broker cannot start as configured."""
 
-from pykbroker.capture.redaction import redact_text
+from pykbroker.config.redaction import redact_text
 
 
 class ConfigError(Exception):

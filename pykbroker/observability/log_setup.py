@@ -5,8 +5,8 @@ import sys
 import time
 from typing import TextIO
 
-from pykbroker.capture.redaction import redact_text
 from pykbroker.clock import SystemClock
+from pykbroker.config.redaction import redact_text
 from pykbroker.observability.line_writer import say
 from pykbroker.observability.repeats import Repeats
 from pykbroker.text.escaping import escape_json, escape_text

@@ -6,9 +6,9 @@ from types import SimpleNamespace
 
 import pytest
 
-from pykbroker.capture.redaction import redact_setting, redact_text
 from pykbroker.cli.main import main
 from pykbroker.config.errors import ConfigError
+from pykbroker.config.redaction import redact_setting, redact_text
 from pykbroker.log.inspection.decoding import decode_metadata
 from pykbroker.observability.log_setup import HumanFormatter, JsonFormatter
 from pykbroker.protocol.messages.create_topics import CreatableTopic, CreatableTopicConfig, CreateTopicsRequest

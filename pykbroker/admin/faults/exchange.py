@@ -5,7 +5,7 @@ from typing import Any, NamedTuple
 
 from pykbroker.admin.faults.rows import ANYWHERE, Place, Rows
 from pykbroker.admin.local.node import Node
-from pykbroker.capture.redaction import redacted_json
+from pykbroker.config.redaction import redacted_json
 from pykbroker.dispatch.dispatcher import Answer, Session
 from pykbroker.errors import KafkaError, MalformedFrame
 from pykbroker.node.advanceable_clock import MACHINE

@@ -7,7 +7,7 @@ from http.client import HTTPConnection, HTTPException, HTTPResponse, HTTPSConnec
 from typing import Any
 from urllib.parse import urlsplit
 
-from pykbroker.capture.redaction import redact_text
+from pykbroker.config.redaction import redact_text
 
 
 class NoAnswer(Exception):

@@ -8,8 +8,8 @@ from contextlib import suppress
 from difflib import get_close_matches
 from typing import Any
 
-from pykbroker.capture.redaction import redact_text
 from pykbroker.cli.output import as_json
+from pykbroker.config.redaction import redact_text
 from pykbroker.observability.log_setup import one_line
 from pykbroker.system import terminal
 from pykbroker.text import words
@@ -30,7 +30,7 @@ def missing(kind: str, name: str, known: Iterable[str]) -> Failure:
     """`kind`: topic or group."""
     folded = {one.lower(): one for one in known}
     near = get_close_matches(name.lower(), folded, n=1)
-    advice = f"did you mean {words.name(folded[near[0]])}?" if near else f"`pykbroker {kind}s` lists those there are"
+    advice = f"did you mean {words.name(folded[near[0]])}?" if near else f"`pykbroker {kind}s` lists them"
     return Failure(f"there is no {kind} {words.name(name)}; {advice}")
 
 

@@ -8,12 +8,12 @@ from typing import Any
 from kafka import errors
 from kafka.admin import AlterConfigOp, ConfigResource, NewPartitions
 
-from pykbroker.capture.redaction import redact_text
 from pykbroker.cli.client import group_facts, topic_facts
 from pykbroker.cli.client.connection import Kafka, check, check_text
 from pykbroker.cli.client.screen import confirm, figure, remark, result, table
 from pykbroker.cli.client.topic_facts import END
 from pykbroker.cli.output import as_json
+from pykbroker.config.redaction import redact_text
 from pykbroker.state.model import Partition, Topic
 from pykbroker.text import words
 

@@ -4,8 +4,8 @@ import os
 import re
 from collections.abc import Mapping
 
-from pykbroker.capture.redaction import redact_setting
 from pykbroker.config.errors import ConfigError
+from pykbroker.config.redaction import redact_setting
 from pykbroker.config.sources.providers import why_unfilled
 from pykbroker.config.sources.setting import Setting, escaped
 

@@ -2,7 +2,7 @@
 
 from typing import NamedTuple
 
-from pykbroker.capture.redaction import redact_setting
+from pykbroker.config.redaction import redact_setting
 
 COMMAND_LINE = "--set"
 

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable
 
-from pykbroker.capture.redaction import redacted_json
+from pykbroker.config.redaction import redacted_json
 from pykbroker.errors import KafkaError, MalformedFrame
 from pykbroker.log.inspection.output_line import Row
 from pykbroker.protocol.coordinator_records import UnknownRecordType, parse_key, parse_value

@@ -27,11 +27,11 @@ from urllib.request import (
     url2pathname,
 )
 
-from pykbroker.capture.redaction import redact_setting
 from pykbroker.config.broker_config import BrokerConfig
 from pykbroker.config.definitions import BROKER
 from pykbroker.config.errors import ConfigError
 from pykbroker.config.listener_config import ListenerConfig
+from pykbroker.config.redaction import redact_setting
 from pykbroker.config.sources.java_options import location, system_properties
 from pykbroker.config.types import InvalidValue
 from pykbroker.security.sasl.oauthbearer import BadToken

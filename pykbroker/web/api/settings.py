@@ -6,7 +6,6 @@ from typing import NamedTuple
 from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.local_broker import LocalBroker
 from pykbroker.admin.operation import broker_call
-from pykbroker.capture.redaction import redact_setting
 from pykbroker.config.broker_config import BrokerConfig
 from pykbroker.config.definitions import BROKER, BROKER_SYNONYMS, QUOTA_BROKER
 from pykbroker.config.documentation import DOCUMENTATION
@@ -17,6 +16,7 @@ from pykbroker.config.known_names import (
     is_effective_without_definition,
     is_of_zookeeper,
 )
+from pykbroker.config.redaction import redact_setting
 from pykbroker.config.sources.setting import Setting
 from pykbroker.config.sources.unknown import near_miss
 from pykbroker.config.sources.without_effect import why_without_effect

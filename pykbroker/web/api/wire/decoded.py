@@ -5,8 +5,8 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from pykbroker.capture.abridged import records_of
-from pykbroker.capture.redaction import HIDDEN, may_quote_secret, redact_field
 from pykbroker.capture.wire_exchange import Exchange
+from pykbroker.config.redaction import HIDDEN, may_quote_secret, redact_field
 from pykbroker.ids import Uuid
 from pykbroker.protocol.message_classes import embedded_class, error_of
 from pykbroker.protocol.schema import FieldSchema, schemas

@@ -2,7 +2,7 @@
 
 import ast
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from functools import cache
 from graphlib import CycleError, TopologicalSorter
 from pathlib import Path
@@ -24,37 +24,30 @@ MAX_FILES = 25
 # One file an API: found by its name, however many there are.
 ONE_AN_API = {"handlers/broker", "handlers/controller"}
 
-LAYERS = {
-    0: {"errors", "ids", "clock", "verify", "system", "text", "diagnostics/events", "capture/redaction"},
-    1: {"protocol", "record"},
-    2: {"metadata", "log", "config", "security", "serde"},
-    3: {"raft", "controller", "replica", "coordinator", "quota", "telemetry"},
-    4: {"network", "controller_link", "share"},
-    5: {"handlers", "controller/apis", "dispatch", "request", "services", "channel", "pending"}
-    | {"observability", "capture", "state", "diagnostics"},
-    6: {"node", "admin", "web", "cli", "supervisor", "testing", "demo", "__main__", "__init__"},
-}
-# `controller/apis` stands above the folder that it lies in.
-LAYER_OF = {package: layer for layer, packages in LAYERS.items() for package in packages}
-# Besides the layers strictly below: what one package may import of its own layer or above.
-ALSO = {
-    "diagnostics/events": {"clock", "ids"},
-    "protocol": {"protocol"},
-    "record": {"record", "protocol"},
-    "config": {"metadata"},
-    "capture/redaction": {"config", "protocol"},
-    "security": {"metadata", "config", "request"},
-    "raft": {"log", "pending"},
-    "controller": {"raft", "request", "pending"},
-    "replica": {"coordinator", "request", "services", "pending"},
-    "coordinator": {"request", "pending"},
-    "network": {"request", "dispatch", "observability", "pending"},
-    "controller_link": {"request", "services", "channel", "handlers", "pending"},
-    "share": {"request", "pending"},
-    "telemetry": {"coordinator"},
-}
-# Packages in which some modules import each other; no other may join them.
-HAVE_CIRCLES = {"cli", "coordinator", "share"}
+MAX_LOOSE_MODULES = 10
+
+# From low to high. A package may import its own layer and those below it, as long as no cycle arises.
+# An entry with a slash is a folder or a module that is in another layer than its package.
+LAYERS: list[set[str]] = [
+    {"errors", "ids", "clock", "verify", "system", "text", "diagnostics/events"},
+    {"protocol", "record"},
+    {"metadata", "log", "config", "security", "serde", "request", "pending", "channel", "services", "observability"},
+    {"raft", "controller", "replica", "coordinator", "quota", "telemetry"},
+    {"handlers", "controller_link", "share"},
+    {"dispatch", "network", "controller/apis", "capture", "state", "diagnostics"},
+    {"handlers/broker", "handlers/controller"},  # no module below imports them: the dispatcher loads them by name
+    {"node"},
+    {"admin"},
+    {"supervisor"},
+    {"testing", "web"},
+    {"cli", "demo", "__main__", "__init__"},
+]
+LAYER_OF = {package: layer for layer, packages in enumerate(LAYERS) for package in packages}
+KIT_ROUTES = {"web/kit_routes.py", "web/fresh_kits.py"}
+# Packages in which some modules import each other. Do not add to this list.
+HAVE_CYCLES = {"cli", "coordinator", "share"}
+# A broker call gets a LocalBroker, whose annotations name the cluster that runs the call.
+HAVE_CYCLES_FOR_TYPES = {"admin"}
 TRIO_PLACES = ("network/", "node/", "web/", "cli/", "testing/", "admin/")
 TRIO_FILES = {"pending.py"}
 
@@ -99,39 +92,80 @@ def _imports(path: Path) -> Iterator[tuple[str, bool]]:
         elif isinstance(node, ast.ImportFrom):
             assert node.level == 0, f"{name_of(path)}: relative import"
             yield node.module or "", id(node) in for_types
+            for alias in node.names:  # `from package import module`
+                module = f"{node.module}.{alias.name}"
+                target = PACKAGE.parent / module.replace(".", "/")
+                if module.startswith("pykbroker.") and _is_module(target):
+                    yield module, id(node) in for_types
+
+
+def _is_module(path: Path) -> bool:
+    """Compares names exactly, because a file system may ignore case and take the class Broker for broker.py."""
+    return path.parent.is_dir() and bool({path.name, f"{path.name}.py"} & _names_in(path.parent))
+
+
+@cache
+def _names_in(folder: Path) -> set[str]:
+    return {path.name for path in folder.iterdir()}
+
+
+def package_imports() -> Iterator[tuple[str, str, str]]:
+    """Yields (file, its package, imported package) for each run-time import between packages, also lazy ones."""
+    for path in sources():
+        own = package_of(name_of(path))
+        for module, for_types in imports(path):
+            if module.startswith("pykbroker.") and not for_types:
+                imported = package_of(module.removeprefix("pykbroker.").replace(".", "/"))
+                if imported != own:
+                    yield name_of(path), own, imported
+
+
+def cycle_in(graph: Mapping[str, set[str]]) -> str | None:
+    try:
+        TopologicalSorter(graph).prepare()
+    except CycleError as error:
+        return " ← ".join(error.args[1])
+    return None
 
 
 @pytest.mark.slow
 def test_imports_follow_the_layers() -> None:
-    found = []
-    for path in sources():
-        own = package_of(name_of(path))
-        allowed = {own} | ALSO.get(own, set())
-        allowed |= {package for package, layer in LAYER_OF.items() if layer < LAYER_OF[own]}
-        if LAYER_OF[own] >= 5:
-            allowed |= {package for package, layer in LAYER_OF.items() if layer <= LAYER_OF[own]}
-        for module, for_types in imports(path):
-            parts = module.split(".")
-            if parts[0] != "pykbroker" or for_types or len(parts) == 1:
-                continue
-            if package_of("/".join(parts[1:])) not in allowed:
-                found.append(f"{name_of(path)} imports {module}: not allowed for {own}")
-    assert not found
+    assert not {(name, imported) for name, own, imported in package_imports() if LAYER_OF[imported] > LAYER_OF[own]}
 
 
+@pytest.mark.slow
+def test_there_is_no_cycle_between_packages() -> None:
+    graph: dict[str, set[str]] = {}
+    for _, own, imported in package_imports():
+        graph.setdefault(own, set()).add(imported)
+    assert cycle_in(graph) is None
+
+
+@pytest.mark.slow
+def test_only_the_routes_that_serve_kits_import_the_test_kit() -> None:
+    assert {name for name, _, imported in package_imports() if imported == "testing"} <= KIT_ROUTES
+
+
+@pytest.mark.slow
 def test_modules_of_a_package_import_one_way() -> None:
-    """For the type checker too: of two that need each other's names, one has a name that belongs elsewhere."""
-    circles = []
+    """Imports for the type checker count too: if two modules need each other's names, one name belongs elsewhere."""
+    cycles = []
     for package in {path.parent for path in PACKAGE.glob("*/__init__.py")}:
-        if package.name in HAVE_CIRCLES:
+        if package.name in HAVE_CYCLES:
             continue
-        modules = {path: f"pykbroker.{name_of(path)[:-3].replace('/', '.')}" for path in package.rglob("*.py")}
-        graph = {module: {imported for imported, _ in imports(path)} for path, module in modules.items()}
-        try:
-            TopologicalSorter(graph).prepare()
-        except CycleError as error:
-            circles.append(" ← ".join(error.args[1]))
-    assert not circles
+        counts_types = package.name not in HAVE_CYCLES_FOR_TYPES
+        graph = {
+            f"pykbroker.{name_of(path)[:-3].replace('/', '.')}": {
+                imported for imported, for_types in imports(path) if counts_types or not for_types
+            }
+            for path in package.rglob("*.py")
+        }
+        cycles.append(cycle_in(graph))
+    assert not list(filter(None, cycles))
+
+
+def test_few_modules_are_outside_of_packages() -> None:
+    assert len(list(PACKAGE.glob("*.py"))) <= MAX_LOOSE_MODULES
 
 
 def test_trio_is_visible_in_the_file_names() -> None:
@@ -151,14 +185,6 @@ def test_handlers_never_import_handlers() -> None:
         for module, _ in imports(path):
             parts = module.split(".")
             assert not (parts[:2] == ["pykbroker", "handlers"] and len(parts) == 4), f"{name_of(path)} imports {module}"
-
-
-def test_nothing_below_imports_the_nodes_or_the_test_kit() -> None:
-    for path in sources():
-        if LAYER_OF[package_of(name_of(path))] == 6:
-            continue
-        for module, for_types in imports(path):
-            assert for_types or not module.startswith(("pykbroker.node", "pykbroker.testing")), name_of(path)
 
 
 def test_no_hand_written_file_is_large() -> None:

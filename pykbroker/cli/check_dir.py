@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 from pykbroker.cli.output import as_json, run_quietly
 from pykbroker.cli.parser import Parser
 from pykbroker.cli.progress import Progress
+from pykbroker.system.exit_codes import MISUSED
 from pykbroker.system.paths import native, plain
 from pykbroker.text.escaping import escape_text
 
@@ -28,7 +29,7 @@ One line per finding:  SEVERITY: FILE, byte N, offset N: KIND: MESSAGE
   note             a leftover or unknown file
 Name all directories of log.dirs together: the metadata log in one of them tells what belongs in the others."""
 EPILOG = "exit code: 0 sound, or the next start repairs all there is; 1 defects; 2 in use, or no data directory"
-DEFECTS, MISUSED = 1, 2
+DEFECTS = 1
 
 
 def main(arguments: Sequence[str]) -> int:

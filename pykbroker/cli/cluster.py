@@ -9,8 +9,8 @@ from typing import Any
 from pykbroker.cli.directories import at_home, usual_directory
 from pykbroker.cli.output import as_json, run_quietly
 from pykbroker.cli.parser import Parser
+from pykbroker.system.exit_codes import BROKEN, MISUSED
 
-BROKEN, MISUSED = 1, 2
 DESCRIPTION = """\
 Asks the console of `pykbroker serve --brokers N`, which must run on this machine for the same user.
 

@@ -10,8 +10,8 @@ from typing import NamedTuple
 from pykbroker.cli import main as program
 from pykbroker.cli import markdown
 from pykbroker.cli.output import is_coloured, run_quietly
+from pykbroker.system.exit_codes import MISUSED
 
-MISUSED = 2
 FOLDER = os.path.join(os.path.dirname(os.path.dirname(__file__)), "manual")
 # Longer lines are hard to read, however wide the terminal.
 MAX_WIDTH = 100

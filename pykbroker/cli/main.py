@@ -10,6 +10,7 @@ from importlib import import_module
 
 from pykbroker import __version__
 from pykbroker.system import terminal
+from pykbroker.system.exit_codes import INTERRUPTED, MISUSED
 
 USAGE = """\
 usage: pykbroker [serve] [options]     run a broker (the default)
@@ -58,7 +59,6 @@ COMMANDS = {
 }
 NAMES = tuple(COMMANDS)
 
-MISUSED, INTERRUPTED = 2, 130
 COMPLETING = "_ARGCOMPLETE"  # the variable that a shell sets when Tab is pressed
 
 

@@ -8,9 +8,9 @@ from collections.abc import Callable
 from typing import Any, TextIO
 
 from pykbroker.system import terminal
+from pykbroker.system.exit_codes import INTERRUPTED
 from pykbroker.text.escaping import escape_json
 
-INTERRUPTED = 130
 _encode = json.JSONEncoder(ensure_ascii=False, separators=(",", ":")).encode
 
 

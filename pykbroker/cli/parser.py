@@ -6,9 +6,9 @@ from functools import partial
 from typing import Any, NoReturn
 
 from pykbroker.cli.main import COMPLETING
+from pykbroker.system.exit_codes import MISUSED
 from pykbroker.text.escaping import escape_text
 
-MISUSED = 2
 _UNKNOWN = "unrecognized arguments: "
 # Marks an argument after "--". No command line can contain this character.
 _POSITIONAL = "\0"

@@ -18,6 +18,7 @@ from pykbroker.node.shared_server import BrokerFailure, StartError
 from pykbroker.node.stop_signals import stop_signals
 from pykbroker.observability.line_writer import unblock
 from pykbroker.supervisor.lines import HAS_CONSOLE
+from pykbroker.system.exit_codes import BROKEN
 from pykbroker.web.diagnostics.private_port import open_private_port
 
 if TYPE_CHECKING:
@@ -26,7 +27,7 @@ if TYPE_CHECKING:
     from pykbroker.web.own_broker import OwnBroker
 
 LOG = logging.getLogger("pykbroker.broker")
-STOPPED, BROKEN = 0, 1
+STOPPED = 0
 # Seconds once standard input has ended: until the controller is asked no more, and then until all must be closed.
 FAREWELL_PATIENCE, STDIN_PATIENCE = 1.0, 10.0
 # On standard input this line means what SIGTERM does, which Windows cannot send.
@@ -170,11 +171,11 @@ class Stops:
         if self._has_signal and self._is_watched:
             return
         if self._has_signal or not self._node.is_serving:
-            LOG.warning("%s: stopping at once; the next start recovers the logs", name)
+            LOG.warning("%s: stopping immediately; the next start recovers the logs", name)
             self._everything.cancel()
             return
         self._has_signal = True
-        LOG.info("%s: stopping in order%s", name, "" if self._is_watched else "; a second signal stops at once")
+        LOG.info("%s: shutting down gracefully%s", name, "" if self._is_watched else "; a second signal forces it")
         self._node.stop()
 
     async def watch_stdin(self) -> None:
@@ -187,7 +188,7 @@ class Stops:
         while data := await read_input(stdin):
             heard = heard[-len(STOP_LINE) :] + data
             if STOP_LINE in heard:
-                self._stop("Asked by the console")
+                self._stop("Requested by the supervisor")
         LOG.warning("standard input has ended: stopping")
         self._node.stop()
         await trio.sleep(FAREWELL_PATIENCE)

@@ -3,8 +3,9 @@
 import json
 import sys
 
-from pykbroker.cli.main import MISUSED, main
+from pykbroker.cli.main import main
 from pykbroker.cli.serve import move_stdin
+from pykbroker.system.exit_codes import MISUSED
 
 
 def _run() -> int:

@@ -6,7 +6,7 @@ import sys
 from argparse import Namespace
 from collections.abc import Awaitable, Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
-from functools import partial
+from functools import cache, partial
 from typing import TYPE_CHECKING
 
 import trio
@@ -16,7 +16,7 @@ from pykbroker.cli.cluster import default_cluster_directory
 from pykbroker.cli.directories import at_home, need_home, shown, temporary_directory
 from pykbroker.cli.http_port import open_port
 from pykbroker.cli.main import main
-from pykbroker.cli.run_broker import BROKEN, STOP_LINE, format_fresh_for, read_input, spare_the_garbage_collector
+from pykbroker.cli.run_broker import STOP_LINE, format_fresh_for, read_input, spare_the_garbage_collector
 from pykbroker.cli.serve import forget_clients, secured_by
 from pykbroker.config.environment import cluster_id
 from pykbroker.config.errors import ConfigError
@@ -28,12 +28,14 @@ from pykbroker.observability.line_writer import say, unblock
 from pykbroker.supervisor.launcher import Launcher
 from pykbroker.supervisor.predecessors_loop import is_served
 from pykbroker.supervisor.supervisor_loop import Console
+from pykbroker.system.exit_codes import BROKEN
 from pykbroker.system.processes import uses_linux_features
 from pykbroker.web.diagnostics.private_port import open_private_port
 from pykbroker.web.port import HttpPort, Page
 
 if TYPE_CHECKING:
     from pykbroker.node.secured import Secured
+    from pykbroker.supervisor.cluster_loop import SupervisedCluster
 
 LOG = logging.getLogger("pykbroker.console")
 Companion = Callable[[Console], Awaitable[None]]
@@ -84,17 +86,15 @@ def _check(plan: Plan) -> None:
     if not 1 <= plan.brokers <= MAX_BROKERS:
         raise ConfigError(f"--brokers {plan.brokers}: must be from 1 to {MAX_BROKERS}")
     if plan.port and plan.port + plan.brokers - 1 > 65535:
-        raise ConfigError(f"--port {plan.port}: there are not {plan.brokers} ports from there on")
+        raise ConfigError(f"--port {plan.port}: the ports of {plan.brokers} brokers would exceed 65535")
     own = plan.own_setting()
     if own is not None:
-        raise ConfigError(
-            f"--set {own}: with --brokers this is decided for each node; choose by --host, --port and --data-dir"
-        )
+        raise ConfigError(f"--set {own}: --brokers sets this for each node; use --host, --port and --data-dir instead")
     more = plan.folder(f"broker-{plan.brokers + 1}")
     if os.path.exists(more):
         raise StartError(
-            f"{more} belongs to a broker that --brokers {plan.brokers} leaves out: its copies would be missing; "
-            "name as many brokers as before, and stop one by pykbroker cluster stop"
+            f"{more} belongs to a broker that --brokers {plan.brokers} leaves out: its replicas would be missing; "
+            "start as many brokers as before, then stop one with pykbroker cluster stop"
         )
 
 
@@ -122,32 +122,39 @@ def _run(plan: Plan, options: Namespace, secured: "Secured | None") -> int:
     on_ready = partial(_announce, plan=plan, command=command, is_ephemeral=options.ephemeral, secured=secured)
     chosen = set(given(plan.config, os.environ, plan.settings))
     console: Console
+
+    @cache
+    def get_cluster() -> "SupervisedCluster":
+        """Creates the cluster for the first client of a port, to keep the start fast."""
+        from pykbroker.supervisor.cluster_loop import SupervisedCluster
+
+        return SupervisedCluster(console, secured, has_persistent_data=not options.ephemeral)
+
     try:
         with _launcher() as processes, ExitStack() as held:
             companions: list[Companion] = [_watch_stdin] if options.stop_with_stdin else []
             page = None
             if port := open_port(options, config):  # after the launcher, so that no forked broker inherits the socket
                 held.callback(port.close)
-                companions.append(partial(_serve_http, port))
+                companions.append(partial(_serve_http, port, get_cluster))
                 page = port.page
             on_ready = partial(on_ready, page=page)
             unblock()
 
             def ready(addresses: tuple[str, ...]) -> None:
-                open_private_port(console.nursery, console.cluster, addresses, page=page)
+                open_private_port(console.nursery, get_cluster, addresses, page=page)
                 on_ready(addresses)
 
             async def supervise() -> int:
                 nonlocal console
                 console = Console(plan, config, chosen, processes, ready, command)
-                console.secured, console.has_persistent_data = secured, not options.ephemeral
                 return await console.run(*companions)
 
             return trio.run(supervise, clock=LoopClock())
     except (ConfigError, StartError):
         raise
     except Exception as error:
-        LOG.critical("The console stops because of an error", exc_info=error)
+        LOG.critical("The supervisor stops because of an error", exc_info=error)
         return BROKEN
 
 
@@ -166,9 +173,9 @@ def _launcher() -> Iterator[Launcher]:
         yield SpawnedProcesses("pykbroker.cli.run_spawned", STOP_LINE)
 
 
-async def _serve_http(port: HttpPort, console: Console) -> None:
+async def _serve_http(port: HttpPort, get_cluster: "Callable[[], SupervisedCluster]", console: Console) -> None:
     await console.ready.wait()
-    await port.serve(console.cluster)
+    await port.serve(get_cluster)
 
 
 async def _watch_stdin(console: Console) -> None:
@@ -189,11 +196,15 @@ def _announce(
 ) -> None:
     spare_the_garbage_collector()
     joined = ",".join(addresses)
-    for_clients = [] if secured is None else secured.write_client_files(joined)
+    for_clients: list[str] = []
     if secured is None:
         forget_clients(plan.directory)
+    else:
+        from pykbroker.node.client_files import write_client_files
+
+        for_clients = write_client_files(secured, joined)
     say(f"pykbroker ready: {joined}", sys.stdout)
-    LOG.info("Data in %s; `%s status` tells more", plan.directory, command)
+    LOG.info("Data in %s; `%s status` shows the brokers", plan.directory, command)
     if sys.stderr.isatty():
         from pykbroker.cli.banner import greet
 

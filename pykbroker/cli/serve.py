@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 from pykbroker import __version__
 from pykbroker.cli.directories import at_home, data_dir, need_home, shown, usual_directory, with_home
 from pykbroker.cli.parser import Parser
+from pykbroker.system.exit_codes import MISUSED
 
 if TYPE_CHECKING:
     from pykbroker.cli.users import User
@@ -19,7 +20,6 @@ if TYPE_CHECKING:
     from pykbroker.web.own_broker import OwnBroker
     from pykbroker.web.port import Page
 
-MISUSED = 2
 DEFAULT_PORT = 9092
 
 DESCRIPTION = """Runs a Kafka broker. Without options: localhost:9092, data in the user's data directory."""
@@ -318,7 +318,11 @@ def _announce(
     from pykbroker.observability.line_writer import say
 
     address = f"{f'[{host}]' if ':' in host else host}:{port}"
-    for_clients = [] if secured is None else secured.write_client_files(address)
+    for_clients: list[str] = []
+    if secured is not None:
+        from pykbroker.node.client_files import write_client_files
+
+        for_clients = write_client_files(secured, address)
     if secured is None and not is_ephemeral:
         forget_clients((config.log_dirs or config.log_dir)[0])
     say(f"pykbroker ready: {address}", sys.stdout)

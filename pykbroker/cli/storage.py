@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 from pykbroker.cli.directories import at_home, with_home
 from pykbroker.cli.output import run_quietly
 from pykbroker.cli.parser import Parser
+from pykbroker.system.exit_codes import BROKEN, MISUSED
 from pykbroker.system.paths import native, plain
 
 if TYPE_CHECKING:
@@ -17,7 +18,6 @@ if TYPE_CHECKING:
     from pykbroker.raft.dynamic_voters import DynamicVoter
     from pykbroker.raft.formatting import Formatter
 
-BROKEN, MISUSED = 1, 2
 DESCRIPTION = """\
 Formats the log directories of a node, as Kafka's kafka-storage format does. `pykbroker serve` formats a fresh directory
 by itself; this command is for what must be decided before the first start: the cluster's id, its release and features,

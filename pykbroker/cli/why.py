@@ -11,10 +11,11 @@ from pykbroker.admin.rpc.discovery import Card, running
 from pykbroker.admin.rpc.http_client import Client, NoAnswer
 from pykbroker.cli.http_port import read_token
 from pykbroker.cli.output import as_json, run_quietly
-from pykbroker.cli.parser import MISUSED, Parser
+from pykbroker.cli.parser import Parser
 from pykbroker.config.errors import ConfigError
 from pykbroker.observability.log_setup import one_line
 from pykbroker.system.browser import open_browser
+from pykbroker.system.exit_codes import MISUSED
 from pykbroker.system.runtime import VARIABLE
 from pykbroker.text import words
 
@@ -23,29 +24,34 @@ _USUAL_PORT = 9092
 _HERE = ("", "localhost", "127.0.0.1", "::1", "0.0.0.0")
 _ELSEWHERE = "a broker of another user, container or machine needs --url with its --http-port"
 _FINDING = """\
-Without options the command asks the pykbroker that you run on this machine; of several, the
-one on port 9092. A broker elsewhere, as in a container, needs --http-port there and --url here."""
+By default, queries your pykbroker on this machine, or the one on port 9092 if several run.
+For a broker elsewhere, such as in a container, give its --http-port with --url."""
 
 
 def why_main(arguments: list[str]) -> int:
-    codes = "Exit codes: 0 nothing is wrong, 1 something is wrong or the name is unknown, 2 no answer."
-    parser = Parser("pykbroker why", "Tells what is wrong at the moment, the worst first.", f"{_FINDING}\n\n{codes}")
-    parser.add_argument("name", nargs="?", metavar="GROUP|TOPIC|CLIENT", help="tell how this one is, well or not")
+    codes = "Exit codes: 0 nothing is wrong, 1 something is wrong or the name is unknown, 2 no response."
+    parser = Parser("pykbroker why", "Reports the current problems, the most severe first.", f"{_FINDING}\n\n{codes}")
+    parser.add_argument(
+        "name",
+        nargs="?",
+        metavar="GROUP|TOPIC|CLIENT",
+        help="report on this group, topic or client, even if it is healthy",
+    )
     return _run(parser, arguments, _why)
 
 
 def watch_main(arguments: list[str]) -> int:
-    parser = Parser("pykbroker watch", "Tells what goes wrong as it happens, until Ctrl-C.", _FINDING)
-    parser.add_argument("-v", "--verbose", action="store_true", help="also a line for each request")
+    parser = Parser("pykbroker watch", "Reports problems as they happen, until Ctrl-C.", _FINDING)
+    parser.add_argument("-v", "--verbose", action="store_true", help="also print a line for each request")
     return _run(parser, arguments, _watch)
 
 
 def open_main(arguments: list[str]) -> int:
-    epilog = (
-        "Of several brokers on this machine, the one on port 9092. Prints the address, and the token if there is one."
-    )
+    epilog = "Prints the URL, and the token if there is one. If several brokers run, the default is port 9092."
     parser = Parser("pykbroker open", "Opens the page of a running pykbroker in a browser.", epilog)
-    parser.add_argument("--bootstrap", "-b", "--port", metavar="[HOST:]PORT", type=_address, help="which broker")
+    parser.add_argument(
+        "--bootstrap", "-b", "--port", metavar="[HOST:]PORT", type=_address, help="select the broker at this address"
+    )
     try:
         card = _find(parser.parse_args(arguments).bootstrap, "a broker elsewhere logs its page's address at the start")
         if card.page is None:
@@ -60,12 +66,23 @@ def open_main(arguments: list[str]) -> int:
 
 
 def _run(parser: Parser, arguments: list[str], command: Callable[[Client, str, Namespace], int]) -> int:
-    parser.add_argument("--json", action="store_true", help="JSON for programs")
+    parser.add_argument("--json", action="store_true", help="print JSON")
     where = parser.add_mutually_exclusive_group()
-    where.add_argument("--port", dest="address", metavar="PORT", type=_address, help="the broker's port for clients")
-    where.add_argument("--bootstrap", "-b", dest="address", metavar="HOST:PORT", type=_address, help="or its address")
-    where.add_argument("--url", type=str.strip, help="or its HTTP port, such as http://localhost:9080")
-    parser.add_argument("--token", help="for --url; @FILE reads it (PYKBROKER_HTTP_TOKEN)")
+    where.add_argument(
+        "--port", dest="address", metavar="PORT", type=_address, help="select the broker by its Kafka port"
+    )
+    where.add_argument(
+        "--bootstrap",
+        "-b",
+        dest="address",
+        metavar="HOST:PORT",
+        type=_address,
+        help="select the broker by its Kafka address",
+    )
+    where.add_argument("--url", type=str.strip, help="select the broker by its HTTP URL, such as http://localhost:9080")
+    parser.add_argument(
+        "--token", help="send this token to --url; @FILE reads it from a file (default: $PYKBROKER_HTTP_TOKEN)"
+    )
     options = parser.parse_args(arguments)
     try:
         if options.url is None:
@@ -83,7 +100,7 @@ def _address(text: str) -> tuple[str, int]:
     """Of a list of bootstrap servers, the first."""
     host, _, port = text.partition(",")[0].strip().rpartition("://")[2].rpartition(":")
     if not (port.isascii() and port.isdigit()):
-        raise ArgumentTypeError(f"{text!r} has no port, as 9092 and localhost:9092 have")
+        raise ArgumentTypeError(f"{text!r} has no port: write 9092 or localhost:9092")
     return host.strip("[]").lower(), int(port)
 
 
@@ -105,7 +122,7 @@ def _find(wanted: tuple[str, int] | None, elsewhere: str = _ELSEWHERE) -> Card:
         raise NoAnswer(f"no pykbroker of yours runs on this machine: `pykbroker` starts one; {elsewhere}")
     others = ", ".join(sorted(card.addresses[0] for card in cards))
     if wanted is None:
-        raise NoAnswer(f"several brokers run here: choose one of {others} by --bootstrap or --port")
+        raise NoAnswer(f"several brokers run here: choose one of {others} with --bootstrap or --port")
     raise NoAnswer(f"no pykbroker of yours runs at {host or 'localhost'}:{port}, but at {others}; {elsewhere}")
 
 
@@ -119,7 +136,7 @@ def _why(client: Client, place: str, options: Namespace) -> int:
     answer = ask(name := options.name or "")
     if name != name.strip() and not (answer["events"] or answer["about"]):  # a group's name may end in a space
         answer = ask(name := name.strip())
-    wrong = [f"Broker {number} is stopped or does not answer." for number in answer["absent_brokers"]]
+    wrong = [f"Broker {number} is stopped or does not respond." for number in answer["absent_brokers"]]
     wrong += [one["text"] for one in answer["events"]]
     if name and not (answer["events"] or answer["about"]):
         unknown = f"{place} knows no group, topic or connected client {words.name(name)}."
@@ -127,7 +144,7 @@ def _why(client: Client, place: str, options: Namespace) -> int:
         if similar := answer.get("similar"):  # a broker of an earlier release does not send it
             advice = f"Did you mean {words.name(similar[0])}?"
         wrong.append(f"{unknown} {advice}")
-    nothing = f"Nothing wrong was found at {place}. `pykbroker why NAME` tells how a group, topic or client is."
+    nothing = f"Nothing wrong was found at {place}. `pykbroker why NAME` reports on a group, topic or client."
     print(as_json(answer) if options.json else "\n".join(map(one_line, [*wrong, *answer["about"]] or [nothing])))
     return WRONG if wrong else WELL
 
@@ -136,7 +153,7 @@ def _watch(client: Client, place: str, options: Namespace) -> int:
     messages = client.follow(f"/events/stream?requests={int(options.verbose)}")
     next(messages, None)  # "ready"
     print(f"Watching {place}. Ctrl-C ends it.", file=sys.stderr, flush=True)
-    ended = NoAnswer(f"{place} has stopped, or does not answer any more")
+    ended = NoAnswer(f"{place} has stopped, or no longer responds")
     try:
         for kind, value in messages:
             print(as_json(value) if options.json else one_line(_line(kind, value)), flush=True)

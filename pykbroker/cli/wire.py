@@ -10,6 +10,7 @@ from pykbroker.cli.output import as_json, run_quietly
 from pykbroker.errors import KafkaError, MalformedFrame
 from pykbroker.protocol.json_form import from_json, tags_from_json, tags_to_json, to_json
 from pykbroker.protocol.schema import MessageSchema, schemas
+from pykbroker.system.exit_codes import MISUSED
 
 USAGE = """\
 usage: pykbroker wire decode      JSON lines with "hex" on standard input → the same lines with "json"
@@ -20,7 +21,6 @@ A line names its message by "api" and "kind" (request or response), or by "messa
   {"api":"Heartbeat","kind":"request","version":4,"hex":"..."}
 "hex" is the body alone, without length prefix and header. Tagged fields that the schema does not know stand in
 "unknown_tags". One line comes out for each line in; a bad one comes back with "error", and the filter goes on."""
-MISUSED = 2
 Line = dict[str, Any]
 # In a result: this key of the input line no longer holds.
 GONE = object()

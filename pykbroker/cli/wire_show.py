@@ -5,8 +5,8 @@ from collections.abc import Iterator
 from difflib import get_close_matches
 
 from pykbroker.protocol.schema import NEVER_FLEXIBLE, FieldSchema, MessageSchema, removed_apis, schemas
+from pykbroker.system.exit_codes import MISUSED
 
-MISUSED = 2
 KINDS = {
     "request": "request",
     "response": "response",

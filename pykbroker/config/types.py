@@ -5,7 +5,7 @@ from collections.abc import Callable
 from typing import Any
 
 from pykbroker.config.definitions import Row
-from pykbroker.config.iso_duration import parse_duration
+from pykbroker.text.iso_duration import parse_duration
 
 BOOLEAN, STRING, INT, SHORT, LONG, DOUBLE, LIST, CLASS, PASSWORD = range(1, 10)
 TYPE_NAMES = ("UNKNOWN", "BOOLEAN", "STRING", "INT", "SHORT", "LONG", "DOUBLE", "LIST", "CLASS", "PASSWORD")

@@ -5,20 +5,20 @@ and detects them by the checksums in client-files.sha256 (in the format of `sha2
 """
 
 import json
+import logging
 import os
 import re
 import struct
 from hashlib import sha256
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
-from pykbroker.cli.directories import shown
 from pykbroker.log.directory.log_dir import CLIENT_FILES
+from pykbroker.node.secured import Secured
 from pykbroker.security.private_file import write
 from pykbroker.security.sasl.jaas import as_jaas
+from pykbroker.system.terminal import for_shell
 
-if TYPE_CHECKING:
-    from pykbroker.node.secured import Secured
-
+LOG = logging.getLogger("pykbroker.broker")
 JAVA: Final = "client.properties"
 KAFKA_PYTHON: Final = "kafka-python.json"
 CONFLUENT: Final = "confluent-kafka.json"
@@ -26,7 +26,23 @@ LIBRDKAFKA: Final = "librdkafka.conf"
 _MAX_KCAT_LINE_BYTES: Final = 510
 
 
-def write_all(secured: "Secured", addresses: str) -> list[str]:
+def write_client_files(secured: Secured, addresses: str) -> list[str]:
+    """Writes the client configuration files and returns example commands. `addresses` is bootstrap.servers."""
+    try:
+        changed = write_all(secured, addresses)
+    except OSError as error:
+        LOG.error("%s: cannot write the client configuration files: %s", secured.directory, error.strerror)
+        return []
+    if changed:
+        message = "%s: %s: edited by hand, so not overwritten; delete a file to regenerate it"
+        LOG.warning(message, secured.directory, ", ".join(changed))
+    for warning in limitations(secured, addresses):
+        LOG.warning("%s", warning)
+    LOG.info("Wrote the client configuration files to %s", secured.directory)
+    return to_paste(secured, addresses)
+
+
+def write_all(secured: Secured, addresses: str) -> list[str]:
     """Writes the files for the first user, with `addresses` as bootstrap.servers. Raises OSError.
 
     Returns the names of the files that were skipped because they have been edited.
@@ -53,7 +69,7 @@ def write_all(secured: "Secured", addresses: str) -> list[str]:
     return changed
 
 
-def _suits_kcat(secured: "Secured", addresses: str) -> bool:
+def _suits_kcat(secured: Secured, addresses: str) -> bool:
     """Returns whether kcat would read the credentials from a file unchanged. Its format has no way to quote."""
     return not any(
         "\\:" in value or "\\=" in value or len(f"{name}={value}".encode()) > _MAX_KCAT_LINE_BYTES
@@ -62,7 +78,7 @@ def _suits_kcat(secured: "Secured", addresses: str) -> bool:
     )
 
 
-def limitations(secured: "Secured", addresses: str) -> list[str]:
+def limitations(secured: Secured, addresses: str) -> list[str]:
     """Returns a warning for each client that cannot use the first user's name or password in the usual way."""
     warnings = []
     if not _suits_kcat(secured, addresses):
@@ -107,7 +123,7 @@ def _content(directory: str, name: str) -> bytes | None:
         return None
 
 
-def to_paste(secured: "Secured", addresses: str) -> list[str]:
+def to_paste(secured: Secured, addresses: str) -> list[str]:
     """Returns an example command for each client. The commands contain no passwords."""
 
     def path(name: str) -> str:
@@ -118,24 +134,24 @@ def to_paste(secured: "Secured", addresses: str) -> list[str]:
 
     first = next(iter(secured.users), None)
     needs = " and ".join(filter(None, ["TLS" if secured.has_tls else "", first and f"a login, here that of {first}"]))
-    bootstrap = addresses.partition(",")[0]
-    kcat = [f"kcat             kcat -F {shown(path(LIBRDKAFKA))} -L"] if _suits_kcat(secured, addresses) else []
+    bootstrap, java = addresses.partition(",")[0], for_shell(path(JAVA))
+    kcat = [f"kcat             kcat -F {for_shell(path(LIBRDKAFKA))} -L"] if _suits_kcat(secured, addresses) else []
     return [
         f"clients need {needs}; to paste:",
         f"kafka-python     {python('kafka', 'KafkaProducer(**', KAFKA_PYTHON)}",
         f"confluent-kafka  {python('confluent_kafka', 'Producer(', CONFLUENT)}",
         *kcat,
-        f"Java             kafka-topics.sh --bootstrap-server {bootstrap} --command-config {shown(path(JAVA))} --list",
+        f"Java             kafka-topics.sh --bootstrap-server {bootstrap} --command-config {java} --list",
     ]
 
 
-def _login(secured: "Secured", user: str | None = None) -> tuple[str, str, str] | None:
+def _login(secured: Secured, user: str | None = None) -> tuple[str, str, str] | None:
     """Returns (SASL mechanism, user, password), or None without users. Without TLS, SCRAM protects the password."""
     name = next(iter(secured.users), None) if user is None else user
     return None if name is None else ("PLAIN" if secured.has_tls else "SCRAM-SHA-256", name, secured.users[name])
 
 
-def _authority(secured: "Secured") -> str | None:
+def _authority(secured: Secured) -> str | None:
     if not secured.has_tls:
         return None
     from pykbroker.security.tls.own_authority import AUTHORITY
@@ -143,7 +159,7 @@ def _authority(secured: "Secured") -> str | None:
     return os.path.join(secured.directory, AUTHORITY)
 
 
-def _java(secured: "Secured", addresses: str) -> dict[str, str]:
+def _java(secured: Secured, addresses: str) -> dict[str, str]:
     result = {"bootstrap.servers": addresses, "security.protocol": secured.protocol}
     if authority := _authority(secured):
         result |= {"ssl.truststore.type": "PEM", "ssl.truststore.location": authority}
@@ -154,7 +170,7 @@ def _java(secured: "Secured", addresses: str) -> dict[str, str]:
     return result
 
 
-def kafka_python(secured: "Secured", addresses: str, user: str | None = None) -> dict[str, str]:
+def kafka_python(secured: Secured, addresses: str, user: str | None = None) -> dict[str, str]:
     """Returns the kafka-python settings for `user` (default: the first user)."""
     result = {"bootstrap_servers": addresses, "security_protocol": secured.protocol}
     if authority := _authority(secured):
@@ -166,7 +182,7 @@ def kafka_python(secured: "Secured", addresses: str, user: str | None = None) ->
     return result
 
 
-def librdkafka(secured: "Secured", addresses: str, user: str | None = None) -> dict[str, str]:
+def librdkafka(secured: Secured, addresses: str, user: str | None = None) -> dict[str, str]:
     """Returns the librdkafka settings for `user` (default: the first user)."""
     result = {"bootstrap.servers": addresses, "security.protocol": secured.protocol}
     if authority := _authority(secured):

@@ -1,7 +1,6 @@
 """Implements `serve --tls` and `--user`: a listener with a generated certificate and the given users."""
 
 import ipaddress
-import logging
 import os
 import re
 import socket
@@ -15,7 +14,6 @@ from pykbroker.security.sasl.jaas import CLASSES, as_jaas
 if TYPE_CHECKING:
     from pykbroker.config.broker_config import BrokerConfig
 
-LOG = logging.getLogger("pykbroker.broker")
 _WILDCARDS: Final = ("", "0.0.0.0", "::")
 # Clears the store settings of a config file, which must not apply to the generated certificate.
 _NO_OTHER_STORES: Final = {"ssl.key.password": "", "ssl.keystore.location": "", "ssl.truststore.location": ""}
@@ -88,23 +86,6 @@ class Secured:
                 )
             result["super.users"] = ";".join(filter(None, [chosen.get("super.users"), f"User:{first}"]))
         return result
-
-    def write_client_files(self, addresses: str) -> list[str]:
-        """Writes the client configuration files and returns example commands. `addresses` is bootstrap.servers."""
-        from pykbroker.node.client_files import limitations, to_paste, write_all
-
-        try:
-            changed = write_all(self, addresses)
-        except OSError as error:
-            LOG.error("%s: cannot write the client configuration files: %s", self.directory, error.strerror)
-            return []
-        if changed:
-            told = "%s: %s: edited by hand, so not overwritten; delete a file to regenerate it"
-            LOG.warning(told, self.directory, ", ".join(changed))
-        for warning in limitations(self, addresses):
-            LOG.warning("%s", warning)
-        LOG.info("Wrote the client configuration files to %s", self.directory)
-        return to_paste(self, addresses)
 
     def _tls(self) -> dict[str, str]:
         if not self.has_tls:

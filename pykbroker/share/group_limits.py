@@ -3,9 +3,9 @@
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Final
 
-from pykbroker.config.iso_duration import parse_duration
 from pykbroker.metadata.features import SHARE_VERSION
 from pykbroker.share.in_flight import Limits, RecordState
+from pykbroker.text.iso_duration import parse_duration
 
 if TYPE_CHECKING:
     from pykbroker.config.broker_config import BrokerConfig

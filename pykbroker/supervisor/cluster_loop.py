@@ -55,8 +55,9 @@ class _RemoteBrokers(Brokers):
 class SupervisedCluster(Cluster):
     is_supervised = True
 
-    def __init__(self, console: "Console") -> None:
-        super().__init__(_RemoteBrokers(console), console.nursery, console.secured or Secured(has_tls=False, users={}))
+    def __init__(self, console: "Console", secured: Secured | None, *, has_persistent_data: bool) -> None:
+        super().__init__(_RemoteBrokers(console), console.nursery, secured or Secured(has_tls=False, users={}))
+        self.has_persistent_data = has_persistent_data
         self._console = console
         self._test_begins = trio.Lock()
         self.on_broker_start.append(self._continue_test)

@@ -18,12 +18,12 @@ from importlib import import_module
 from typing import IO, Any, NoReturn
 
 from pykbroker.observability.line_writer import flush
+from pykbroker.system.exit_codes import BROKEN
 
 assert sys.platform == "linux"  # the type checker leaves out the rest for other systems
 
 MAX_MESSAGE = 128 * 1024
 DESCRIPTORS = 3
-BROKEN = 1
 # What every broker of a cluster loads sooner or later; the rest comes with the first request for it.
 MODULES = (
     "pykbroker.node.broker",

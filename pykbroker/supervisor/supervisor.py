@@ -8,9 +8,11 @@ from collections.abc import Iterable
 from enum import Enum
 from typing import NamedTuple
 
+from pykbroker.system.exit_codes import BROKEN
+
 # Seconds that a broker has to stop in order; then it is killed.
 PATIENCE = 60.0
-STOPPED_WELL, BROKEN = 0, 1
+STOPPED_WELL = 0
 
 
 class State(Enum):

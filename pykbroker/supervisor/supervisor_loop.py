@@ -27,7 +27,6 @@ from pykbroker.supervisor.port_file import PATIENCE, Handshake
 from pykbroker.supervisor.predecessors_loop import wait_for_end
 from pykbroker.supervisor.status import status
 from pykbroker.supervisor.supervisor import (
-    BROKEN,
     Announce,
     Answer,
     Child,
@@ -40,6 +39,7 @@ from pykbroker.supervisor.supervisor import (
     Supervisor,
     Terminate,
 )
+from pykbroker.system.exit_codes import BROKEN
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -47,8 +47,6 @@ if TYPE_CHECKING:
     from pykbroker.admin.plan import Plan
     from pykbroker.config.broker_config import BrokerConfig
     from pykbroker.controller.controller import Controller
-    from pykbroker.node.secured import Secured
-    from pykbroker.supervisor.cluster_loop import SupervisedCluster
 
 LOG = logging.getLogger("pykbroker.console")
 # A request is one short line.
@@ -85,10 +83,7 @@ class Console:
         self.ready = trio.Event()
         self.findings = Findings()
         self.config = config  # of the controller
-        self.secured: Secured | None = None
-        self.has_persistent_data = True
         self.on_broker_start: list[Callable[[int], Awaitable[None]]] = []
-        self._cluster: SupervisedCluster | None = None
         self._may_signal_follow = False
         self._code = 0
         self.nursery: trio.Nursery
@@ -100,15 +95,6 @@ class Console:
     @property
     def controller(self) -> "Controller":
         return self._node.server.controller
-
-    def cluster(self) -> "SupervisedCluster":
-        """Returns the brokers as a cluster. That is created for the first client of a port, to keep the start fast."""
-        if self._cluster is None:
-            from pykbroker.supervisor.cluster_loop import SupervisedCluster
-
-            self._cluster = SupervisedCluster(self)
-            self._cluster.has_persistent_data = self.has_persistent_data
-        return self._cluster
 
     def add_broker(self) -> int:
         """Adds a stopped broker, and returns its id. Raises ValueError if there is no port for it."""

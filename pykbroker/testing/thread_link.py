@@ -4,7 +4,7 @@ import atexit
 import os
 from functools import partial
 
-from pykbroker.admin.local.cluster import LocalCluster
+from pykbroker.admin.local.assembly import assemble
 from pykbroker.admin.local.nodes import Nodes
 from pykbroker.admin.local.options import Options
 from pykbroker.node.advanceable_clock import AdvanceableClock
@@ -26,7 +26,7 @@ class ThreadLink:
         forks.LOOPS[thread] = lambda: self._nodes.folder
         atexit.register(self.close)  # the data of a forgotten kit would stay in memory until the machine restarts
         try:
-            self._kit = LocalCluster(options, self._nodes, clock, thread.nursery)
+            self._kit = assemble(options, self._nodes, clock, thread.nursery)
             thread.run(self._nodes.start, thread.nursery, clock)
             if options.topics:
                 thread.run(create_first_topics, self._kit)

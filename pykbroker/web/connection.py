@@ -35,9 +35,10 @@ class Connection:
         check: Callable[[Request], None],
         answer: Callable[[Request], Awaitable[Response]],
         streams: trio.CapacityLimiter,
-        max_body_bytes: int = MAX_BODY,
+        *,
+        limits_body: bool = True,
     ) -> None:
-        self._max_body_bytes = max_body_bytes
+        self._limits_body = limits_body
         self._socket = client
         self._check = check
         self._answer = answer
@@ -83,8 +84,8 @@ class Connection:
         return request._replace(body=bytes(body))
 
     def _check_size(self, size: int) -> None:
-        if size > self._max_body_bytes:
-            raise Refusal(413, f"a body may have at most {self._max_body_bytes} bytes")
+        if self._limits_body and size > MAX_BODY:
+            raise Refusal(413, f"a body may have at most {MAX_BODY} bytes")
 
     async def _next(self, deadline: float) -> object:
         while (event := self._http.next_event()) is h11.NEED_DATA:

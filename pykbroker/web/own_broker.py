@@ -92,7 +92,7 @@ class OwnBroker:
         return self._kit
 
     def _attach(self) -> None:
-        from pykbroker.admin.local.cluster import LocalCluster
+        from pykbroker.admin.local.assembly import assemble
         from pykbroker.admin.local.nodes import Nodes
         from pykbroker.admin.local.options import Options
         from pykbroker.node.advanceable_clock import ProcessClock
@@ -104,7 +104,7 @@ class OwnBroker:
         clock = ProcessClock(cast("LoopClock", trio.lowlevel.current_clock()))
         nodes = Nodes(options, self._secured, has_test=False)
         nodes.on_failure = lambda _: self._end()
-        self._kit = LocalCluster(options, nodes, clock, self._nursery)
+        self._kit = assemble(options, nodes, clock, self._nursery)
         self._kit.is_closing = self._shall_end.is_set()
         self._kit.has_persistent_data = self.has_persistent_data
         self._node = nodes.adopt(self._nursery, clock, self._first, self._config, host, port, self._first_life)

@@ -7,18 +7,18 @@ from functools import partial
 import trio
 
 from pykbroker.web import guard
-from pykbroker.web.connection import MAX_BODY, Connection
+from pykbroker.web.connection import Connection
 from pykbroker.web.messages import Refusal, Request, Response, Route
 from pykbroker.web.port import LOG, MAX_STREAMS
 
 Serve = Callable[[trio.socket.SocketType], Awaitable[None]]
 
 
-def server(token: str | None, routes: Sequence[Route], max_body_bytes: int = MAX_BODY) -> Serve:
+def server(token: str | None, routes: Sequence[Route], *, limits_body: bool = True) -> Serve:
     """Returns the function that serves one client."""
     streams = trio.CapacityLimiter(MAX_STREAMS)
     return lambda client: Connection(
-        client, partial(guard.check, token), partial(_answer, routes), streams, max_body_bytes
+        client, partial(guard.check, token), partial(_answer, routes), streams, limits_body=limits_body
     ).serve()
 
 

@@ -17,6 +17,7 @@ from pykbroker.config.properties import parse_properties
 from pykbroker.log.directory.log_dir import FOR_CLIENTS
 from pykbroker.metadata.image import ScramCredential
 from pykbroker.node import client_files
+from pykbroker.node.client_files import write_client_files
 from pykbroker.node.secured import Secured
 from pykbroker.security.sasl.client import log_in
 from pykbroker.security.sasl.conversation import Identity, Refused
@@ -176,7 +177,7 @@ def test_java_reads_the_password_as_it_was_given(tmp_path: Path) -> None:
     for name, password in ODD.items():
         secured = Secured(has_tls=False, users={name: password})
         secured.provide(str(tmp_path), [])
-        secured.write_client_files("localhost:1")
+        write_client_files(secured, "localhost:1")
         text = (tmp_path / client_files.JAVA).read_text(encoding="ascii")
         found = {entry.name: entry.value for entry in parse_properties(text)}
         (module,) = parse_jaas(found["sasl.jaas.config"])
@@ -189,7 +190,7 @@ def test_secrets_are_in_files_for_their_owner_and_in_no_line(
 ) -> None:
     caplog.set_level("DEBUG")
     secured, _ = configured("--tls", "--user", "alice:hidden", "--data-dir", str(tmp_path))
-    lines = secured.write_client_files("localhost:1")
+    lines = write_client_files(secured, "localhost:1")
     assert len(lines) == 5
     assert "hidden" not in "".join([*lines, caplog.text, *capsys.readouterr()])
     holders = [path for path in tmp_path.iterdir() if b"hidden" in path.read_bytes()]
@@ -200,15 +201,15 @@ def test_secrets_are_in_files_for_their_owner_and_in_no_line(
 def test_all_that_is_written_is_wiped_with_the_data(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("HOME", str(tmp_path))
     secured, _ = configured("--tls", "--user", "alice:x", "--data-dir", str(tmp_path / "d"))
-    secured.write_client_files("localhost:1")
+    write_client_files(secured, "localhost:1")
     assert {path.name for path in (tmp_path / "d").iterdir() if path.is_file()} == FOR_CLIENTS
     assert wiping([str(tmp_path / "d")]) == "rm -r ~/d"
 
 
 def test_files_of_an_earlier_start_are_renewed_or_removed(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
     secured, config = configured("--tls", "--user", "alice:old", "--data-dir", str(tmp_path))
-    secured.write_client_files("localhost:1")
-    configured("--user", "alice:new", "--data-dir", str(tmp_path))[0].write_client_files("localhost:2")
+    write_client_files(secured, "localhost:1")
+    write_client_files(configured("--user", "alice:new", "--data-dir", str(tmp_path))[0], "localhost:2")
     found = json.loads((tmp_path / client_files.KAFKA_PYTHON).read_text())
     assert (found["sasl_plain_password"], found["bootstrap_servers"]) == ("new", "localhost:2")
     assert not caplog.records
@@ -220,22 +221,22 @@ def test_files_of_an_earlier_start_are_renewed_or_removed(tmp_path: Path, caplog
 
 @pytest.mark.parametrize("password", ["a\\=b", "a\\:b", pytest.param("x" * 497, id="long")])
 def test_no_file_is_written_that_kcat_would_misread(password, tmp_path, caplog):
-    configured("--user", "alice:old", "--data-dir", str(tmp_path))[0].write_client_files("localhost:1")
-    lines = configured("--user", f"alice:{password}", "--data-dir", str(tmp_path))[0].write_client_files("localhost:1")
+    write_client_files(configured("--user", "alice:old", "--data-dir", str(tmp_path))[0], "localhost:1")
+    lines = write_client_files(configured("--user", f"alice:{password}", "--data-dir", str(tmp_path))[0], "localhost:1")
     assert not (tmp_path / client_files.LIBRDKAFKA).exists()
     assert not [line for line in lines if line.startswith("kcat")]
     assert "librdkafka.conf was not written" in caplog.text
 
 
 def test_the_fallback_to_plain_is_reported(tmp_path, caplog):
-    configured("--user", "cn=a:x", "--data-dir", str(tmp_path))[0].write_client_files("localhost:1")
+    write_client_files(configured("--user", "cn=a:x", "--data-dir", str(tmp_path))[0], "localhost:1")
     assert "kafka-python.json uses PLAIN, which sends the password unencrypted" in caplog.text
     assert json.loads((tmp_path / client_files.CONFLUENT).read_text())["sasl.mechanism"] == "SCRAM-SHA-256"
 
 
 def test_a_file_that_a_person_has_changed_stays(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
     def start(password: str) -> None:
-        configured("--user", f"alice:{password}", "--data-dir", str(tmp_path))[0].write_client_files("localhost:1")
+        write_client_files(configured("--user", f"alice:{password}", "--data-dir", str(tmp_path))[0], "localhost:1")
 
     start("old")
     theirs = tmp_path / client_files.JAVA

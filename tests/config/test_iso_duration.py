@@ -2,7 +2,7 @@
 
 import pytest
 
-from pykbroker.config.iso_duration import parse_duration
+from pykbroker.text.iso_duration import parse_duration
 
 MS = 1_000_000
 HOUR = 3_600_000 * MS

@@ -172,3 +172,15 @@ def test_a_late_ready_line_changes_nothing(state: State) -> None:
         supervisor.stop(1, REQUEST, 0.0)
     assert supervisor.is_ready(1, "h:9") == []
     assert supervisor.children[1].state is state
+
+
+def test_only_an_end_that_no_command_caused_is_a_failure() -> None:
+    supervisor = Supervisor(2)
+    supervisor.start_all()
+    for number in (1, 2):
+        supervisor.is_ready(number, f"localhost:{number}")
+    supervisor.kill(1, request=7)
+    for number in (1, 2):
+        supervisor.exited(number, -9, now=0.0)
+    failures = [child.unreported_failure for child in supervisor.children.values()]
+    assert failures == ["", "broker 2 has failed: it ended by signal 9"]

@@ -143,5 +143,5 @@ def test_a_console_serves_what_it_can_and_ends_with_its_input():
         api.call("kill", id=2)
         api.call("start")
         assert api.ask("/api/stop", {"id": 3})[0] == 400
-        assert api.ask("/api/topics")[0] == 501
+        assert api.ask("/api/advance_clock", {"seconds": 1})[0] == 501
         assert api.call(f"kits/{api.call('kits')['id']}/topics") == []

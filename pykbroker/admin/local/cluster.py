@@ -57,41 +57,38 @@ class _LocalBrokers(Brokers):
 
 
 class LocalCluster(Cluster):
-    """`is_closing`: the process is stopping, so operations are rejected."""
+    """Is created by assemble(). `is_closing`: the process is stopping, so operations are rejected."""
 
     brokers: _LocalBrokers
 
-    def __init__(self, options: Options, nodes: Nodes, clock: AdvanceableClock, nursery: trio.Nursery) -> None:
+    def __init__(
+        self,
+        options: Options,
+        nodes: Nodes,
+        clock: AdvanceableClock,
+        nursery: trio.Nursery,
+        add_test_parts: Callable[["LocalCluster"], None],
+    ) -> None:
         super().__init__(_LocalBrokers(nodes), nursery, nodes.secured)
         self.options = options
         self.nodes = nodes
         self.clock = clock
         self.is_closing = False
+        self._add_test_parts = add_test_parts
         nodes.on_broker = self._on_broker
-        if options.version is not None:
-            from pykbroker.admin.versions.serving import Versions
 
-            self.part(Versions)
-        if nodes.has_test:
-            self.brokers.none_serving = "no broker of this KafkaBroker runs"
-            self._begin_test()
-
-    def _begin_test(self) -> None:
-        """Creates the parts that must see the test's first request. Other parts are created at their first use."""
-        from pykbroker.admin.faults.requests import Requests
-        from pykbroker.admin.timing.members import Members
-
+    def start_recording(self) -> None:
+        """Is begin_test() for synchronous callers."""
         self.has_test = self.nodes.has_test = True
         for node in self.nodes.serving():
             node.watch_appends()
         for part in self._hooks():
             part.on_test()
-        self.part(Requests)
-        self.part(Members)
+        self._add_test_parts(self)
 
     async def begin_test(self) -> None:
         if not self.has_test:
-            self._begin_test()
+            self.start_recording()
 
     def _hooks(self) -> list[Part]:
         return [part for part in self.parts.values() if isinstance(part, Part)]

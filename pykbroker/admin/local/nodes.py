@@ -203,12 +203,12 @@ class Nodes:
         raise LookupError(f"{topic}-{partition} has no leader")
 
 
-async def together(action: Callable[[Node], Awaitable[object]], nodes: Sequence[Node]) -> None:
-    """Raises the first error by itself, so that callers can catch a StartError."""
+async def together(action: Callable[[T], Awaitable[object]], items: Sequence[T]) -> None:
+    """Runs `action` on all items concurrently. Raises the first error unwrapped, so that callers can catch it."""
     try:
         async with trio.open_nursery() as nursery:
-            for node in nodes:
-                nursery.start_soon(action, node)
+            for item in items:
+                nursery.start_soon(action, item)
     except ExceptionGroup as errors:
         first = _first(errors)
         raise first from first.__cause__

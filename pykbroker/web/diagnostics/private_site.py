@@ -1,11 +1,10 @@
 """The routes of the private port. It is read-only, unless the broker belongs to a supervisor."""
 
-import sys
 from collections.abc import Callable
 from contextlib import nullcontext
 from functools import partial
 
-import pykbroker.admin.local.cluster  # noqa: F401  # loaded here, in a worker thread, and not by get_cluster() on the loop
+import pykbroker.admin.local.assembly  # noqa: F401  # loaded here, in a worker thread, and not by get_cluster() on the loop
 from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.rpc.remote import execute
 from pykbroker.web.diagnostics.routes import diagnostic_routes
@@ -20,8 +19,7 @@ def open_site(token: str, get_cluster: Callable[[], Cluster], accepts_calls: boo
     routes = diagnostic_routes(cluster)
     if accepts_calls:
         routes.append(Route("POST", "/api/call", partial(_call, cluster)))
-        return nullcontext(server(token, routes, max_body_bytes=sys.maxsize))  # a call may carry a whole topic
-    return nullcontext(server(token, routes))
+    return nullcontext(server(token, routes, limits_body=not accepts_calls))  # a call may carry a whole topic
 
 
 async def _call(cluster: Cluster, request: Request) -> Response:

@@ -1,0 +1,28 @@
+"""Creates a LocalCluster with the parts that must exist before the first request. Others are created on first use."""
+
+import trio
+
+from pykbroker.admin.local.cluster import LocalCluster
+from pykbroker.admin.local.nodes import Nodes
+from pykbroker.admin.local.options import Options
+from pykbroker.node.advanceable_clock import AdvanceableClock
+
+
+def assemble(options: Options, nodes: Nodes, clock: AdvanceableClock, nursery: trio.Nursery) -> LocalCluster:
+    cluster = LocalCluster(options, nodes, clock, nursery, _add_test_parts)
+    if options.version is not None:
+        from pykbroker.admin.versions.serving import Versions
+
+        cluster.part(Versions)
+    if nodes.has_test:
+        cluster.brokers.none_serving = "no broker of this KafkaBroker runs"
+        cluster.start_recording()
+    return cluster
+
+
+def _add_test_parts(cluster: LocalCluster) -> None:
+    from pykbroker.admin.faults.requests import Requests
+    from pykbroker.admin.timing.members import Members
+
+    cluster.part(Requests)
+    cluster.part(Members)

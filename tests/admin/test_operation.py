@@ -1,0 +1,90 @@
+"""An operation is written once, and is then available everywhere."""
+
+import os
+import sys
+from types import ModuleType
+
+import pytest
+
+from pykbroker.admin.catalog import catalog, entry_of
+from pykbroker.admin.operation import BROKER_CALLS, OPERATIONS, is_in_process_only
+from pykbroker.admin.rpc.discovery import running
+from pykbroker.admin.rpc.http_client import Client, NoAnswer
+from pykbroker.testing import KafkaBroker
+from pykbroker.web.api.endpoint import endpoints
+from tests.web.served import served
+
+pytestmark = pytest.mark.slow
+
+NEW_OPERATION = '''
+from pykbroker.admin.cluster import Cluster
+from pykbroker.admin.local_broker import LocalBroker
+from pykbroker.admin.operation import broker_call, operation
+
+@broker_call
+async def greeting(local: LocalBroker, word: str) -> str:
+    return f"{word} from {local.broker.node_id}"
+
+@operation
+async def greet(cluster: Cluster, word: str = "hello") -> list[str]:
+    """Returns a greeting from each broker."""
+    return list((await cluster.brokers.call_all(greeting, word)).values())
+'''
+
+
+@pytest.fixture
+def new_operation(tmp_path, monkeypatch):
+    """Defines `greet` in this process, and in each Python that it starts."""
+    (tmp_path / "sitecustomize.py").write_text(NEW_OPERATION)
+    monkeypatch.setenv("PYTHONPATH", str(tmp_path), prepend=os.pathsep)
+    monkeypatch.syspath_prepend(tmp_path)
+    module = ModuleType("new_operation")
+    monkeypatch.setitem(sys.modules, module.__name__, module)
+    exec(NEW_OPERATION, vars(module))
+    yield
+    del BROKER_CALLS[module.greeting], OPERATIONS["greet"]
+
+
+def greetings(word, brokers):
+    return [f"{word} from {number}" for number in range(1, brokers + 1)]
+
+
+@pytest.mark.usefixtures("new_operation")
+@pytest.mark.parametrize(("brokers", "process"), [(1, False), (2, False), (1, True)])
+async def test_a_new_operation_is_a_method_of_the_kit_and_of_aio(brokers, process):
+    with KafkaBroker(brokers=brokers, process=process) as kafka:
+        assert kafka.greet() == greetings("hello", brokers)
+        assert await kafka.aio.greet(word="hi") == greetings("hi", brokers)
+
+
+@pytest.mark.usefixtures("new_operation")
+@pytest.mark.parametrize(("arguments", "brokers"), [((), 1), (("--brokers", "2"), 2)])
+def test_a_new_operation_is_in_the_http_api_and_in_openapi(arguments, brokers):
+    with served(*arguments) as api:
+        assert api.call("greet", word="hi") == greetings("hi", brokers)
+        assert "Returns a greeting from each broker." in str(api.get("openapi.json")["paths"]["/api/greet"])
+
+
+def test_a_name_that_is_no_operation_is_no_method():
+    assert not hasattr(KafkaBroker(), "greet")
+    assert not hasattr(KafkaBroker().aio, "greet")
+
+
+def test_only_the_clock_cannot_work_across_processes():
+    assert [name for name, entry in catalog().items() if is_in_process_only(entry.function)] == ["advance_clock"]
+
+
+def test_every_broker_call_has_a_json_form():
+    """In-process calls pass their values as they are, so most tests would not notice."""
+    catalog()
+    endpoints()
+    assert len([entry_of(function) for function in BROKER_CALLS]) > 20
+
+
+def test_the_private_port_of_a_plain_broker_runs_no_broker_calls():
+    with served() as api:
+        [card] = [card for card in running() if card.page == api.url]
+        client = Client(card.url, card.token)
+        assert client.ask("/events") == []
+        with pytest.raises(NoAnswer, match="there is no /api/call"):
+            client.ask("/call", {"module": "pykbroker.admin.cluster", "name": "ping", "arguments": {}})

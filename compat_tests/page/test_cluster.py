@@ -110,7 +110,7 @@ def test_every_preset_can_be_switched_on(page, secured):
     expect(page.get_by_text("No fault is on")).to_be_visible()
 
 
-def test_a_killed_broker_comes_back_without_its_fault(page, cluster):
+def test_a_killed_broker_comes_back_with_its_fault(page, cluster):
     admin = kafka_admin.AdminClient({"bootstrap.servers": cluster.bootstrap, "log_level": 0})
     admin.create_topics([kafka_admin.NewTopic("lone", 1, replica_assignment=[[2]])])["lone"].result(30)
     cluster.call("faults/on", kind="cut_off", client_id="nobody")
@@ -131,7 +131,7 @@ def test_a_killed_broker_comes_back_without_its_fault(page, cluster):
     expect(page.get_by_role("button", name="Elect preferred leaders")).to_have_count(0)
     expect(rows(page, "Log directories").nth(1).get_by_role("cell").nth(2)).to_have_text(SOME)
     page.goto(f"{cluster.url}/#faults")
-    expect(rows(page, "Faults")).to_contain_text("On at brokers 1, 3. Ended at broker 2")
+    expect(rows(page, "Faults")).to_contain_text("On at brokers 1, 2, 3.")
 
 
 def test_a_full_disk_takes_one_broker_down(page, cluster):
@@ -141,9 +141,10 @@ def test_a_full_disk_takes_one_broker_down(page, cluster):
     page.locator("select[name=broker]").select_option("3")
     press(page, "Switch on")
     press(page.get_by_role("dialog"), "Switch on")
-    expect(rows(page, "Faults")).to_contain_text("Ended at broker 3")
+    expect(rows(page, "Faults")).to_contain_text("On at broker 3.")
     page.goto(f"{cluster.url}/#cluster")
-    press(page, "Start broker 3")
+    expect(rows(page, "Brokers").nth(2).get_by_role("cell").nth(1)).to_have_text("down")
+    cluster.call("faults/off")
     expect(rows(page, "Brokers")).to_contain_text(["serving"] * 3)
 
 

@@ -11,7 +11,7 @@ from pykbroker.admin.faults.requests import requests
 from pykbroker.config.parse import load
 from pykbroker.node.loop_clock import LoopClock
 from pykbroker.web.api.cluster.overview import cluster
-from pykbroker.web.api.faults.routes import list_faults, switch_off, switch_on
+from pykbroker.web.api.faults import list_faults, switch_off, switch_on
 from pykbroker.web.own_broker import OwnBroker
 from tests.handlers.cluster_asker import eventually
 from tests.web.served import served

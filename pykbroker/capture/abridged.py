@@ -8,21 +8,39 @@ from struct import Struct
 from typing import Any, NamedTuple
 
 from pykbroker import system
+from pykbroker.capture.exchange import BYTES, Arrival, Exchange
 from pykbroker.errors import MalformedFrame
 from pykbroker.network.file_region import FileRegion
 from pykbroker.protocol import primitives as wire
+from pykbroker.protocol.apis import API_TABLE, ApiKey
 from pykbroker.protocol.arrays import read_tags
 from pykbroker.protocol.fast_produce import FLEXIBLE_FROM, TOPIC_IDS_FROM
 from pykbroker.protocol.headers import decode_request_header
 from pykbroker.record.batch import HEADER_SIZE, BatchHeader, unpack_header
 
-LARGEST = 256 * 1024  # bytes of a frame that is kept, not counting its records
-SHORT = 1024  # bytes of records that are kept whole
-_MOST_ROWS = 2000  # topics and partitions of one frame
-_MOST_READS = 8  # of segment files, for one answer
+MAX_FRAME_BYTES = 256 * 1024  # not counting its records
+MAX_WHOLE_RECORDS_BYTES = 1024
+_MAX_ENTRIES = 2000  # topics and partitions of one frame
+_MAX_READS = 8  # of segment files, for one response
 _ACKS_AND_TIMEOUT = 6  # bytes
 _MARK = b"\xffabridge"  # in the place of a batch's base offset, which is never negative
 _STAND_IN = Struct(">8sI")
+
+
+class AbridgedExchange(Exchange):
+    """`id` is for the subscriber to set."""
+
+    def __init__(self, arrival: Arrival, number: int = 0) -> None:
+        super().__init__(arrival)
+        self.id = number
+
+    def _copy_request(self, frame: memoryview) -> bytes:
+        if self.key == ApiKey.PRODUCE and len(frame) > MAX_WHOLE_RECORDS_BYTES:
+            return produce_request(frame, self.version) or b""
+        return bytes(frame) if len(frame) <= MAX_FRAME_BYTES else b""
+
+    def _copy_response(self, parts: list[Any]) -> list[bytes | int]:
+        return [answer_of_parts(parts, self.version >= API_TABLE[self.key].response_flexible) or b""]
 
 
 class Records(NamedTuple):
@@ -33,7 +51,7 @@ class Records(NamedTuple):
 
     @property
     def is_whole(self) -> bool:
-        return sum(one.size_in_bytes for one in self.batches) == self.size
+        return sum(batch.size_in_bytes for batch in self.batches) == self.size
 
 
 def records_of(data: wire.Buffer) -> Records:
@@ -51,12 +69,12 @@ def records_of(data: wire.Buffer) -> Records:
 
 
 def produce_request(frame: memoryview, version: int) -> bytes | None:
-    """None if the request is malformed or too large even so."""
+    """Returns the abridged request, or None if it is malformed or still too large."""
     try:
         spans = _record_spans(frame, version)
     except MalformedFrame:
         return None
-    if spans is None or len(frame) - sum(size for _, size in spans) > LARGEST:
+    if spans is None or len(frame) - sum(size for _, size in spans) > MAX_FRAME_BYTES:
         return None
     out, copied = bytearray(), 0
     for start, size in spans:
@@ -67,7 +85,7 @@ def produce_request(frame: memoryview, version: int) -> bytes | None:
 
 
 def _record_spans(frame: memoryview, version: int) -> list[tuple[int, int]] | None:
-    """Position and size of each partition's records. Unlike the codecs it gives up after _MOST_ROWS."""
+    """Returns position and size of each partition's records. Unlike the codecs, it gives up after _MAX_ENTRIES."""
     is_flexible, spans = version >= FLEXIBLE_FROM, []
     read_string = wire.read_compact_nullable_string if is_flexible else wire.read_nullable_string
 
@@ -84,7 +102,7 @@ def _record_spans(frame: memoryview, version: int) -> list[tuple[int, int]] | No
     for _topic in range(topics):
         position = (wire.read_uuid if version >= TOPIC_IDS_FROM else read_string)(frame, position)[1]
         partitions, position = read_count(position)
-        if (rows := rows + partitions) > _MOST_ROWS:
+        if (rows := rows + partitions) > _MAX_ENTRIES:
             return None
         for _partition in range(partitions):
             size, position = read_count(wire.read_int32(frame, position)[1])
@@ -98,17 +116,17 @@ def _record_spans(frame: memoryview, version: int) -> list[tuple[int, int]] | No
 
 
 def answer_of_parts(parts: list[Any], is_flexible: bool) -> bytes | None:
-    """`parts`: bytes, and regions of segment files. None if the answer is too large even so."""
-    if len(parts) > 2 * _MOST_ROWS:
+    """Returns the abridged response, or None if it is still too large. `parts` has bytes and file regions."""
+    if len(parts) > 2 * _MAX_ENTRIES:
         return None
     out, reads = bytearray(), 0
-    for is_bytes, group in groupby(parts, lambda part: isinstance(part, (bytes, bytearray, memoryview))):
+    for is_bytes, group in groupby(parts, lambda part: isinstance(part, BYTES)):
         run = list(group)  # the records of one partition may come from several segments
         if not is_bytes:
             reads += 1
-            head = _first_bytes(run[0]) if reads <= _MOST_READS else b""
+            head = _first_bytes(run[0]) if reads <= _MAX_READS else b""
             _put_stand_in(out, sum(region.length for region in run), head, is_flexible)
-        elif len(out) + sum(map(len, run)) > LARGEST:
+        elif len(out) + sum(map(len, run)) > MAX_FRAME_BYTES:
             return None
         else:
             out += b"".join(run)
@@ -116,8 +134,8 @@ def answer_of_parts(parts: list[Any], is_flexible: bool) -> bytes | None:
 
 
 def _first_bytes(region: FileRegion) -> bytes:
-    """Nothing where the loop would have to wait for the disk."""
-    size = region.length if region.length <= SHORT else HEADER_SIZE
+    """Returns no bytes if the event loop would have to wait for the disk."""
+    size = region.length if region.length <= MAX_WHOLE_RECORDS_BYTES else HEADER_SIZE
     try:
         file = region.file.fileno()
         return system.read_at(file, size, region.position) if system.is_cached(file, region.position, size) else b""
@@ -126,7 +144,7 @@ def _first_bytes(region: FileRegion) -> bytes:
 
 
 def _put_stand_in(out: bytearray, size: int, head: bytes, is_flexible: bool) -> None:
-    """`out` ends with the length of the records, which is replaced too."""
+    """Appends a stand-in for records, and replaces their length, with which `out` ends."""
     stand_in = _STAND_IN.pack(_MARK, size) + head
     length_bytes = ((size + 1).bit_length() + 6) // 7 if is_flexible else 4
     del out[-length_bytes:]

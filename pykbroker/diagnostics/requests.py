@@ -1,18 +1,19 @@
-"""Requests and connections as the rules hear of them. Bytes are decoded only when a rule asks."""
+"""Sampled requests and closed connections, as the rules get them from the journal."""
 
 from functools import cached_property
 from typing import Any, NamedTuple
 
-from pykbroker.errors import KafkaError, MalformedFrame
-from pykbroker.protocol.apis import API_TABLE
-from pykbroker.protocol.headers import decode_request_header, decode_response_header
-from pykbroker.protocol.message_classes import request_class, response_class
+from pykbroker.capture.exchange import BYTES, Arrival, Exchange, short_client_id
+from pykbroker.dispatch.dispatcher import Session
+from pykbroker.protocol.apis import ApiKey
 
-LONGEST_CLIENT_ID = 255  # rules remember thousands, and a client may send 32 kB
+_MAX_COPY_BYTES = 16 * 1024  # decoding this many takes a few milliseconds
+_MAX_RESPONSE_BYTES = 256 * 1024  # including fetched records
+_SECRET = frozenset((ApiKey.SASL_AUTHENTICATE, ApiKey.ALTER_USER_SCRAM_CREDENTIALS))
 
 
 class Peer(NamedTuple):
-    """The client on one connection. `client` is its client.id, empty where it has none."""
+    """The client on one connection. `client` is its client.id, or empty if it has none."""
 
     client: str
     host: str
@@ -27,54 +28,51 @@ class Peer(NamedTuple):
         return self.host, self.port, self.local_port
 
 
-class Asked:
-    """A request. `head`: the first bytes of its frame of `size` bytes.
+def peer_of(session: Session, client_id: str | None) -> Peer:
+    ends = session.client_host, session.client_port, session.local_host, session.local_port
+    return Peer(short_client_id(client_id), *ends, session.listener_name, session.principal)
 
-    `is_busy`: the connection sends so many of this API that the next ones go unnoted for a while."""
 
-    def __init__(self, peer: Peer, key: int, version: int, head: bytes, size: int, at: float, is_busy: bool) -> None:
-        self.peer = peer
-        self.key, self.version = key, version
-        self.head, self.size = head, size
-        self.at = at
-        self.is_busy = is_busy
+class Asked(Exchange):
+    """A sampled request, which arrived `at` this time of the broker's clock. `head` has its first bytes.
 
-    @property
-    def api(self) -> str:
-        return API_TABLE[self.key].name
+    `is_busy`: the connection sends so many requests of this API that the next ones are not sampled for a while."""
+
+    is_busy = False
+
+    def __init__(self, arrival: Arrival) -> None:
+        super().__init__(arrival)
+        self.peer = peer_of(arrival.session, arrival.client_id)
+        self.at = arrival.received_at
+
+    def _copy_request(self, frame: memoryview) -> bytes:
+        return b"" if self.key in _SECRET else bytes(frame[:_MAX_COPY_BYTES])
+
+    def _copy_response(self, parts: list[Any]) -> list[bytes | int]:
+        if self.key in _SECRET or self.response_bytes > _MAX_RESPONSE_BYTES:
+            return []
+        size = sum(len(part) for part in parts if isinstance(part, BYTES))
+        return super()._copy_response(parts) if size <= _MAX_COPY_BYTES else []
 
     @cached_property
     def request(self) -> Any:
-        """The message; None if it is large, secret or malformed."""
-        if len(self.head) < self.size:
-            return None
-        try:
-            position = decode_request_header(self.head).body_position
-            return request_class(self.key).decode(self.head, self.version, position)[0]
-        except (MalformedFrame, KafkaError):
-            return None
+        """The message, which all rules share. None if it is large, secret or malformed."""
+        return None if len(self.head) < self.request_bytes else super().request
 
 
 class Answered:
-    """The answer to a request, of `size` bytes. A number in `parts` stands for so many bytes of fetched records."""
+    """A sampled request has got its response, of `size` bytes."""
 
-    def __init__(self, asked: Asked, parts: list[bytes | int], size: int) -> None:
-        self.asked = asked
-        self.key = asked.key
-        self.size = size
-        self._parts = parts
+    def __init__(self, asked: Asked) -> None:
+        self.asked, self.key, self.size = asked, asked.key, asked.response_bytes
 
     @cached_property
     def response(self) -> Any:
-        """The message, with zeros for fetched records; None if it is large or secret, or there was none."""
-        if not self._parts:
-            return None
-        frame, version = b"".join(map(bytes, self._parts)), self.asked.version
-        _, position = decode_response_header(frame, self.key, version, 4)
-        return response_class(self.key).decode(frame, version, position)[0]
+        """The message, with zeros for fetched records. None if it is large or secret, or if there was none."""
+        return self.asked.response
 
 
 class Closed(NamedTuple):
-    """A client's connection has ended."""
+    """A client's connection has closed."""
 
     peer: Peer

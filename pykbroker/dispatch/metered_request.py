@@ -14,7 +14,9 @@ from collections.abc import Coroutine, Generator
 from functools import partial
 from typing import Any, Final
 
-from pykbroker.dispatch.dispatcher import LARGE_REQUEST, Answer, Later, ServedApi, Session
+from pykbroker.dispatch.dispatcher import LARGE_REQUEST, Session
+from pykbroker.dispatch.responses import Answer, Later
+from pykbroker.dispatch.served import ServedApi
 from pykbroker.pending import in_thread
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.quota.quota_managers import QuotaManagers, Usage

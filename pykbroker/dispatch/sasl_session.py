@@ -6,7 +6,9 @@ from typing import TYPE_CHECKING, Any, Final, cast
 
 from pykbroker.diagnostics.events.connections import LONGEST_NAME, CredentialsRefused, LoginMismatch
 from pykbroker.diagnostics.events.journal import note
-from pykbroker.dispatch.dispatcher import Answer, Dispatcher, Later, ServedApi, Session, encode_answer
+from pykbroker.dispatch.dispatcher import HEADER, Dispatcher, Session
+from pykbroker.dispatch.responses import Answer, Later, encode_answer, encode_error
+from pykbroker.dispatch.served import ServedApi
 from pykbroker.errors import AuthenticationFailed, KafkaError, MalformedFrame
 from pykbroker.protocol.apis import API_TABLE, ApiKey
 from pykbroker.protocol.error_codes import ErrorCode
@@ -17,7 +19,6 @@ from pykbroker.security.sasl.login import NOT_YET, Login, LoginRefused, SaslList
 if TYPE_CHECKING:
     from pykbroker.quota.quota_managers import Usage
 
-_HEADER: Final = struct.Struct(">hhih")  # API key, version, correlation id, length of the client id
 _INT32: Final = struct.Struct(">i")
 _LOGIN: Final = frozenset((ApiKey.SASL_HANDSHAKE, ApiKey.SASL_AUTHENTICATE))
 
@@ -70,12 +71,12 @@ class SaslSession(Session):
         if login.step is Step.NAKED_TOKENS:
             return self._take_token(bytes(frame))
         try:
-            key, version, correlation_id, _ = _HEADER.unpack_from(frame)
+            key, version, correlation_id, _ = HEADER.unpack_from(frame)
         except struct.error:
             raise AuthenticationFailed("it sends something else than a login") from None
-        tap = self._dispatcher._tap
-        if tap is not None and not self.is_past_tap and (key in _LOGIN or key == ApiKey.API_VERSIONS):
-            return tap(self, frame, now)
+        intercept = self._dispatcher.intercept
+        if intercept is not None and not self.is_intercepted and (key in _LOGIN or key == ApiKey.API_VERSIONS):
+            return intercept(self, frame, now)
         if login.step is Step.LOGGED_IN:
             if key != ApiKey.SASL_HANDSHAKE and now >= self._ends:
                 raise AuthenticationFailed("its session has ended, and it has not logged in again")
@@ -88,8 +89,8 @@ class SaslSession(Session):
                 login.step = Step.HANDSHAKE
             return answer
         log_in = partial(self._answer_login, key, version, correlation_id, frame, now)
-        sampler = self._dispatcher.sampler
-        return log_in() if sampler is None else sampler.overhear(lambda *_: log_in(), self, frame, now)
+        tap = self._dispatcher.tap
+        return log_in() if tap is None else tap.watch(self, frame, now, log_in)
 
     def _answer_login(self, key: int, version: int, correlation_id: int, frame: memoryview, now: float) -> Answer:
         login = self._login
@@ -108,8 +109,10 @@ class SaslSession(Session):
         api.load()
         ctx, request = self._decode(api, version, correlation_id, frame, now)
         if key != expected:
-            told = f"Unexpected Kafka request of type {ApiKey(key).name} during SASL authentication."
-            answer = self._fail(api, ctx, frame, request, KafkaError(ErrorCode.ILLEGAL_SASL_STATE, told))
+            message = f"Unexpected Kafka request of type {ApiKey(key).name} during SASL authentication."
+            answer = encode_error(
+                self.name, api, ctx, frame, request, KafkaError(ErrorCode.ILLEGAL_SASL_STATE, message)
+            )
             raise self._refused(f"it sends {api.name} within its login", answer)
         try:
             response = (
@@ -146,7 +149,7 @@ class SaslSession(Session):
     def _decode(
         self, api: ServedApi, version: int, correlation_id: int, frame: memoryview, now: float
     ) -> tuple[RequestContext, Any]:
-        position = self._read_header(frame, _HEADER.unpack_from(frame)[3], version >= api.request_flexible)
+        position = self._read_header(frame, HEADER.unpack_from(frame)[3], version >= api.request_flexible)
         ctx = RequestContext(api.info.key, version, correlation_id, listener_name=self.listener_name, received_at=now)
         return ctx, api.request_class.decode(frame, version, position)[0]
 

@@ -1,9 +1,16 @@
-"""What a broker serves, by which handler; ApiVersions advertises it."""
+"""The APIs that a broker serves, with their versions and handlers. ApiVersions advertises them."""
 
-from collections.abc import Mapping
-from typing import Final
+from collections.abc import Callable, Mapping
+from importlib import import_module
+from typing import Any, Final
 
-from pykbroker.protocol.apis import ApiKey
+from pykbroker.errors import KafkaError
+from pykbroker.handlers.cluster_operation import guarded
+from pykbroker.handlers.response_cache import ResponseCache
+from pykbroker.protocol.apis import API_TABLE, ApiInfo, ApiKey
+from pykbroker.protocol.message import Message
+from pykbroker.request import RequestContext
+from pykbroker.services import Services
 
 FORWARDED: Final = "forwarded to the controller"
 SERVED: Final[Mapping[ApiKey, str]] = {
@@ -91,3 +98,108 @@ TELEMETRY: Final[Mapping[ApiKey, str]] = {
     ApiKey.GET_TELEMETRY_SUBSCRIPTIONS: "get_telemetry_subscriptions",
     ApiKey.PUSH_TELEMETRY: "push_telemetry",
 }
+# Kafka advertises Produce 0–2 for old librdkafka, although it rejects them (KIP-896, KAFKA-18659).
+_ADVERTISED_FROM = {ApiKey.PRODUCE: 0}
+
+
+def advertised(served: Mapping[ApiKey, str] = SERVED, unstable: bool = False) -> list[tuple[int, int, int]]:
+    """Returns (API key, lowest version, highest version) for each served API, sorted by key."""
+    rows = []
+    for key in sorted(served):
+        info = API_TABLE[key]
+        rows.append((int(key), _ADVERTISED_FROM.get(key, info.min_version), _highest(info, unstable)))
+    return rows
+
+
+def _highest(info: ApiInfo, unstable: bool) -> int:
+    return info.latest_version if unstable else info.max_version
+
+
+class ServedApi:
+    """One API and its handler. `requests` counts its requests since the start, by version."""
+
+    __slots__ = (
+        "basis",
+        "error_response",
+        "handle",
+        "handle_frame",
+        "handle_large",
+        "info",
+        "keeps_frame",
+        "loaded",
+        "max_version",
+        "min_version",
+        "module",
+        "name",
+        "package",
+        "prepared",
+        "request_class",
+        "request_flexible",
+        "requests",
+        "response_class",
+        "response_flexible",
+        "variant",
+    )
+
+    def __init__(self, info: ApiInfo, module: str, unstable: bool, package: str = "broker") -> None:
+        self.info = info
+        self.package = package
+        self.name = info.name
+        self.module = module
+        self.min_version = info.min_version
+        self.max_version = _highest(info, unstable)
+        self.request_flexible = info.request_flexible
+        # A client must understand this response before it knows our versions (KIP-511).
+        self.response_flexible = 32767 if info.key == ApiKey.API_VERSIONS else info.response_flexible
+        self.requests = [0] * (info.latest_version + 1)
+        self.loaded = False
+        self.keeps_frame = False
+        self.basis: Callable[[Services], object] | None = None
+        self.variant: Callable[[Services, Any], object] = _single_variant
+        self.prepared = ResponseCache()
+        self.handle: Callable[[Services, RequestContext, Any], Any] = _forward
+        # If set, handles the requests that were decoded in a thread.
+        self.handle_large: Callable[[Services, RequestContext, Any], Any] | None = None
+        self.handle_frame: Callable[[Services, RequestContext, memoryview, int], Any] | None = None
+        self.error_response: Callable[[Any, KafkaError, int], Message] | None = None
+        self.request_class: type[Message]
+        self.response_class: type[Message]
+
+    def load(self) -> None:
+        """Imports the messages, the handler and its NEEDS, which would otherwise block the event loop later."""
+        messages = import_module(f"pykbroker.protocol.messages.{self.info.module}")
+        self.request_class = getattr(messages, f"{self.name}Request")
+        self.response_class = getattr(messages, f"{self.name}Response")
+        if self.module == FORWARDED:
+            # The handler runs in the controller. Only its error_response is used here.
+            handler = import_module(f"pykbroker.handlers.controller.{self.info.module}")
+            self.handle = self.wrap(_forward)
+        else:
+            handler = import_module(f"pykbroker.handlers.{self.package}.{self.module}")
+            if getattr(handler, "FAST", False):
+                self.handle_frame = self.wrap(handler.handle_frame)
+                self.keeps_frame = getattr(handler, "KEEPS_FRAME", True)
+            else:
+                self.handle = self.wrap(guarded(handler))
+            self.handle_large = self.wrap(handler.handle_large) if hasattr(handler, "handle_large") else None
+        for name in getattr(handler, "NEEDS", ()):
+            import_module(f"pykbroker.{name}")
+        self.error_response = getattr(handler, "error_response", None)
+        self.basis = getattr(handler, "basis", None)
+        self.variant = getattr(handler, "variant", _single_variant)
+        self.loaded = True
+
+    def wrap(self, handler: Callable[..., Any]) -> Callable[..., Any]:
+        """Returns the function to call for `handler`. A subclass may check requests or change responses here."""
+        return handler
+
+
+def _single_variant(broker: Services, response: Any) -> None:
+    """Caches one response for each distinct request."""
+
+
+async def _forward(broker: Services, ctx: RequestContext, request: Any) -> Any:
+    response = await broker.controller.forward(ctx, request)
+    if ctx.usage is not None:
+        ctx.usage.throttle(getattr(response, "throttle_time_ms", 0))  # the controller has the mutation quota
+    return response

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING
 
 import trio
 
+from pykbroker.capture.tap import Tap
 from pykbroker.clock import Clock, SystemClock
 from pykbroker.config.dynamic import DynamicBrokerConfig
 from pykbroker.config.known_names import CREATE_TOPICS
@@ -117,7 +118,8 @@ class Broker:
         self.postpone_requests = self._shared.postpone_requests
         self.dispatcher = Dispatcher(self, {**SERVED, **TELEMETRY}, config.unstable_api_versions_enable)
         self.why = Why(self, self._endpoint_of, lambda *whom: self.connect(*whom))
-        self.dispatcher.sampler = self.why.sampler
+        self.tap = Tap(self.dispatcher, self.why.sampler)
+        self.why.sampler.sessions = self.tap.sessions  # type: ignore[attr-defined]  # temporary alias
         self._source: MetadataSource
         self.dynamic_config = DynamicBrokerConfig(config, self.node_id)
         self.replicas = ReplicaManager(
@@ -313,6 +315,9 @@ class Broker:
     @property
     def is_stopping(self) -> bool:
         return self._stop.is_set()
+
+    async def wait_until_stopping(self) -> None:
+        await self._stop.wait()
 
     def stop(self) -> None:
         """Lets run() end in order."""

@@ -8,7 +8,7 @@ import trio.testing
 
 from pykbroker.controller.apis import SERVED_BY_CONTROLLER
 from pykbroker.controller.result import ControllerResult
-from pykbroker.dispatch.dispatcher import Suspended
+from pykbroker.dispatch.responses import Suspended
 from pykbroker.ids import METADATA_TOPIC_ID
 from pykbroker.protocol.apis import API_TABLE, ApiKey
 from pykbroker.protocol.error_codes import ErrorCode

@@ -10,16 +10,9 @@ import pytest
 import trio
 import trio.testing
 
-from pykbroker.dispatch.dispatcher import (
-    FORWARDED,
-    LARGEST_CONTROL_REQUEST,
-    SERVED,
-    Dispatcher,
-    Session,
-    Suspended,
-    advertised,
-)
-from pykbroker.dispatch.served import TELEMETRY
+from pykbroker.dispatch.dispatcher import LARGEST_CONTROL_REQUEST, Dispatcher, Session
+from pykbroker.dispatch.responses import Suspended
+from pykbroker.dispatch.served import FORWARDED, SERVED, TELEMETRY, advertised
 from pykbroker.errors import KafkaError, MalformedFrame
 from pykbroker.handlers.errors import UNEXPECTED
 from pykbroker.protocol.apis import API_TABLE, ApiKey

@@ -4,8 +4,9 @@ from typing import Any
 
 import pytest
 
-from pykbroker.dispatch.dispatcher import SERVED, Dispatcher, ServedApi
-from pykbroker.dispatch.first_request import FirstRequest
+from pykbroker.dispatch.dispatcher import Dispatcher
+from pykbroker.dispatch.responses import FirstRequest
+from pykbroker.dispatch.served import SERVED, ServedApi
 from pykbroker.errors import MalformedFrame
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.messages.heartbeat import HeartbeatResponse

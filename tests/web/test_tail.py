@@ -10,17 +10,17 @@ async def take(kit):
 
 
 async def watchers(kit):
-    return kit.nodes.any().broker.why.sampler.watchers
+    return kit.nodes.any().broker.tap.watchers
 
 
 @pytest.mark.slow
 def test_the_queue_is_bounded_and_a_watcher_that_stays_away_is_dropped(monkeypatch):
     with KafkaBroker() as kafka, Wire(kafka) as wire:
         kafka._call(take)
-        for _ in range(tail.MOST_QUEUED + 7):
+        for _ in range(tail.MAX_QUEUED + 7):
             wire.ask(produce("orders"))
         taken = kafka._call(take)
-        assert (len(taken["requests"]), taken["skipped"]) == (tail.MOST_QUEUED, 7)
+        assert (len(taken["requests"]), taken["skipped"]) == (tail.MAX_QUEUED, 7)
         monkeypatch.setattr(tail, "LEASE", -1)
         wire.ask(produce("orders"))
-        assert kafka._call(watchers) is None
+        assert kafka._call(watchers) == ()

@@ -7,8 +7,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from pykbroker.capture.abridged import answer_of_parts, records_of
-from pykbroker.capture.wire_exchange import Exchange
+from pykbroker.capture.abridged import AbridgedExchange, answer_of_parts, records_of
+from pykbroker.capture.exchange import Arrival
 from pykbroker.metadata.image import MetadataImage
 from pykbroker.protocol.apis import API_TABLE
 from pykbroker.protocol.embedded.consumer_protocol import ConsumerProtocolSubscription
@@ -222,7 +222,8 @@ def shown(api, version, setting):
     encode_response_header(response, api.key, version, 1)
     for out, name in ((request, f"{api.name}Request"), (response, f"{api.name}Response")):
         filled(schemas()[name], name, version, setting).encode_into(out, version)
-    exchange = Exchange(1, SimpleNamespace(client_host="h", client_port=1), "c", api.key, version, memoryview(request))
+    session = SimpleNamespace(client_host="h", client_port=1)
+    exchange = AbridgedExchange(Arrival(session, memoryview(request), 0.0, api.key, version, 1, "c"))
     exchange.end(response)
     text = str([*summarize(exchange, NO_TOPICS), *decode(exchange, NO_TOPICS)])
     assert "too large" not in text

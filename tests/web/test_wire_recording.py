@@ -1,38 +1,34 @@
 """Which requests the recording keeps."""
 
-import itertools
-
 import pytest
 
-from pykbroker.capture.wire_exchange import Exchange
+from pykbroker.capture.exchange import Arrival
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.web.api.wire import recording as limits
 from pykbroker.web.api.wire.recording import Recording
 
-IDS = itertools.count()
-
 
 class Connection:
-    """Does for its requests what the sampler does. `offered` counts those that take the slow way."""
+    """Does for its requests what the tap does. `offered` counts those that take the slow way."""
 
     client_host, client_port = "h", 1
 
     def __init__(self, recording, client):
         self.recording, self.client_id = recording, client
-        self.unnoted, self.offered = frozenset(), 0
+        self.untapped, self.offered = frozenset(), 0
 
     def send(self, count=1, key=ApiKey.PRODUCE):
         for _ in range(count):
-            if key in self.unnoted:
+            if key in self.untapped:
                 return
             self.offered += 1
-            if self.recording.wants(self, self.client_id, key):
-                exchange = Exchange(next(IDS), self, self.client_id, key, 9, memoryview(bytes(100)))
-                ended = self.recording.asked(exchange)
+            if exchange := self.recording.capture(
+                Arrival(self, memoryview(bytes(100)), 0.0, key, 9, 1, self.client_id)
+            ):
                 exchange.end(bytearray(50))
-                ended()
+                self.recording.on_end(exchange)
             else:
-                self.unnoted |= {key}
+                self.untapped |= {key}
 
     def lane(self, key=ApiKey.PRODUCE):
         return self.recording.conversations[self.client_id].lanes[key]
@@ -42,7 +38,7 @@ class Connection:
 @pytest.mark.parametrize(("connections", "clients"), [(4, 1), (4, 4), (500, 1), (500, 500)])
 def test_a_flood_costs_little_and_pushes_out_only_itself(monkeypatch, connections, clients):
     if clients < 500:  # fewer would take minutes to fill the room
-        monkeypatch.setattr(limits, "MOST_BYTES", 2**19)
+        monkeypatch.setattr(limits, "MAX_BYTES", 2**19)
     recording = Recording(set())
     quiet = Connection(recording, "quiet")
     flood = [Connection(recording, f"flood-{number % clients}") for number in range(connections)]
@@ -57,7 +53,7 @@ def test_a_flood_costs_little_and_pushes_out_only_itself(monkeypatch, connection
     assert len(flood[0].lane(ApiKey.JOIN_GROUP).entries) == 1
     assert flood[0].lane().forgotten
     assert flood[-1].lane().has_gaps
-    assert recording.size == sum(one.size for _, lane in recording.lanes() for one in lane.entries) <= limits.MOST_BYTES
+    assert recording.size == sum(one.size for _, lane in recording.lanes() for one in lane.entries) <= limits.MAX_BYTES
 
 
 def test_a_lasting_flood_is_sampled_thinly_until_it_calms_down():
@@ -95,9 +91,9 @@ def test_clients_that_have_left_make_room_and_go_after_a_while():
     recording = Recording(sessions := set())
     sessions.add(stays := Connection(recording, "stays"))
     stays.send()
-    for number in range(limits.MOST_CLIENTS + 500):
+    for number in range(limits.MAX_CLIENTS + 500):
         Connection(recording, f"once-{number}").send()
-    assert 1 < len(recording.conversations) <= limits.MOST_CLIENTS
-    for _ in range(limits.STAY):
+    assert 1 < len(recording.conversations) <= limits.MAX_CLIENTS
+    for _ in range(limits.CLIENT_RETENTION):
         recording.tick()
     assert (list(recording.conversations), recording.size) == (["stays"], stays.lane().size)

@@ -15,8 +15,8 @@ import trio
 import trio.testing
 
 from pykbroker.config.broker_config import BrokerConfig
-from pykbroker.dispatch.dispatcher import Dispatcher, LargeRequest, Session, Suspended
-from pykbroker.dispatch.first_request import FirstRequest
+from pykbroker.dispatch.dispatcher import Dispatcher, Session
+from pykbroker.dispatch.responses import FirstRequest, LargeRequest, Suspended
 from pykbroker.errors import KafkaError, MalformedFrame
 from pykbroker.ids import Uuid
 from pykbroker.node.broker import Broker

@@ -1,13 +1,19 @@
-"""The requests of clients: listed, and broken by rule.
+"""Faults, and the list of the clients' requests.
 
-registry    all faults of a kit by id: list, lift, wait
-requests    the tap in each broker's dispatcher, and the list of requests
-exchange    one request and its answer
-rows        which group, topic and partition each row of a message is about
+A fault has two sides. Its Fault is in the cluster's registry. Its Effect is in each process that runs brokers.
+
+registry    Fault, and the operations that list, lift and wait for faults
+effect      Effect, and the broker calls that install and remove it
+counters    how often a fault has matched and fired, shared by all processes
+match       the options that select requests
 names       APIs and errors as people write them
-rules       which requests a fault strikes, and their way through the rules
-failing     errors
-answering   answers of the test's own making
-transport   delays, throttling and broken connections
-operations  fail, delay, hold and the others, which make rules
+requests    the interceptor in each broker's tap, and the list of requests
+exchange    a captured request with its topics and its faults
+rules       Rule, an effect on matching requests, and the path of a request through the rules
+failing     the rule that returns errors
+answering   the rule that returns the test's own response
+transport   the rules that delay, throttle and disconnect
+operations  fail, delay, hold and the other operations that inject a rule
+disks       full_disk and slow_disk
+min_isr     below_min_isr
 """

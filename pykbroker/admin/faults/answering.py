@@ -1,10 +1,9 @@
-"""The rule that gives an answer of the test's own making."""
+"""The rule that returns the test's own response."""
 
 from typing import Any
 
-from pykbroker.admin.faults.exchange import Exchange
-from pykbroker.admin.faults.rules import Match, Rule, Serve
-from pykbroker.admin.local.cluster import LocalCluster
+from pykbroker.admin.faults.exchange import LoggedExchange
+from pykbroker.admin.faults.rules import Rule, Serve
 from pykbroker.errors import MalformedFrame
 from pykbroker.protocol.apis import API_TABLE
 from pykbroker.protocol.json_form import from_json, to_json
@@ -13,34 +12,33 @@ from pykbroker.protocol.schema import MessageSchema, schemas
 
 
 class OwnAnswer(Rule):
-    """Sets the fields of `body` in an empty answer, or with `after` in the broker's."""
+    """Sets the fields of `body` in an empty response, or with `after` in the broker's."""
 
-    def __init__(self, kit: LocalCluster, description: str, match: Match, body: Any, *, after: bool) -> None:
-        for key in match.keys:
-            _changed(response_class(key)(), body, API_TABLE[key].max_version)
-        super().__init__(kit, description, match)
-        self._body = body
-        self.is_after = after
-
-    async def act(self, exchange: Exchange, request: Any, serve: Serve) -> Any:
+    async def act(self, exchange: LoggedExchange, request: Any, serve: Serve) -> Any:
         response = await self.take_effect(request, serve) if self.is_after else response_class(exchange.key)()
         if getattr(request, "acks", None) == 0:
             return None
         try:
-            return _changed(response, self._body, exchange.version)
+            return _changed(response, self.arguments["body"], exchange.version)
         except ValueError as error:
             raise MalformedFrame(f"{self.description} does not fit version {exchange.version}: {error}") from error
 
 
+def check_body(keys: tuple[int, ...], body: Any) -> None:
+    """Raises ValueError if the body does not fit the responses of these APIs."""
+    for key in keys:
+        _changed(response_class(key)(), body, API_TABLE[key].max_version)
+
+
 def _changed(response: Any, body: Any, version: int) -> Any:
-    """Raises ValueError that says where the body does not fit."""
+    """Returns the response with the body's fields. Raises ValueError that names a field that does not fit."""
     schema = schemas()[type(response).__name__]
     in_version = _make_room(schema, response, body, version)
     return from_json(schema.name, version, _over(to_json(response, version), in_version))
 
 
 def _make_room(schema: MessageSchema, struct: Any, body: Any, version: int) -> dict[str, Any]:
-    """Gives the struct a row of defaults for each row of the body. Returns the body as far as the version has it."""
+    """Adds a default entry to the struct for each entry of the body. Returns the fields that this version has."""
     kind = type(struct).__name__
     fields = {field.json_name: field for field in schema.structs[kind]}
     if not isinstance(body, dict):
@@ -53,7 +51,7 @@ def _make_room(schema: MessageSchema, struct: Any, body: Any, version: int) -> d
         if field.struct and isinstance(value, list if field.array else dict):
             given = value if field.array else [value]
             rows = [schema.struct_class(field.struct)() for _ in given]
-            bodies = [_make_room(schema, row, one, version) for row, one in zip(rows, given, strict=True)]
+            bodies = [_make_room(schema, row, part, version) for row, part in zip(rows, given, strict=True)]
             setattr(struct, field.attribute, rows if field.array else rows[0])
             content = bodies if field.array else bodies[0]
         if field.is_in(version):

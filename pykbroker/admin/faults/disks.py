@@ -1,7 +1,7 @@
 """The faults of a full and of a slow disk.
 
-A full disk fails the broker's real writes. A slow disk cannot block them, since all brokers write on the kit's one
-loop: it holds up the requests that write, and the records that followers have fetched.
+A full disk fails the broker's real writes. A slow disk cannot block them, because the brokers of a kit share one event
+loop. It delays the requests that write, and the records that followers have fetched.
 """
 
 # ruff: noqa: A002  # `id` is the public name of the parameter
@@ -13,15 +13,18 @@ from typing import Any
 
 import trio
 
-from pykbroker.admin.faults.exchange import Exchange
+from pykbroker.admin.cluster import Cluster
+from pykbroker.admin.faults.effect import Effect
+from pykbroker.admin.faults.match import Match
 from pykbroker.admin.faults.names import api_keys
-from pykbroker.admin.faults.registry import FaultState, StandingFault
-from pykbroker.admin.faults.rules import Match, Rule, Serve
-from pykbroker.admin.local.cluster import LocalCluster, Part
+from pykbroker.admin.faults.registry import Fault, Faults, FaultState
+from pykbroker.admin.faults.transport import Delay
+from pykbroker.admin.local.cluster import LocalCluster
 from pykbroker.admin.local.node import Node
 from pykbroker.admin.local.nodes import together
 from pykbroker.admin.local.settling import settle
-from pykbroker.admin.operation import operation
+from pykbroker.admin.local_broker import LocalBroker
+from pykbroker.admin.operation import broker_call, operation
 from pykbroker.protocol.message import Message
 from pykbroker.protocol.messages.fetch import FetchResponse
 
@@ -29,98 +32,113 @@ _WRITING_APIS = "Produce,OffsetCommit,OffsetDelete,TxnOffsetCommit,AddPartitions
 
 
 @operation
-async def full_disk(kit: LocalCluster, id: int | None = None) -> FaultState:
-    """Each write of a broker fails, or of all without an id. As in Kafka, the first one is answered with
+async def full_disk(cluster: Cluster, id: int | None = None) -> FaultState:
+    """Fails each write of a broker, or of all brokers without an id. As in Kafka, the first write gets
     KAFKA_STORAGE_ERROR and takes the broker down. Lifting the fault starts the broker again."""
-    return _FullDisk(kit, id).state
+    return await _FullDiskFault(cluster, id).inject()
 
 
 @operation
-async def slow_disk(kit: LocalCluster, seconds: float, id: int | None = None) -> FaultState:
-    """Each write of records, offsets or transaction state takes so much longer on a broker, or on all without an id."""
+async def slow_disk(cluster: Cluster, seconds: float, id: int | None = None) -> FaultState:
+    """Adds `seconds` to each write of records, offsets or transaction state on a broker, or on all without an id."""
     if not (isinstance(seconds, int | float) and seconds >= 0):
         raise ValueError(f"seconds must be a number from 0 on, not {seconds!r}")
-    return _SlowDisk(kit, seconds, id).state
+    description = f"slow_disk({seconds:g}{'' if id is None else f', {id}'})"
+    return await Fault(
+        cluster, _SlowDisk, description, Match(api_keys(_WRITING_APIS), broker=id), seconds=seconds
+    ).inject()
 
 
-class _Disks(Part):
-    """The standing faults of disks. Several may be about one broker, and be lifted in any order."""
+class _FullDiskFault(Fault):
+    """The counter `broken-N` is positive if a write of broker N has failed."""
+
+    def __init__(self, cluster: Cluster, number: int | None) -> None:
+        self.brokers = cluster.brokers.named(number)
+        description = f"full_disk({'' if number is None else number})"
+        super().__init__(cluster, _FullDisk, description, Match(broker=number), brokers=self.brokers)
+
+    async def repair(self) -> None:
+        """Restarts the brokers, because only a restart brings a failed log directory back."""
+        others = [fault for fault in self.cluster.part(Faults).unlifted() if isinstance(fault, _FullDiskFault)]
+        replies = await self.cluster.brokers.call_all(needs_restart)  # a process that has ended does not reply
+        broken = [number for number in self.brokers if replies.get(number, self.counters.get(f"broken-{number}"))]
+        for other in others:
+            for number in set(broken) & set(other.brokers):  # that fault will restart it
+                other.counters.add(f"broken-{number}")
+        freed = [number for number in broken if not any(number in other.brokers for other in others)]
+        for step in (self.cluster.kill, self.cluster.start):
+            await together(step, freed)
+        await settle(self.cluster)
+
+
+@broker_call(when_stopped=True)
+async def needs_restart(local: LocalBroker) -> bool:
+    return local.node.has_met_full_disk and not local.node.is_stopped_by_test
+
+
+class _Disks:
+    """The disk faults of this process. Several may apply to one broker, and may be lifted in any order."""
 
     def __init__(self, kit: LocalCluster) -> None:
-        super().__init__(kit)
         self.full: list[_FullDisk] = []
         self.slow: list[_SlowDisk] = []
+        self._nodes = kit.nodes
         self._loop = trio.lowlevel.current_trio_token()
         kit.nodes.on_metadata.append(self._apply_to)  # a broker gets its fetchers with its first replica
 
-    def is_full(self, node: Node) -> bool:
-        return any(node in fault.nodes for fault in self.full)
-
     def apply(self) -> None:
-        for node in self.kit.nodes.all.values():
+        for node in self._nodes.all.values():
             self._apply_to(node)
 
     def _apply_to(self, node: Node) -> None:
-        # Set on the instance, which all logs of the broker hold already: healthy disks pay for no check.
-        if self.is_full(node):
-            vars(node.files)["pwrite"] = partial(self._refuse_write, node)
-        else:
-            vars(node.files).pop("pwrite", None)
+        is_full = any(node.number in fault.brokers for fault in self.full)
+        node.files.before_write = partial(self._fail_write, node) if is_full else None
         if node.is_serving and (replication := node.broker.replicas.replication) is not None:
             replication.fetchers.slow_down(partial(self._before_append, node) if self.slow else None)
 
-    def _refuse_write(self, node: Node, *_: object) -> int:
-        """Worker threads write too."""
+    def _fail_write(self, node: Node) -> None:
+        """May run in a worker thread."""
         node.has_met_full_disk = True
         for fault in tuple(self.full):
-            if node in fault.nodes:
-                self._loop.run_sync_soon(fault.fire)
+            if node.number in fault.brokers:
+                self._loop.run_sync_soon(fault.on_failed_write, node.number)
         raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
 
-    async def _before_append(self, node: Node, answer: Message) -> None:
-        if isinstance(answer, FetchResponse) and any(row.records for one in answer.responses for row in one.partitions):
+    async def _before_append(self, node: Node, response: Message) -> None:
+        topics = response.responses if isinstance(response, FetchResponse) else []
+        if any(partition.records for topic in topics for partition in topic.partitions):
             for fault in tuple(self.slow):
                 if fault.match.broker in (None, node.number):
-                    await fault.hold_up_follower()
+                    await fault.delay_follower()
 
 
-class _FullDisk(StandingFault):
-    def __init__(self, kit: LocalCluster, number: int | None) -> None:
-        self.nodes = kit.nodes.named(number)
-        super().__init__(kit, f"full_disk({'' if number is None else number})")
-        self._disks = kit.part(_Disks)
-        self._disks.full.append(self)
-        self._disks.apply()
+class _FullDisk(Effect):
+    def install(self, brokers: list[int]) -> None:
+        self.brokers = brokers
+        self.kit.part(_Disks).full.append(self)
+        self.kit.part(_Disks).apply()
 
-    async def undo(self) -> None:
-        self._disks.full.remove(self)
-        self._disks.apply()
-        freed = [node for node in self.nodes if not self._disks.is_full(node)]
-        broken = [node for node in freed if node.has_met_full_disk and not node.is_stopped_by_test]
-        await together(Node.kill, broken)  # only a restart brings a failed log directory back
-        await together(Node.start, broken)
-        await settle(self.kit)
-
-
-class _SlowDisk(Rule):
-    def __init__(self, kit: LocalCluster, seconds: float, number: int | None) -> None:
-        description = f"slow_disk({seconds:g}{'' if number is None else f', {number}'})"
-        super().__init__(kit, description, Match(api_keys(_WRITING_APIS), broker=number))
-        self._seconds = seconds
-        self._disks = kit.part(_Disks)
-        self._disks.slow.append(self)
-        self._disks.apply()
-
-    async def act(self, exchange: Exchange, request: Any, serve: Serve) -> Any:
-        await self.pause(exchange, self._seconds)
-        return await serve(request)
-
-    async def hold_up_follower(self) -> None:
+    def on_failed_write(self, number: int) -> None:
+        self.counters.add(f"broken-{number}")
         self.fire()
-        with trio.move_on_after(self._seconds):
+
+    def remove(self) -> None:
+        self.kit.part(_Disks).full.remove(self)
+        self.kit.part(_Disks).apply()
+
+
+class _SlowDisk(Delay):
+    def install(self, **arguments: Any) -> None:
+        super().install(**arguments)
+        self.kit.part(_Disks).slow.append(self)
+        self.kit.part(_Disks).apply()
+
+    async def delay_follower(self) -> None:
+        self.fire()
+        with trio.move_on_after(self.seconds):
             await self._lifted.wait()
 
-    async def undo(self) -> None:
-        self._disks.slow.remove(self)
-        self._disks.apply()
-        await super().undo()
+    def remove(self) -> None:
+        self.kit.part(_Disks).slow.remove(self)
+        self.kit.part(_Disks).apply()
+        super().remove()

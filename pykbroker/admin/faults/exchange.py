@@ -1,24 +1,25 @@
-"""One request of a client and its answer, kept as bytes and decoded when a test asks."""
+"""A captured request as the request list and the rules need it: complete, with its topics and its faults."""
 
 from functools import cached_property
 from typing import Any, NamedTuple
 
-from pykbroker.admin.faults.rows import ANYWHERE, Place, Rows
+from pykbroker.admin.faults.match import Match
 from pykbroker.admin.local.node import Node
+from pykbroker.capture import exchange
+from pykbroker.capture.entries import ANYWHERE, Entries, Place, first_error
 from pykbroker.config.redaction import redacted_json
-from pykbroker.dispatch.dispatcher import Answer, Session
-from pykbroker.errors import KafkaError, MalformedFrame
+from pykbroker.errors import MalformedFrame
 from pykbroker.node.advanceable_clock import MACHINE
-from pykbroker.protocol.apis import API_TABLE, ApiKey
+from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.fast_fetch_request import decode_fetch_request
-from pykbroker.protocol.headers import RequestHeader, decode_response_header
-from pykbroker.protocol.message_classes import error_of, request_class, response_class
+from pykbroker.protocol.headers import decode_request_header
+from pykbroker.protocol.message_classes import error_of
 from pykbroker.share.share_session import SessionKey
 
 
 class Request(NamedTuple):
     """A client's request. `body` has Kafka's field names in camelCase, and bytes as base64. `error` names the first
-    error in the answer. `time` is the machine's, in seconds since 1970. `fault` describes the faults that struck."""
+    error in the response. `time` is the machine's, in seconds since 1970. `fault` describes the faults that applied."""
 
     api: str
     version: int
@@ -32,98 +33,75 @@ class Request(NamedTuple):
     fault: str | None
 
 
-class Exchange:
-    """`began` and `ended` are MACHINE.monotonic(); `session` stands for the connection. `is_served`: the broker has got
-    the request, which a fault may put off or prevent."""
+class LoggedExchange(exchange.Exchange):
+    """`began` and `ended` are MACHINE.monotonic().
 
-    def __init__(self, node: Node, session: Session, header: RequestHeader, frame: bytes) -> None:
-        self.node = node
-        self.session = session
-        self.header = header
-        self.key, self.version, self.client_id = header.api_key, header.api_version, header.client_id
-        self.api = API_TABLE[self.key].name
-        self.frame = frame
-        self.size = len(frame)
-        self.began = MACHINE.monotonic()
-        self.ended: float | None = None
+    `is_served`: the request has reached the broker, which a fault may delay or prevent."""
+
+    now = staticmethod(MACHINE.monotonic)
+
+    def __init__(self, arrival: exchange.Arrival, node: Node) -> None:
+        super().__init__(arrival)
+        self.node, self.broker, self.image = node, node.broker, node.broker.image
+        self.session, self.client_id = arrival.session, arrival.client_id
         self.is_served = False
         self.faults: list[str] = []
         self.failed: list[Place] = []
         self.last_rule = 0  # the id of the last rule that the request has passed
-        self.throttle_time = 0.0
-        self.broker = node.broker
-        self.image = node.broker.image
         self._time = MACHINE.time_ns() / 1e9
-        self._answer: list[bytes | int] = []  # of records in files only the length
-        self.implied = self._partitions_of_session()
+        self._implied = self._partitions_of_session()
 
     def _partitions_of_session(self) -> list[tuple[Any, int]]:
-        """An incremental fetch also asks for the partitions of its session, without naming them."""
+        """An incremental fetch also requests the partitions of its session, without naming them."""
         if self.key == ApiKey.SHARE_FETCH and (request := self.request) and request.share_session_epoch > 0:
             shared = self.broker.share_partitions.sessions.get(SessionKey(request.group_id, request.member_id))
-            forgotten = {(one.topic_id, index) for one in request.forgotten_topics_data for index in one.partitions}
+            forgotten = {(gone.topic_id, index) for gone in request.forgotten_topics_data for index in gone.partitions}
             return [] if shared is None else list(shared.rows.keys() - forgotten)
         if self.key != ApiKey.FETCH or not self.broker.fetch_sessions:
             return []
-        query, _ = decode_fetch_request(memoryview(self.frame), self.version, self.header.body_position)
+        try:
+            position = decode_request_header(self.head).body_position
+            query, _ = decode_fetch_request(memoryview(self.head), self.version, position)
+        except MalformedFrame:  # the dispatcher reports it
+            return []
         session = self.broker.fetch_sessions.get(query.session_id) if query.session_epoch > 0 else None
         return [] if session is None else list(session.rows.keys() - query.forgotten)
 
-    def end(self, answer: Answer) -> None:
-        self.ended = MACHINE.monotonic()
-        for part in answer[0] if isinstance(answer, tuple) else [answer] if answer else []:
-            if isinstance(part, (bytes, bytearray, memoryview)):
-                self._answer.append(bytes(part))
-                self.size += len(part)
-            else:
-                self._answer.append(part.length)
-
-    @property
-    def request(self) -> Any:
-        """The message, decoded anew; None if it is malformed."""
-        try:
-            return request_class(self.key).decode(self.frame, self.version, self.header.body_position)[0]
-        except (MalformedFrame, KafkaError):
-            return None
-
-    @property
-    def response(self) -> Any:
-        """The message, with zeros for fetched records; None without an answer."""
-        return self.decode_answer(b"".join(map(bytes, self._answer))) if self._answer else None
-
-    def decode_answer(self, frame: bytes | bytearray) -> Any:
-        _, position = decode_response_header(frame, self.key, self.version, 4)
-        return response_class(self.key).decode(frame, self.version, position)[0]
-
-    def rows(self, kind: str) -> Rows:
-        """`kind`: "Request" or "Response"."""
+    def rows(self, kind: str) -> Entries:
+        """Returns a reader for the message. `kind` is "Request" or "Response"."""
         key_type = getattr(self.request, "key_type", -1) if self.key == ApiKey.FIND_COORDINATOR else -1
-        return Rows(self.api + kind, self.version, self.image, key_type)
+        return Entries(self.api + kind, self.version, self.image, key_type)
 
     @cached_property
     def places(self) -> set[Place]:
         """The groups, topics and partitions that the request is about."""
-        request, rows = self.request, self.rows("Request")
+        request, entries = self.request, self.rows("Request")
         if request is None:
             return set()
-        top = rows.place(request)
-        implied = (top._replace(topic=rows.topic_name(topic), partition=index) for topic, index in self.implied)
-        places = {*rows.places(request), *implied}
+        top = entries.place(request)
+        implied = (top._replace(topic=entries.topic_name(topic), partition=index) for topic, index in self._implied)
+        places = {*entries.places(request), *implied}
         if self.key == ApiKey.METADATA:
             wants_all = request.topics is None or (self.version == 0 and not request.topics)
-            topics = [one for one in self.image.topics if wants_all or Place(one.name) in places]
+            topics = [topic for topic in self.image.topics if wants_all or Place(topic.name) in places]
             places.update(Place(topic.name, index) for topic in topics for index in topic.partitions)
         return places
 
-    def is_about(self, place: Place) -> bool:
-        return place == ANYWHERE or any(map(place.covers, self.places))
+    def matches(self, match: Match) -> bool:
+        """Returns whether the request passes all filters. It ignores `times`, `skip` and `probability`."""
+        return (
+            self.key in match.keys
+            and match.client_id in (None, self.client_id)
+            and match.broker in (None, self.node.number)
+            and ((place := match.place) == ANYWHERE or any(map(place.covers, self.places)))
+        )
 
     @property
     def error(self) -> str | None:
-        code = self.rows("Response").first_error(self.response) if self._answer else 0
+        code = first_error(self.response)
         return error_of(code).name if code else None
 
-    def shown(self) -> Request:
+    def to_request(self) -> Request:
         request = self.request
         return Request(
             self.api,
@@ -134,6 +112,9 @@ class Exchange:
             self._time,
             self.node.number,
             sorted({place.topic for place in self.places if place.topic}),
-            bool(self._answer),
+            self.response_bytes > 0,
             ", ".join(self.faults) or None,
         )
+
+
+Exchange = LoggedExchange

@@ -1,14 +1,13 @@
-"""The rule that answers with an error, placed where Kafka places it."""
+"""The rule that responds with an error, placed where Kafka places it."""
 
 from copy import copy
 from typing import Any
 
-from pykbroker.admin.faults.exchange import Exchange
-from pykbroker.admin.faults.rows import Place
-from pykbroker.admin.faults.rules import Match, Rule, Serve
-from pykbroker.admin.local.cluster import LocalCluster
+from pykbroker.admin.faults.exchange import LoggedExchange
+from pykbroker.admin.faults.rules import Rule, Serve
+from pykbroker.capture.entries import Place
+from pykbroker.dispatch.responses import error_message
 from pykbroker.errors import KafkaError
-from pykbroker.handlers.errors import error_response
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.message_classes import response_class
@@ -16,9 +15,9 @@ from pykbroker.protocol.messages.describe_log_dirs import DescribeLogDirsRespons
 from pykbroker.share.share_session import SessionKey, SessionRow
 
 MESSAGE = "A fault of pykbroker's test kit."
-_LOG_DIRS_ERROR_FROM = 3  # earlier answers have errors for directories only
+_LOG_DIRS_ERROR_FROM = 3  # earlier responses have errors for directories only
 _WITH_SESSION = (ApiKey.FETCH, ApiKey.SHARE_FETCH, ApiKey.SHARE_ACKNOWLEDGE)
-# These requests name topics, but their answers have no error for a topic.
+# These requests name topics, but their responses have no error for a topic.
 _ALL_OR_NOTHING = (
     ApiKey.CONSUMER_GROUP_HEARTBEAT,
     ApiKey.SHARE_GROUP_HEARTBEAT,
@@ -26,30 +25,29 @@ _ALL_OR_NOTHING = (
     ApiKey.DESCRIBE_LOG_DIRS,
     ApiKey.LIST_PARTITION_REASSIGNMENTS,
 )
-# These change nothing, and only their real answers have a row for each topic.
+# These change nothing, and only their real responses have an entry for each topic.
 _READS = (ApiKey.OFFSET_FETCH, ApiKey.DESCRIBE_SHARE_GROUP_OFFSETS, ApiKey.DESCRIBE_QUORUM, ApiKey.DESCRIBE_CONFIGS)
 
 
 class Fail(Rule):
-    def __init__(self, kit: LocalCluster, description: str, match: Match, code: ErrorCode, *, after: bool) -> None:
-        super().__init__(kit, description, match)
-        self._code = code
-        self._error = KafkaError(code, MESSAGE)
-        self.is_after = after
+    def install(self, **arguments: Any) -> None:
+        super().install(**arguments)
+        self._code = ErrorCode(arguments["code"])
+        self._error = KafkaError(self._code, MESSAGE)
 
-    def applies_to(self, exchange: Exchange) -> bool:
+    def applies_to(self, exchange: LoggedExchange) -> bool:
         if not super().applies_to(exchange):
             return False
         if exchange.key == ApiKey.METADATA and self._code != ErrorCode.REBOOTSTRAP_REQUIRED:
             return any(place.topic for place in self._places(exchange))
         return bool(self._places(exchange))
 
-    def _places(self, exchange: Exchange) -> list[Place]:
-        """Without the rows that an earlier rule has failed, so that two rules fire one after the other."""
+    def _places(self, exchange: LoggedExchange) -> list[Place]:
+        """Returns the matching places that no earlier rule has failed, so that two rules fire one after the other."""
         mine = filter(self.match.place.covers, exchange.places)
         return [place for place in mine if not any(failed.covers(place) for failed in exchange.failed)]
 
-    def _is_for_whole(self, exchange: Exchange, request: Any) -> bool:
+    def _is_for_whole(self, exchange: LoggedExchange, request: Any) -> bool:
         if exchange.key in _WITH_SESSION:
             is_for_rows = not any(word in self._code.name for word in ("SESSION", "GROUP", "MEMBER"))
             return not (is_for_rows and any(place.topic for place in self._places(exchange)))
@@ -59,12 +57,12 @@ class Fail(Rule):
             return False
         return exchange.key in _ALL_OR_NOTHING or self.match.place.covers(exchange.rows("Request").place(request))
 
-    async def act(self, exchange: Exchange, request: Any, serve: Serve) -> Any:
+    async def act(self, exchange: LoggedExchange, request: Any, serve: Serve) -> Any:
         is_for_whole, places = self._is_for_whole(exchange, request), self._places(exchange)
         exchange.failed.append(self.match.place)
         response = await self.take_effect(request, serve) if self.is_after else None
         if is_for_whole:
-            return self._refusal(exchange, request)
+            return self._rejection(exchange, request)
         if not self.is_after:
             response = await self._serve_others(exchange, request, serve, places)
         if response is None:
@@ -77,23 +75,21 @@ class Fail(Rule):
             self._fail_acknowledgements(request, response)
         return response
 
-    def _refusal(self, exchange: Exchange, request: Any) -> Any:
-        """The broker's own answer to a request that fails as a whole."""
+    def _rejection(self, exchange: LoggedExchange, request: Any) -> Any:
+        """Returns the broker's own response to a request that fails as a whole."""
         if exchange.key == ApiKey.DESCRIBE_LOG_DIRS and exchange.version < _LOG_DIRS_ERROR_FROM:
             return DescribeLogDirsResponse(results=[DescribeLogDirsResult(error_code=self._code)])
         api = exchange.session.apis[exchange.key]
         if not api.loaded:
             api.load()
-        if api.error_response is not None:
-            return api.error_response(request, self._error, exchange.version)
-        return error_response(api.response_class, request, self._error, exchange.version)
+        return error_message(api, request, self._error, exchange.version)
 
-    async def _serve_others(self, exchange: Exchange, request: Any, serve: Serve, places: list[Place]) -> Any:
-        """A response, for which the rows that fail have taken no effect."""
+    async def _serve_others(self, exchange: LoggedExchange, request: Any, serve: Serve, places: list[Place]) -> Any:
+        """Serves the request without the entries that must fail, and returns the response."""
         key, wanted = exchange.key, self.match.place
         if key in (ApiKey.FETCH, ApiKey.SHARE_FETCH):
             request = copy(request)
-            request.max_wait_ms = 0  # Kafka answers at once when a partition has an error
+            request.max_wait_ms = 0  # Kafka responds immediately when a partition has an error
         if key == ApiKey.FETCH or key in _READS:
             return await serve(request)
         needs_broker = key in _WITH_SESSION or key == ApiKey.METADATA  # for the next epoch, or the list of brokers
@@ -107,7 +103,7 @@ class Fail(Rule):
             return await _share_fetch_without(exchange, rest, serve, places)
         response = response_class(key)() if rest is None else await serve(rest)
         if hit is not None:
-            exchange.rows("Response").merge(response, self._refusal(exchange, hit))
+            exchange.rows("Response").merge(response, self._rejection(exchange, hit))
         return response
 
     def _fail_acknowledgements(self, request: Any, response: Any) -> None:
@@ -123,7 +119,7 @@ class Fail(Rule):
                     row.acknowledge_error_code = self._code
 
 
-async def _share_fetch_without(exchange: Exchange, request: Any, serve: Serve, places: list[Place]) -> Any:
+async def _share_fetch_without(exchange: LoggedExchange, request: Any, serve: Serve, places: list[Place]) -> Any:
     """The partitions leave the share session for this one request, or the broker would lock their records."""
     rows = {}
     for place in places:

@@ -1,99 +1,125 @@
-"""The fault of a partition below min.insync.replicas: followers stop fetching, and leave the ISR at once."""
+"""The fault of a partition below min.insync.replicas: followers stop fetching, and leave the ISR immediately."""
 
 from functools import partial
 from typing import TYPE_CHECKING
 
-from pykbroker.admin.faults.exchange import Exchange
-from pykbroker.admin.faults.registry import FaultState, StandingFault
+from pykbroker.admin.cluster import Cluster
+from pykbroker.admin.faults.effect import Effect
+from pykbroker.admin.faults.exchange import LoggedExchange
+from pykbroker.admin.faults.match import Match
+from pykbroker.admin.faults.registry import Fault, FaultState
 from pykbroker.admin.faults.requests import Requests
-from pykbroker.admin.faults.rows import Place
 from pykbroker.admin.leaders import find_partition, find_topic
-from pykbroker.admin.local.cluster import LocalCluster
 from pykbroker.admin.local.node import Node
 from pykbroker.admin.local.settling import settle
 from pykbroker.admin.operation import operation
 from pykbroker.controller.election_rules import may_lead, rules_of
 from pykbroker.controller.leader_election import partition_change
 from pykbroker.controller.result import ControllerResult
+from pykbroker.ids import Uuid
 from pykbroker.metadata.image import MetadataImage
 from pykbroker.protocol.apis import ApiKey
 
 if TYPE_CHECKING:
+    from pykbroker.controller.controller import Controller
     from pykbroker.replica.fetcher.fetcher_manager import ReplicaFetcherManager
     from pykbroker.replica.partition import Partition
 
 
 @operation
-async def below_min_isr(kit: LocalCluster, topic: str, partition: int | None = None) -> FaultState:
-    """Followers of the partition, or of all of the topic, fall out of sync until one replica too few is left. Fires
+async def below_min_isr(cluster: Cluster, topic: str, partition: int | None = None) -> FaultState:
+    """Takes followers out of sync until the partition, or each partition of the topic, has one replica too few. Fires
     for each Produce that gets NOT_ENOUGH_REPLICAS."""
-    fault = _BelowMinIsr(kit, topic, partition)
-    await kit.nodes.spread()
+    fault = _BelowMinIsr(cluster, topic, partition)
+    await fault.inject()
+    fault.on_broker_start()
+    await cluster.spread()
     return fault.state
 
 
-class _BelowMinIsr(StandingFault):
-    def __init__(self, kit: LocalCluster, topic: str, partition: int | None) -> None:
+class _BelowMinIsr(Fault):
+    def __init__(self, cluster: Cluster, name: str, partition: int | None) -> None:
         """Raises ValueError."""
-        self._controller = controller = kit.nodes.controller_for("below_min_isr")
-        self._topic = find_topic(controller.image, topic)
-        needed = rules_of(controller.image, controller.config, self._topic).min_isr
+        self._controller = controller = cluster.controller_for("below_min_isr")
+        topic = find_topic(controller.image, name)
+        needed = rules_of(controller.image, controller.config, topic).min_isr
         if needed < 2:
             raise ValueError(
-                f"the leader alone is enough for topic {topic}: create it with replicas=3 and "
+                f"the leader alone is enough for topic {name}: create it with replicas=3 and "
                 'settings={"min.insync.replicas": 2}'
             )
-        self._staying: dict[int, list[int]] = {}  # brokers that remain in sync, by partition
-        for index in self._topic.partitions if partition is None else [partition]:
-            found = find_partition(controller.image, topic, index)
-            self._staying[index] = [found.leader, *(one for one in found.isr if one != found.leader)][: needed - 1]
-        super().__init__(kit, f"below_min_isr({topic!r}{'' if partition is None else f', {partition}'})")
-        self._place = Place(topic, partition=partition)
-        self._paused: dict[Partition, ReplicaFetcherManager] = {}
-        kit.part(Requests).observers.append(self._count)
-        kit.nodes.on_metadata.append(self._hold_back)
-        for node in kit.nodes.serving():
-            self._hold_back(node)
+        self._topic_id = topic.id
+        self._staying: list[tuple[int, list[int]]] = []  # each partition, with the brokers that stay in sync
+        for index in topic.partitions if partition is None else [partition]:
+            image = find_partition(controller.image, name, index)
+            in_sync = [image.leader, *(broker for broker in image.isr if broker != image.leader)]
+            self._staying.append((index, in_sync[: needed - 1]))
+        description = f"below_min_isr({name!r}{'' if partition is None else f', {partition}'})"
+        arguments = {"topic": name, "topic_id": topic.id.hex(), "staying": self._staying}
+        super().__init__(cluster, _PausedFollowers, description, Match(), **arguments)
 
-    def _hold_back(self, node: Node) -> None:
-        """Runs again after each change of the metadata, since the broker may have restarted or got a replica."""
+    def on_broker_start(self) -> None:
+        for index, staying in self._staying:
+            for follower in set(self.cluster.brokers.ids) - set(staying):
+                self._controller.submit(partial(_shrink_isr, self._controller, self._topic_id, index, follower))
+
+    async def repair(self) -> None:
+        await settle(self.cluster)
+
+
+def _shrink_isr(
+    controller: "Controller", topic_id: Uuid, index: int, follower: int, image: MetadataImage
+) -> ControllerResult[None]:
+    topic = image.topics.by_id(topic_id)
+    if topic is None or follower == (partition := topic.partitions[index]).leader or follower not in partition.isr:
+        return ControllerResult([], None)
+    isr = [broker for broker in partition.isr if broker != follower]
+    rules = rules_of(image, controller.config, topic)
+    record = partition_change(
+        partition, topic.id, index, isr=isr, is_acceptable=may_lead(image, partition), rules=rules
+    )
+    if record is None:
+        return ControllerResult([], None)
+    record.leader = partition.leader  # without a new leader epoch, a fetch in flight would bring the follower back
+    return ControllerResult([record], None)
+
+
+class _PausedFollowers(Effect):
+    def install(self, topic: str, topic_id: str, staying: list[tuple[int, list[int]]]) -> None:
+        self._topic, self._topic_id, self._staying = topic, Uuid(bytes.fromhex(topic_id)), staying
+        self._writes = Match((ApiKey.PRODUCE,), topic, staying[0][0] if len(staying) == 1 else None)
+        self._paused: dict[Partition, ReplicaFetcherManager] = {}
+        self.kit.part(Requests).observers.append(self._count)
+        self.kit.nodes.on_metadata.append(self._pause)
+        for node in self.kit.nodes.serving():
+            self._pause(node)
+
+    def _pause(self, node: Node) -> None:
+        """Runs again after each metadata change, because the broker may have restarted or got a replica."""
         replicas = node.broker.replicas
-        for index, staying in self._staying.items():
-            partition = replicas.find(self._topic.name, index)
+        for index, staying in self._staying:
+            partition = replicas.find(self._topic, index)
             if partition is None or replicas.replication is None or node.number in staying:
                 continue
-            if partition not in self._paused and partition.topic_id == self._topic.id:
+            if partition not in self._paused and partition.topic_id == self._topic_id:
                 self._paused[partition] = replicas.replication.fetchers
                 replicas.replication.fetchers.pause(partition)
-            self._controller.submit(partial(self._shrink, index, node.number))
+            if (controller := self.kit.nodes.controller) is not None:
+                controller.submit(partial(_shrink_isr, controller, self._topic_id, index, node.number))
 
-    def _shrink(self, index: int, follower: int, image: MetadataImage) -> ControllerResult[None]:
-        topic = image.topics.by_id(self._topic.id)
-        if topic is None or follower == (partition := topic.partitions[index]).leader or follower not in partition.isr:
-            return ControllerResult([], None)
-        isr = [one for one in partition.isr if one != follower]
-        rules = rules_of(image, self._controller.config, topic)
-        record = partition_change(
-            partition, topic.id, index, isr=isr, is_acceptable=may_lead(image, partition), rules=rules
-        )
-        if record is None:
-            return ControllerResult([], None)
-        record.leader = partition.leader  # a new leader epoch, or a fetch under way would bring the follower back
-        return ControllerResult([record], None)
-
-    def _count(self, exchange: Exchange) -> None:
-        is_refused = exchange.key == ApiKey.PRODUCE and (exchange.error or "").startswith("NOT_ENOUGH_REPLICAS")
-        if is_refused and exchange.is_about(self._place):
+    def _count(self, exchange: LoggedExchange) -> None:
+        is_rejected = exchange.key == ApiKey.PRODUCE and (exchange.error or "").startswith("NOT_ENOUGH_REPLICAS")
+        if is_rejected and exchange.matches(self._writes):
             self.fire()
 
-    async def undo(self) -> None:
+    def remove(self) -> None:
         nodes = self.kit.nodes
         self.kit.part(Requests).observers.remove(self._count)
-        nodes.on_metadata.remove(self._hold_back)
-        present = {one for node in nodes.serving() if not node.broker.is_stopping for one in node.broker.replicas}
+        nodes.on_metadata.remove(self._pause)
+        brokers = [node.broker for node in nodes.serving() if not node.broker.is_stopping]
+        present = {partition for broker in brokers for partition in broker.replicas}
         while self._paused:
             partition, fetchers = self._paused.popitem()
             fetchers.resume(partition)
             if partition in present and not partition.is_leader:
                 fetchers.add(partition)
-        await settle(self.kit)

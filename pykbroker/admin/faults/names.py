@@ -14,21 +14,21 @@ _FORMER_ERRORS = {"NOT_LEADER_FOR_PARTITION": 6, "UNKNOWN_TOPIC_OR_PART": 3, "MS
 
 
 def spelled(name: str | int) -> str:
-    """A name, number or member of an enum as the text that operations take."""
+    """Converts a name, a number or a member of an enum to the text that operations take."""
     return str(int(name) if isinstance(name, int) else name)
 
 
 @cache
-def api_keys(text: str) -> frozenset[int]:
-    """The keys of one API, of several with commas between them, or of all for "*". Raises ValueError."""
+def api_keys(text: str) -> tuple[int, ...]:
+    """Returns the sorted keys of a comma-separated list of APIs, or all keys for "*". Raises ValueError."""
     known = {API_TABLE[key].name: int(key) for key in (*SERVED, *TELEMETRY)}
     if text.strip() == EVERY_API:
-        return frozenset(known.values())
-    return frozenset(_number("API that a broker serves", name, known) for name in text.split(","))
+        return tuple(sorted(known.values()))
+    return tuple(sorted({_number("API that a broker serves", name, known) for name in text.split(",")}))
 
 
-def api_names(keys: frozenset[int]) -> str:
-    return EVERY_API if keys == api_keys(EVERY_API) else ",".join(API_TABLE[key].name for key in sorted(keys))
+def api_names(keys: tuple[int, ...]) -> str:
+    return EVERY_API if keys == api_keys(EVERY_API) else ",".join(API_TABLE[key].name for key in keys)
 
 
 def error_code(text: str) -> ErrorCode:

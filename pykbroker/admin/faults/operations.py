@@ -1,199 +1,106 @@
-"""The operations that make rules. Each spells out the rule's parameters, since its signature is its HTTP interface."""
+"""The operations that inject a rule."""
 
-from math import inf
-from typing import Any
+import inspect
+from typing import Any, TypeVar, Unpack, get_type_hints
 
-from pykbroker.admin.faults.answering import OwnAnswer
+from pykbroker.admin.cluster import Cluster
+from pykbroker.admin.faults.answering import OwnAnswer, check_body
 from pykbroker.admin.faults.failing import Fail
-from pykbroker.admin.faults.names import EVERY_API, api_keys, api_names, error_code
-from pykbroker.admin.faults.registry import FaultState
-from pykbroker.admin.faults.rows import Place
-from pykbroker.admin.faults.rules import Match
+from pykbroker.admin.faults.match import Match, RuleOptions
+from pykbroker.admin.faults.names import EVERY_API, api_keys, error_code
+from pykbroker.admin.faults.registry import Fault, FaultState
 from pykbroker.admin.faults.transport import CutOff, Delay, Disconnect, LoseAnswer, Throttle
-from pykbroker.admin.local.cluster import LocalCluster
-from pykbroker.admin.operation import operation
+from pykbroker.admin.operation import AsyncFunction, operation
 
-_MOST_SECONDS = 2**31 // 1000  # a throttle time has 32 bits of milliseconds
+F = TypeVar("F", bound=AsyncFunction)
+_MAX_SECONDS = 2**31 // 1000  # a throttle time has 32 bits of milliseconds
+
+
+def _rule_operation(function: F) -> F:
+    """Publishes an operation whose signature lists each of the RuleOptions, because that is its HTTP interface."""
+    signature, hints, defaults = inspect.signature(function), get_type_hints(RuleOptions), Match()
+    *parameters, _ = signature.parameters.values()
+    parameters += [
+        inspect.Parameter(name, inspect.Parameter.KEYWORD_ONLY, default=getattr(defaults, name), annotation=kind)
+        for name, kind in hints.items()
+    ]
+    function.__signature__ = signature.replace(parameters=parameters)  # type: ignore[attr-defined]
+    function.__annotations__ |= hints
+    return operation(function)
+
+
+def _match(api: str, options: RuleOptions) -> Match:
+    for name in options.keys() - RuleOptions.__optional_keys__:
+        raise TypeError(f"unexpected keyword argument {name!r}: the options are {', '.join(Match._fields[1:])}")
+    return Match(api_keys(api), **options)
 
 
 def _checked(seconds: float) -> float:
-    if not isinstance(seconds, (int, float)) or not 0 <= seconds <= _MOST_SECONDS:
-        raise ValueError(f"seconds must be a number from 0 to {_MOST_SECONDS}, not {seconds!r}")
+    if not isinstance(seconds, (int, float)) or not 0 <= seconds <= _MAX_SECONDS:
+        raise ValueError(f"seconds must be a number from 0 to {_MAX_SECONDS}, not {seconds!r}")
     return seconds
 
 
-def _described(name: str, match: Match, *arguments: object) -> str:
-    """As the test wrote it: fail(Produce, NOT_LEADER_OR_FOLLOWER, times=2)."""
-    named = match.place._asdict() | match._asdict()
-    del named["keys"], named["place"]
-    given = [f"{key}={value!r}" for key, value in named.items() if value != Match._field_defaults.get(key)]
-    return f"{name}({', '.join([api_names(match.keys), *map(str, arguments), *given])})"
-
-
-@operation
+@_rule_operation
 async def fail(
-    kit: LocalCluster,
-    api: str,
-    error: str,
-    *,
-    after: bool = False,
-    times: int | None = None,
-    skip: int = 0,
-    probability: float = 1.0,
-    seed: int | None = None,
-    topic: str | None = None,
-    partition: int | None = None,
-    group: str | None = None,
-    transactional_id: str | None = None,
-    client_id: str | None = None,
-    broker: int | None = None,
+    cluster: Cluster, api: str, error: str, *, after: bool = False, **options: Unpack[RuleOptions]
 ) -> FaultState:
-    """Answers with the error. The request takes no effect, unless `after` is true."""
-    code = error_code(error)
-    place = Place(topic, partition, group, transactional_id)
-    match = Match(api_keys(api), place, client_id, broker, times, skip, probability, seed)
-    return Fail(kit, _described("fail", match, code.name), match, code, after=after).state
+    """Responds with the error. The request has no effect, unless `after` is true."""
+    code, match = error_code(error), _match(api, options)
+    return await Fault(cluster, Fail, match.describe("fail", code.name), match, code=int(code), after=after).inject()
 
 
-@operation
+@_rule_operation
 async def delay(
-    kit: LocalCluster,
-    api: str,
-    seconds: float,
-    *,
-    after: bool = False,
-    times: int | None = None,
-    skip: int = 0,
-    probability: float = 1.0,
-    seed: int | None = None,
-    topic: str | None = None,
-    partition: int | None = None,
-    group: str | None = None,
-    transactional_id: str | None = None,
-    client_id: str | None = None,
-    broker: int | None = None,
+    cluster: Cluster, api: str, seconds: float, *, after: bool = False, **options: Unpack[RuleOptions]
 ) -> FaultState:
-    """Keeps each request back for so many seconds; with `after`, its answer."""
-    place = Place(topic, partition, group, transactional_id)
-    match = Match(api_keys(api), place, client_id, broker, times, skip, probability, seed)
-    return Delay(kit, _described("delay", match, seconds), match, _checked(seconds), after=after).state
+    """Delays each request by `seconds`. With `after`, delays its response."""
+    match = _match(api, options)
+    description = match.describe("delay", seconds)
+    return await Fault(cluster, Delay, description, match, seconds=_checked(seconds), after=after).inject()
 
 
-@operation
-async def hold(
-    kit: LocalCluster,
-    api: str,
-    *,
-    after: bool = False,
-    times: int | None = None,
-    skip: int = 0,
-    probability: float = 1.0,
-    seed: int | None = None,
-    topic: str | None = None,
-    partition: int | None = None,
-    group: str | None = None,
-    transactional_id: str | None = None,
-    client_id: str | None = None,
-    broker: int | None = None,
-) -> FaultState:
-    """Keeps each request back until the fault is lifted; with `after`, its answer."""
-    place = Place(topic, partition, group, transactional_id)
-    match = Match(api_keys(api), place, client_id, broker, times, skip, probability, seed)
-    return Delay(kit, _described("hold", match), match, inf, after=after).state
+@_rule_operation
+async def hold(cluster: Cluster, api: str, *, after: bool = False, **options: Unpack[RuleOptions]) -> FaultState:
+    """Holds each request until the fault is lifted. With `after`, holds its response."""
+    match = _match(api, options)
+    return await Fault(cluster, Delay, match.describe("hold"), match, after=after).inject()
 
 
-@operation
-async def disconnect(
-    kit: LocalCluster,
-    api: str,
-    *,
-    times: int | None = None,
-    skip: int = 0,
-    probability: float = 1.0,
-    seed: int | None = None,
-    topic: str | None = None,
-    partition: int | None = None,
-    group: str | None = None,
-    transactional_id: str | None = None,
-    client_id: str | None = None,
-    broker: int | None = None,
-) -> FaultState:
+@_rule_operation
+async def disconnect(cluster: Cluster, api: str, **options: Unpack[RuleOptions]) -> FaultState:
     """Closes the connection before the request takes effect."""
-    place = Place(topic, partition, group, transactional_id)
-    match = Match(api_keys(api), place, client_id, broker, times, skip, probability, seed)
-    return Disconnect(kit, _described("disconnect", match), match).state
+    match = _match(api, options)
+    return await Fault(cluster, Disconnect, match.describe("disconnect"), match).inject()
 
 
-@operation
-async def lose_answer(
-    kit: LocalCluster,
-    api: str,
-    *,
-    times: int | None = None,
-    skip: int = 0,
-    probability: float = 1.0,
-    seed: int | None = None,
-    topic: str | None = None,
-    partition: int | None = None,
-    group: str | None = None,
-    transactional_id: str | None = None,
-    client_id: str | None = None,
-    broker: int | None = None,
-) -> FaultState:
-    """Closes the connection after the request took effect, without an answer."""
-    place = Place(topic, partition, group, transactional_id)
-    match = Match(api_keys(api), place, client_id, broker, times, skip, probability, seed)
-    return LoseAnswer(kit, _described("lose_answer", match), match).state
+@_rule_operation
+async def lose_answer(cluster: Cluster, api: str, **options: Unpack[RuleOptions]) -> FaultState:
+    """Closes the connection after the request has taken effect, without a response."""
+    match = _match(api, options)
+    return await Fault(cluster, LoseAnswer, match.describe("lose_answer"), match).inject()
 
 
-@operation
-async def throttle(
-    kit: LocalCluster,
-    api: str,
-    seconds: float,
-    *,
-    times: int | None = None,
-    skip: int = 0,
-    probability: float = 1.0,
-    seed: int | None = None,
-    topic: str | None = None,
-    partition: int | None = None,
-    group: str | None = None,
-    transactional_id: str | None = None,
-    client_id: str | None = None,
-    broker: int | None = None,
-) -> FaultState:
-    """Answers with a throttle time and reads nothing from the connection for so long, as a quota does."""
-    place = Place(topic, partition, group, transactional_id)
-    match = Match(api_keys(api), place, client_id, broker, times, skip, probability, seed)
-    return Throttle(kit, _described("throttle", match, seconds), match, _checked(seconds)).state
+@_rule_operation
+async def throttle(cluster: Cluster, api: str, seconds: float, **options: Unpack[RuleOptions]) -> FaultState:
+    """Responds with a throttle time and reads nothing from the connection for `seconds`, as a quota does."""
+    match = _match(api, options)
+    description = match.describe("throttle", seconds)
+    return await Fault(cluster, Throttle, description, match, seconds=_checked(seconds)).inject()
 
 
-@operation
+@_rule_operation
 async def answer(
-    kit: LocalCluster,
-    api: str,
-    body: dict[str, Any],
-    *,
-    after: bool = False,
-    times: int | None = None,
-    skip: int = 0,
-    probability: float = 1.0,
-    seed: int | None = None,
-    topic: str | None = None,
-    partition: int | None = None,
-    group: str | None = None,
-    transactional_id: str | None = None,
-    client_id: str | None = None,
-    broker: int | None = None,
+    cluster: Cluster, api: str, body: dict[str, Any], *, after: bool = False, **options: Unpack[RuleOptions]
 ) -> FaultState:
-    """Answers with these fields and serves nothing; with `after`, sets them in the broker's real answer."""
-    place = Place(topic, partition, group, transactional_id)
-    match = Match(api_keys(api), place, client_id, broker, times, skip, probability, seed)
-    return OwnAnswer(kit, _described("answer", match), match, body, after=after).state
+    """Responds with these fields, and the request has no effect. With `after`, sets them in the real response."""
+    match = _match(api, options)
+    check_body(match.keys, body)
+    return await Fault(cluster, OwnAnswer, match.describe("answer"), match, body=body, after=after).inject()
 
 
 @operation
-async def cut_off(kit: LocalCluster, client_id: str, *, broker: int | None = None) -> FaultState:
-    """Until the fault is lifted, no request of the client reaches a broker and no answer reaches the client."""
-    return CutOff(kit, f"cut_off({client_id!r})", Match(api_keys(EVERY_API), client_id=client_id, broker=broker)).state
+async def cut_off(cluster: Cluster, client_id: str, *, broker: int | None = None) -> FaultState:
+    """Drops all requests of the client and all responses to it, until the fault is lifted."""
+    match = Match(api_keys(EVERY_API), client_id=client_id, broker=broker)
+    return await Fault(cluster, CutOff, f"cut_off({client_id!r})", match).inject()

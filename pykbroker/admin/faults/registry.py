@@ -1,11 +1,21 @@
-"""The faults of one kit by id, whatever they break."""
+"""The faults of a cluster by id. The kit, the HTTP API and the page share this one registry."""
 
 # ruff: noqa: A002  # `id` is the public name of the parameter
 
-from typing import NamedTuple
+import os
+import shutil
+from contextlib import suppress
+from typing import Any, NamedTuple
 
-from pykbroker.admin.local.cluster import LocalCluster, Part
+import trio
+
+from pykbroker.admin.cluster import Cluster
+from pykbroker.admin.faults.effect import Effect, Effects, FaultSpec, install_effect, remove_effect
+from pykbroker.admin.faults.match import Match
+from pykbroker.admin.faults.requests import call_each_process, request_summary
+from pykbroker.admin.local_broker import BrokerUnavailable
 from pykbroker.admin.operation import operation
+from pykbroker.system.scratch import make_scratch_folder
 
 
 class FaultState(NamedTuple):
@@ -17,91 +27,139 @@ class FaultState(NamedTuple):
     is_lifted: bool
 
 
-class StandingFault:
-    """Registers itself. A subclass calls fire() whenever the fault strikes, and overrides undo()."""
+class Fault:
+    """The cluster's side of a fault. Call inject() next. The `arguments` of the effect must have a JSON form.
 
-    def __init__(self, kit: LocalCluster, description: str) -> None:
-        self.kit = kit
-        self.description = description
-        self.fired = 0
+    Raises ValueError if the fault could never fire."""
+
+    def __init__(
+        self, cluster: Cluster, effect: type[Effect], description: str, match: Match, /, **arguments: Any
+    ) -> None:
+        cluster.brokers.named(match.broker)
+        match.check()
+        self.cluster = cluster
         self.is_lifted = False
-        self.id = kit.part(Faults).add(self)
+        self._faults = faults = cluster.part(Faults)
+        self.id = len(faults.all) + 1
+        prefix = faults.counter_prefix(self.id)
+        self.spec = FaultSpec(self.id, effect.__module__, effect.__name__, description, match, arguments, prefix)
+        self.counters = cluster.part(Effects).counters_of(self.spec)
+        faults.all.append(self)
 
     @property
     def state(self) -> FaultState:
-        return FaultState(self.id, self.description, self.fired, self.is_lifted)
+        return FaultState(self.id, self.spec.description, self.counters.get("fired"), self.is_lifted)
 
     @property
     def is_active(self) -> bool:
-        """Whether a client may still feel the fault."""
-        return not self.is_lifted
+        """Whether the fault can still affect a client."""
+        count, times = self.counters.get, self.spec.match.times
+        return not self.is_lifted and (times is None or count("applied") < times or count("held") > count("released"))
 
-    def fire(self) -> None:
-        self.fired += 1
-        self.kit.nodes.changes.happened()
+    async def inject(self) -> FaultState:
+        async with self._faults.changing:
+            if not self.is_lifted:
+                await call_each_process(self.cluster, install_effect, self.spec)
+        return self.state
 
     async def lift(self) -> None:
-        if not self.is_lifted:
-            self.is_lifted = True
-            await self.undo()
-            self.kit.nodes.changes.happened()
+        with trio.CancelScope(shield=True):  # a fault that is marked as lifted must not stay in a broker
+            async with self._faults.changing:
+                if self.is_lifted:
+                    return
+                self.is_lifted = True
+                await call_each_process(self.cluster, remove_effect, self.id)
+        await self.repair()
 
-    async def undo(self) -> None:
-        """Mends what the fault broke; called once."""
+    async def repair(self) -> None:
+        """Repairs the damage of the fault. Is called once, after its effects were removed."""
 
-    def progress(self, times: int) -> str:
-        """The message of a wait that timed out."""
-        return f"{self.description} fired {self.fired} of {times} times{' and is lifted' if self.is_lifted else ''}"
+    def on_broker_start(self) -> None:
+        """Is called when a broker has started and has the fault's effect."""
 
 
-class Faults(Part):
-    """Keeps lifted faults too, since their handles still ask how often they fired."""
+class Faults:
+    """Keeps lifted faults too, because their handles still report how often they fired.
 
-    def __init__(self, kit: LocalCluster) -> None:
-        super().__init__(kit)
-        self._all: list[StandingFault] = []
+    `changing` keeps the brokers' effects in the order of their ids, and a restart from reviving a lifted fault."""
+
+    def __init__(self, cluster: Cluster) -> None:
+        self.all: list[Fault] = []
+        self.changing = trio.Lock()
+        self._cluster = cluster
         self._cleared = 0
+        self._folder: str | None = None
+        if cluster.is_supervised:  # otherwise the effects outlive a broker
+            cluster.on_broker_start.append(self._inject_again)
 
-    def add(self, fault: StandingFault) -> int:
-        self._all.append(fault)
-        return len(self._all)
-
-    def get(self, id: int) -> StandingFault:
-        if not 1 <= id <= len(self._all):
+    def get(self, id: int) -> Fault:
+        if not 1 <= id <= len(self.all):
             raise ValueError(f"there is no fault with id {id}")
-        return self._all[id - 1]
+        return self.all[id - 1]
 
-    def since_clear(self) -> list[StandingFault]:
-        return self._all[self._cleared :]
+    def since_clear(self) -> list[Fault]:
+        return self.all[self._cleared :]
+
+    def unlifted(self) -> list[Fault]:
+        return [fault for fault in self.since_clear() if not fault.is_lifted]
+
+    def counter_prefix(self, id: int) -> str | None:
+        if not self._cluster.is_supervised:
+            return None
+        if self._folder is None:
+            self._folder = make_scratch_folder("pykbroker-faults-")
+            self._cluster.nursery.start_soon(_delete_at_exit, self._folder, name="fault counters")
+        return os.path.join(self._folder, f"{id}-")
+
+    async def _inject_again(self, number: int) -> None:
+        async with self.changing:
+            with suppress(BrokerUnavailable):  # it has stopped again, and gets the faults at its next start
+                for fault in self.unlifted():
+                    await self._cluster.brokers.call(number, install_effect, fault.spec)
+                    fault.on_broker_start()
 
     async def clear(self) -> None:
-        made, self._cleared = self.since_clear(), len(self._all)
-        for one in reversed(made):
-            await one.lift()
+        made = len(self.all)
+        for fault in reversed(self.since_clear()):
+            await fault.lift()
+        self._cleared = made
+
+
+async def _delete_at_exit(folder: str) -> None:
+    try:
+        await trio.sleep_forever()
+    finally:
+        shutil.rmtree(folder, ignore_errors=True)
 
 
 @operation
-async def faults(kit: LocalCluster) -> list[FaultState]:
-    """The faults made since the start or clear(), lifted ones too."""
-    return [one.state for one in kit.part(Faults).since_clear()]
+async def faults(cluster: Cluster) -> list[FaultState]:
+    """Lists the faults that were injected since the start or clear(), including lifted ones."""
+    return [fault.state for fault in cluster.part(Faults).since_clear()]
 
 
 @operation
-async def fault(kit: LocalCluster, id: int) -> FaultState:
-    """One fault, and how often it has fired."""
-    return kit.part(Faults).get(id).state
+async def fault(cluster: Cluster, id: int) -> FaultState:
+    """Returns one fault, and how often it has fired."""
+    return cluster.part(Faults).get(id).state
 
 
 @operation
-async def lift(kit: LocalCluster, id: int) -> FaultState:
+async def lift(cluster: Cluster, id: int) -> FaultState:
     """Ends a fault. Lifting it again does nothing."""
-    found = kit.part(Faults).get(id)
-    await found.lift()
-    return found.state
+    fault = cluster.part(Faults).get(id)
+    await fault.lift()
+    return fault.state
 
 
 @operation
-async def wait_until_fired(kit: LocalCluster, id: int, times: int = 1, timeout: float = 10.0) -> FaultState:
-    """Waits until the fault has fired so many times in all."""
-    found = kit.part(Faults).get(id)
-    return await kit.wait(lambda: found.state if found.fired >= times else None, lambda: found.progress(times), timeout)
+async def wait_until_fired(cluster: Cluster, id: int, times: int = 1, timeout: float = 10.0) -> FaultState:
+    """Waits until the fault has fired at least `times` times since it was injected."""
+    fault = cluster.part(Faults).get(id)
+
+    async def progress() -> str:
+        _, description, fired, is_lifted = fault.state
+        text = f"{description} fired {fired} of {times} times{' and is lifted' if is_lifted else ''}"
+        return f"{text}; {await request_summary(cluster)}" if fault.spec.match.keys else text
+
+    return await cluster.wait(lambda: state if (state := fault.state).fired >= times else None, progress, timeout)

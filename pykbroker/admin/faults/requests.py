@@ -1,61 +1,66 @@
-"""The requests that clients have made: the kit's tap in each broker's dispatcher."""
+"""The list of the clients' requests. Each process keeps those of its own brokers."""
 
+import heapq
 from collections import Counter, deque
 from collections.abc import Callable
-from functools import partial
-from typing import Protocol
+from operator import attrgetter
+from typing import NamedTuple, ParamSpec, Protocol, TypeVar
 
-from pykbroker.admin.faults.exchange import Exchange, Request
+from pykbroker.admin.cluster import BrokerCall, Cluster
+from pykbroker.admin.faults.exchange import LoggedExchange, Request
+from pykbroker.admin.faults.match import Match
 from pykbroker.admin.faults.names import EVERY_API, api_keys
-from pykbroker.admin.faults.rows import Place
 from pykbroker.admin.local.cluster import LocalCluster, Part
 from pykbroker.admin.local.node import Node
-from pykbroker.admin.operation import operation
-from pykbroker.dispatch.dispatcher import Answer, Later, Session
-from pykbroker.errors import MalformedFrame
-from pykbroker.protocol.headers import decode_request_header
-from pykbroker.request import is_broker
+from pykbroker.admin.local_broker import LocalBroker
+from pykbroker.admin.operation import broker_call, operation
+from pykbroker.capture.exchange import Arrival
+from pykbroker.capture.tap import Interceptor
+from pykbroker.dispatch.dispatcher import Serve, Session
+from pykbroker.dispatch.responses import Answer, Later
 
-MOST_REQUESTS = 10_000
-MOST_BYTES = 32 * 1024 * 1024
+T = TypeVar("T")
+P = ParamSpec("P")
+MAX_REQUESTS = 10_000
+MAX_BYTES = 32 * 1024 * 1024
 
 
-class Interceptor(Protocol):
-    """What the tap asks of rules.Rules."""
+class RuleChain(Protocol):
+    """The part of rules.Rules that the interceptor uses."""
 
-    def may_strike(self) -> bool: ...
-    def intercept(self, exchange: Exchange) -> Later | None: ...
-    async def review(self, exchange: Exchange, answer: Answer) -> Answer: ...
+    def may_apply(self) -> bool: ...
+    def intercept(self, exchange: LoggedExchange) -> Later | None: ...
+    async def review(self, exchange: LoggedExchange, answer: Answer) -> Answer: ...
 
 
 class Requests(Part):
-    """`kept`: the latest requests in order of arrival. `observers` are called when a request has arrived, before it is
-    served, and again when it has ended."""
+    """`kept` has the latest requests in order of arrival.
+
+    `observers` are called when a request has arrived, before it is served, and again when it has ended."""
 
     def __init__(self, kit: LocalCluster) -> None:
         super().__init__(kit)
-        self.kept: deque[Exchange] = deque()
-        self.unanswered: dict[Session, Exchange] = {}
-        self.observers: list[Callable[[Exchange], None]] = []
-        self.rules: Interceptor | None = None  # from the first rule on
+        self.kept: deque[LoggedExchange] = deque()
+        self.unanswered: dict[Session, LoggedExchange] = {}
+        self.observers: list[Callable[[LoggedExchange], None]] = []
+        self.rules: RuleChain | None = None  # set with the first rule
         self.dropped = 0
-        self._sizes: dict[Exchange, int] = {}
+        self._sizes: dict[LoggedExchange, int] = {}
         self._size = 0
 
     def on_broker(self, node: Node) -> None:
-        is_needed = self.kit.nodes.has_test or (self.rules is not None and self.rules.may_strike())
-        tap = partial(node.broker.why.sampler.overhear, partial(self._begin, node))
-        node.broker.dispatcher.attach(tap if is_needed else None)
+        is_needed = self.kit.has_test or (self.rules is not None and self.rules.may_apply())
+        node.broker.tap.set_interceptor(_BrokerInterceptor(self, node) if is_needed else None)
 
     def on_test(self) -> None:
-        self._set_taps()
+        self._set_interceptors()
 
     def on_rules_change(self) -> None:
-        """A tap slows every request, so without a test it stays only while a rule needs it."""
-        if not self.kit.nodes.has_test:
-            self._set_taps()
+        """An interceptor slows every request down, so without a test it stays only while a rule needs it."""
+        if not self.kit.has_test:
+            self._set_interceptors()
 
-    def _set_taps(self) -> None:
+    def _set_interceptors(self) -> None:
         for node in self.kit.nodes.all.values():
             self.on_broker(node)
 
@@ -64,113 +69,122 @@ class Requests(Part):
         self._sizes.clear()
         self._size = self.dropped = 0
 
-    def _begin(self, node: Node, session: Session, frame: memoryview, received_at: float) -> Answer | Later:
-        session.is_past_tap = True  # until the request has ended; for ever if the session is no client's
-        try:
-            header = decode_request_header(frame)
-        except MalformedFrame:  # dispatch knows best what to say
-            return session.begin(frame, received_at)
-        if is_broker(session.principal, header.client_id):
-            return session.begin(frame, received_at)
-        api = session.apis.get(header.api_key)
-        if api is None or not api.min_version <= header.api_version <= api.max_version:
-            refusal = session.begin(frame, received_at)
-            session.is_past_tap = False
-            return refusal
-        exchange = self.unanswered[session] = Exchange(node, session, header, bytes(frame))
-        if self.kit.nodes.has_test:
+    def on_arrival(self, exchange: LoggedExchange) -> None:
+        self.unanswered[exchange.session] = exchange
+        if self.kit.has_test:
             self.kept.append(exchange)
             self._sizes[exchange] = 0
-        try:
-            self._note(exchange)
-            if self.rules is not None and (intercepted := self.rules.intercept(exchange)):
-                return _Awaited(self, exchange, intercepted)
-            exchange.is_served = True
-            answer = session.begin(frame, received_at)
-        except BaseException:
-            self.end(exchange, None)
-            raise
-        if answer is None or isinstance(answer, (bytearray, tuple)):
-            self.end(exchange, answer)
-            return answer
-        return _Awaited(self, exchange, answer)
+        self._update(exchange)
 
-    def end(self, exchange: Exchange, answer: Answer) -> None:
-        exchange.session.is_past_tap = False
+    def on_end(self, exchange: LoggedExchange) -> None:
         del self.unanswered[exchange.session]
-        exchange.end(answer)
-        self._note(exchange)
+        self._update(exchange)
 
-    def _note(self, exchange: Exchange) -> None:
+    def _update(self, exchange: LoggedExchange) -> None:
         if exchange in self._sizes:
-            self._size += exchange.size - self._sizes[exchange]
-            self._sizes[exchange] = exchange.size
-        while len(self.kept) > MOST_REQUESTS or (self._size > MOST_BYTES and len(self.kept) > 1):
+            self._size += exchange.held - self._sizes[exchange]
+            self._sizes[exchange] = exchange.held
+        while len(self.kept) > MAX_REQUESTS or (self._size > MAX_BYTES and len(self.kept) > 1):
             self._size -= self._sizes.pop(self.kept.popleft())
             self.dropped += 1
         for observer in self.observers:
             observer(exchange)
         self.kit.nodes.changes.happened()
 
-    def matching(self, api: str | None, client_id: str | None, place: Place) -> list[Exchange]:
-        keys = api_keys(EVERY_API if api is None else api)
-        return [
-            one for one in self.kept if one.key in keys and client_id in (None, one.client_id) and one.is_about(place)
-        ]
 
-    def summary(self) -> str:
-        """What the clients did send, for the message of a wait that timed out."""
-        counts: dict[str | None, Counter[str]] = {}
-        for one in self.kept:
-            counts.setdefault(one.client_id, Counter())[one.api] += 1
-        told = [
-            f"client {client!r} sent {', '.join(f'{count} {api}' for api, count in apis.items())}"
-            for client, apis in counts.items()
-        ]
-        if self.dropped:
-            told.append(f"{self.dropped} older requests are forgotten")
-        return "; ".join(told) or "no client has sent a request"
+class _BrokerInterceptor(Interceptor[LoggedExchange]):
+    """Adds the requests of one broker to the list, and passes them to the rules."""
 
-
-class _Awaited:
-    """A request whose answer comes later (dispatch.Later)."""
-
-    def __init__(self, requests: Requests, exchange: Exchange, later: Later) -> None:
+    def __init__(self, requests: Requests, node: Node) -> None:
         self._requests = requests
-        self._exchange = exchange
-        self._later = later
-        self.keeps_frame = later.keeps_frame
+        self._node = node
 
-    @property
-    def throttle_time(self) -> float:
-        return max(self._later.throttle_time, self._exchange.throttle_time)
+    def capture(self, arrival: Arrival) -> LoggedExchange:
+        return LoggedExchange(arrival, self._node)
 
-    async def finish(self) -> Answer:
-        answer = None
-        try:
-            given = await self._later.finish()
-            rules = self._requests.rules
-            answer = given if rules is None else await rules.review(self._exchange, given)
-        finally:
-            self._requests.end(self._exchange, answer)
-        return answer
+    def serve(self, exchange: LoggedExchange, serve: Serve) -> Answer | Later:
+        self._requests.on_arrival(exchange)
+        if self._requests.rules is not None and (intercepted := self._requests.rules.intercept(exchange)):
+            return intercepted
+        exchange.is_served = True
+        return serve()
+
+    async def review(self, exchange: LoggedExchange, answer: Answer) -> Answer:
+        rules = self._requests.rules
+        return answer if rules is None else await rules.review(exchange, answer)
+
+    def on_end(self, exchange: LoggedExchange) -> None:
+        self._requests.on_end(exchange)
+
+
+async def call_each_process(
+    cluster: Cluster, function: BrokerCall[P, T], /, *args: P.args, **kwargs: P.kwargs
+) -> list[T]:
+    """Runs a broker call once in each process that has brokers. The call must be declared `when_stopped`."""
+    if cluster.is_supervised:
+        return list((await cluster.brokers.call_all(function, *args, **kwargs)).values())
+    return [await cluster.brokers.call(cluster.brokers.ids[0], function, *args, **kwargs)]
+
+
+def _matching(local: LocalBroker, match: Match) -> list[LoggedExchange]:
+    return [exchange for exchange in local.cluster.part(Requests).kept if exchange.matches(match)]
+
+
+@broker_call(when_stopped=True, timeout=120.0)
+async def list_requests(local: LocalBroker, match: Match) -> list[Request]:
+    return [exchange.to_request() for exchange in _matching(local, match)]
+
+
+@broker_call(when_stopped=True)
+async def count_requests(local: LocalBroker, match: Match) -> int:
+    return len(_matching(local, match))
+
+
+class RequestTotals(NamedTuple):
+    """`counts` has (client id, API, number of requests)."""
+
+    counts: list[tuple[str | None, str, int]]
+    dropped: int
+
+
+@broker_call(when_stopped=True)
+async def request_totals(local: LocalBroker) -> RequestTotals:
+    part = local.cluster.part(Requests)
+    counts = Counter((exchange.client_id, exchange.api) for exchange in part.kept)
+    return RequestTotals([(client, api, count) for (client, api), count in counts.items()], part.dropped)
+
+
+async def request_summary(cluster: Cluster) -> str:
+    """Describes what the clients have sent, for the message of a wait that timed out."""
+    totals = await call_each_process(cluster, request_totals)
+    by_client: dict[str | None, Counter[str]] = {}
+    for client, api, count in (row for total in totals for row in total.counts):
+        by_client.setdefault(client, Counter())[api] += count
+    clauses = [
+        f"client {client!r} sent {', '.join(f'{count} {api}' for api, count in apis.items())}"
+        for client, apis in by_client.items()
+    ]
+    if dropped := sum(total.dropped for total in totals):
+        clauses.append(f"{dropped} older requests were dropped")
+    return "; ".join(clauses) or "no client has sent a request"
 
 
 @operation
 async def requests(
-    kit: LocalCluster,
+    cluster: Cluster,
     api: str | None = None,
     client_id: str | None = None,
     topic: str | None = None,
     group: str | None = None,
 ) -> list[Request]:
-    """The requests of clients since the start or clear(), in order of arrival; the latest 10,000 or 32 MiB."""
-    return [one.shown() for one in kit.part(Requests).matching(api, client_id, Place(topic, group=group))]
+    """Lists the clients' requests since the start or clear(), in order of arrival: the latest 10,000 or 32 MiB."""
+    match = Match(api_keys(EVERY_API if api is None else api), topic, group=group, client_id=client_id)
+    return list(heapq.merge(*await call_each_process(cluster, list_requests, match), key=attrgetter("time")))
 
 
 @operation
 async def wait_for_request(
-    kit: LocalCluster,
+    cluster: Cluster,
     api: str,
     count: int = 1,
     client_id: str | None = None,
@@ -178,14 +192,18 @@ async def wait_for_request(
     group: str | None = None,
     timeout: float = 10.0,
 ) -> list[Request]:
-    """The matching requests, as soon as so many have arrived since the start or clear()."""
-    part = kit.part(Requests)
-    find = partial(part.matching, api, client_id, Place(topic, group=group))
+    """Waits until at least `count` matching requests have arrived since the start or clear(), and returns them."""
+    match = Match(api_keys(api), topic, group=group, client_id=client_id)
     filters = {"client_id": client_id, "topic": topic, "group": group}
     which = "".join(f" with {name}={value!r}" for name, value in filters.items() if value is not None)
-    found = await kit.wait(
-        lambda: rows if len(rows := find()) >= count else None,
-        lambda: f"{len(find())} of {count} {api} requests{which} arrived; {part.summary()}",
-        timeout,
-    )
-    return [one.shown() for one in found]
+
+    async def arrived() -> int:
+        return sum(await call_each_process(cluster, count_requests, match))
+
+    async def find() -> list[Request] | None:
+        return await requests(cluster, api, client_id, topic, group) if await arrived() >= count else None
+
+    async def progress() -> str:
+        return f"{await arrived()} of {count} {api} requests{which} arrived; {await request_summary(cluster)}"
+
+    return await cluster.wait(find, progress, timeout)

@@ -3,12 +3,11 @@
 from functools import partial
 from typing import Any
 
-from pykbroker.admin.faults.exchange import Exchange
+from pykbroker.admin.cluster import Cluster
+from pykbroker.admin.faults.exchange import LoggedExchange
 from pykbroker.admin.faults.failing import Fail
-from pykbroker.admin.faults.registry import FaultState
-from pykbroker.admin.faults.rows import Place
-from pykbroker.admin.faults.rules import Match
-from pykbroker.admin.local.cluster import LocalCluster
+from pykbroker.admin.faults.match import Match
+from pykbroker.admin.faults.registry import Fault, FaultState
 from pykbroker.admin.local_broker import LocalBroker
 from pykbroker.admin.operation import broker_call, operation
 from pykbroker.admin.timing.advancing import settled
@@ -22,32 +21,29 @@ from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages.leave_group import LeaveGroupRequest, MemberIdentity
 from pykbroker.state.groups import find_group, is_coordinator
 
-_JOINS = frozenset({ApiKey.JOIN_GROUP, *HEARTBEATS.values()} - {ApiKey.HEARTBEAT})
+_JOINS = tuple(map(int, {ApiKey.JOIN_GROUP, *HEARTBEATS.values()} - {ApiKey.HEARTBEAT}))
 
 
 class Eviction(Fail):
     """Rejects each join with a retriable error. Holding the join would block the client's commits too."""
 
-    def __init__(self, kit: LocalCluster, group: str, client_id: str) -> None:
-        match = Match(_JOINS, Place(group=group), client_id)
-        description = f"evict({group!r}, {client_id!r})"
-        super().__init__(kit, description, match, ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, after=False)
-
-    def applies_to(self, exchange: Exchange) -> bool:
+    def applies_to(self, exchange: LoggedExchange) -> bool:
         # Other heartbeats must reach the broker, whose response tells the client that it was removed.
         return super().applies_to(exchange) and getattr(exchange.request, "member_epoch", 0) == 0
 
 
 @operation
-async def evict(cluster: LocalCluster, group: str, client_id: str) -> FaultState:
+async def evict(cluster: Cluster, group: str, client_id: str) -> FaultState:
     """Removes the client from the group, and keeps it out until the fault is lifted."""
     by_broker = await cluster.brokers.call_all(client_ids, group)
     clients = sorted({client for clients in by_broker.values() for client in clients})
     if client_id not in clients:
         others = ", ".join(map(repr, clients)) or "none: call wait_until_assigned() first"
         raise ValueError(f"group {group!r} has no member with client id {client_id!r}; it has {others}")
-    fault = Eviction(cluster, group, client_id)  # first, or the client could rejoin in between
-    fault.fire()
+    match, code = Match(_JOINS, group=group, client_id=client_id), int(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
+    fault = Fault(cluster, Eviction, f"evict({group!r}, {client_id!r})", match, code=code)
+    await fault.inject()  # first, or the client could rejoin in between
+    fault.counters.add("fired")
     await cluster.brokers.call_all(remove_client, group, client_id)
     return fault.state
 

@@ -3,20 +3,20 @@
 A client schedules its heartbeats in real time, so the timers that wait for a healthy member are postponed.
 """
 
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from dataclasses import dataclass
 from functools import partial
 from math import inf
 from typing import TYPE_CHECKING
 
-from pykbroker.admin.faults.exchange import Exchange
+from pykbroker.admin.faults.exchange import LoggedExchange
 from pykbroker.admin.faults.failing import Fail
 from pykbroker.admin.faults.requests import Requests
-from pykbroker.admin.faults.rows import Place
 from pykbroker.admin.faults.rules import Rule, Rules
 from pykbroker.admin.faults.transport import CutOff, Delay, Disconnect
 from pykbroker.admin.local.cluster import LocalCluster, Part
 from pykbroker.admin.local.node import Node
+from pykbroker.capture.entries import Place
 from pykbroker.coordinator.group.classic.group import ClassicGroup
 from pykbroker.coordinator.group.member_timers import rebalance_timers, session_timer
 from pykbroker.coordinator.timers import Timers
@@ -56,26 +56,24 @@ class Members(Part):
 
     # Tracking requests
 
-    def _observe(self, exchange: Exchange) -> None:
+    def _observe(self, exchange: LoggedExchange) -> None:
         if exchange.key not in _MEMBER_APIS or exchange.ended is not None or (request := exchange.request) is None:
             return
         node, session, key = exchange.node, exchange.session, (request.group_id, request.member_id)
         if session not in self._open:
             self._open.add(session)
-            session._on_close = partial(self._closed, node, session, session._on_close)
+            session.add_close_listener(partial(self._closed, node, session))
         earlier = self._activity.setdefault(node, {}).get(key)
         for activity in self._activity.values():  # the coordinator may have moved
             activity.pop(key, None)
         self._activity[node][key] = _Activity(session, self.kit.clock.monotonic(), earlier.last if earlier else -inf)
 
-    def _closed(self, node: Node, session: Session, on_close: Callable[[object], None] | None, ends: object) -> None:
+    def _closed(self, node: Node, session: Session) -> None:
         self._open.discard(session)
         activity = self._activity.get(node, {})
         for key, member in list(activity.items()):
             if member.session not in self._open and not _is_member(node, *key):
                 del activity[key]
-        if on_close is not None:
-            on_close(ends)
 
     # Postponing timers
 
@@ -116,7 +114,7 @@ class Members(Part):
         """Returns whether the connection is closed, or blocked by a request that a fault holds."""
         waiting = self.kit.part(Requests).unanswered.get(activity.session)
         faults = waiting.faults if waiting else []
-        is_stuck = any(_holds(rule) and rule.description in faults for rule in self.kit.part(Rules).standing)
+        is_stuck = any(_holds(rule) and rule.description in faults for rule in self.kit.part(Rules).active)
         return is_stuck or activity.session not in self._open
 
     def _is_blocked(self, node: Node, api: int, group_id: str, client_id: str) -> bool:
@@ -127,12 +125,12 @@ class Members(Part):
             and rule.match.client_id in (None, client_id)
             and rule.match.broker in (None, node.number)
             and rule.match.place.covers(Place(group=group_id))
-            for rule in self.kit.part(Rules).standing
+            for rule in self.kit.part(Rules).active
         )
 
 
 def _holds(rule: Rule) -> bool:
-    return isinstance(rule, CutOff) or (isinstance(rule, Delay) and rule._seconds == inf)
+    return isinstance(rule, CutOff) or (isinstance(rule, Delay) and rule.seconds == inf)
 
 
 def _stops_all(rule: Rule) -> bool:

@@ -8,7 +8,7 @@ from typing import Any
 from pykbroker.admin.local.cluster import LocalCluster, Part
 from pykbroker.admin.local.node import Node
 from pykbroker.admin.versions.releases import ABSENT, Release, release_of
-from pykbroker.dispatch.dispatcher import ServedApi
+from pykbroker.dispatch.served import ServedApi
 from pykbroker.errors import KafkaError, MalformedFrame
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.error_codes import ErrorCode

@@ -1,7 +1,6 @@
 """ApiVersions (18): returns the supported API versions and feature levels."""
 
-from pykbroker.dispatch.dispatcher import advertised
-from pykbroker.dispatch.served import SERVED, TELEMETRY
+from pykbroker.dispatch.served import SERVED, TELEMETRY, advertised
 from pykbroker.errors import KafkaError
 from pykbroker.handlers.api_versions_view import api_versions, check_request, intersect_forwardable_apis
 from pykbroker.protocol.error_codes import ErrorCode

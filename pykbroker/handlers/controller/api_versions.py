@@ -2,7 +2,7 @@
 
 from pykbroker.controller.apis import SERVED_BY_CONTROLLER
 from pykbroker.controller.controller import Controller
-from pykbroker.dispatch.dispatcher import advertised
+from pykbroker.dispatch.served import advertised
 from pykbroker.handlers.api_versions_view import api_versions, check_request
 from pykbroker.protocol.messages.api_versions import ApiVersionsRequest, ApiVersionsResponse
 from pykbroker.request import RequestContext

@@ -1,28 +1,14 @@
 """The requests of clients, and faults that break them."""
 
-from typing import Any, TypedDict, Unpack
+from typing import Any, Unpack
 
 from pykbroker.admin.faults import operations, registry, requests
 from pykbroker.admin.faults.exchange import Request
+from pykbroker.admin.faults.match import RuleOptions
 from pykbroker.admin.faults.names import spelled
 from pykbroker.testing.aio import AsyncFace, awaitable
 from pykbroker.testing.api.fault import Fault
 from pykbroker.testing.link import Face
-
-
-class RuleOptions(TypedDict, total=False):
-    """Of the requests that match all filters, `skip` pass; then each is struck with `probability`, `times` in all."""
-
-    times: int | None
-    skip: int
-    probability: float
-    seed: int | None
-    topic: str | None
-    partition: int | None
-    group: str | None
-    transactional_id: str | None
-    client_id: str | None
-    broker: int | None
 
 
 class Breaking(Face):

@@ -12,8 +12,10 @@ import trio
 import trio.testing
 
 from pykbroker.clock import ManualClock
-from pykbroker.dispatch.dispatcher import SERVED, Dispatcher, LargeRequest, Suspended
+from pykbroker.dispatch.dispatcher import Dispatcher
 from pykbroker.dispatch.metered_request import MeteredRequest
+from pykbroker.dispatch.responses import LargeRequest, Suspended
+from pykbroker.dispatch.served import SERVED
 from pykbroker.errors import MalformedFrame
 from pykbroker.ids import ZERO_UUID, Uuid
 from pykbroker.protocol.apis import ApiKey

@@ -11,7 +11,8 @@ from typing import Any
 import pytest
 
 from pykbroker.coordinator.context import ACTIVE
-from pykbroker.dispatch.dispatcher import Dispatcher, Suspended
+from pykbroker.dispatch.dispatcher import Dispatcher
+from pykbroker.dispatch.responses import Suspended
 from pykbroker.handlers.broker import offset_commit
 from pykbroker.ids import TopicPartition, Uuid
 from pykbroker.metadata.topics import TopicImage

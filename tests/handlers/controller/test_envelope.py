@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 import trio
 
-from pykbroker.dispatch.dispatcher import LargeRequest, Suspended
+from pykbroker.dispatch.responses import LargeRequest, Suspended
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.message import Message
 from pykbroker.protocol.messages.create_delegation_token import CreateDelegationTokenRequest

@@ -2,7 +2,7 @@
 
 import pytest
 
-from pykbroker.admin.faults.rows import role_of, roles_in
+from pykbroker.capture.entries import role_of, roles_in
 from pykbroker.dispatch.served import SERVED, TELEMETRY
 from pykbroker.protocol.apis import API_TABLE
 from pykbroker.protocol.error_codes import ErrorCode

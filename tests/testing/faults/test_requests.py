@@ -31,7 +31,7 @@ def test_a_topic_id_is_found_by_its_name(kafka, wire):
     assert [len(kafka.requests("Produce", topic=topic)) for topic in "ab"] == [1, 0]
 
 
-@pytest.mark.parametrize(("bound", "value"), [("MOST_REQUESTS", 2), ("MOST_BYTES", 25_000)])
+@pytest.mark.parametrize(("bound", "value"), [("MAX_REQUESTS", 2), ("MAX_BYTES", 25_000)])
 def test_the_oldest_are_forgotten(kafka, wire, monkeypatch, bound, value):
     monkeypatch.setattr(requests, bound, value)
     for version in (9, 10, 11):

@@ -104,9 +104,8 @@ async def users(cluster: Cluster, match: str = "", skip: int = 0, limit: int = 1
 
 @broker_call
 async def connected(local: LocalBroker, match: str) -> list[Connected]:
-    sampler = local.broker.dispatcher.sampler
     counts: Counter[tuple[str, str, str, str]] = Counter()
-    for count, one in enumerate([] if sampler is None else list(sampler.sessions), 1):
+    for count, one in enumerate(list(local.broker.tap.sessions), 1):
         await pause_after(count)
         if one.may_stay:  # else it has not logged in yet
             counts[str(one.principal), one.caller.client, one.client_host, one.listener_name] += 1

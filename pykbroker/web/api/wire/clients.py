@@ -17,7 +17,7 @@ from pykbroker.web.api.listing import page_of
 from pykbroker.web.api.wire.recorder import Recorder
 from pykbroker.web.api.wire.recording import Lane, client_of
 
-_MOST_NAMES = 10  # of software, users and hosts, for one client id
+_MAX_NAMES = 10  # of software, users and hosts, for one client id
 
 
 class Client(NamedTuple):
@@ -47,7 +47,7 @@ async def clients_here(local: LocalBroker, match: str) -> list[Client]:
     await recorder.check([lane for _, lane in recorder.recording.lanes()], recorder.for_counts)
     conversations = dict(recorder.recording.conversations)
     connected: dict[str, list[Session]] = defaultdict(list)
-    for session in local.broker.why.sampler.sessions:
+    for session in local.broker.tap.sessions:
         connected[client_of(session)].append(session)
     for name in connected.keys() | conversations.keys():
         if match in name.casefold():
@@ -61,7 +61,7 @@ async def clients_here(local: LocalBroker, match: str) -> list[Client]:
 def _client(name: str, sessions: list[Session], connections: int, lanes: list[Lane]) -> Client:
     return Client(
         name,
-        _few({_software(*one._introduction) for one in sessions if one._introduction}),
+        _few({_software(*one.introduction) for one in sessions if one.introduction}),
         _few({str(one.principal) for one in sessions}),
         _few({one.client_host for one in sessions}),
         connections,
@@ -71,7 +71,7 @@ def _client(name: str, sessions: list[Session], connections: int, lanes: list[La
 
 
 def _few(names: set[str]) -> list[str]:
-    return sorted(filter(None, names))[:_MOST_NAMES]
+    return sorted(filter(None, names))[:_MAX_NAMES]
 
 
 @lru_cache(maxsize=64)

@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from pykbroker.capture.abridged import records_of
-from pykbroker.capture.wire_exchange import Exchange
+from pykbroker.capture.exchange import Exchange
 from pykbroker.config.redaction import HIDDEN, may_quote_secret, redact_field
 from pykbroker.ids import Uuid
 from pykbroker.protocol.message_classes import embedded_class, error_of
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 Tree = str | list["Tree"] | dict[str, "Tree"]
 _EMBEDDED = {"metadata": "ConsumerProtocolSubscription", "assignment": "ConsumerProtocolAssignment"}
 _CODECS = {int(codec): name for name, codec in CODEC_NAMES.items()}
-_MOST_HEX = 256  # bytes
+_MAX_HEX_BYTES = 256
 _SHORT_ROW = 56  # characters of a row that is shown in one line
 
 
@@ -35,7 +35,7 @@ class WireMessages(NamedTuple):
 
 
 def decode(exchange: Exchange, image: "MetadataImage") -> WireMessages:
-    request, response = exchange.request(), exchange.response()
+    request, response = exchange.request, exchange.response
     is_consumer = getattr(request, "protocol_type", None) in (None, "consumer")
 
     def text(message: Any) -> str:
@@ -95,7 +95,8 @@ class _Reader(NamedTuple):
         if name and self.is_consumer and (found := embedded(embedded_class(name), data)):
             message, version = found
             return {"version": str(version), **self._replace(message=name, version=version).struct(message)}
-        return f"{words.size(len(data))} {data[:_MOST_HEX].hex(' ', -4)}{' …' * (len(data) > _MOST_HEX)}".rstrip()
+        start, is_cut = data[:_MAX_HEX_BYTES], len(data) > _MAX_HEX_BYTES
+        return f"{words.size(len(data))} {start.hex(' ', -4)}{' …' * is_cut}".rstrip()
 
 
 def _records(data: bytes) -> Tree:

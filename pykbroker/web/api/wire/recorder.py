@@ -1,4 +1,4 @@
-"""POST /api/wire/record: starts and ends the recording in a broker, and rations the time for decoding it."""
+"""POST /api/wire/record: starts and ends the recording in a broker, and limits the time for decoding it."""
 
 from collections.abc import Callable, Iterator
 from time import monotonic, process_time
@@ -9,24 +9,24 @@ import trio
 from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.local_broker import LocalBroker
 from pykbroker.admin.operation import broker_call
-from pykbroker.capture.wire_exchange import Exchange
+from pykbroker.capture.exchange import Exchange
 from pykbroker.metadata.image import MetadataImage
 from pykbroker.pending import Turn, in_thread
 from pykbroker.protocol.schema import schemas
 from pykbroker.web.api.endpoint import endpoint
 from pykbroker.web.api.wire.recording import Entry, Lane, Recording
-from pykbroker.web.api.wire.summary import Summary, decoding, first_error, summarize
+from pykbroker.web.api.wire.summary import Summary, decoding, error_code, summarize
 
 T = TypeVar("T")
-_LONGEST = 3600  # seconds
+_MAX_SECONDS = 3600
 _UNLIMITED_FOR = 10  # seconds
-_MOST_SHOWN_BYTES = 4 * 2**20
+_MAX_SHOWN_BYTES = 4 * 2**20
 
 
-class Ration:
+class CpuBudget:
     """A share of one core. What is not used is saved up, to at most half a second."""
 
-    _MOST = 0.5
+    _MAX_SAVED_SECONDS = 0.5
 
     def __init__(self, share: float, at_first: float) -> None:
         self._share = share
@@ -35,7 +35,7 @@ class Ration:
 
     def has_more(self) -> bool:
         now = monotonic()
-        self._left, self._at = min(self._MOST, self._left + (now - self._at) * self._share), now
+        self._left, self._at = min(self._MAX_SAVED_SECONDS, self._left + (now - self._at) * self._share), now
         return self._left > 0
 
     def use(self, seconds: float) -> None:
@@ -47,15 +47,15 @@ class Recorder:
 
     def __init__(self, local: LocalBroker) -> None:
         self._local = local
-        self._sampler = local.broker.why.sampler
+        self._tap = local.broker.tap
         self._lease: trio.CancelScope | None = None
         self._reset()
 
     def _reset(self) -> None:
-        self.recording = Recording(self._sampler.sessions)
-        self.for_rows = Ration(0.015, at_first=0.5)
-        self.for_searches = Ration(0.015, at_first=0.5)
-        self.for_counts = Ration(0.005, at_first=0.02)
+        self.recording = Recording(self._tap.sessions)
+        self.for_rows = CpuBudget(0.015, at_first=0.5)
+        self.for_searches = CpuBudget(0.015, at_first=0.5)
+        self.for_counts = CpuBudget(0.005, at_first=0.02)
         self._shown: dict[int, tuple[Entry, int]] = {}
         self._shown_size = 0
 
@@ -66,7 +66,7 @@ class Recorder:
     def record_for(self, seconds: float) -> None:
         if self._lease is None:
             self._lease = trio.CancelScope()
-            self._sampler.add_watcher(self.recording)
+            self._tap.add_watcher(self.recording)
             self._local.nursery.start_soon(self._run, self._lease, name="wire recording")
         self._lease.deadline = trio.current_time() + seconds
 
@@ -75,45 +75,45 @@ class Recorder:
             while True:
                 await trio.sleep(1)
                 self.recording.tick()
-        self._sampler.remove_watcher(self.recording)
+        self._tap.remove_watcher(self.recording)
         self._lease = None
         self._reset()
 
-    async def summary(self, entry: Entry, ration: Ration | None = None) -> Summary:
+    async def summary(self, entry: Entry, budget: CpuBudget | None = None) -> Summary:
         if entry.summary is not None:
             return entry.summary
         took = entry.exchange.took
-        summary = await self._decode(summarize, entry, ration)
+        summary = await self._decode(summarize, entry, budget)
         if took == entry.exchange.took:  # else the answer came while a thread decoded the request
             entry.summary = summary
         return summary
 
-    async def check(self, lanes: list[Lane], ration: Ration) -> int:
-        """Looks for errors as far as the ration goes, and returns how many requests are left."""
+    async def check(self, lanes: list[Lane], budget: CpuBudget) -> int:
+        """Looks for errors while the budget lasts, and returns how many requests are left."""
         turn = Turn(monotonic)
-        for lane, entry in _fairly({one: one.unchecked for one in lanes}, ration):
-            entry.has_error = bool(await self._decode(first_error, entry, ration))
+        for lane, entry in _fairly({one: one.unchecked for one in lanes}, budget):
+            entry.has_error = bool(await self._decode(error_code, entry, budget))
             lane.errors += entry.has_error
             if turn.is_over:
                 await turn.pass_on()
         return sum(len(one.unchecked) for one in lanes)
 
-    async def read(self, lanes: list[Lane], ration: Ration) -> int:
-        """Summarizes as far as the ration goes, and returns how many requests are left."""
+    async def read(self, lanes: list[Lane], budget: CpuBudget) -> int:
+        """Summarizes while the budget lasts, and returns how many requests are left."""
         turn = Turn(monotonic)
-        for _, entry in _fairly({one: one.unread for one in lanes}, ration):
-            await self.summary(entry, ration)
+        for _, entry in _fairly({one: one.unread for one in lanes}, budget):
+            await self.summary(entry, budget)
             if turn.is_over:
                 await turn.pass_on()
         return sum(len(one.unread) for one in lanes)
 
-    async def _decode(self, read: Callable[[Exchange, MetadataImage], T], entry: Entry, ration: Ration | None) -> T:
+    async def _decode(self, read: Callable[[Exchange, MetadataImage], T], entry: Entry, budget: CpuBudget | None) -> T:
         if not schemas.cache_info().currsize:
             await in_thread(schemas)  # it reads a large file
         began = process_time()
         result = await decoding(read, entry.exchange, self._local.broker.image)
-        if ration is not None:
-            ration.use(process_time() - began)
+        if budget is not None:
+            budget.use(process_time() - began)
         return result
 
     def hold(self, entry: Entry) -> None:
@@ -121,7 +121,7 @@ class Recorder:
         _, size = self._shown.pop(entry.exchange.id, (None, 0))
         self._shown[entry.exchange.id] = entry, entry.size
         self._shown_size += entry.size - size
-        while self._shown_size > _MOST_SHOWN_BYTES:
+        while self._shown_size > _MAX_SHOWN_BYTES:
             self._shown_size -= self._shown.pop(next(iter(self._shown)))[1]
 
     def find(self, number: int) -> Entry:
@@ -134,12 +134,12 @@ class Recorder:
         raise LookupError("This request is no longer in the recording.")
 
 
-def _fairly(backlogs: dict[Lane, list[Entry]], ration: Ration) -> Iterator[tuple[Lane, Entry]]:
+def _fairly(backlogs: dict[Lane, list[Entry]], budget: CpuBudget) -> Iterator[tuple[Lane, Entry]]:
     """Takes the newest entry of each backlog in turn, so that a flood does not hide the requests of a quiet client."""
     lanes = sorted(backlogs, key=lambda one: (one.has_flooded, len(backlogs[one])))
     while lanes := [one for one in lanes if backlogs[one]]:
         for lane in lanes:
-            if not ration.has_more():
+            if not budget.has_more():
                 return
             if backlogs[lane]:
                 yield lane, backlogs[lane].pop()
@@ -160,6 +160,6 @@ async def record_wire(cluster: Cluster, seconds: float = 300, every_request_of: 
     Of a flood only samples are recorded. The client id `every_request_of` is exempt from that for the next ten
     seconds, which slows the brokers down.
     """
-    if not 0 <= seconds <= _LONGEST:
-        raise ValueError(f"seconds must be between 0 and {_LONGEST}")
+    if not 0 <= seconds <= _MAX_SECONDS:
+        raise ValueError(f"seconds must be between 0 and {_MAX_SECONDS}")
     await cluster.brokers.call_all(record_here, seconds, every_request_of)

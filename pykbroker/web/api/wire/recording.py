@@ -5,28 +5,28 @@ push out the JoinGroup before them.
 """
 
 from collections import Counter
-from collections.abc import Callable, Iterator
-from functools import partial
+from collections.abc import Iterator
 from itertools import islice
 from math import inf
+from time import time_ns
 
-from pykbroker.capture.watchers import listen_again
-from pykbroker.capture.wire_exchange import Exchange
-from pykbroker.diagnostics.requests import LONGEST_CLIENT_ID
+from pykbroker.capture.abridged import AbridgedExchange
+from pykbroker.capture.exchange import Arrival, short_client_id
+from pykbroker.capture.tap import Subscriber, resume
 from pykbroker.dispatch.dispatcher import Session
 from pykbroker.web.api.wire.summary import Summary
 
 # While fewer requests than the first number are kept in this second, one lane may keep as many as the second.
 _SHARES = ((300, 300), (1000, 50), (3000, 10))
-_LEAST_SHARE = 3
+_MIN_SHARE = 3
 # A lane that keeps flooding gets a small share. Each tenth time it gets the whole, to show whether it has calmed down.
 _FLOOD_SHARE, _LASTING, _RETRIED = 20, 2, 10
-_MOST_RESUMED = 10  # flooding lanes that are recorded again after each second
+_MAX_RESUMED = 10  # flooding lanes that are recorded again after each second
 _RESUMED_CONNECTIONS = 40  # a second, on average
-MOST_BYTES = 24 * 2**20
+MAX_BYTES = 24 * 2**20
 OVERHEAD = 1000  # bytes of the objects around one request, with its summary
-MOST_CLIENTS = 2000
-STAY = 600  # seconds for which a client that has left is kept
+MAX_CLIENTS = 2000
+CLIENT_RETENTION = 600  # seconds for which a client that has left is kept
 
 
 class Entry:
@@ -34,7 +34,7 @@ class Entry:
 
     __slots__ = ("exchange", "has_error", "is_before_gap", "summary")
 
-    def __init__(self, exchange: Exchange) -> None:
+    def __init__(self, exchange: AbridgedExchange) -> None:
         self.exchange = exchange
         self.summary: Summary | None = None
         self.has_error = self.is_before_gap = False
@@ -80,17 +80,18 @@ class Conversation:
 
 
 def client_of(session: Session) -> str:
-    return (session.client_id or "")[:LONGEST_CLIENT_ID]
+    return short_client_id(session.client_id)
 
 
-class Recording:
-    """A watchers.Watcher. `sessions`: the broker's open connections."""
+class Recording(Subscriber[AbridgedExchange]):
+    """`sessions`: the broker's open connections. An exchange's id is its arrival, in microseconds since 1970."""
 
     def __init__(self, sessions: set[Session]) -> None:
         self.conversations: dict[str, Conversation] = {}  # the longest silent first
         self.size = 0
         self._sessions = sessions
-        self._second = self._total = self._resumable = 0
+        self._second = self._total = self._resumable = self._last_id = 0
+        self._waiting: dict[AbridgedExchange, tuple[Lane, Entry]] = {}
         self._counts: Counter[Lane] = Counter()  # in this second, as _total is
         self._muted: dict[Lane, set[Session]] = {}  # the longest muted first
         self._floods: Counter[Lane] = Counter()  # how often a lane has been muted in a row
@@ -106,9 +107,9 @@ class Recording:
     def keep_all_of(self, client: str, seconds: int) -> None:
         self._unlimited, self._unlimited_until = client, self._second + seconds
         for _, lane in self.lanes(client):
-            listen_again(self._muted.pop(lane, ()))
+            resume(self._muted.pop(lane, ()))
 
-    def wants(self, session: Session, client: str, key: int) -> bool:
+    def _wants(self, session: Session, client: str, key: int) -> bool:
         lanes = self._seen(session, client).lanes
         lane = lanes.get(key) or lanes.setdefault(key, Lane())
         if lane not in self._muted and self._counts[lane] < self._share(lane):
@@ -129,22 +130,28 @@ class Recording:
         for total, share in _SHARES:
             if self._total < total:
                 return min(share, _FLOOD_SHARE) if floods >= _LASTING and floods % _RETRIED else share
-        return _LEAST_SHARE
+        return _MIN_SHARE
 
-    def asked(self, exchange: Exchange) -> Callable[[], None]:
+    def capture(self, arrival: Arrival) -> AbridgedExchange | None:
+        if not self._wants(arrival.session, arrival.client, arrival.key):
+            return None
+        self._last_id = max(self._last_id + 1, time_ns() // 1000)
+        exchange = AbridgedExchange(arrival, self._last_id)
         lane = self.conversations[exchange.client].lanes[exchange.key]
         lane.entries.append(entry := Entry(exchange))
         self._grow(lane, entry.size)
-        return partial(self._ended, lane, entry, exchange.held)
+        self._waiting[exchange] = lane, entry
+        return exchange
 
-    def _ended(self, lane: Lane, entry: Entry, held_before: int) -> None:
+    def on_end(self, exchange: AbridgedExchange) -> None:
+        lane, entry = self._waiting.pop(exchange)
         entry.summary = None  # if there is one, it says that the request waits
         if lane.holds(entry):
             lane.unchecked.append(entry)
             lane.unread.append(entry)
-            self._grow(lane, entry.exchange.held - held_before)
+            self._grow(lane, exchange.held - len(exchange.head))
 
-    def closed(self, session: Session) -> None:
+    def on_close(self, session: Session) -> None:
         if session.client_id is not None:  # else it may be a port check that never sent a request
             for lane in self._seen(session, client_of(session)).lanes.values():
                 self._muted.get(lane, set()).discard(session)
@@ -158,7 +165,7 @@ class Recording:
         self._resume()
         if self._second % 60 == 0:
             for client in self.conversations.keys() - map(client_of, self._sessions):
-                if self._second - self.conversations[client].seen_at >= STAY:
+                if self._second - self.conversations[client].seen_at >= CLIENT_RETENTION:
                     self._drop(client)
 
     def _resume(self) -> None:
@@ -166,38 +173,38 @@ class Recording:
         self._muted = {lane: sessions for lane, sessions in self._muted.items() if sessions}
         self._floods = Counter({lane: self._floods[lane] for lane in self._muted})
         self._resumable = min(self._resumable, 0) + _RESUMED_CONNECTIONS
-        for lane in list(islice(self._muted, _MOST_RESUMED)):
+        for lane in list(islice(self._muted, _MAX_RESUMED)):
             if self._resumable > 0:
                 self._resumable -= len(self._muted[lane])
                 self._floods[lane] += 1
-                listen_again(self._muted.pop(lane))
+                resume(self._muted.pop(lane))
 
     def _seen(self, session: Session, client: str) -> Conversation:
         conversation = self.conversations.pop(client, None) or Conversation(session)
         self.conversations[client] = conversation
         conversation.session, conversation.seen_at = session, self._second
-        if len(self.conversations) > MOST_CLIENTS:
+        if len(self.conversations) > MAX_CLIENTS:
             connected = {client, *map(client_of, self._sessions)}
-            for name in sorted(self.conversations, key=connected.__contains__)[: MOST_CLIENTS // 10]:
+            for name in sorted(self.conversations, key=connected.__contains__)[: MAX_CLIENTS // 10]:
                 self._drop(name)
         return conversation
 
     def _drop(self, client: str) -> None:
         for lane in self.conversations.pop(client).lanes.values():
             self.size -= lane.forget(len(lane.entries))
-            listen_again(self._muted.pop(lane, ()))
+            resume(self._muted.pop(lane, ()))
 
     def _grow(self, lane: Lane, size: int) -> None:
         lane.size += size
         self.size += size
-        while self.size > MOST_BYTES:
+        while self.size > MAX_BYTES:
             self._trim()
 
     def _trim(self) -> None:
         """The largest lanes lose their oldest eighth. Floods go first, as long as they fill a quarter of the room."""
         lanes = [lane for _, lane in self.lanes()]
         floods = [lane for lane in lanes if lane.has_flooded]
-        if sum(lane.size for lane in floods) > MOST_BYTES / 4:
+        if sum(lane.size for lane in floods) > MAX_BYTES / 4:
             lanes = floods
         large = max(lane.size for lane in lanes) / 2
         for lane in lanes:

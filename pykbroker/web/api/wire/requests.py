@@ -18,9 +18,9 @@ from pykbroker.web.api.wire.recorder import Recorder
 from pykbroker.web.api.wire.recording import Entry, Lane
 from pykbroker.web.api.wire.summary import Summary, decoding
 
-_MOST_LISTED = 200
-_MOST_BYTES = 256 * 1024  # of the frames that one answer has in full
-_MOST_NAMES = 20  # of topics and of groups, in a row without its messages
+_MAX_LISTED = 200
+_MAX_BYTES = 256 * 1024  # of the frames that one answer has in full
+_MAX_NAMES = 20  # of topics and of groups, in a row without its messages
 _UNREAD = Summary("", (), (), "not decoded yet", None, is_routine=False)
 _ID = attrgetter("exchange.id")
 
@@ -118,13 +118,13 @@ async def _rows(
 ) -> tuple[list[WireRequest], int | None]:
     """The first entries that fit, and where the older ones begin."""
     recorder, turn, size = local.part(Recorder), Turn(monotonic), 0
-    ration = None if decoded else recorder.for_rows
+    budget = None if decoded else recorder.for_rows
     rows: list[WireRequest] = []
     for entry in entries:
-        if len(rows) == limit or size > _MOST_BYTES:
+        if len(rows) == limit or size > _MAX_BYTES:
             return rows, rows[-1].id
-        may_decode = entry.summary or ration is None or ration.has_more()
-        summary = await recorder.summary(entry, ration) if may_decode else _UNREAD
+        may_decode = entry.summary or budget is None or budget.has_more()
+        summary = await recorder.summary(entry, budget) if may_decode else _UNREAD
         if summary is _UNREAD or wanted.fits(summary):
             if decoded:
                 size += entry.exchange.held
@@ -137,7 +137,7 @@ async def _rows(
 
 
 async def _row(local: LocalBroker, entry: Entry, summary: Summary, decoded: bool) -> WireRequest:
-    one, most = entry.exchange, None if decoded else _MOST_NAMES
+    one, most = entry.exchange, None if decoded else _MAX_NAMES
     return WireRequest(
         id=one.id,
         broker=local.broker.node_id,
@@ -186,8 +186,8 @@ async def wire_requests(
     `client` is a whole client id, `api` a name such as JoinGroup, `topic` any part of a name, `before` a request's id.
     `decoded` adds the `messages`, and searches everything however long that takes.
     """
-    if not 1 <= limit <= _MOST_LISTED:
-        raise ValueError(f"limit must be between 1 and {_MOST_LISTED}")
+    if not 1 <= limit <= _MAX_LISTED:
+        raise ValueError(f"limit must be between 1 and {_MAX_LISTED}")
     wanted = Wanted(client, api.strip().lower(), topic.strip().lower(), errors_only, hide_routine, before)
     if wanted.api and not any(one.name.lower() == wanted.api for one in API_TABLE.values()):
         raise ValueError(f"Kafka has no API {api[:100]!r}: `pykbroker wire show` lists them")

@@ -4,8 +4,8 @@ from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
 
-from pykbroker.admin.faults.rows import Place, Rows
-from pykbroker.capture.wire_exchange import Exchange
+from pykbroker.capture.entries import Entries, Place, first_error
+from pykbroker.capture.exchange import Exchange
 from pykbroker.pending import in_thread
 from pykbroker.protocol.message_classes import error_of
 from pykbroker.text import words
@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from pykbroker.metadata.image import MetadataImage
 
 T = TypeVar("T")
-_LARGEST_ON_LOOP = 4096  # bytes that are decoded in a few milliseconds
+_MAX_BYTES_ON_LOOP = 4096  # decoding this many takes a few milliseconds
 
 
 class Summary(NamedTuple):
@@ -32,17 +32,17 @@ class Summary(NamedTuple):
 async def decoding(read: Callable[[Exchange, "MetadataImage"], T], exchange: Exchange, image: "MetadataImage") -> T:
     """Runs `read`, for a large exchange in a thread."""
     work = partial(read, exchange, image)
-    return await in_thread(work) if exchange.held > _LARGEST_ON_LOOP else work()
+    return await in_thread(work) if exchange.held > _MAX_BYTES_ON_LOOP else work()
 
 
 def summarize(exchange: Exchange, image: "MetadataImage") -> Summary:
-    api, request, response = exchange.api, exchange.request(), exchange.response()
-    of_request = Rows(f"{api}Request", exchange.version, image, getattr(request, "key_type", -1))
-    of_response = Rows(f"{api}Response", exchange.version, image)
+    api, request, response = exchange.api, exchange.request, exchange.response
+    of_request = Entries(f"{api}Request", exchange.version, image, getattr(request, "key_type", -1))
+    of_response = Entries(f"{api}Response", exchange.version, image)
     asked = [] if request is None else list(of_request.places(request))
     is_echo = api == "Produce" and request is not None  # its answer names the same partitions again
     places = asked if response is None or is_echo else [*asked, *of_response.places(response)]
-    code = 0 if response is None else of_response.first_error(response)
+    code = first_error(response)
     error = error_of(code).name if code else None
     if response is None:
         answer = why_no_response(exchange)
@@ -60,9 +60,8 @@ def summarize(exchange: Exchange, image: "MetadataImage") -> Summary:
     return Summary(about, topics, groups, answer, error, is_routine)
 
 
-def first_error(exchange: Exchange, image: "MetadataImage") -> int:
-    response = exchange.response()
-    return 0 if response is None else Rows(f"{exchange.api}Response", exchange.version, image).first_error(response)
+def error_code(exchange: Exchange, _: "MetadataImage") -> int:
+    return first_error(exchange.response)
 
 
 def why_no_response(exchange: Exchange) -> str:

@@ -50,9 +50,8 @@ export default function (view) {
     const { on, faults } = await view.get("faults");
     view.show(
       h("h1", "Faults"),
-      h("p.dim", "Break something on purpose and see how clients cope. ", choices.survives_restart
-        ? "A fault stays on when you stop and start the broker under Cluster."
-        : "A broker that is stopped or killed comes back without its faults."),
+      h("p.dim", "Break something on purpose and see how clients cope. ",
+        "A fault stays on when you stop and start a broker under Cluster."),
       h("div.tools",
         h("b", { role: "status", class: on > 0 && "red" },
           on ? count(on, "fault is", "faults are") : "No fault is", " on"),
@@ -89,12 +88,8 @@ function list(view, faults) {
   ], faults, { key: (one) => one.id });
 }
 
-function state({ is_on, brokers, lost }) {
-  const named = (ids) => `${ids.length > 1 ? "brokers" : "broker"} ${ids.join(", ")}`;
-  return [
-    brokers.length > 0 && `${is_on ? "On" : "Used up"} at ${named(brokers)}. `,
-    lost.length > 0 && `Ended at ${named(lost)}, which went down.`,
-  ];
+function state({ is_on, brokers }) {
+  return `${is_on ? "On" : "Used up"} at ${brokers.length > 1 ? "brokers" : "broker"} ${brokers.join(", ")}.`;
 }
 
 function form(view, choices) {

@@ -1,4 +1,4 @@
-"""Which group, topic and partition each row of a message is about, for any API: the schemas tell."""
+"""Finds the groups, topics, partitions and errors in a message of any API."""
 
 from collections.abc import Callable, Iterator
 from copy import copy
@@ -6,6 +6,7 @@ from functools import cache
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from pykbroker.errors import KafkaError
+from pykbroker.protocol.message import Struct
 from pykbroker.protocol.schema import FieldSchema, schemas
 
 if TYPE_CHECKING:
@@ -25,7 +26,7 @@ _WITH_AN_ERROR = {
 
 
 class Place(NamedTuple):
-    """What a row is about. As a filter, None stands for any."""
+    """What an entry of a message is about. In a filter, None matches anything."""
 
     topic: str | None = None
     partition: int | None = None
@@ -39,8 +40,33 @@ class Place(NamedTuple):
 ANYWHERE = Place()
 
 
+def errors_in(entry: Struct, topic_entry: Struct | None = None) -> Iterator[tuple[int, Struct | None]]:
+    """Yields each error code of a response, outermost first, with the enclosing entry of a topic if there is spec.
+
+    This does not load the schemas, which are too large for every broker to hold."""
+    if topic_entry is None and "Topic" in type(entry).__name__ and not hasattr(entry, "API_KEY"):
+        topic_entry = entry
+    for field in _error_fields(entry.__slots__):
+        if code := getattr(entry, field):
+            yield code, topic_entry
+    for field in entry.__slots__:
+        if type(children := getattr(entry, field)) is list and children and isinstance(children[0], Struct):
+            for child in children:
+                yield from errors_in(child, topic_entry)
+
+
+@cache
+def _error_fields(fields: tuple[str, ...]) -> list[str]:
+    return [field for field in fields if field.endswith("error_code")]
+
+
+def first_error(response: Struct | None) -> int:
+    """Returns the first error code of a response, or 0."""
+    return 0 if response is None else next((code for code, _ in errors_in(response)), 0)
+
+
 def role_of(field: FieldSchema) -> str | None:
-    """The member of Place that the field gives, if the schema alone tells."""
+    """Returns the member of Place that the field holds, if the schema alone determines it."""
     if field.struct is not None:
         return None
     if "topicName" in field.shown_type or field.attribute == "topic_id":
@@ -53,7 +79,7 @@ def role_of(field: FieldSchema) -> str | None:
 
 
 def roles_in(message: str) -> set[str | None]:
-    """The members of Place that some version of the message gives."""
+    """Returns the members of Place that any version of the message has."""
     if message.startswith("FindCoordinator"):
         return set(_COORDINATOR_KEYS.values())
     if message == "MetadataRequest":
@@ -72,11 +98,11 @@ def roles_in(message: str) -> set[str | None]:
 
 @cache
 def _fields(message: str, struct: str, version: int) -> list[FieldSchema]:
-    return [one for one in schemas()[message].structs[struct] if one.is_in(version) and one.attribute not in _ASIDE]
+    return [spec for spec in schemas()[message].structs[struct] if spec.is_in(version) and spec.attribute not in _ASIDE]
 
 
 class _Layout(NamedTuple):
-    """Of a struct in one version: its lists, its other fields that may name a place, and its error code."""
+    """The fields of a struct in a given version: lists, others that may name a place, and the error code."""
 
     lists: list[FieldSchema]
     names: list[FieldSchema]
@@ -86,13 +112,15 @@ class _Layout(NamedTuple):
 @cache
 def _layout(message: str, struct: str, version: int) -> _Layout:
     fields = _fields(message, struct, version)
-    names = [one for one in fields if not one.array and (role_of(one) or one.attribute in ("key", "resource_name"))]
-    errors = (name for name in ("error_code", "partition_error_code") if any(one.attribute == name for one in fields))
-    return _Layout([one for one in fields if one.array], names, next(errors, None))
+    names = [
+        spec for spec in fields if not spec.array and (role_of(spec) or spec.attribute in ("key", "resource_name"))
+    ]
+    errors = (name for name in ("error_code", "partition_error_code") if any(spec.attribute == name for spec in fields))
+    return _Layout([spec for spec in fields if spec.array], names, next(errors, None))
 
 
-class Rows:
-    """Reads messages of one name and version. `key_type`: of the request, for FindCoordinator."""
+class Entries:
+    """Reads messages of a single name and version. `key_type` is that of a FindCoordinator request."""
 
     def __init__(self, message: str, version: int, image: "MetadataImage", key_type: int = -1) -> None:
         self._message = message
@@ -107,11 +135,11 @@ class Rows:
         return _layout(self._message, type(struct).__name__, self._version)
 
     def topic_name(self, topic: Any) -> str | None:
-        """Of a name or an id."""
+        """Returns the name of a topic, given its name or its id."""
         if topic is None or isinstance(topic, str):
             return topic or None
-        found = self._image.topics.by_id(topic)
-        return None if found is None else found.name
+        known = self._image.topics.by_id(topic)
+        return None if known is None else known.name
 
     def _with(self, place: Place, struct: Any, field: FieldSchema, value: Any) -> Place:
         role = role_of(field)
@@ -129,48 +157,51 @@ class Rows:
         return above
 
     def _lists(self, struct: Any) -> list[tuple[FieldSchema, list[Any]]]:
-        return [(one, rows) for one in self._layout(struct).lists if (rows := getattr(struct, one.attribute))]
+        return [(spec, entries) for spec in self._layout(struct).lists if (entries := getattr(struct, spec.attribute))]
 
     def children(self, struct: Any) -> list[Any]:
-        return [row for field, rows in self._lists(struct) if field.struct for row in rows]
+        return [entry for field, entries in self._lists(struct) if field.struct for entry in entries]
 
     def places(self, struct: Any, above: Place = ANYWHERE) -> Iterator[Place]:
-        """The place of the struct and of each row below it."""
+        """Yields the place of the struct and of each entry below it."""
         yield (here := self.place(struct, above))
-        for field, rows in self._lists(struct):
-            for row in rows:
-                yield from self.places(row, here) if field.struct else [self._with(here, struct, field, row)]
+        for field, entries in self._lists(struct):
+            for entry in entries:
+                yield from self.places(entry, here) if field.struct else [self._with(here, struct, field, entry)]
 
     def split(self, struct: Any, is_hit: Callable[[Place], bool], above: Place = ANYWHERE) -> tuple[Any, Any]:
-        """The struct with only the rows that are hit, and with only the others; None for a half without rows."""
+        """Returns a struct with the entries that are hit and another with the others. An empty half is None."""
         here = self.place(struct, above)
         if is_hit(here):
             return struct, None
         hit, rest = copy(struct), copy(struct)
         has_hit = has_rest = False
-        for field, rows in self._lists(struct):
+        for field, entries in self._lists(struct):
             if field.struct:
-                halves = [self.split(row, is_hit, here) for row in rows]
+                halves = [self.split(entry, is_hit, here) for entry in entries]
             else:
-                halves = [(row, None) if is_hit(self._with(here, struct, field, row)) else (None, row) for row in rows]
-            if hits := [row for row, _ in halves if row is not None]:
-                others = [row for _, row in halves if row is not None]
+                halves = [
+                    (entry, None) if is_hit(self._with(here, struct, field, entry)) else (None, entry)
+                    for entry in entries
+                ]
+            if hits := [entry for entry, _ in halves if entry is not None]:
+                others = [entry for _, entry in halves if entry is not None]
                 setattr(hit, field.attribute, hits)
                 setattr(rest, field.attribute, others)
                 has_hit, has_rest = True, has_rest or bool(others)
         return (hit, rest if has_rest else None) if has_hit else (None, struct)
 
     def merge(self, into: Any, other: Any) -> None:
-        """Adds the rows of `other` that `into` lacks, so that a topic or group still has one row."""
-        for field, rows in self._lists(other):
+        """Adds the entries of `other` that `into` lacks, so that a topic or group still has a single entry."""
+        for field, entries in self._lists(other):
             if field.struct:
                 present = getattr(into, field.attribute)
-                by_place = {self.place(row): row for row in present}
-                for row in rows:
-                    if (place := self.place(row)) != ANYWHERE and place in by_place:
-                        self.merge(by_place[place], row)
+                by_place = {self.place(entry): entry for entry in present}
+                for entry in entries:
+                    if (place := self.place(entry)) != ANYWHERE and place in by_place:
+                        self.merge(by_place[place], entry)
                     else:
-                        present.append(row)
+                        present.append(entry)
 
     def has(self, struct: Any, attribute: str) -> bool:
         return any(field.attribute == attribute for field in self.fields(struct))
@@ -178,48 +209,43 @@ class Rows:
     def error_field(self, struct: Any) -> str | None:
         return self._layout(struct).error_field
 
-    def first_error(self, struct: Any) -> int:
-        name = self.error_field(struct)
-        own: int = getattr(struct, name) if name else 0
-        return own or next(filter(None, map(self.first_error, self.children(struct))), 0)
-
     def add_missing(self, response: Any, places: list[Place], top: Place) -> None:
-        """Gives the response a row for each of these topics and partitions; `top` is the request's own place."""
+        """Adds an entry for each of these topics and partitions. `top` is the request's own place."""
         present = set(self.places(response, top))
-        for place in sorted(set(places) - present, key=lambda one: (one.topic or "", one.partition or 0)):
+        for place in sorted(set(places) - present, key=lambda place: (place.topic or "", place.partition or 0)):
             struct = response
             for role in ("group", "transactional_id", "topic", "partition"):
-                struct = self._row(struct, role, getattr(place, role)) or struct
+                struct = self._entry(struct, role, getattr(place, role)) or struct
 
-    def _row(self, struct: Any, role: str, value: Any) -> Any:
-        """Finds or adds the row with this value; None if the struct has no such rows."""
+    def _entry(self, struct: Any, role: str, value: Any) -> Any:
+        """Finds or adds the entry with this value; None if the struct has no such entries."""
         for field in self.fields(struct):
             if value is None or not (field.struct and field.array):
                 continue
-            row = schemas()[self._message].struct_class(field.struct)()
-            if names := [one.attribute for one in self.fields(row) if role_of(one) == role]:
-                rows = getattr(struct, field.attribute)
-                for one in rows:
-                    if getattr(self.place(one), role) == value:
-                        return one
+            entry = schemas()[self._message].struct_class(field.struct)()
+            if names := [spec.attribute for spec in self.fields(entry) if role_of(spec) == role]:
+                entries = getattr(struct, field.attribute)
+                for present in entries:
+                    if getattr(self.place(present), role) == value:
+                        return present
                 for name in names:
                     if name != "topic_id":
-                        setattr(row, name, value)
+                        setattr(entry, name, value)
                     elif topic := self._image.topics.get(value):
-                        row.topic_id = topic.id
-                rows.append(row)
-                return row
+                        entry.topic_id = topic.id
+                entries.append(entry)
+                return entry
         return None
 
     def put_error(self, struct: Any, wanted: Place, error: KafkaError, above: Place) -> None:
-        """Puts the error into the outermost rows at `wanted` that can hold one, and takes their results out."""
-        for row in self.children(struct):
-            here, name = self.place(row, above), self.error_field(row)
+        """Puts the error into the outermost entries at `wanted` that can hold it, and takes their results out."""
+        for entry in self.children(struct):
+            here, name = self.place(entry, above), self.error_field(entry)
             if name is None or not wanted.covers(here):
-                self.put_error(row, wanted, error, here)
+                self.put_error(entry, wanted, error, here)
                 continue
-            empty = type(row)()
+            empty = type(entry)()
             instead = {**_WITH_AN_ERROR, name: error.code, "error_message": error.message}
-            for field in self.fields(row):
+            for field in self.fields(entry):
                 if role_of(field) is None and field.attribute not in _OTHER_KEYS:
-                    setattr(row, field.attribute, instead.get(field.attribute, getattr(empty, field.attribute)))
+                    setattr(entry, field.attribute, instead.get(field.attribute, getattr(empty, field.attribute)))

@@ -1,0 +1,81 @@
+"""The side of a fault that runs in the brokers' process. All brokers of one process share one Effect."""
+
+from importlib import import_module
+from typing import Any, ClassVar, NamedTuple
+
+import trio
+
+from pykbroker.admin.faults.counters import Counters, FileCounters
+from pykbroker.admin.faults.match import Match
+from pykbroker.admin.local.cluster import LocalCluster
+from pykbroker.admin.local_broker import LocalBroker
+from pykbroker.admin.operation import broker_call
+
+
+class FaultSpec(NamedTuple):
+    """`module` and `kind` name a subclass of Effect, whose install() gets the `arguments`.
+
+    `counter_prefix` is the start of the paths of FileCounters, or None if all brokers run in the caller's process."""
+
+    id: int
+    module: str
+    kind: str
+    description: str
+    match: Match
+    arguments: dict[str, Any]
+    counter_prefix: str | None
+
+
+class Effect:
+    """A subclass defines install() and remove(), and calls fire() whenever a client is affected."""
+
+    KINDS: ClassVar[dict[str, type["Effect"]]] = {}
+
+    def __init_subclass__(cls) -> None:
+        Effect.KINDS[cls.__name__] = cls
+
+    def __init__(self, kit: LocalCluster, spec: FaultSpec) -> None:
+        self.kit = kit
+        self.id, self.description, self.match = spec.id, spec.description, spec.match
+        self.counters = kit.part(Effects).counters_of(spec)
+
+    def install(self, *args: Any, **kwargs: Any) -> None:
+        raise NotImplementedError
+
+    def remove(self) -> None:
+        raise NotImplementedError
+
+    def fire(self) -> None:
+        self.counters.add("fired")
+        self.kit.nodes.changes.happened()
+
+
+class Effects:
+    """The part of a cluster that has the effects in this process and the faults' counters, both by fault id."""
+
+    def __init__(self, _: object) -> None:
+        self.installed: dict[int, Effect] = {}
+        self._counters: dict[int, Counters] = {}
+
+    def counters_of(self, spec: FaultSpec) -> Counters:
+        prefix = spec.counter_prefix
+        return self._counters.setdefault(spec.id, Counters()) if prefix is None else FileCounters(prefix)
+
+
+@broker_call(when_stopped=True)
+async def install_effect(local: LocalBroker, spec: FaultSpec) -> None:
+    """Does nothing if the fault is installed already, or applies only to a broker in another process."""
+    kit = local.cluster
+    if spec.kind not in Effect.KINDS and spec.module.startswith("pykbroker.admin."):
+        await trio.to_thread.run_sync(import_module, spec.module)
+    if spec.id not in kit.part(Effects).installed and spec.match.broker in (None, *kit.brokers.ids):
+        effect = Effect.KINDS[spec.kind](kit, spec)
+        effect.install(**spec.arguments)
+        kit.part(Effects).installed[spec.id] = effect
+
+
+@broker_call(when_stopped=True)
+async def remove_effect(local: LocalBroker, number: int) -> None:
+    if (effect := local.cluster.part(Effects).installed.pop(number, None)) is not None:
+        effect.remove()
+        local.changed()

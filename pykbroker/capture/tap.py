@@ -1,0 +1,180 @@
+"""The tap in a broker's dispatcher: it offers the requests of clients to subscribers.
+
+    interceptor  gets every request first, and may respond in the broker's place (faults, the kit's request list)
+    watchers     see requests and responses as the client does, faults included (the page, `pykbroker watch`)
+    sampler      sees only what the broker itself handles (the rules of `pykbroker why`)
+
+If no subscriber captures a request, the connection's next requests of that API bypass the tap until `resume`. Such a
+request costs one lookup in Session.untapped.
+"""
+
+from collections.abc import Iterable
+from functools import partial
+from typing import Any, Generic, TypeVar
+
+from pykbroker.capture.exchange import Arrival, Exchange, read_arrival
+from pykbroker.dispatch.dispatcher import Dispatcher, Serve, Session
+from pykbroker.dispatch.responses import Answer, Later
+from pykbroker.errors import AuthenticationFailed
+from pykbroker.protocol.apis import API_TABLE
+from pykbroker.request import is_broker
+
+E = TypeVar("E", bound=Exchange)
+_EVERY_API = frozenset(map(int, API_TABLE))
+
+
+class Subscriber(Generic[E]):
+    def capture(self, arrival: Arrival) -> E | None:
+        """Returns a copy of the request, or None to skip it. The request has not been handled yet."""
+        raise NotImplementedError
+
+    def on_begin(self, exchange: E, session: Session) -> None:
+        """Is called when the handler has returned a response or has begun to wait."""
+
+    def on_end(self, exchange: E) -> None:
+        """Is called when the request has its response, or has failed."""
+
+    def on_close(self, session: Session) -> None:
+        """Is called when a client's connection has closed."""
+
+
+class Interceptor(Subscriber[E]):
+    """Must capture every request."""
+
+    def serve(self, exchange: E, serve: Serve) -> Answer | Later:
+        """Calls `serve`, or handles the request in the broker's place."""
+        raise NotImplementedError
+
+    async def review(self, exchange: E, answer: Answer) -> Answer:
+        """Returns the response to send, for a request that had to wait."""
+        raise NotImplementedError
+
+
+def resume(sessions: Iterable[Session]) -> None:
+    """Sends all requests of these connections through the tap again."""
+    for session in sessions:
+        session.untapped = frozenset()
+
+
+class Tap:
+    """Installs itself in the dispatcher. `sessions` has the open connections of clients."""
+
+    def __init__(self, dispatcher: Dispatcher, sampler: Subscriber[Any]) -> None:
+        self.sessions: set[Session] = set()
+        self.watchers: tuple[Subscriber[Any], ...] = ()
+        self._dispatcher = dispatcher
+        self._sampler = sampler
+        dispatcher.tap = self
+
+    def add_watcher(self, watcher: Subscriber[Any]) -> None:
+        self.watchers += (watcher,)
+        resume(self.sessions)
+
+    def remove_watcher(self, watcher: Subscriber[Any]) -> None:
+        self.watchers = tuple(other for other in self.watchers if other is not watcher)
+
+    def set_interceptor(self, interceptor: Interceptor[Any] | None) -> None:
+        """An interceptor slows every request down, so remove it as soon as possible."""
+        self._dispatcher.set_intercept(None if interceptor is None else partial(self._intercept, interceptor))
+
+    def _intercept(
+        self, interceptor: Interceptor[Any], session: Session, frame: memoryview, received_at: float
+    ) -> Answer | Later:
+        session.is_intercepted = True  # until the request has ended; forever if the client is a broker
+        serve = partial(session.begin, frame, received_at)
+        if (arrival := read_arrival(session, frame, received_at)) is None:
+            rejection = serve()
+            session.is_intercepted = False
+            return rejection
+        if is_broker(session.principal, arrival.client_id):
+            return serve()
+        captured = _Captured((interceptor, *self.watchers), arrival, interceptor)
+        return captured.serve(partial(interceptor.serve, captured.exchanges[interceptor], serve))
+
+    def sample(self, session: Session, frame: memoryview, received_at: float, serve: Serve) -> Answer | Later:
+        """Serves a request that is about to reach its handler."""
+        arrival = read_arrival(session, frame, received_at)
+        if arrival is None or is_broker(session.principal, arrival.client_id):
+            session.untapped = _EVERY_API
+            return serve()
+        self.sessions.add(session)
+        watchers = () if session.is_intercepted else self.watchers  # _intercept has offered it to them
+        captured = _Captured((self._sampler, *watchers), arrival)
+        untapped, session.untapped = session.untapped, _EVERY_API  # else serve() would come back here
+        answer = captured.serve(serve)
+        # The interceptor may be removed at any time, and then the watchers need the next request from here.
+        is_wanted = captured.exchanges or (session.is_intercepted and self.watchers)
+        session.untapped = untapped if is_wanted else untapped | {arrival.key}
+        return answer
+
+    def watch(self, session: Session, frame: memoryview, received_at: float, serve: Serve) -> Answer | Later:
+        """Serves a request that has no handler: a step of SASL authentication."""
+        arrival = read_arrival(session, frame, received_at) if self.watchers and not session.is_intercepted else None
+        if arrival is None or is_broker(session.principal, arrival.client_id):
+            return serve()
+        return _Captured(self.watchers, arrival).serve(serve)
+
+    def closed(self, session: Session) -> None:
+        self.sessions.discard(session)
+        if not is_broker(session.principal, session.client_id):
+            for subscriber in (self._sampler, *self.watchers):
+                subscriber.on_close(session)
+
+
+class _Captured:
+    """Completes the subscribers' copies of one request. If the response has to wait, this is its Later."""
+
+    _later: Later
+
+    def __init__(
+        self, subscribers: Iterable[Subscriber[Any]], arrival: Arrival, interceptor: Interceptor[Any] | None = None
+    ) -> None:
+        self.exchanges: dict[Subscriber[Any], Exchange] = {
+            subscriber: exchange for subscriber in subscribers if (exchange := subscriber.capture(arrival)) is not None
+        }
+        self._session = arrival.session
+        self._interceptor = interceptor
+
+    def serve(self, serve: Serve) -> Answer | Later:
+        try:
+            answer = serve()
+        except BaseException as error:
+            self._fail(error)
+            raise
+        for subscriber, exchange in self.exchanges.items():
+            subscriber.on_begin(exchange, self._session)
+        if answer is None or isinstance(answer, (bytearray, tuple)):
+            return self._end(answer)
+        self._later = answer
+        return self if self.exchanges else answer
+
+    @property
+    def keeps_frame(self) -> bool:
+        return self._later.keeps_frame
+
+    @property
+    def throttle_time(self) -> float:
+        return max(self._later.throttle_time, *(exchange.throttle_time for exchange in self.exchanges.values()))
+
+    async def finish(self) -> Answer:
+        try:
+            answer = await self._later.finish()
+            if self._interceptor is not None:
+                answer = await self._interceptor.review(self.exchanges[self._interceptor], answer)
+        except BaseException as error:
+            self._fail(error)
+            raise
+        return self._end(answer)
+
+    def _fail(self, error: BaseException) -> None:
+        answer = error.answer if isinstance(error, AuthenticationFailed) else None
+        self._end(answer, is_broken=answer is None)
+
+    def _end(self, answer: Answer, is_broken: bool = False) -> Answer:
+        if self._interceptor is not None:
+            self._session.is_intercepted = False
+        for subscriber, exchange in self.exchanges.items():
+            exchange.is_broken = is_broken
+            exchange.end(answer)
+            subscriber.on_end(exchange)
+        return answer

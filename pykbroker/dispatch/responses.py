@@ -1,0 +1,216 @@
+"""Turns a handler's result into a response frame, immediately or after a wait."""
+
+import logging
+import struct
+from collections.abc import Callable, Coroutine
+from functools import partial
+from typing import Any, Protocol
+
+from pykbroker.dispatch.served import ServedApi
+from pykbroker.errors import KafkaError, MalformedFrame, drop_traceback
+from pykbroker.handlers.errors import UNEXPECTED, error_response, shorten_messages
+from pykbroker.handlers.large_messages import GC_TUNING, count_rows, free_gradually
+from pykbroker.pending import eventually, in_thread
+from pykbroker.protocol.error_codes import ErrorCode
+from pykbroker.protocol.headers import decode_request_header
+from pykbroker.protocol.message import Message
+from pykbroker.request import RawResponse, RequestContext
+from pykbroker.services import Services
+
+LOG = logging.getLogger("pykbroker.dispatch")
+MANY_ROWS = 1000  # encoding this many entries takes a few milliseconds
+PREFIX = struct.Struct(">ii")  # frame length, correlation id
+_IMPORTED: set[tuple[str, str, str]] = set()  # by any broker of this process
+
+# A response frame: its bytes, or its parts (bytes and file regions) with their total size. None for no response.
+Answer = bytearray | tuple[list[Any], int] | None
+
+
+class Later(Protocol):
+    """A request whose response is not ready yet. network.connection.Suspended explains the members."""
+
+    @property
+    def keeps_frame(self) -> bool: ...
+    @property
+    def throttle_time(self) -> float: ...
+    async def finish(self) -> Answer: ...
+
+
+class Suspended:
+    """A request whose handler has returned a coroutine, which has not started. `peer` names the connection in logs."""
+
+    __slots__ = ("_api", "_coroutine", "_ctx", "_frame", "_peer", "_request", "keeps_frame")
+
+    throttle_time = 0.0
+
+    def __init__(
+        self,
+        peer: str,
+        api: ServedApi,
+        ctx: RequestContext,
+        frame: memoryview,
+        request: Any,
+        coroutine: Coroutine[Any, Any, Any],
+    ) -> None:
+        self._peer = peer
+        self._api = api
+        self._ctx = ctx
+        self._frame = frame
+        self._request = request
+        self._coroutine = coroutine
+        self.keeps_frame = api.keeps_frame
+
+    async def finish(self) -> Answer:
+        """Runs the coroutine and returns the response. Raises MalformedFrame."""
+        peer, api, ctx = self._peer, self._api, self._ctx
+        try:
+            result = await self._coroutine
+        except MalformedFrame as error:
+            raise MalformedFrame(f"{request_name(api, ctx)}: {error}") from error
+        except Exception as error:
+            return encode_error(peer, api, ctx, self._frame, self._request, error)
+        if not isinstance(result, Message) or count_rows(result) < MANY_ROWS:
+            return _encode_or_fail(peer, api, ctx, self._frame, self._request, result)
+        messages = [self._request, result]
+        del result
+        return await in_thread(partial(_encode_and_free, peer, api, ctx, self._frame, messages))
+
+
+class LargeRequest:
+    """A request that a thread must decode. `frame` is a copy, so that the receive buffer can be reused."""
+
+    __slots__ = ("_api", "_broker", "_ctx", "_frame", "_peer", "_position")
+
+    keeps_frame = False
+    throttle_time = 0.0
+
+    def __init__(
+        self, broker: Services, peer: str, api: ServedApi, ctx: RequestContext, frame: bytes, position: int
+    ) -> None:
+        self._broker = broker
+        self._peer = peer
+        self._api = api
+        self._ctx = ctx
+        self._frame = memoryview(frame)
+        self._position = position
+
+    async def finish(self) -> Answer:
+        """Decodes and handles the request, and returns the response. Raises MalformedFrame."""
+        with GC_TUNING:
+            return await self._finish()
+
+    async def _finish(self) -> Answer:
+        api, ctx, frame = self._api, self._ctx, self._frame
+        handle = api.handle_large or api.handle
+        messages: list[Any] = []  # the only references to request and response, so that they can be freed in steps
+        try:
+            messages += (await in_thread(partial(api.request_class.decode, frame, ctx.api_version, self._position)))[:1]
+            messages.append(await eventually(handle(self._broker, ctx, messages[0])))
+        except MalformedFrame as error:
+            raise MalformedFrame(f"{request_name(api, ctx)}: {error}") from error
+        except Exception as error:
+            return await in_thread(partial(self._fail, messages, error))
+        return await in_thread(partial(_encode_and_free, self._peer, api, ctx, frame, messages))
+
+    def _fail(self, messages: list[Any], error: Exception) -> Answer:
+        answer = encode_error(self._peer, self._api, self._ctx, self._frame, messages[0] if messages else None, error)
+        free_gradually(messages)
+        return answer
+
+
+class FirstRequest:
+    """The first request of an API. A thread imports the handler, so that only this client waits. `begin` serves it."""
+
+    __slots__ = ("_api", "_begin")
+
+    keeps_frame = True
+    throttle_time = 0.0
+
+    def __init__(self, api: ServedApi, begin: Callable[[], Answer | Later]) -> None:
+        self._api = api
+        self._begin = begin
+
+    async def finish(self) -> Answer:
+        """Loads the handler and returns the response. Raises MalformedFrame."""
+        code = self._api.package, self._api.module, self._api.name
+        if code in _IMPORTED:
+            self._api.load()
+        else:
+            await in_thread(self._api.load)
+            _IMPORTED.add(code)
+        answer = self._begin()
+        if answer is None or isinstance(answer, (bytearray, tuple)):
+            return answer
+        return await answer.finish()
+
+
+def encode_answer(api: ServedApi, ctx: RequestContext, response: Any) -> Answer:
+    """Returns the frame of a response. A bytearray is a whole frame already, except for length and correlation id."""
+    if isinstance(response, bytearray):
+        PREFIX.pack_into(response, 0, len(response) - 4, ctx.correlation_id)
+        return response
+    if response is None:
+        return None
+    out = bytearray(9 if ctx.api_version >= api.response_flexible else 8)
+    if isinstance(response, RawResponse):
+        parts, size = response
+        size = len(out) + (size if size >= 0 else sum(map(_length, parts)))
+        PREFIX.pack_into(out, 0, size - 4, ctx.correlation_id)
+        return [out, *parts], size
+    body = len(out)
+    try:
+        response.encode_into(out, ctx.api_version)
+    except ValueError:
+        if not shorten_messages(response):
+            raise
+        del out[body:]
+        response.encode_into(out, ctx.api_version)
+    PREFIX.pack_into(out, 0, len(out) - 4, ctx.correlation_id)
+    return out
+
+
+def _length(part: Any) -> int:
+    return len(part) if isinstance(part, (bytes, bytearray, memoryview)) else int(part.length)
+
+
+def encode_error(
+    peer: str, api: ServedApi, ctx: RequestContext, frame: memoryview, request: Any, error: Exception
+) -> Answer:
+    """Logs the error and returns the error response. Raises MalformedFrame if Kafka has none for this API."""
+    if isinstance(error, KafkaError):
+        LOG.debug("%s from %s: %s", request_name(api, ctx), peer, error)
+        drop_traceback(error)
+    else:
+        LOG.error("%s from %s failed", request_name(api, ctx), peer, exc_info=error)
+        drop_traceback(error)
+        error = KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, UNEXPECTED)
+    if request is None:
+        request, _ = api.request_class.decode(frame, ctx.api_version, decode_request_header(frame).body_position)
+    return encode_answer(api, ctx, error_message(api, request, error, ctx.api_version))
+
+
+def error_message(api: ServedApi, request: Any, error: KafkaError, version: int) -> Message:
+    """Returns the response to a request that fails as a whole."""
+    if api.error_response is not None:
+        return api.error_response(request, error, version)
+    return error_response(api.response_class, request, error, version)
+
+
+def request_name(api: ServedApi, ctx: RequestContext) -> str:
+    return f"{api.name} v{ctx.api_version} #{ctx.correlation_id}"
+
+
+def _encode_or_fail(
+    peer: str, api: ServedApi, ctx: RequestContext, frame: memoryview, request: Any, response: Any
+) -> Answer:
+    try:
+        return encode_answer(api, ctx, response)
+    except Exception as error:
+        return encode_error(peer, api, ctx, frame, request, error)
+
+
+def _encode_and_free(peer: str, api: ServedApi, ctx: RequestContext, frame: memoryview, messages: list[Any]) -> Answer:
+    """Runs in a thread, so no other code may change the response. `messages` holds the request and the response."""
+    answer = _encode_or_fail(peer, api, ctx, frame, *messages)
+    free_gradually(messages)
+    return answer

@@ -1,4 +1,4 @@
-"""Limits what a broker offers and serves to what a release has."""
+"""Limits the API versions and features of a broker to those of an older Kafka release."""
 
 import re
 from collections.abc import Callable
@@ -19,12 +19,10 @@ from pykbroker.services import Services
 
 # Followers choose their versions by metadata.version, which releases with ZooKeeper do not have.
 _FOLLOWER = re.compile(r"broker-\d+-fetcher-\d+")
-_HANDLERS = ("handle", "handle_frame", "handle_large")
-_KEPT_AT_LOAD = ("loaded", "max_version", "prepared", "requests")
 
 
 class Versions(Part):
-    """Raises ConfigError for an unknown release."""
+    """Applies the kit's `version` option to each broker. Raises ConfigError for an unknown release."""
 
     def __init__(self, kit: LocalCluster) -> None:
         super().__init__(kit)
@@ -38,25 +36,18 @@ class Versions(Part):
 
 
 class _OlderApi(ServedApi):
-    """Refuses in the handler, where the sender is known: the kit and followers may still use every version."""
+    """Rejects newer requests in the handler, which knows the sender. The kit and followers may use any version."""
 
     __slots__ = ("_release",)
 
     def __init__(self, api: ServedApi, release: Release) -> None:
         super().__init__(api.info, api.module, unstable=False)
         self._release = release
-        if api.info.key == ApiKey.API_VERSIONS:  # dispatch answers a newer one with this range (KIP-511)
+        if api.info.key == ApiKey.API_VERSIONS:  # a newer request gets this range in its error response (KIP-511)
             self.max_version = release.apis[api.info.key]
 
-    def load(self) -> None:
-        # A thread runs this while the loop serves, so the loop must never see a handler without its check.
-        plain = ServedApi(self.info, self.module, unstable=False)
-        plain.load()
-        for name in ServedApi.__slots__:
-            if name not in _KEPT_AT_LOAD:
-                value = getattr(plain, name)
-                setattr(self, name, partial(self._handle, value) if name in _HANDLERS and value else value)
-        self.loaded = True
+    def wrap(self, handler: Callable[..., Any]) -> Callable[..., Any]:
+        return partial(self._handle, handler)
 
     def _handle(self, handler: Callable[..., Any], broker: Services, ctx: RequestContext, *request: Any) -> Any:
         highest = self._release.apis[self.info.key]
@@ -88,7 +79,7 @@ def _limit_apis(response: ApiVersionsResponse, release: Release) -> None:
 
 
 def _limit_features(response: ApiVersionsResponse, release: Release) -> None:
-    response.finalized_features = [one for one in response.finalized_features if one.name in release.features]
-    response.supported_features = [one for one in response.supported_features if one.name in release.features]
+    response.finalized_features = [row for row in response.finalized_features if row.name in release.features]
+    response.supported_features = [row for row in response.supported_features if row.name in release.features]
     for feature in response.supported_features:
         feature.max_version = release.features[feature.name]

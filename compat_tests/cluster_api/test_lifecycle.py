@@ -75,7 +75,7 @@ def test_an_event_of_any_broker_is_found(api):
 def test_a_secured_cluster_gives_out_credentials_and_certificates():
     with served("--brokers", "2", "--tls", "--user", "alice:a-secret", "--http-token", "token") as api:
 
-        def call(name, **arguments):
+        def call(name, /, **arguments):
             status, result = api.ask(f"/api/{name}", arguments, {"Authorization": "Bearer token"})
             assert status == 200, result
             return result

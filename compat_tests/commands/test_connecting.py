@@ -52,11 +52,11 @@ def test_scram_and_a_broker_that_creates_no_topics(cli, folder):
 
 def test_what_is_wrong_is_named(cli, folder):
     told = cli(f"topics {changed(folder, 'password=', 'password=wrong')}", 1)
-    assert "refuses the login of ann" in told
+    assert "did not authenticate ann" in told
     assert "wrong" not in told
     assert "TLS failed" in cli(f"topics {changed(folder, 'ssl.ca', '#')}", 1)
     assert "cannot be read" in cli(f"topics {changed(folder, '.pem', '.gone')}", 2)
-    assert "by --config FILE" in cli("topics", 1)
+    assert "with --config FILE" in cli("topics", 1)
 
 
 def test_a_port_where_nobody_listens(cli, kit):

@@ -84,14 +84,14 @@ def test_shipping_falls_behind_and_catches_up(page, demo):
         expect(card(page, name)).not_to_have_class(RED)
     assert "shipping has stopped" in demo.type("stop shipping")
     expect(card(page, "shipping")).to_have_class(RED)
-    assert re.search(r"is [1-9]\d* records? behind.*has worked off", demo.type("start shipping"), re.DOTALL)
+    assert re.search(r"is [1-9]\d* records? behind.*has caught up", demo.type("start shipping"), re.DOTALL)
     expect(card(page, "shipping")).not_to_have_class(RED)
 
 
 def test_a_new_service_replays_all_orders(page, demo):
     written = int(re.search(r"wrote (\d+) to orders", demo.type("status").replace(",", ""))[1])
     answer = demo.type("replay").replace(",", "")
-    assert int(re.search(r"what waited: (\d+) record", answer)[1]) >= written
+    assert int(re.search(r"caught up: (\d+) record", answer)[1]) >= written
     page.goto(re.search(r"http\S+", answer)[0])
     expect(page.get_by_role("link", name="analytics-1").first).to_be_visible()
 
@@ -160,7 +160,7 @@ def test_a_script_in_utf_16_ends_the_demo_and_its_mistake_counts(tmp_path):
     done = run(COMMAND, input=script, capture_output=True, env=environment(tmp_path), timeout=120, check=False)
     assert (done.returncode, done.stderr, leftovers(tmp_path)) == (1, b"", [])
     assert b"clicks Buy twice" in done.stdout
-    assert done.stdout.count(b"no command") == 1
+    assert done.stdout.count(b"Unknown command") == 1
 
 
 def test_a_killed_demo_leaves_nothing(tmp_path):

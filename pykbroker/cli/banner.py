@@ -19,13 +19,13 @@ def greet(
     """`directories`: None when the data go with the broker. `for_clients`: how they come in where it is not plain."""
     stop = f"Ctrl-C stops {'them' if ',' in addresses else 'it'}"
     if directories is None:
-        data = "data in a temporary directory, which goes with it (--ephemeral)"
+        data = "data in a temporary directory, deleted on exit (--ephemeral)"
     else:
         data = f"data in {', '.join(map(shown, directories))}"
         stop += _and_then(directories)
     where = [f"bootstrap.servers={addresses}"]
     if page is not None:
-        where.append(f"the page: {page.url}{', with the token that `pykbroker open` tells' if page.token else ''}")
+        where.append(f"the page: {page.url}{', with the token that `pykbroker open` prints' if page.token else ''}")
     for line in (f"{title}, pykbroker {__version__}", *where, data, stop, *for_clients):
         say(f"  {line}", sys.stderr)
 

@@ -37,8 +37,8 @@ def need_home(path: str) -> str:
     """The path. Raises ConfigError where its ~ means nothing."""
     if path.startswith("~") and not os.path.isdir(path):
         raise ConfigError(
-            "there is no home directory to keep the data in: HOME is not set. Name a directory by --data-dir DIR, or "
-            "keep the data only as long as the broker runs by --ephemeral"
+            "there is no home directory to keep the data in: HOME is not set. Give a directory with --data-dir DIR, or "
+            "use a temporary one with --ephemeral"
         )
     return path
 
@@ -70,7 +70,7 @@ def temporary_directory() -> Iterator[str]:
     try:
         made = TemporaryDirectory(prefix="pykbroker-", dir=native(gettempdir()))
     except OSError as error:
-        raise ConfigError(f"--ephemeral: {error.strerror}; name a directory that may be written by TMPDIR") from None
+        raise ConfigError(f"--ephemeral: {error.strerror}; set TMPDIR to a writable directory") from None
     with made as folder:
         yield plain(folder)
 

@@ -12,11 +12,11 @@ from pykbroker.system.paths import native
 from pykbroker.text.escaping import escape_text
 
 DESCRIPTION = """\
-Shows files of a data directory, ours or Apache Kafka's, and changes nothing: segments (.log), offset, time and
+Prints data files of pykbroker or Apache Kafka without changing them: segments (.log), offset, time and
 transaction indexes, producer snapshots, checkpoints, leader epochs, partition.metadata, meta.properties, quorum-state,
-metadata snapshots (.checkpoint). A file's kind is told by its name; the names of its directory tell which records are
-the metadata log's or a coordinator's, which are decoded."""
-EPILOG = "exit code: 0 all well; 1 something is damaged or cannot be read: it is told at which byte, the rest is shown"
+metadata snapshots (.checkpoint). The file name determines the format. Metadata and coordinator records are recognized
+by the directory name, and decoded."""
+EPILOG = "exit code: 0 success; 1 a file is unreadable or damaged (the byte position and the rest are still printed)"
 DECODERS = ("group", "transaction", "share", "metadata", "none")
 Row = dict[str, Any]
 
@@ -28,16 +28,20 @@ def main(arguments: Sequence[str]) -> int:
 
 def _parser() -> ArgumentParser:
     parser = Parser("pykbroker dump-log", DESCRIPTION, EPILOG)
-    parser.add_argument("files", metavar="FILE", nargs="+")
+    parser.add_argument("files", metavar="FILE", nargs="+", help="print these files")
     parser.add_argument(
         "--records",
         action=BooleanOptionalAction,
-        help="the records of each batch too, decompressed; by default of the metadata log and of coordinators only",
+        help="also print the records of each batch (default: only for the metadata log and coordinator topics)",
     )
-    parser.add_argument("--offset", type=int, default=0, help="begin with the batch or entry that holds this offset")
-    parser.add_argument("--max", type=int, dest="maximum", help="at most so many batches or entries of each file")
-    parser.add_argument("--decode", choices=DECODERS, help="how to read records, where the directory does not tell")
-    parser.add_argument("--json", action="store_true", help='JSON lines, each with its "file"')
+    parser.add_argument(
+        "--offset", type=int, default=0, help="begin with the batch or entry that holds this offset (default: 0)"
+    )
+    parser.add_argument("--max", type=int, dest="maximum", help="print at most this many batches or entries per file")
+    parser.add_argument(
+        "--decode", choices=DECODERS, help="decode records as this type (default: by the directory name)"
+    )
+    parser.add_argument("--json", action="store_true", help='print JSON lines, each with its "file"')
     return parser
 
 
@@ -56,7 +60,7 @@ def _dump(path: str, options: Namespace) -> int:
         kind = (
             "a directory: see pykbroker check-dir"
             if os.path.isdir(native(path))
-            else "none of Kafka's files by its name"
+            else "not the name of a Kafka data file"
         )
         return _complain(path, kind)
     try:

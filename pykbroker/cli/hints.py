@@ -4,21 +4,21 @@ import os
 import re
 from collections.abc import Iterable
 
-_TOPICS = "`pykbroker topics` lists topics, `pykbroker topics create orders -p 3` makes one"
+_TOPICS = "`pykbroker topics` lists topics, `pykbroker topics create orders -p 3` creates one"
 _PRODUCE = "`pykbroker produce orders` writes a record for each line that it reads"
-_CONSUME = "`pykbroker consume orders` prints records as they come, with -e those that are there"
+_CONSUME = "`pykbroker consume orders` prints new records; with -e it prints the existing ones"
 _GROUPS = "`pykbroker groups` shows groups and their lag"
-_START = "`pykbroker` alone starts a broker, `pykbroker serve --brokers 3` three, `pykbroker serve --help` tells more"
+_START = "`pykbroker` alone starts a broker, `pykbroker serve --brokers 3` three, `pykbroker serve --help` shows more"
 _STOP = "Ctrl-C stops a broker in its terminal, `kill PID` elsewhere; `pykbroker cluster stop N` one of several"
 _STATUS = "`pykbroker cluster status` shows the brokers of serve --brokers N, `pykbroker topics` the topics"
 _BROKERS = "`pykbroker serve --brokers 3` starts three brokers: see `pykbroker help cluster`"
 _CONFIG = """\
 settings are given at the start: see `pykbroker help settings`
   of a running broker: kafka-configs.sh --bootstrap-server localhost:9092"""
-_DATA = "`pykbroker help data` tells where the data lie and how to wipe them; `pykbroker --ephemeral` keeps none"
+_DATA = "`pykbroker help data` explains where data is stored and how to wipe it; `pykbroker --ephemeral` keeps none"
 _FORMAT = "`pykbroker format` does what kafka-storage does; `pykbroker serve` formats a fresh directory by itself"
 _ZOOKEEPER = "no ZooKeeper is needed: `pykbroker` alone starts a broker"
-_CONNECT = "pykbroker is the broker alone; `pykbroker help works-with` lists what runs beside it"
+_CONNECT = "pykbroker is the broker alone; `pykbroker help works-with` lists compatible services"
 
 _COMMANDS = {
     _TOPICS: "topic create create-topic new-topic kafka-topics",
@@ -55,7 +55,7 @@ _OPTIONS = {
     "--log-level error": "-q --quiet --silent",
 }
 _NO_OPTIONS = {
-    "it stays in the foreground; end the line with & to go on in this terminal": "-d -daemon --daemon --detach",
+    "pykbroker runs in the foreground; append & to run it in the background": "-d -daemon --daemon --detach",
     "that is for clients; the broker's own address is --host and --port": "--bootstrap-server --bootstrap-servers",
 }
 # Kafka's own tools take these as options.
@@ -73,7 +73,7 @@ def about_command(name: str, names: Iterable[str]) -> str:
         known = {word: text for text, words in _COMMANDS.items() for word in words.split()}
         meant = next(iter(get_close_matches(name.lower(), [*names, *known], n=1, cutoff=0.75)), None)
         if meant is None:
-            found = "`pykbroker help` lists what there is"
+            found = "`pykbroker help` lists the commands"
         else:
             found = known.get(meant) or f"did you mean `pykbroker {meant}`?"
     return f"no command {name!r}: {found}"

@@ -31,7 +31,7 @@ def user(text: str) -> User:
     if password.startswith("@"):
         password = _from_file(name, password[1:])
     if not password:
-        raise ArgumentTypeError(f"the password of {name} is empty, and nobody logs in with such a one")
+        raise ArgumentTypeError(f"the password of {name} is empty: give a password")
     if not _is_line(password):
         raise ArgumentTypeError(f"the password of {name} must be one line of text")
     if len(name.encode()) > MAX_NAME_BYTES:
@@ -55,12 +55,12 @@ def _from_file(name: str, path: str) -> str:
             text, guessed = decode(file.read())
         if not guessed:
             return text.removesuffix("\n").removesuffix("\r")
-        told = f"its file {path!r} is no text in UTF-8 or UTF-16"
+        told = f"its file {path!r} is not text in UTF-8 or UTF-16"
     except OSError as error:
         told = f"its file {path!r} cannot be read: {error.strerror}"
     except ValueError:
-        told = f"its file {path!r} is no text"
-    raise ArgumentTypeError(f"the password of {name}: {told} (one that begins with @ must stand in a file)")
+        told = f"its file {path!r} is not text"
+    raise ArgumentTypeError(f"the password of {name}: {told} (a password that begins with @ must be in a file)")
 
 
 def by_name(users: Iterable[User]) -> Mapping[str, str]:

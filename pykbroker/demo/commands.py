@@ -68,7 +68,7 @@ def _answer(stage: Stage, typed: list[str]) -> Answer:
         case ["mend" | "fix" | "solve", "puzzle", *rest] | ["mend" | "fix" | "solve", *rest]:
             return puzzles.mend(stage, _number(rest, puzzles.PUZZLES, "mend"))
     near = get_close_matches(" ".join(typed)[:100], _KNOWN, 1)
-    raise DemoError(f"That is no command. {f'Did you mean `{near[0]}`?' if near else '`help` lists them.'}")
+    raise DemoError(f"Unknown command. {f'Did you mean `{near[0]}`?' if near else '`help` lists them.'}")
 
 
 def _number(typed: list[str], choices: Collection[int], command: str) -> int:

@@ -27,12 +27,16 @@ _WIDEST = 100
 def main(arguments: list[str]) -> int:
     parser = Parser(
         "pykbroker demo",
-        "Runs an online shop on three temporary brokers, opens the page on it and suggests what to try.",
+        "Runs an online shop on three temporary brokers, opens their page and suggests what to try.",
         "Commands are read from standard input. More: pykbroker help demo",
     )
     parser.add_argument("--no-browser", action="store_true", help="only print the page's address")
-    parser.add_argument("--port", type=int, default=0, help="of broker 1; the others follow (default: free ones)")
-    parser.add_argument("--http-port", type=int, default=0, metavar="PORT", help="of the page (default: a free one)")
+    parser.add_argument(
+        "--port", type=int, default=0, help="listen on consecutive ports, starting at PORT (default: free ones)"
+    )
+    parser.add_argument(
+        "--http-port", type=int, default=0, metavar="PORT", help="serve the page on this port (default: a free one)"
+    )
     options = parser.parse_args(arguments)
     if missing := lack():
         print(f"pykbroker demo: {missing}", file=sys.stderr)

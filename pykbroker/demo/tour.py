@@ -66,7 +66,7 @@ def _catch_up(stage: Stage, service: Service) -> Answer:
     stage.run(service)
     if stage.comes_true(lambda: not stage.lag(service, ends), _LONGEST_WATCHED):
         took = words.duration(time.monotonic() - began)
-        yield f"{service.name} has worked off what waited: {words.count(service.total - before, 'record')} in {took}."
+        yield f"{service.name} has caught up: {words.count(service.total - before, 'record')} in {took}."
     else:
         yield f"{service.name} has read {service.total - before:,} so far, and is {stage.lag(service):,} behind."
 

@@ -97,6 +97,5 @@ def test_no_place_for_temporary_files_is_one_line(monkeypatch: pytest.MonkeyPatc
     with pytest.raises(ConfigError) as caught, temporary_directory():
         pass
     assert str(caught.value) == (
-        "--ephemeral: No usable temporary directory found in ['/tmp', '/']; name a directory that may be written by "
-        "TMPDIR"
+        "--ephemeral: No usable temporary directory found in ['/tmp', '/']; set TMPDIR to a writable directory"
     )

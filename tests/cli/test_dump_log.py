@@ -107,7 +107,7 @@ def test_what_is_no_file_of_kafkas(run: Run, clean: Path, tmp_path: Path) -> Non
     code, lines, errors = run(other, tmp_path / "gone.log", clean, "txn-0/leader-epoch-checkpoint")
     assert code == 1
     assert errors.splitlines() == [
-        f"pykbroker dump-log: {other}: none of Kafka's files by its name",
+        f"pykbroker dump-log: {other}: not the name of a Kafka data file",
         f"pykbroker dump-log: {tmp_path}/gone.log: No such file or directory",
         f"pykbroker dump-log: {clean}: a directory: see pykbroker check-dir",
     ]

@@ -46,8 +46,8 @@ def test_serve_is_the_default(
     [
         ("serv", "no command 'serv': did you mean `pykbroker serve`?"),
         ("dump", "no command 'dump': did you mean `pykbroker dump-log`?"),
-        ("xyzzy", "no command 'xyzzy': `pykbroker help` lists what there is"),
-        ("a\x1b[1m\nb", r"no command 'a\x1b[1m\nb': `pykbroker help` lists what there is"),
+        ("xyzzy", "no command 'xyzzy': `pykbroker help` lists the commands"),
+        ("a\x1b[1m\nb", r"no command 'a\x1b[1m\nb': `pykbroker help` lists the commands"),
         ("9093", "no command '9093': did you mean `pykbroker --port 9093`?"),
         ("log.dirs=/x", "no command 'log.dirs=/x': did you mean `pykbroker --set log.dirs=/x`?"),
         ("topic", "no command 'topic': `pykbroker topics` lists topics"),

@@ -102,7 +102,7 @@ def test_the_environment_tells_the_port_too() -> None:
         (["--override", "a=b"], "unrecognized arguments: --override a=b; did you mean --set NAME=VALUE?"),
         (["9093"], "unrecognized arguments: 9093; did you mean --port 9093?"),
         (["pyproject.toml"], "unrecognized arguments: pyproject.toml; did you mean --config pyproject.toml?"),
-        (["-daemon"], "unrecognized arguments: -daemon; it stays in the foreground; end the line with &"),
+        (["-daemon"], "unrecognized arguments: -daemon; pykbroker runs in the foreground; append &"),
         (["--xyzzy"], "unrecognized arguments: --xyzzy (pykbroker serve --help tells all options)"),
     ],
 )
@@ -169,7 +169,7 @@ def test_without_a_home_one_line_says_what_to_do(monkeypatch: pytest.MonkeyPatch
     """As in a container whose user has no entry in /etc/passwd."""
     monkeypatch.delenv("XDG_DATA_HOME", raising=False)
     monkeypatch.setattr(os.path, "expanduser", lambda path: path)
-    with pytest.raises(ConfigError, match=r"HOME is not set\. Name a directory by --data-dir DIR, or .* --ephemeral"):
+    with pytest.raises(ConfigError, match=r"HOME is not set\. Give a directory with --data-dir DIR, or .* --ephemeral"):
         load_config(options(), {})
     assert load_config(options("--data-dir", "/d"), {}).log_dirs == ["/d"]
     assert load_config(options("--ephemeral"), {})
@@ -202,7 +202,7 @@ def test_with_ephemeral_no_directory_is_named(
     monkeypatch.setattr(sys.stderr, "isatty", lambda: True)
     _announce(load_config(options("--ephemeral"), {}), "localhost", 9092, is_ephemeral=True)
     banner = capsys.readouterr().err
-    assert "data in a temporary directory, which goes with it (--ephemeral)" in banner
+    assert "data in a temporary directory, deleted on exit (--ephemeral)" in banner
     assert "/" not in banner.replace("server/", "")
 
 

@@ -28,7 +28,7 @@ def test_a_password_from_a_file_is_its_line(ending: str, tmp_path: Path, monkeyp
     [
         ("alice", "alice has no password: write alice:PASSWORD, or alice:@FILE with it in a file"),
         (":hidden", "the name is missing: write NAME:PASSWORD"),
-        ("alice:", "the password of alice is empty, and nobody logs in with such a one"),
+        ("alice:", "the password of alice is empty: give a password"),
         ("alice:hidden\n", "the password of alice must be one line of text"),
         ("alice:hidden\udcff", "the password of alice must be one line of text"),
         ("alice:hid\x7fden", "the password of alice must be one line of text"),
@@ -41,9 +41,9 @@ def test_a_password_from_a_file_is_its_line(ending: str, tmp_path: Path, monkeyp
         (
             "alice:@/no/such/file",
             "the password of alice: its file '/no/such/file' cannot be read: No such file or directory "
-            "(one that begins with @ must stand in a file)",
+            "(a password that begins with @ must be in a file)",
         ),
-        ("alice:@/dev/null", "the password of alice is empty, and nobody logs in with such a one"),
+        ("alice:@/dev/null", "the password of alice is empty: give a password"),
     ],
 )
 def test_what_is_wrong(text: str, told: str) -> None:

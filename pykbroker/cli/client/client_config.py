@@ -140,7 +140,7 @@ def _running_here() -> list[str]:
     found = usual or running or [[f"localhost:{_USUAL_PORT}"]]
     if len(found) > 1:
         choice = ", ".join(sorted(own[0] for own in found))
-        raise Misuse(f"several brokers run here: choose one of {choice} by --bootstrap")
+        raise Misuse(f"several brokers run here: choose one of {choice} with --bootstrap")
     return found[0]
 
 
@@ -160,7 +160,7 @@ def security(settings: dict[str, str]) -> dict[str, Any]:
 def _choice(settings: dict[str, str], name: str, known: tuple[str, ...]) -> str:
     value = settings.get(name, known[0]).upper()
     if value not in known:
-        raise Misuse(f"{name}={value}: these commands take {', '.join(known)}")
+        raise Misuse(f"{name}={value} is not supported: use one of {', '.join(known)}")
     return value
 
 

@@ -66,7 +66,7 @@ def connected(options: Namespace) -> Iterator[Kafka]:
         except (errors.KafkaConnectionError, errors.NodeNotReadyError):
             brokers = ", ".join(kafka_python_patches.advertised(admin).values())
             raise Failure(
-                f"the cluster names its brokers {brokers}, and one does not answer there: "
+                f"cannot reach one of the advertised brokers ({brokers}): "
                 "it has stopped, or its advertised.listeners cannot be reached from here"
             ) from None
         except errors.KafkaError as error:
@@ -85,7 +85,7 @@ def _reachable(addresses: list[str], context: ssl.SSLContext | None, timeout: fl
     causes = []
     for address in addresses:
         host, _, port = address.rpartition(":")
-        advice = "`pykbroker` starts a broker, --bootstrap names another"
+        advice = "start a broker with `pykbroker`, or give another address with --bootstrap"
         try:
             with socket.create_connection((host.strip("[]"), int(port)), timeout) as connection:
                 if context:
@@ -108,14 +108,14 @@ def _admin(arguments: dict[str, Any], user: str) -> Any:
 def _refusal(arguments: dict[str, Any], user: str, error: Exception) -> str:
     protocol = arguments["security_protocol"]
     if isinstance(error, (errors.KafkaTimeoutError, errors.RequestTimedOutError)):
-        return "takes connections but does not answer in time: check that it is a broker's port, or raise --timeout"
+        return "accepts connections but does not respond in time: check that it is a broker's port, or raise --timeout"
     if isinstance(error, errors.IncompatibleBrokerVersion):
-        return f"may be a controller's port, or take no login: {error}"
+        return f"may be a controller's port, or may not support SASL: {error}"
     # kafka-python often loses the broker's last answer, so a wrong password looks like any closed connection.
     if "SASL" in protocol:
-        login = f"{user} by {arguments['sasl_mechanism']} over {protocol}"
-        return f"refuses the login of {login}: check name and password, then sasl.mechanism and security.protocol"
-    return f"does not answer Kafka's requests over {protocol}: check the port, and give TLS and login by --config FILE"
+        login = f"{user} with {arguments['sasl_mechanism']} over {protocol}"
+        return f"did not authenticate {login}: check name and password, then sasl.mechanism and security.protocol"
+    return f"does not respond to Kafka requests over {protocol}: check the port; set TLS and SASL with --config FILE"
 
 
 def told(error: Any) -> str:

@@ -71,7 +71,9 @@ def test_a_format():
 
 def test_which_broker(monkeypatch):
     running = []
-    monkeypatch.setattr(client_config.discovery, "running", lambda: [SimpleNamespace(addresses=[one]) for one in running])
+    monkeypatch.setattr(
+        client_config.discovery, "running", lambda: [SimpleNamespace(addresses=[one]) for one in running]
+    )
     assert client_config.addresses(None, {}) == ["localhost:9092"]
     running.append("localhost:1")
     assert client_config.addresses(None, {}) == ["localhost:1"]

@@ -1,4 +1,4 @@
-"""The first words to a person at a terminal, on standard error: where to connect, where the data lie, how to stop."""
+"""Prints the startup banner on a terminal: where to connect, where data is stored and how to stop."""
 
 import sys
 from collections.abc import Sequence
@@ -16,7 +16,7 @@ def greet(
     for_clients: Sequence[str] = (),
     page: Page | None = None,
 ) -> None:
-    """`directories`: None when the data go with the broker. `for_clients`: how they come in where it is not plain."""
+    """Prints the banner. `directories` is None with --ephemeral. `for_clients` has extra lines about TLS and SASL."""
     stop = f"Ctrl-C stops {'them' if ',' in addresses else 'it'}"
     if directories is None:
         data = "data in a temporary directory, deleted on exit (--ephemeral)"
@@ -33,6 +33,6 @@ def greet(
 def _and_then(directories: Sequence[str]) -> str:
     try:
         command = wiping(directories)
-    except OSError:  # one of several disks is broken, as the log says
+    except OSError:  # one of several disks has failed, which is already logged
         return ""
     return "" if command is None else f"; {command} then wipes the data"

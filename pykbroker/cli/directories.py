@@ -1,4 +1,4 @@
-"""Data directories as people write and read them: the usual places, `~`, several of them, and how to wipe them."""
+"""Data directory paths: the defaults, `~` expansion, validation, and the command that wipes them."""
 
 import os
 import re
@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from pykbroker.config.broker_config import BrokerConfig
 
 _SETTINGS = ("log.dir", "log.dirs", "metadata.log.dir")
-# What a node or a console leaves in its directory: files, folders on their way out, and by a file in them the others.
+# Names that pykbroker creates in a data directory. _FOLDERS match only if they contain one of the listed files.
 _OWN = (
     r"\.lock|\.kafka_cleanshutdown|meta\.properties|console\.sock|[a-z.-]+checkpoint(\.tmp)?"
     r"|.+-\d+\.[0-9a-f]{32}-(delete|stray|future)"
@@ -24,17 +24,17 @@ _FOLDERS = {r".+-\d+": ("partition.metadata", "quorum-state"), r"broker-\d+|cont
 
 
 def usual_directory(name: str) -> str:
-    """Beside the data of the user's other programs; begins with ~ where nobody knows the user's home."""
+    """Returns `name` under the user's data directory. The path begins with ~ if the home directory is unknown."""
     return at_home(os.path.join(terminal.data_home(), name))
 
 
 def at_home(path: str) -> str:
-    """`~` and `~user` as a shell expands them, which it doesn't in --data-dir=~/kafka; a folder of that name wins."""
+    """Expands `~` and `~user`, which a shell does not do in --data-dir=~/kafka. An existing directory is kept as is."""
     return os.path.expanduser(path) if path.startswith("~") and not os.path.isdir(path) else path
 
 
 def need_home(path: str) -> str:
-    """The path. Raises ConfigError where its ~ means nothing."""
+    """Returns `path`. Raises ConfigError if it begins with a ~ that could not be expanded."""
     if path.startswith("~") and not os.path.isdir(path):
         raise ConfigError(
             "there is no home directory to keep the data in: HOME is not set. Give a directory with --data-dir DIR, or "
@@ -44,7 +44,7 @@ def need_home(path: str) -> str:
 
 
 def data_dir(text: str) -> str:
-    """What --data-dir takes: log.dirs. Raises ArgumentTypeError."""
+    """Validates the value of --data-dir, a list as in log.dirs. Raises ArgumentTypeError."""
     if not text.strip(" ,"):
         raise ArgumentTypeError("no directory is named")
     if "," in text and os.path.isdir(text):
@@ -53,7 +53,7 @@ def data_dir(text: str) -> str:
 
 
 def with_home(config: "BrokerConfig") -> "BrokerConfig":
-    """The settings with `~` expanded in directories, whoever wrote them."""
+    """Returns the config with `~` expanded in log.dir, log.dirs and metadata.log.dir."""
     written = {name: config.texts[name] for name in _SETTINGS if "~" in config.texts.get(name, "")}
     if not written:
         return config
@@ -64,7 +64,7 @@ def with_home(config: "BrokerConfig") -> "BrokerConfig":
 
 @contextmanager
 def temporary_directory() -> Iterator[str]:
-    """For --ephemeral; removed at the end. Raises ConfigError."""
+    """Creates the data directory for --ephemeral and removes it afterwards. Raises ConfigError."""
     from tempfile import TemporaryDirectory, gettempdir
 
     try:
@@ -76,13 +76,13 @@ def temporary_directory() -> Iterator[str]:
 
 
 def shown(path: str) -> str:
-    """Short, and to be pasted into a shell."""
+    """Returns a short form of the path that can be pasted into a shell."""
     return terminal.for_shell(os.path.abspath(path))
 
 
 def wiping(paths: Iterable[str]) -> str | None:
-    """The command that removes the directories; None when somebody else's files lie there too."""
-    # Of a link, rm would remove the link alone.
+    """Returns the shell command that removes the directories, or None if they also contain foreign files."""
+    # Symbolic links are resolved, because rm would remove only the link.
     real = list(dict.fromkeys(os.path.realpath(path) for path in paths))
     command = terminal.removal_command(real)
     if command is None or not all(_is_ours(path, name) for path in real for name in os.listdir(path)):

@@ -1,4 +1,4 @@
-"""pykbroker dump-log: what lies in the files of a data directory, for a person or as JSON lines."""
+"""pykbroker dump-log: prints the files of a data directory, as text or JSON lines."""
 
 import os
 import sys
@@ -51,7 +51,7 @@ def _run(options: Namespace) -> int:
 
 
 def _dump(path: str, options: Namespace) -> int:
-    """The exit code of one file."""
+    """Prints one file and returns the exit code for it."""
     from pykbroker.log.inspection.kinds import recognise
     from pykbroker.log.inspection.output_line import DAMAGE
 
@@ -74,7 +74,7 @@ def _dump(path: str, options: Namespace) -> int:
 
 
 def _rows(path: str, options: Namespace) -> Iterator[Row]:
-    """Raises OSError."""
+    """Yields the output rows for one file. Raises OSError."""
     from pykbroker.log.inspection.kinds import recognise
     from pykbroker.log.inspection.output_line import DumpOptions
     from pykbroker.raft.inspection.dump import dump
@@ -95,7 +95,7 @@ def _complain(path: str, message: str) -> int:
 
 
 def as_text(row: Row) -> str:
-    """The row's name, then its fields; what is false or absent is left out."""
+    """Formats a row as its name followed by its fields. Fields that are False are omitted."""
     if row["row"] == "damage":
         return f"DAMAGE at byte {row['position']}: {row['message']}"
     fields = [f"{name}: {_shown(value)}" for name, value in row.items() if name != "row" and value is not False]

@@ -58,12 +58,12 @@ _NO_OPTIONS = {
     "pykbroker runs in the foreground; append & to run it in the background": "-d -daemon --daemon --detach",
     "that is for clients; the broker's own address is --host and --port": "--bootstrap-server --bootstrap-servers",
 }
-# Kafka's own tools take these as options.
+# Options of Kafka's own tools that are positional arguments here.
 _PLAIN_WORDS = ("topic", "group", "list", "describe", "create", "alter", "delete", "reset-offsets")
 
 
 def about_command(name: str, names: Iterable[str]) -> str:
-    """What to say for a command that there isn't; `names`: those that there are."""
+    """Returns the error message for the unknown command `name`. `names` are the existing commands."""
     from difflib import get_close_matches
 
     found = about_word(name)
@@ -80,7 +80,7 @@ def about_command(name: str, names: Iterable[str]) -> str:
 
 
 def about_word(name: str) -> str | None:
-    """None for one that nobody tries."""
+    """Returns the hint for a commonly tried command name, such as "start" or "kafka-topics.sh", or None."""
     word = re.sub(r"\.(sh|bat)$", "", os.path.basename(name).lower())
     for text, words in _COMMANDS.items():
         if word in words.split():
@@ -91,7 +91,7 @@ def about_word(name: str) -> str | None:
 
 
 def _of_argument(text: str) -> str | None:
-    """The option that a bare word belongs to."""
+    """Returns the option that a stray argument was probably meant for, such as --port for a number."""
     if text.isdigit():
         return f"--port {text}"
     if os.path.isfile(text):
@@ -100,7 +100,7 @@ def _of_argument(text: str) -> str | None:
 
 
 def about_arguments(given: str, options: Iterable[str]) -> str | None:
-    """For the first of the arguments that a command doesn't know; `options`: those that it has."""
+    """Returns a hint for the first unknown argument in `given`, or None. `options` are the command's options."""
     from difflib import get_close_matches
 
     word = given.split(" ")[0]

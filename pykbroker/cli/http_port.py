@@ -1,4 +1,4 @@
-"""serve --http-port, --http-host and --http-token."""
+"""Handles the options --http-port, --http-host and --http-token of `pykbroker serve`."""
 
 import json
 import os
@@ -18,7 +18,10 @@ _USUAL_PORT = 9080
 
 
 def open_port(options: Namespace, config: "BrokerConfig") -> "HttpPort | None":
-    """None for --http-port off. Raises ConfigError, StartError."""
+    """Opens the HTTP port.
+
+    Returns None if it is off or the default cannot be bound. Raises ConfigError or StartError.
+    """
     from pykbroker.node.shared_server import StartError
     from pykbroker.web.port import LOG, HttpPort
 
@@ -36,7 +39,7 @@ def open_port(options: Namespace, config: "BrokerConfig") -> "HttpPort | None":
 
 
 def _usual_port(options: Namespace, config: "BrokerConfig") -> int:
-    """A free one for a test's broker (--port 0), and where Kafka's listeners want the usual one."""
+    """Returns the default HTTP port, or 0 (any free port) with --port 0 or if a Kafka listener uses the default."""
     from pykbroker.config.listeners import listeners
 
     wanted = {one.port for one in listeners(config)}
@@ -46,7 +49,7 @@ def _usual_port(options: Namespace, config: "BrokerConfig") -> int:
 
 
 def read_token(option: str | None, flag: str = "--http-token") -> str | None:
-    """Raises ConfigError."""
+    """Returns the token from the option, its @FILE or the environment, or None. Raises ConfigError."""
     source, text = (_VARIABLE, os.environ.get(_VARIABLE) or None) if option is None else (flag, option)
     if text is None:
         return None

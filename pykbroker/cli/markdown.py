@@ -1,4 +1,4 @@
-"""Pages of the manual for a terminal: headings, paragraphs, lists, tables and code, fitted to its width. Pure."""
+"""Renders Markdown for a terminal: headings, paragraphs, lists, tables and code, wrapped to its width. No I/O."""
 
 import re
 from collections.abc import Callable, Iterable, Sequence
@@ -7,7 +7,7 @@ from typing import NamedTuple
 CODE_INDENT = "    "
 _BOLD, _CODE, _END = "\x1b[1m", "\x1b[36m", "\x1b[0m"
 _ESCAPE = re.compile(r"\x1b\[[0-9;]*m")
-# A blank at which no line is broken.
+# Placeholder for a non-breaking space.
 _STICKY = "\x00"
 _SPAN = re.compile(r"`(?P<code>[^`]+)`|\*\*(?P<bold>.+?)\*\*|\[(?P<text>[^]]+)\]\((?P<target>[^)\s]+)\)")
 _ITEM = re.compile(r"(?P<indent> *)(?P<mark>[-*]|\d+[.)]) +(?P<text>.*)")
@@ -19,7 +19,7 @@ _GAP = "  "
 
 
 class Style(NamedTuple):
-    """How a page is shown. `link(text, target)`: what stands for a link."""
+    """Rendering options. `link(text, target)` returns the text to show for a link."""
 
     width: int
     is_coloured: bool
@@ -27,12 +27,12 @@ class Style(NamedTuple):
 
 
 def render(page: str, style: Style) -> list[str]:
-    """The page's lines. Code and the words of a narrow table may be wider than `style.width`, nothing else is."""
+    """Returns the page's lines. Only code and long words may exceed `style.width`."""
     return _Renderer(style).run(re.sub(r"<!--.*?-->\n?", "", page, flags=re.DOTALL).splitlines())
 
 
 def plain(text: str) -> str:
-    """A line without its marks."""
+    """Returns a line without its Markdown markup."""
     return _SPAN.sub(lambda found: found["code"] or found["bold"] or found["text"], text).strip()
 
 
@@ -41,7 +41,7 @@ class _Renderer:
         self._style = style
         self._lines: list[str] = []
         self._paragraph: list[str] = []
-        # What stands before the paragraph's first line, and before the others.
+        # The prefixes of the paragraph's first line and of its other lines.
         self._indents = ("", "")
 
     def run(self, lines: Sequence[str]) -> list[str]:
@@ -58,7 +58,7 @@ class _Renderer:
         return self._lines
 
     def _code(self, lines: Sequence[str], start: int) -> int:
-        """The number of the line behind the block."""
+        """Renders the code block at `start`. Returns the index of the line after it."""
         indent = " " * (len(lines[start]) - len(lines[start].lstrip()))
         end = next((number for number in range(start + 1, len(lines)) if _FENCE.match(lines[number])), len(lines))
         self._block()
@@ -67,7 +67,7 @@ class _Renderer:
         return end + 1
 
     def _table(self, lines: Sequence[str], start: int) -> int:
-        """The number of the line behind the table."""
+        """Renders the table at `start`. Returns the index of the line after it."""
         end = next((number for number in range(start, len(lines)) if not lines[number].startswith("|")), len(lines))
         head, _, *rows = [_cells(line) for line in lines[start:end]] if end - start > 1 else [_cells(lines[start]), []]
         self._block()
@@ -108,7 +108,7 @@ class _Renderer:
         self._lines.append("")
 
     def _block(self) -> None:
-        """What comes stands apart from what was."""
+        """Ends the current paragraph and adds a blank line before the next block."""
         self._end_paragraph()
         if self._lines and self._lines[-1]:
             self._lines.append("")
@@ -127,7 +127,7 @@ class _Renderer:
     def _span(self, found: re.Match[str]) -> str:
         if found["code"]:
             words = found["code"].split(" ")
-            # Each word has its colour, so that a line may end between them.
+            # Each word is coloured separately, so that a line can break between words.
             return _STICKY.join(_in(_CODE, words)) if self._style.is_coloured else f"`{_STICKY.join(words)}`"
         if found["bold"]:
             bold = self._inline(found["bold"])
@@ -144,7 +144,7 @@ def _length(text: str) -> int:
 
 
 def _wrapped(text: str, width: int) -> list[str]:
-    """Lines of whole words; a piece of code is a word as long as it fits."""
+    """Wraps text at spaces. A code span is broken only if it is wider than `width`."""
     lines: list[str] = []
     for word in text.split():
         parts = [word] if _length(word) <= width else word.split(_STICKY)
@@ -161,7 +161,7 @@ def _cells(line: str) -> list[str]:
 
 
 def _aligned(rows: Sequence[Sequence[str]], style: Style) -> list[str]:
-    """The first row is the head; an empty one is left out."""
+    """Returns the lines of a table. The first row is the header, which is omitted if it is empty."""
     count = max(map(len, rows))
     full = [[*row, *[""] * (count - len(row))] for row in rows]
     widths = _fitted([_Column([row[number] for row in full]) for number in range(count)], style.width)
@@ -183,7 +183,7 @@ class _Column:
 
 
 def _fitted(columns: Sequence[_Column], total: int) -> list[int]:
-    """The widest columns give way first, and none below its longest word."""
+    """Returns column widths that fit `total`. The widest column shrinks first, but never below its longest word."""
     room = total - len(_GAP) * (len(columns) - 1)
     while sum(column.width for column in columns) > room:
         pliable = [column for column in columns if column.width > column.longest_word]

@@ -1,4 +1,4 @@
-"""How commands write their lines: UTF-8 whatever the terminal, and no complaint when the reader has gone."""
+"""Standard output of the commands: always UTF-8, and no error message for a broken pipe."""
 
 import json
 import os
@@ -15,7 +15,7 @@ _encode = json.JSONEncoder(ensure_ascii=False, separators=(",", ":")).encode
 
 
 def run_quietly(work: Callable[[], int]) -> int:
-    """The exit code of `work`; 1 when whoever reads has gone, 130 after Ctrl-C."""
+    """Runs `work` and returns its exit code, or 1 after a broken pipe, or 130 after Ctrl-C."""
     reconfigure = getattr(sys.stdout, "reconfigure", None)
     if reconfigure is not None:
         reconfigure(encoding="utf-8", errors="backslashreplace", newline="\n")
@@ -33,12 +33,12 @@ def run_quietly(work: Callable[[], int]) -> int:
 
 
 def is_coloured(stream: TextIO) -> bool:
-    """Only where a person looks who has not said no, see no-color.org."""
+    """Returns whether to use colours: only on a terminal, and only without NO_COLOR (see no-color.org)."""
     return terminal.obeys_escapes(stream) and not os.environ.get("NO_COLOR") and os.environ.get("TERM") != "dumb"
 
 
 def goes_to_file() -> bool:
-    """Whether standard output stays off the screen, where it would run into a progress bar."""
+    """Returns whether standard output is a regular file, so that it cannot garble a progress bar."""
     return stat.S_ISREG(os.fstat(sys.stdout.fileno()).st_mode)
 
 

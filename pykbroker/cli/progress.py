@@ -1,4 +1,4 @@
-"""A progress bar on a terminal, and nothing elsewhere."""
+"""A progress bar that is drawn only on a terminal."""
 
 import time
 from typing import Self, TextIO
@@ -11,7 +11,7 @@ _MEBIBYTE = 1 << 20
 
 
 class Progress:
-    """Counts bytes, or `things`, up to `total`. Whoever else writes to the terminal calls clear() before."""
+    """Shows progress towards `total` bytes, or `things`. Call clear() before writing anything else to the terminal."""
 
     def __init__(self, total: int, stream: TextIO, things: str = "", *, is_wanted: bool = True) -> None:
         self._total = total

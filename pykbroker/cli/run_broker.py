@@ -1,4 +1,4 @@
-"""A node as this process: signals, exit code. Kafka: kafka.Kafka, KafkaRaftServer."""
+"""Runs a node in this process, handles signals and returns the exit code. Kafka: kafka.Kafka, KafkaRaftServer."""
 
 import gc
 import logging
@@ -28,11 +28,11 @@ if TYPE_CHECKING:
 
 LOG = logging.getLogger("pykbroker.broker")
 STOPPED = 0
-# Seconds once standard input has ended: until the controller is asked no more, and then until all must be closed.
+# After standard input ends: seconds allowed for controlled shutdown, and then seconds allowed for closing.
 FAREWELL_PATIENCE, STDIN_PATIENCE = 1.0, 10.0
-# On standard input this line means what SIGTERM does, which Windows cannot send.
+# On standard input this line acts like SIGTERM, which Windows cannot send.
 STOP_LINE = b"pykbroker console: stop\n"
-# How seldom the garbage collector looks; a middle look must not take long either.
+# Makes garbage collections rare. The second value is low to keep collections of generation 1 short.
 GC_THRESHOLDS = (50_000, 4, 100)
 
 
@@ -46,13 +46,15 @@ def run(
     make_node: "Callable[[BrokerConfig], OwnBroker | None]",
     on_ready: Callable[..., None],
 ) -> int:
-    """Runs a broker until SIGTERM or Ctrl-C; the exit code. `on_ready(host, port, page=)`: it serves.
+    """Runs a node until SIGTERM or Ctrl-C, and returns the exit code. Raises StartError or ConfigError.
 
-    `cluster_id`: what fresh directories get and others must have. `stop_with_stdin`: the end of standard input, which
-    belongs to whoever started this process, ends it too. `prepare`: the settings that hang on the data directory.
-    `make_node`: the broker, or None for a controller. Raises StartError, ConfigError.
+    `cluster_id` is written to empty directories and must match formatted ones.
+    `stop_with_stdin` stops the node when the parent process closes standard input.
+    `prepare` adds the settings that depend on the data directory.
+    `make_node` returns the broker, or None for a controller.
+    `on_ready(host, port, page=)` is called when the node accepts clients.
     """
-    gc.set_threshold(*GC_THRESHOLDS)  # a start makes an object or more for each partition, and hardly any cycles
+    gc.set_threshold(*GC_THRESHOLDS)  # startup allocates objects for each partition, but hardly any cycles
     with _storage(config, ephemeral) as stored:
         if cluster_id is not None:
             format_fresh_for(stored, cluster_id)
@@ -78,7 +80,7 @@ def run(
 
 
 def format_fresh_for(config: "BrokerConfig", cluster_id: str) -> None:
-    """Directories of another cluster are refused. Raises StartError."""
+    """Formats empty directories with `cluster_id`. Raises StartError if one belongs to another cluster."""
     from pykbroker.cli.storage import format_fresh
     from pykbroker.config.errors import ConfigError
     from pykbroker.log.directory.log_dir import LogDirError
@@ -91,7 +93,7 @@ def format_fresh_for(config: "BrokerConfig", cluster_id: str) -> None:
 
 @contextmanager
 def _storage(config: "BrokerConfig", ephemeral: bool) -> "Iterator[BrokerConfig]":
-    """The config with the directories that hold for this run."""
+    """Yields the config, with a temporary data directory if `ephemeral` is true."""
     if not ephemeral:
         yield config
         return
@@ -128,7 +130,7 @@ def _controller(config: "BrokerConfig") -> "ControllerNode":
 
 
 def _private_port(broker: "OwnBroker", nursery: trio.Nursery) -> Callable[[list[str]], None]:
-    """The function that opens the port for `pykbroker why`, or for the console."""
+    """Returns a function that opens the private port for `pykbroker why` or for the supervisor."""
     offer = partial(open_private_port, nursery, broker.cluster, page=broker.page)
     if HAS_CONSOLE not in os.environ:
         return offer
@@ -149,13 +151,15 @@ def _ready(
 
 
 class Stops:
-    """What makes this process end: signals, STOP_LINE, and the end of standard input."""
+    """Stops the node on a signal, on STOP_LINE, or at the end of standard input."""
 
     def __init__(
         self, node: "OwnBroker | ControllerNode", everything: trio.CancelScope, *, is_watched: bool = False
     ) -> None:
-        """`is_watched`: who has started this process ends it by force where need be. A second signal is then no haste:
-        some tell every process of a service to stop, and its parent tells it once more."""
+        """`is_watched` means that the parent process kills this one if needed, so a second signal is ignored.
+
+        Some service managers signal every process of a service, and the parent then signals this one again.
+        """
         self._node = node
         self._everything = everything
         self._is_watched = is_watched
@@ -179,9 +183,10 @@ class Stops:
         self._node.stop()
 
     async def watch_stdin(self) -> None:
-        """Whoever has started this process has gone, and with it perhaps the controller: in order, but soon.
+        """Handles STOP_LINE. When standard input ends, shuts down gracefully but with short timeouts.
 
-        Not so when a signal comes too: some who end a process close its pipes at the same time, and then wait for it.
+        The timeouts are short because the controller may have exited with the parent. They do not apply if a signal
+        also arrives, because some parents close the pipes as they send it, and then wait.
         """
         stdin = sys.stdin.fileno()
         heard = b""
@@ -200,7 +205,7 @@ class Stops:
 
 
 async def read_input(descriptor: int) -> bytes:
-    """What there is next, nothing at its end."""
+    """Returns the next bytes from `descriptor`, or b"" at the end of input."""
     if system.CAN_AWAIT_PIPES:
         await trio.lowlevel.wait_readable(descriptor)
         return os.read(descriptor, 4096)
@@ -209,6 +214,6 @@ async def read_input(descriptor: int) -> bytes:
 
 
 def spare_the_garbage_collector() -> None:
-    """What the start made lives for ever, and requests leave no cycles behind: look seldom, and not at the former."""
+    """Excludes the long-lived startup objects from garbage collection, and collects rarely: requests leave no cycles."""
     gc.freeze()
     gc.set_threshold(*GC_THRESHOLDS)

@@ -1,4 +1,4 @@
-"""A broker that a console has spawned: its arguments are the first line of standard input, as JSON."""
+"""Entry point of a broker that the supervisor spawns. The first line of standard input has its arguments as JSON."""
 
 import json
 import sys
@@ -10,7 +10,7 @@ from pykbroker.system.exit_codes import MISUSED
 
 def _run() -> int:
     pipe = move_stdin()
-    with open(pipe, "rb", buffering=0, closefd=False) as unbuffered:  # a buffer could swallow the line that says stop
+    with open(pipe, "rb", buffering=0, closefd=False) as unbuffered:  # a buffer could swallow the stop line
         line = unbuffered.readline()
     return main(json.loads(line)) if line.endswith(b"\n") else MISUSED
 

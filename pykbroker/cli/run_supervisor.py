@@ -1,4 +1,4 @@
-"""A cluster on this machine: `pykbroker serve --brokers N`, until SIGTERM or Ctrl-C."""
+"""Runs the supervisor of `pykbroker serve --brokers N` until SIGTERM or Ctrl-C."""
 
 import logging
 import os
@@ -42,7 +42,7 @@ Companion = Callable[[Console], Awaitable[None]]
 
 
 def run(options: Namespace, default_port: int) -> int:
-    """The exit code. Raises ConfigError, StartError."""
+    """Runs the cluster and returns the exit code. Raises ConfigError or StartError."""
     with _directory(options) as directory:
         plan = Plan(
             directory,
@@ -61,7 +61,7 @@ def run(options: Namespace, default_port: int) -> int:
 
 
 def _secure(plan: Plan, secured: "Secured") -> Plan:
-    """All nodes share the authority and the users. Raises ConfigError."""
+    """Returns the plan with TLS and SASL settings. All nodes share one CA and the same users. Raises ConfigError."""
     secured.provide(plan.directory, [plan.host])
     chosen = {name: setting.value for name, setting in given(plan.config, os.environ, plan.settings).items()}
     security = secured.settings([CONTROLLER, secured.protocol], chosen)
@@ -70,7 +70,7 @@ def _secure(plan: Plan, secured: "Secured") -> Plan:
 
 @contextmanager
 def _directory(options: Namespace) -> Iterator[str]:
-    """Raises ConfigError."""
+    """Yields the cluster's data directory, a temporary one with --ephemeral. Raises ConfigError."""
     if not options.ephemeral:
         chosen = at_home(options.data_dir) if options.data_dir is not None else default_cluster_directory()
         if "," in chosen:
@@ -82,7 +82,7 @@ def _directory(options: Namespace) -> Iterator[str]:
 
 
 def _check(plan: Plan) -> None:
-    """Raises ConfigError, StartError."""
+    """Validates the options against each other and the existing data. Raises ConfigError or StartError."""
     if not 1 <= plan.brokers <= MAX_BROKERS:
         raise ConfigError(f"--brokers {plan.brokers}: must be from 1 to {MAX_BROKERS}")
     if plan.port and plan.port + plan.brokers - 1 > 65535:
@@ -99,10 +99,10 @@ def _check(plan: Plan) -> None:
 
 
 def _check_ports(plan: Plan) -> None:
-    """Before anything starts, for it would all have to end again. Raises StartError."""
+    """Raises StartError if a broker's port is in use, so that no node is started in vain."""
     for number in range(1, plan.brokers + 1):
         port = plan.first_port(number)
-        # A broker of an earlier console that still stops will give its port back.
+        # A broker from an earlier run that is still shutting down will release its port.
         if port and not is_served(plan.folder(f"broker-{number}")):
             try:
                 for one in bind(plan.host, port):
@@ -112,7 +112,7 @@ def _check_ports(plan: Plan) -> None:
 
 
 def _run(plan: Plan, options: Namespace, secured: "Secured | None") -> int:
-    """Raises ConfigError, StartError."""
+    """Runs the supervisor and returns the exit code. Raises ConfigError or StartError."""
     config = load(plan.config, os.environ, plan.controller())
     wanted = cluster_id(os.environ, config.log_dirs or config.log_dir)
     if wanted is not None:
@@ -160,8 +160,8 @@ def _run(plan: Plan, options: Namespace, secured: "Secured | None") -> int:
 
 @contextmanager
 def _launcher() -> Iterator[Launcher]:
-    """Forked brokers start sooner and share memory, but only Linux has all that they need."""
-    if sys.platform == "linux" and uses_linux_features():  # the type checker understands only the first
+    """Yields a launcher that forks brokers on Linux (faster, shared memory) and spawns them elsewhere."""
+    if sys.platform == "linux" and uses_linux_features():  # the type checker understands only sys.platform
         from pykbroker.supervisor import spawner
         from pykbroker.supervisor.processes_loop import Processes
 

@@ -1,4 +1,4 @@
-"""--user NAME:PASSWORD, and NAME:@FILE for a password that nobody is to see in the list of processes."""
+"""Parses --user NAME:PASSWORD. The form NAME:@FILE keeps the password out of the process list."""
 
 import re
 from argparse import ArgumentTypeError
@@ -20,7 +20,7 @@ class User(NamedTuple):
 
 
 def user(text: str) -> User:
-    """Raises ArgumentTypeError, without the password."""
+    """Parses one --user value. Raises ArgumentTypeError, whose message never contains the password."""
     name, colon, password = text.partition(":")
     if not name:
         raise ArgumentTypeError("the name is missing: write NAME:PASSWORD")
@@ -45,7 +45,7 @@ def user(text: str) -> User:
 
 
 def _is_line(text: str) -> bool:
-    """Without control characters, and without what is no UTF-8 on the command line."""
+    """Returns whether `text` is free of control characters and of bytes that were not valid UTF-8."""
     return re.search(r"[\x00-\x1f\x7f\ud800-\udfff]", text) is None
 
 
@@ -64,7 +64,7 @@ def _from_file(name: str, path: str) -> str:
 
 
 def by_name(users: Iterable[User]) -> Mapping[str, str]:
-    """Passwords. Raises ConfigError for a name that is given twice."""
+    """Returns the passwords by user name. Raises ConfigError for a name that is given twice."""
     result: dict[str, str] = {}
     for one in users:
         if one.name in result:

@@ -1,4 +1,4 @@
-"""pykbroker why, watch and open: what a broker that runs here sees."""
+"""pykbroker why, watch and open: show the diagnostics or the page of a running broker."""
 
 import sys
 import time
@@ -97,7 +97,7 @@ def _run(parser: Parser, arguments: list[str], command: Callable[[Client, str, N
 
 
 def _address(text: str) -> tuple[str, int]:
-    """Of a list of bootstrap servers, the first."""
+    """Returns the host and port of the first address in a list of bootstrap servers."""
     host, _, port = text.partition(",")[0].strip().rpartition("://")[2].rpartition(":")
     if not (port.isascii() and port.isdigit()):
         raise ArgumentTypeError(f"{text!r} has no port: write 9092 or localhost:9092")
@@ -105,7 +105,7 @@ def _address(text: str) -> tuple[str, int]:
 
 
 def _find(wanted: tuple[str, int] | None, elsewhere: str = _ELSEWHERE) -> Card:
-    """Raises NoAnswer."""
+    """Returns the local broker at `wanted`, or else the only one or the one on 9092. Raises NoAnswer."""
     try:
         cards = running()
     except OSError as error:
@@ -151,7 +151,7 @@ def _why(client: Client, place: str, options: Namespace) -> int:
 
 def _watch(client: Client, place: str, options: Namespace) -> int:
     messages = client.follow(f"/events/stream?requests={int(options.verbose)}")
-    next(messages, None)  # "ready"
+    next(messages, None)  # skips the initial "ready" message
     print(f"Watching {place}. Ctrl-C ends it.", file=sys.stderr, flush=True)
     ended = NoAnswer(f"{place} has stopped, or no longer responds")
     try:

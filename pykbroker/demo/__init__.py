@@ -3,9 +3,9 @@
 shop      the shop and its services as plain kafka-python, to be read as an example
 programs  runs them in threads, and counts what they do
 cluster   the brokers, as a child process
-stage     all that runs, and questions to the cluster
-tour      the things to try
-puzzles   consumers that get nothing, and how each is mended
-commands  typed lines in, answers out
-main      options, start and end
+stage     the running programs, and admin queries to the cluster
+tour      the commands stop, start, replay, kill, twice and status
+puzzles   consumers that receive nothing, and the fix for each
+commands  parses and dispatches a typed command
+main      options, startup, the prompt and shutdown
 """

@@ -1,4 +1,4 @@
-"""The demo's three brokers: a child process that stops and removes its data when this process ends, in whatever way."""
+"""Runs the demo's three brokers in a child process, which stops and deletes its data however this process ends."""
 
 import os
 import sys
@@ -15,7 +15,7 @@ BROKERS = (1, 2, 3)
 PATIENCE = 60.0  # seconds for which a command waits for its effect
 _SETTINGS = (
     "min.insync.replicas=2",
-    # The third puzzle cannot wait minutes for retention.
+    # The third puzzle needs retention to delete records within seconds.
     "log.initial.task.delay.ms=1000",
     "log.retention.check.interval.ms=1000",
 )
@@ -23,7 +23,7 @@ _FOREIGN_VARIABLES = ("KAFKA_", "CLUSTER_ID", "PYKBROKER_HTTP_", "NOTIFY_SOCKET"
 
 
 class DemoError(Exception):
-    """Its text is a sentence for the person at the terminal."""
+    """An error whose text is shown to the user."""
 
 
 class Cluster(NamedTuple):
@@ -32,22 +32,22 @@ class Cluster(NamedTuple):
     process: Popen[str]
 
     def ask(self, path: str, body: object = None) -> None:
-        """Raises DemoError."""
+        """Sends a request to the cluster's HTTP API. Raises DemoError."""
         try:
             Client(self.page, None, PATIENCE).ask(path, body)
         except NoAnswer as error:
             raise DemoError(f"That failed: {error}.") from error
 
     def command(self, verb: str, broker: int) -> None:
-        """`verb`: kill, stop or start. Raises DemoError."""
+        """Kills, stops or starts a broker, as `verb` says. Raises DemoError."""
         self.ask(f"/{verb}", {"id": broker})
 
 
 @contextmanager
 def started(port: int, http_port: int) -> Iterator[Cluster]:
-    """Raises DemoError."""
+    """Starts the cluster, and stops it after the block. Raises DemoError."""
     environ = {name: value for name, value in os.environ.items() if not name.upper().startswith(_FOREIGN_VARIABLES)}
-    # The child imports from where this process does, and (-P) not from the working directory.
+    # The child uses this process's import path. -P keeps the working directory out of it.
     python, options = detached_python(environ | {"PYTHONPATH": os.pathsep.join(sys.path)})
     command = [python, "-P", "-m", "pykbroker", f"--brokers={len(BROKERS)}", "--ephemeral", "--stop-with-stdin"]
     command += [f"--port={port}", f"--http-port={http_port}", "--log-level=error"]
@@ -66,9 +66,9 @@ def started(port: int, http_port: int) -> Iterator[Cluster]:
             cause = log.read().decode(errors="replace").strip().rpartition("\n")[2].removeprefix("pykbroker: ")
             raise DemoError(f"The brokers did not start: {cause or f'exit code {child.returncode}'}")
         cluster = Cluster(ready.split()[-1], http.split()[-1].rstrip("/"), child)
-        cluster.ask("/events")  # the HTTP port loads its code now, and not when somebody waits for it
+        cluster.ask("/events")  # makes the HTTP API import its code now, so that the first command is fast
         yield cluster
-        # An orderly stop takes seconds, to save data that is about to go. If killing fails, that stop still follows.
+        # A graceful shutdown would spend seconds saving temporary data. It remains the fallback if killing fails.
         if child.poll() is None:
             with suppress(DemoError):
                 for broker in BROKERS:

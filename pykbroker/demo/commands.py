@@ -1,4 +1,4 @@
-"""Typed lines in, answers out."""
+"""Parses and dispatches the commands that the user types."""
 
 import re
 from collections.abc import Collection
@@ -27,13 +27,13 @@ _KNOWN = (*re.findall(r"`(.+?)`", "".join(SUGGESTIONS)), "mend 1")
 
 
 def split(line: str) -> list[str]:
-    """Case, punctuation and filler words do not matter: "Send an order twice!" is "twice"."""
+    """Splits a line into words, ignoring case, punctuation and filler words. "Send an order twice!" gives ["twice"]."""
     found = re.findall(r"[^\W\d_]+|\d+|^\?", line.lower())
     return [word for word in found if word not in _FILLERS] or found
 
 
 def answer(stage: Stage, typed: list[str]) -> Answer:
-    """Raises DemoError."""
+    """Runs a command and yields its output in paragraphs. Raises DemoError."""
     try:
         yield from _answer(stage, typed)
         stage.tell_failure()

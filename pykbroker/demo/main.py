@@ -1,4 +1,4 @@
-"""pykbroker demo: its options, its start and end, and the terminal."""
+"""pykbroker demo: options, startup, the prompt and shutdown."""
 
 import logging
 import os
@@ -86,7 +86,7 @@ def _greet(stage: "Stage", *, opens_browser: bool) -> None:
 
 
 def _converse(stage: "Stage") -> int:
-    """The exit code: 1 if a command of a script has failed."""
+    """Runs commands until `quit` or the end of input. Returns 1 if a piped command has failed, otherwise 0."""
     from pykbroker.demo import commands
     from pykbroker.demo.cluster import DemoError
 
@@ -124,7 +124,7 @@ def _lines() -> Iterator[str]:
 
 
 def _say(*paragraphs: str) -> None:
-    """Wraps for a terminal, where `commands` are bold."""
+    """Prints paragraphs. On a terminal they are wrapped, and text in backticks is bold."""
     width = min(shutil.get_terminal_size().columns - 1, _WIDEST)
     for text in paragraphs:
         if sys.stdout.isatty():

@@ -15,7 +15,7 @@ ORDERS_A_SECOND = 5
 
 
 class Program:
-    """`failure`: what has ended one of its threads, until somebody has told it."""
+    """A producer or service that runs in threads. `failure` holds the error that stopped it until that is reported."""
 
     def __init__(self, servers: str, name: str, topic: str) -> None:
         self.servers, self.name, self.topic = servers, name, topic
@@ -50,7 +50,7 @@ class Program:
     def _run(self, job: Callable[[], None]) -> None:
         try:
             job()
-        except Exception as error:  # faults on the page can make a client raise anything
+        except Exception as error:  # an injected fault can make a client raise anything
             self._fail(error)
 
     def _fail(self, error: Exception) -> None:
@@ -59,7 +59,7 @@ class Program:
 
 
 class Seller(Program):
-    """`placed`, `confirmed`: the ids of the orders that it has sent, and that the brokers have acknowledged."""
+    """Produces orders. `placed` has the ids of the sent orders, and `confirmed` those of the acknowledged ones."""
 
     def __init__(self, servers: str, name: str, topic: str) -> None:
         super().__init__(servers, name, topic)
@@ -69,7 +69,7 @@ class Seller(Program):
         self._producer: Any = None
 
     def place(self, order: shop.Order) -> Any:
-        """The future of the write."""
+        """Sends an order and returns the producer's future."""
         future = shop.send(self._producer, self.topic, order)
         self.placed.append(order["id"])
         return future.add_callback(lambda _: self.confirmed.add(order["id"])).add_errback(self._fail)
@@ -87,7 +87,10 @@ class Seller(Program):
 
 
 class Service(Program):
-    """A consumer group. `got`, `done`: how often each order has come, and was acted on. `effort`: seconds an order."""
+    """A consumer group that needs `effort` seconds per order.
+
+    `got` counts how often each order was received, and `done` how often it was processed.
+    """
 
     def __init__(
         self,

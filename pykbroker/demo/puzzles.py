@@ -1,4 +1,4 @@
-"""Three consumers that get nothing. Planting tells only the symptom; mending tells the cause."""
+"""Three puzzles in which a consumer receives nothing. plant() shows the symptom; mend() explains and fixes it."""
 
 import time
 from collections.abc import Callable
@@ -49,7 +49,7 @@ def mend(stage: Stage, number: int) -> Answer:
 
 
 def _clear(stage: Stage, topic: str) -> None:
-    """Lets a puzzle be planted again. A group's offsets go with their topic."""
+    """Stops the puzzle's programs and deletes its topic, which also deletes the group's offsets."""
     for one in [one for one in stage.programs.values() if one.topic == topic]:
         stage.programs.pop(one.name).stop()
     if topic in stage.ask(lambda admin: admin.list_topics()):
@@ -92,7 +92,7 @@ def _mend_offset(stage: Stage, service: Service) -> Answer:
 def _plant_idle(stage: Stage, group: str, topic: str) -> str:
     stage.create_topic(topic)
     service = stage.run(Service(stage.servers, group, topic, members=2))
-    # Records that came before both have joined could go to the member that ends up idle.
+    # Records sent before both members have joined could go to the member that ends up idle.
     stage.wait(f"both members of {group}", lambda: _has_settled(stage, service))
     stage.run(Seller(stage.servers, "kiosk", topic))
     stage.wait("the first pickup", lambda: service.total)

@@ -22,7 +22,7 @@ def new_order(number: int) -> Order:
 
 
 def new_producer(servers: str, name: str) -> KafkaProducer:
-    # acks="all": a write counts only when every in-sync replica has it, so one broker's death loses nothing.
+    # With acks="all", a write is acknowledged only when all in-sync replicas have it, so one crash loses nothing.
     return KafkaProducer(bootstrap_servers=servers, client_id=name, acks="all", reconnect_backoff_max_ms=1000)
 
 
@@ -55,18 +55,18 @@ def serve(consumer: KafkaConsumer, handle: Callable[[Order], None], stop: Event)
                 for order in filter(None, (parse(record.value) for record in records)):
                     handle(order)
                 is_uncommitted |= bool(records)
-                if is_uncommitted:  # after the work: a crash may repeat an order, but loses none
+                if is_uncommitted:  # committing after the work means that a crash may repeat an order, but loses none
                     consumer.commit(timeout_ms=10_000)
                     is_uncommitted = False
             except KafkaError as error:
-                # A dead broker or a rebalance is a reason to try again.
+                # Retry after a broker failure or a rebalance.
                 if not (error.retriable or isinstance(error, PASSING)):
                     raise
                 stop.wait(0.2)
 
 
 def parse(value: bytes | None) -> Order | None:
-    """None for a record that is no order: anybody may write anything into a topic."""
+    """Returns the order in a record's value, or None if it is not one. Any client can write anything to a topic."""
     try:
         order = json.loads(value or b"")
     except (ValueError, RecursionError):

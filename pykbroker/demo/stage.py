@@ -1,4 +1,4 @@
-"""All that runs in the demo, and what it asks the cluster."""
+"""Holds the demo's running programs, and queries the cluster with an admin client."""
 
 import time
 from collections.abc import Callable
@@ -32,7 +32,7 @@ class Stage:
         self.run(self.shop)
         self.run(Service(self.servers, "billing", ORDERS, members=2, skips_repeats=True))
         self.run(Service(self.servers, "inventory", ORDERS))
-        # Shipping is slow enough for people to watch it catch up.
+        # Shipping is slow, so that the user can watch it catch up.
         self.run(Service(self.servers, "shipping", ORDERS, effort=0.04))
         self.wait("the first orders", lambda: all(one.total for one in self.services()))
 
@@ -56,7 +56,7 @@ class Stage:
         return f"{self.cluster.page}/#{view}{f'?name={quote(name)}' if name else ''}"
 
     def ask(self, question: Callable[[Any], T]) -> T:
-        """Puts the question to an admin client, and again while leaders or the coordinator move."""
+        """Calls `question` with the admin client. Retries while leaders or the coordinator move."""
         deadline = time.monotonic() + PATIENCE / 4
         while True:
             try:
@@ -74,7 +74,7 @@ class Stage:
         return self._admin
 
     def hang_up(self) -> None:
-        """The next question starts without old metadata."""
+        """Closes the admin client, so that the next query starts with fresh metadata."""
         if self._admin is not None:
             self._admin.close()
             self._admin = None
@@ -116,7 +116,7 @@ class Stage:
         return {key: one.offset for key, one in self.ask(lambda admin: admin.list_partition_offsets(wanted)).items()}
 
     def lag(self, service: Service, ends: dict[TopicPartition, int] | None = None) -> int:
-        """The records between the group's offsets and `ends`, by default the present ones."""
+        """Returns the number of records between the group's offsets and `ends` (default: the current end offsets)."""
         ends = ends or self.offsets(service.topic)
         starts = self.offsets(service.topic, OffsetSpec.EARLIEST)
         found = self.ask(lambda admin: admin.list_group_offsets(service.name))[service.name]
@@ -124,7 +124,7 @@ class Stage:
         return sum(max(0, end - max(starts.get(key, 0), committed.get(key, 0))) for key, end in ends.items())
 
     def stored_orders(self) -> set[int]:
-        """The ids of all orders, read back from the brokers."""
+        """Reads the orders topic from the start and returns the ids of all orders."""
         ends, found = self.offsets(ORDERS), set()
         deadline = time.monotonic() + PATIENCE
         with closing(

@@ -1,4 +1,4 @@
-"""The things to try. Each yields its answer in paragraphs, as it observes what happens."""
+"""The demo's commands. Each yields its output in paragraphs as it observes what happens."""
 
 import time
 from collections.abc import Iterator
@@ -11,7 +11,7 @@ from pykbroker.demo.stage import ORDERS, Stage
 from pykbroker.text import words
 
 Answer = Iterator[str]
-_LONGEST_WATCHED = 20.0  # seconds of catching up, after which the prompt returns
+_LONGEST_WATCHED = 20.0  # seconds to wait for consumers to catch up before the prompt returns
 _ORDERS_AFTER_KILL = 10
 
 
@@ -102,7 +102,7 @@ def kill(stage: Stage, broker: int | None, verb: str = "kill") -> Answer:
 def revive(stage: Stage, broker: int | None) -> Answer:
     began = time.monotonic()
     wanted = {broker} if broker else set(BROKERS)
-    for number in wanted:  # without asking who is down, since none may be left to answer
+    for number in wanted:  # starts all of them, because no broker may be left to report which are down
         stage.cluster.command("start", number)
     stage.wait("the copies", lambda: all(wanted <= set(one["isr_nodes"]) for one in stage.partitions(ORDERS).values()))
     who = f"Broker {broker} runs and has" if broker else "All three brokers run, and each has"

@@ -9,9 +9,9 @@ _MAX_COMPARED = 100
 
 
 def closest(name: str, names: Iterable[str]) -> list[str]:
-    """Returns up to three of `names` that resemble a name that a user has looked up, the closest first.
+    """Returns up to three of `names` that resemble `name`, the closest first.
 
-    difflib is too slow for thousands of names, so it gets those that share most pairs of letters.
+    difflib is too slow for thousands of names, so it only compares those that share the most letter pairs with `name`.
     """
     from difflib import get_close_matches
 
@@ -23,9 +23,9 @@ def closest(name: str, names: Iterable[str]) -> list[str]:
 
 
 def spellings(name: str) -> Iterator[str]:
-    """Yields the names that are one typo away. Stricter than closest(), because rules report without being asked.
+    """Yields the names that are one typo away. This is stricter than closest(), because diagnostics use it unprompted.
 
-    Digits, short words and another last letter mark names that differ on purpose: orders-2, orders-eu, topicB.
+    Differences in digits, short words or the last letter count as deliberate: orders-2, orders-eu, topicB.
     """
     name = name[:_MAX_NAME_LENGTH]
     yield from (name.lower(), name.upper(), name.capitalize())
@@ -50,5 +50,5 @@ def _letter_typos(name: str) -> Iterator[str]:
             yield from (before + letter + own + after for letter in ascii_lowercase)
             if at < word.end() - 1:
                 yield before + after[0] + own + after[1:]
-                if len(word[0]) > 5:  # not ping and pong
+                if len(word[0]) > 5:  # in shorter words one letter often makes another word: ping, pong
                     yield from (before + letter + after for letter in ascii_lowercase)

@@ -1,4 +1,4 @@
-"""Names and figures as sentences show them."""
+"""Formats names and numbers for use in messages."""
 
 import re
 from collections.abc import Iterable
@@ -9,7 +9,7 @@ _MAX_KEY_BYTES = 40
 
 
 def name(text: str) -> str:
-    """A name that a client chose; quoted unless it is a plain word."""
+    """Returns a client-chosen name for a message: truncated if it is long, and quoted unless it is a plain word."""
     if len(text) > _LONGEST_NAME:
         text = text[:_LONGEST_NAME] + "…"
     return text if re.fullmatch(r"[\w.:@/+-]+", text) else repr(text)
@@ -26,7 +26,7 @@ def key(data: bytes) -> str:
 
 
 def client(client_id: str, host: str) -> str:
-    """The first words of a sentence about a client."""
+    """Returns "Client NAME", or "A client at HOST" if the client id is empty, to begin a sentence."""
     return f"Client {name(client_id)}" if client_id else f"A client at {host}"
 
 

@@ -9,7 +9,7 @@ from pykbroker.cli.client.template import LETTERS, Template
 from pykbroker.cli.parser import Parser
 from pykbroker.serde.position import FORMS
 
-# Each verb with the options that it takes.
+# The verbs of each command, with the options that each verb accepts.
 VERBS: dict[str, dict[str, tuple[str, ...]]] = {
     "topics": {
         "list": ("all",),
@@ -128,7 +128,7 @@ def produce(arguments: list[str]) -> int:
         help="take CSV column names from this line (default: guessed)",
     )
     add("--encoding", metavar="NAME", help="convert from this encoding, such as cp1251, to UTF-8 (default: guessed)")
-    add("-P", "-t", action="store_true", help=SUPPRESS)  # kcat's habit; the topic follows as a plain word
+    add("-P", "-t", action="store_true", help=SUPPRESS)  # ignored, for kcat compatibility; the topic is positional
     options = parser.parse_in_any_order(arguments)
     if options.field and options.input == "lines":
         parser.error("plain lines have no fields for --key; -K splits them into key and value")
@@ -212,7 +212,7 @@ def load(arguments: list[str]) -> int:
 
 def _parser(command: str, usage: str, description: str, examples: str) -> Parser:
     parser = Parser(f"pykbroker {command}", description, f"examples:\n{examples}\n\nmore: pykbroker help commands")
-    parser.set_defaults(is_client=True)  # completion asks the broker for names
+    parser.set_defaults(is_client=True)  # makes tab completion query the broker for names
     parser.usage = f"%(prog)s {usage} [options]"
     parser._negative_number_matcher = re.compile(r"-\d")  # argparse would take the age -5m for an option
     parser.add_argument("-J", "--json", action="store_true", help="print JSON")

@@ -1,4 +1,4 @@
-"""Which broker a command speaks to and how it logs in, from the names of Java, librdkafka or kafka-python."""
+"""Resolves the bootstrap servers and security settings. Accepts Java, librdkafka and kafka-python setting names."""
 
 import os
 import re
@@ -41,17 +41,18 @@ _USED = (
     *(f"ssl.{name}" for name in ("key.password", "keystore.key", "keystore.certificate.chain", "ca.pem")),
     *(f"ssl.{name}" for name in ("truststore.certificates", "endpoint.identification.algorithm", "check.hostname")),
 )
-# Of Spring, Quarkus, Micronaut and environment variables.
+# The prefix that Spring, Quarkus, Micronaut and environment variables put before a setting's name.
 _PREFIX = re.compile(r"(?:spring\.)?kafka\.(?:properties\.)?")
-# In JSON and in quotes, spaces around these values are part of them.
+# Spaces around these values are kept if the value is quoted or comes from JSON.
 _CREDENTIALS = ("sasl.username", "sasl.password", "ssl.key.password")
 _MAX_NAME_LENGTH = 100
 
 
 def load(path: str | None, bootstrap: str | None) -> tuple[dict[str, str], list[str]]:
-    """Returns the settings of --config and the brokers' addresses. Warns if the file does not decide the address.
+    """Returns the settings of --config and the bootstrap addresses.
 
-    Raises Misuse, OSError."""
+    Warns if the file has no address. Raises Misuse or OSError.
+    """
     settings = read(path)
     if path is None:
         return settings, addresses(bootstrap, settings)
@@ -108,7 +109,7 @@ def _dotted(name: str) -> str:
 
 
 def _meant(name: str) -> str | None:
-    """Returns the setting that an unused name probably stands for."""
+    """Returns the setting that `name` is probably a misspelling of, or None."""
     if name in _USED or len(name) > _MAX_NAME_LENGTH:
         return None
     if re.search(r"(^|\.)(bootstrap(\.servers?)?|broker(\.list)?)$", name):
@@ -119,7 +120,7 @@ def _meant(name: str) -> str | None:
 
 
 def addresses(bootstrap: str | None, settings: dict[str, str]) -> list[str]:
-    """HOST:PORT of each. Raises Misuse, OSError."""
+    """Returns the bootstrap servers as HOST:PORT strings. Raises Misuse or OSError."""
     given = settings.get(_BOOTSTRAP) if bootstrap is None else bootstrap
     if given is None:
         return _running_here()
@@ -145,7 +146,7 @@ def _running_here() -> list[str]:
 
 
 def security(settings: dict[str, str]) -> dict[str, Any]:
-    """Arguments for the clients of kafka-python. Raises Misuse."""
+    """Returns the TLS and SASL arguments for kafka-python's clients. Raises Misuse."""
     protocol = _choice(settings, "security.protocol", _PROTOCOLS)
     arguments: dict[str, Any] = {"security_protocol": protocol}
     if "SASL" in protocol:
@@ -176,7 +177,7 @@ def _login(settings: dict[str, str]) -> tuple[str, str]:
 
 
 def _tls(settings: dict[str, str]) -> ssl.SSLContext:
-    """Java's stores are read as a broker reads its own."""
+    """Builds the client's TLS context. Java key and trust stores are read with the broker's own code."""
     from pykbroker.config.broker_config import BrokerConfig
     from pykbroker.config.listener_config import ListenerConfig
     from pykbroker.security.tls.context import client_context

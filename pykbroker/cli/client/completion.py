@@ -1,4 +1,4 @@
-"""Tab in bash, zsh and fish. The script of `pykbroker completion` runs pykbroker again, and argcomplete answers."""
+"""Tab completion for bash, zsh and fish. The shell script runs pykbroker again, and argcomplete prints the matches."""
 
 import os
 import re
@@ -29,7 +29,7 @@ def main(arguments: list[str]) -> int:
 
 
 def answer() -> int:
-    """Finds the parser of the command on the shell's line."""
+    """Completes the shell's command line, using the parser of the command on that line."""
     from argcomplete.lexers import split_line
 
     _, begun, _, words, _ = split_line(os.environ["COMP_LINE"], int(os.environ["COMP_POINT"]))
@@ -60,7 +60,7 @@ def _offer(words: Iterable[str], *options: str) -> int:
 
 
 def complete(parser: ArgumentParser) -> None:
-    """Answers the shell and ends the process."""
+    """Prints the completions for the shell and exits the process."""
     from argcomplete import autocomplete
 
     command = parser.prog.removeprefix("pykbroker ")
@@ -71,7 +71,7 @@ def complete(parser: ArgumentParser) -> None:
                 parser.add_argument("names", action="append")
         for action in actions:
             if not action.option_strings and action.nargs in ("?", "*"):
-                action.nargs = 1  # argparse would take these words for finished at the first option
+                action.nargs = 1  # otherwise argparse stops matching positional arguments at the first option
             if action.dest not in ("file", "config") and not action.choices:
                 action.completer = partial(_values, command, action.dest)
     autocomplete(parser, always_complete_options=False)
@@ -99,7 +99,7 @@ def _values(command: str, option: str, parsed_args: Namespace, **_: Any) -> dict
 
 
 def _names(kind: str, options: Namespace) -> list[str]:
-    """Empty where no broker answers: Tab is no place for a complaint."""
+    """Returns the topic or group names to complete, or an empty list if no broker responds."""
     from pykbroker.cli.client import library
 
     if library.lack():

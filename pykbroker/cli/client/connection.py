@@ -1,4 +1,4 @@
-"""The clients of kafka-python for one command, and what goes wrong with them as sentences."""
+"""Creates the kafka-python clients of a command, and turns their errors into readable messages."""
 
 import re
 import socket
@@ -20,7 +20,7 @@ _LEAST_PATIENCE = 30
 
 
 class Kafka(NamedTuple):
-    """`arguments`: for a producer or consumer. `settings`: those of --config."""
+    """A connection to a cluster. `arguments` configures a producer or consumer. `settings` comes from --config."""
 
     admin: Any
     arguments: dict[str, Any]
@@ -29,11 +29,13 @@ class Kafka(NamedTuple):
 
     @property
     def patience(self) -> float:
-        """Seconds for which reading or writing may stand still: enough for another broker to become leader."""
+        """Returns the seconds that reading or writing may stall. This is long enough for a leader failover."""
         return max(self.timeout, _LEAST_PATIENCE)
 
     def ask(self, question: Callable[..., Any], *arguments: Any) -> Any:
-        """Asks again while leaders and coordinators are not ready, which the admin client does not."""
+        """Calls `question` and retries retriable errors until the timeout, because the admin client does not retry
+        them.
+        """
         deadline = time.monotonic() + self.timeout
         while True:
             try:
@@ -46,7 +48,7 @@ class Kafka(NamedTuple):
 
 @contextmanager
 def connected(options: Namespace) -> Iterator[Kafka]:
-    """Raises Failure, also for the errors of kafka-python within the block."""
+    """Connects to the cluster. Raises Failure if that fails, or if kafka-python raises an error in the block."""
     settings, addresses = client_config.load(options.config, options.bootstrap)
     arguments = client_config.security(settings)
     user = arguments.get("sasl_plain_username", "")
@@ -81,7 +83,7 @@ def _scram_name(user: str) -> str:
 
 
 def _reachable(addresses: list[str], context: ssl.SSLContext | None, timeout: float) -> str:
-    """The first that takes a connection. kafka-python would keep trying, and then not tell the cause."""
+    """Returns the first address that accepts a connection. kafka-python would keep retrying and hide the cause."""
     causes = []
     for address in addresses:
         host, _, port = address.rpartition(":")
@@ -111,7 +113,7 @@ def _refusal(arguments: dict[str, Any], user: str, error: Exception) -> str:
         return "accepts connections but does not respond in time: check that it is a broker's port, or raise --timeout"
     if isinstance(error, errors.IncompatibleBrokerVersion):
         return f"may be a controller's port, or may not support SASL: {error}"
-    # kafka-python often loses the broker's last answer, so a wrong password looks like any closed connection.
+    # kafka-python often loses the broker's last response, so a wrong password looks like any closed connection.
     if "SASL" in protocol:
         login = f"{user} with {arguments['sasl_mechanism']} over {protocol}"
         return f"did not authenticate {login}: check name and password, then sasl.mechanism and security.protocol"
@@ -128,12 +130,12 @@ def told(error: Any) -> str:
 
 
 def check(name: str, code: int, message: str | None = None) -> None:
-    """Raises Failure for an error code in an answer about `name`."""
+    """Raises Failure if `code`, from a response about the topic or group `name`, is an error."""
     if code:
         raise Failure(f"{name}: {told(errors.for_code(code)(message))}")
 
 
 def check_text(name: str, outcome: str | None) -> None:
-    """As check(), where kafka-python has made a text of the error."""
+    """Raises Failure if `outcome`, a result that kafka-python has formatted as text, is an error."""
     if outcome not in (None, "OK"):
         raise Failure(f"{name}: " + re.sub(r"^\[Error -?\d+\] (\w+: (?!None$|$))?", "", str(outcome)))

@@ -1,4 +1,4 @@
-"""What the commands and the demo do before they use kafka-python."""
+"""Checks and prepares kafka-python before the commands and the demo use it."""
 
 import errno
 import re
@@ -8,7 +8,7 @@ _OLDEST = "3.0.12"
 
 
 def lack() -> str | None:
-    """What to tell a user whose project has pinned an older kafka-python; None where all is well."""
+    """Returns an error message if kafka-python is missing or too old, otherwise None."""
     advice = f'run `pip install "kafka-python~={_OLDEST}"`, or give pykbroker a virtual environment of its own'
     try:
         from kafka import __version__ as version
@@ -20,7 +20,7 @@ def lack() -> str | None:
 
 
 def hush_closing() -> None:
-    """On Windows, closing a client can end its network thread with a traceback, after all work is done."""
+    """Suppresses the harmless traceback that a client's network thread can print on Windows when it is closed."""
     report = threading.excepthook
 
     def sift(crash: threading.ExceptHookArgs) -> None:

@@ -13,7 +13,7 @@ from pykbroker.protocol.messages.fetch import FetchPartition, FetchRequest, Fetc
 from pykbroker.state.lag import MAX_MARKER_BYTES, EndSearch
 from pykbroker.state.model import Partition
 
-_FETCH_VERSION = 12  # the last that names topics
+_FETCH_VERSION = 12  # the last version that identifies topics by name
 _FETCH_TIMEOUT = 3.0  # seconds; a quota or an injected fault must not hold up the command
 
 _Searches = dict[TopicPartition, EndSearch]
@@ -49,7 +49,7 @@ def _fetch(kafka: Kafka, leader: int, searches: _Searches) -> None:
         row = FetchPartition(partition=number, fetch_offset=search.end - 1, partition_max_bytes=MAX_MARKER_BYTES)
         rows[topic].append(row)
     request = FetchRequest(topics=[FetchTopic(topic=topic, partitions=own) for topic, own in rows.items()])
-    # The broker's diagnostics attribute fetches by client id, and these are not a consumer's.
+    # The broker's diagnostics identify consumers by client id. The suffix keeps these fetches apart from theirs.
     message = kafka_python_patches.OwnRequest(request, _FETCH_VERSION, FetchResponse, client_id_suffix="-lag")
     response = kafka_python_patches.send(kafka.admin, message, leader, _FETCH_TIMEOUT)
     batches = {

@@ -1,4 +1,4 @@
-"""From parsed arguments to an exit code: 0 done, 1 failed, 2 misused, 130 ended by Ctrl-C."""
+"""Runs a client command and returns its exit code: 0 success, 1 failure, 2 usage error, 130 Ctrl-C."""
 
 from argparse import Namespace
 from importlib import import_module
@@ -10,7 +10,7 @@ from pykbroker.cli.output import run_quietly
 
 
 def run(program: str, command: str, options: Namespace) -> int:
-    """`command`: MODULE:FUNCTION in this package."""
+    """Runs `command`, given as MODULE:FUNCTION in this package, and returns the exit code."""
     try:
         with interruptible():
             return run_quietly(lambda: _run(command, options))

@@ -1,4 +1,4 @@
-"""What the commands show and ask. Results go to standard output, remarks and questions to standard error."""
+"""Output and prompts of the commands. Results go to standard output, notices and prompts to standard error."""
 
 import re
 import sys
@@ -17,7 +17,7 @@ from pykbroker.text.table import align
 
 
 class Failure(Exception):
-    """Ends a command with its sentence."""
+    """Ends the command. Its text is printed as the error message."""
 
     exit_code = 1
 
@@ -27,7 +27,7 @@ class Misuse(Failure):
 
 
 def missing(kind: str, name: str, known: Iterable[str]) -> Failure:
-    """`kind`: topic or group."""
+    """Returns the error for an unknown name, with a suggestion. `kind` is "topic" or "group"."""
     folded = {one.lower(): one for one in known}
     near = get_close_matches(name.lower(), folded, n=1)
     advice = f"did you mean {words.name(folded[near[0]])}?" if near else f"`pykbroker {kind}s` lists them"
@@ -35,7 +35,7 @@ def missing(kind: str, name: str, known: Iterable[str]) -> Failure:
 
 
 def remark(text: str) -> None:
-    with suppress(OSError):  # the remark may be about standard output itself
+    with suppress(OSError):  # the message may report that standard output has failed
         sys.stdout.flush()
     over_bar = "\r\x1b[K" if terminal.obeys_escapes(sys.stderr) else ""
     print(over_bar + one_line(redact_text(text)), file=sys.stderr, flush=True)
@@ -59,7 +59,7 @@ def table(rows: Iterable[Sequence[str]], *, figures: Sequence[int] = ()) -> None
 
 
 def confirm(options: Namespace, question: str) -> None:
-    """Raises Failure unless --yes was given or a person agrees."""
+    """Asks the user for confirmation unless --yes was given. Raises Failure if it is not confirmed."""
     if options.yes:
         return
     if not (sys.stdin.isatty() and sys.stderr.isatty()):

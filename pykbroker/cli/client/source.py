@@ -27,13 +27,13 @@ def name_of(path: str) -> str:
 
 
 def can_be_read_twice(path: str) -> bool:
-    """Such a file is checked to its end before the first record is written."""
+    """Returns whether `path` is a regular file, which can be validated before the first record is written."""
     return path != "-" and os.path.isfile(path) and not path.startswith("/dev/")
 
 
 @contextmanager
 def opened(path: str) -> Iterator[File]:
-    """Shows a bar while it is read. A ValueError in the block becomes a Failure that names the file."""
+    """Opens the input with a progress bar. A ValueError in the block becomes a Failure that names the file."""
     with _Counted(sys.stdin.fileno(), closefd=False) if path == "-" else _Counted(path) as raw:
         size = os.fstat(raw.fileno()).st_size if raw.seekable() else 0
         with Progress(size, sys.stderr, is_wanted=size >= 1 << 20) as raw.bar:

@@ -1,4 +1,4 @@
-"""The values of options, as argparse's `type`: each raises ArgumentTypeError."""
+"""Converters for argparse's `type`. Each raises ArgumentTypeError for an invalid value."""
 
 import os
 import re
@@ -7,11 +7,11 @@ from argparse import ArgumentTypeError
 
 from pykbroker.serde import position as moments
 
-_MAX_NAME = 32_767  # bytes of a string in Kafka's protocol
+_MAX_NAME = 32_767  # the maximum bytes of a string in Kafka's protocol
 
 
 def name(text: str) -> str:
-    """Of a topic or group."""
+    """Validates a topic or group name."""
     if not text or re.search(r"[\ud800-\udfff]", text) or len(text.encode()) > _MAX_NAME:
         raise ArgumentTypeError(f"{text[:40]!r} is not a name: give UTF-8 text of 1 to {_MAX_NAME:,} bytes")
     return text
@@ -62,7 +62,7 @@ def separator(text: str) -> bytes:
 
 
 def config(text: str) -> tuple[str, str]:
-    """A topic's config. Those in milliseconds take 1d, those in bytes 10MB or 1GiB; the broker judges all else."""
+    """Parses NAME=VALUE of a topic config. Converts units such as 1d for *.ms, and 10MB or 1GiB for *.bytes."""
     key, value = _pair(name(text))
     key, value = key.strip().lower(), value.strip()
     if key.endswith(".ms") and (span := moments.milliseconds(value)) is not None:

@@ -49,7 +49,7 @@ def test_one_setting_is_enough_for_any_user_and_the_page_stays_inside(container:
     with pytest.raises(ConnectionRefusedError):
         http_status(container.address, "/api/why")
     assert container.stop() == 0
-    assert "stopping in order" not in container.log
+    assert "shutting down gracefully" not in container.log
 
 
 @pytest.mark.parametrize(

@@ -50,7 +50,7 @@ def test_a_signal_stops_it_in_order(number: signal.Signals, tmp_path: Path) -> N
         process.send_signal(number)
         _, errors = process.communicate(timeout=SECONDS)
     assert process.returncode == 0
-    assert "stopping in order" in errors
+    assert "shutting down gracefully" in errors
     assert "Traceback" not in errors
     assert (tmp_path / ".kafka_cleanshutdown").exists()
 
@@ -105,7 +105,7 @@ def test_nohup_goes_on_without_its_terminal(tmp_path: Path) -> None:
     finally:
         signal.signal(signal.SIGHUP, handler)
     assert process.returncode == 0
-    assert "SIGTERM: stopping in order" in errors
+    assert "SIGTERM: shutting down gracefully" in errors
     assert "SIGHUP" not in errors
 
 
@@ -122,7 +122,7 @@ def test_a_log_that_nobody_reads_holds_up_nothing(tmp_path: Path) -> None:
     assert process.returncode == 0
     assert len(errors) > 65536
     assert errors.endswith("\n")
-    assert "SIGTERM: stopping in order" in errors
+    assert "SIGTERM: shutting down gracefully" in errors
 
 
 @pytest.mark.slow

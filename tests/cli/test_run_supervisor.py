@@ -30,8 +30,8 @@ def serve(folder: Path, *arguments: str) -> int:
     [
         (["--brokers", "0"], "--brokers 0: must be from 1 to 99"),
         (["--brokers", "100"], "--brokers 100: must be from 1 to 99"),
-        (["--brokers", "3", "--port", "65534"], "--port 65534: there are not 3 ports from there on"),
-        (["--brokers", "3", "--set", "node.id=7"], "--set node.id=7: with --brokers this is decided for each node"),
+        (["--brokers", "3", "--port", "65534"], "--port 65534: the ports of 3 brokers would exceed 65535"),
+        (["--brokers", "3", "--set", "node.id=7"], "--set node.id=7: --brokers sets this for each node"),
         (["--brokers", "3", "--set", "nothing=7"], "--set: unknown setting nothing"),
         (["--brokers", "3", "--config", "/nowhere"], "cannot read /nowhere"),
         (["--brokers", "3", "--data-dir", "a,b"], "--data-dir a,b: a cluster has one directory"),

@@ -161,7 +161,7 @@ def test_a_service_manager_tells_every_process_to_stop(tmp_path: Path) -> None:
         assert served.end() == 0
         told = served.told()
     assert "Traceback" not in told
-    assert "at once; the next start" not in told
+    assert "immediately; the next start" not in told
     for number in (1, 2):
         assert (tmp_path / "data" / f"broker-{number}" / ".kafka_cleanshutdown").exists()
 

@@ -25,7 +25,7 @@ def test_brokers_are_stopped_started_killed_and_end_with_the_console(tmp_path):
         assert served.ask("stop", 2) == {"error": ""}
         assert served.states() == ["serving", "stopped"]
         assert (data / "broker-2" / ".kafka_cleanshutdown").exists()
-        await_true(lambda: "Asked by the console: stopping in order" in served.told())
+        await_true(lambda: "Requested by the supervisor: shutting down gracefully" in served.told())
         assert served.ask("start", 2) == {"error": ""}
         assert served.ask("kill", 2) == {"error": ""}
         assert served.states() == ["serving", "died"]

@@ -42,7 +42,7 @@ def test_the_terminal_stops_a_broker_in_order_whose_data_lie_in_the_usual_place(
         finally:
             broker.kill()
     assert (broker.returncode, output) == (0, b"")
-    assert any("stopping in order" in json.loads(line)["message"] for line in log.splitlines())
+    assert any("shutting down gracefully" in json.loads(line)["message"] for line in log.splitlines())
     assert (tmp_path / "pykbroker" / ".kafka_cleanshutdown").exists()
 
 

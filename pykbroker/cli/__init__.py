@@ -1,18 +1,17 @@
 """The command line. Each command's module is imported only when the command runs.
 
-main, hints                picks the command; suggestions for unknown commands and options
-parser, output, progress   argument parsing, output lines and the progress bar, for all commands
-serve                      the options of `pykbroker serve`
-directories, http_port     its data directories; its --http-* options
-secured, users             its --tls and --user
-client_files, banner       the configuration files for clients; the greeting on a terminal
-run_broker, loop_clock     runs one node in this process; Trio's clock for it
-run_console, run_spawned   the supervisor of --brokers N; a broker that it has spawned
-cluster                    `pykbroker cluster`, the client of that supervisor
-storage                    format, info and random-uuid
-dump_log, check_dir        print and check the files of a data directory
-wire, wire_show            decode and encode messages; print their schemas
-why                        why, watch and open
-help, markdown             the manual in a terminal
-daily/                     topics, groups, produce, consume, save, load and completion
+main, hints                  picks the command; suggestions for unknown commands and options
+parser, output, progress     argument parsing, output lines and the progress bar, for all commands
+serve                        the options of `pykbroker serve`
+directories, http_port       its data directories; its --http-* options
+users, banner                its --user; the startup banner on a terminal
+run_broker                   runs one node in this process
+run_supervisor, run_spawned  the supervisor of --brokers N; a broker that it has spawned
+cluster                      `pykbroker cluster`, the client of that supervisor
+storage                      format, info and random-uuid
+dump_log, check_dir          print and check the files of a data directory
+wire, wire_show              decode and encode messages; print their schemas
+why                          why, watch and open
+help, markdown               the manual in a terminal
+client/                      topics, groups, produce, consume, save, load and completion
 """

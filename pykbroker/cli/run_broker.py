@@ -214,6 +214,6 @@ async def read_input(descriptor: int) -> bytes:
 
 
 def spare_the_garbage_collector() -> None:
-    """Excludes the long-lived startup objects from garbage collection, and collects rarely: requests leave no cycles."""
+    """Excludes startup objects from garbage collection, and collects rarely because requests leave no cycles."""
     gc.freeze()
     gc.set_threshold(*GC_THRESHOLDS)

@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 LOG = logging.getLogger("pykbroker.broker")
 STOPPED = 0
 # After standard input ends: seconds allowed for controlled shutdown, and then seconds allowed for closing.
-FAREWELL_PATIENCE, STDIN_PATIENCE = 1.0, 10.0
+CONTROLLED_SHUTDOWN_TIMEOUT, CLOSE_TIMEOUT = 1.0, 10.0
 # On standard input this line acts like SIGTERM, which Windows cannot send.
 STOP_LINE = b"pykbroker console: stop\n"
 # Makes garbage collections rare. The second value is low to keep collections of generation 1 short.
@@ -196,11 +196,11 @@ class Stops:
                 self._stop("Requested by the supervisor")
         LOG.warning("standard input has ended: stopping")
         self._node.stop()
-        await trio.sleep(FAREWELL_PATIENCE)
+        await trio.sleep(CONTROLLED_SHUTDOWN_TIMEOUT)
         if self._has_signal:
             return
         self._node.abandon()
-        await trio.sleep(STDIN_PATIENCE)
+        await trio.sleep(CLOSE_TIMEOUT)
         self._everything.cancel()
 
 

@@ -12,7 +12,7 @@ from pykbroker.admin.rpc.http_client import Client, NoAnswer
 from pykbroker.system.processes import detached_python
 
 BROKERS = (1, 2, 3)
-PATIENCE = 60.0  # seconds for which a command waits for its effect
+COMMAND_TIMEOUT = 60.0  # seconds for which a command waits for its effect
 _SETTINGS = (
     "min.insync.replicas=2",
     # The third puzzle needs retention to delete records within seconds.
@@ -34,7 +34,7 @@ class Cluster(NamedTuple):
     def ask(self, path: str, body: object = None) -> None:
         """Sends a request to the cluster's HTTP API. Raises DemoError."""
         try:
-            Client(self.page, None, PATIENCE).ask(path, body)
+            Client(self.page, None, COMMAND_TIMEOUT).ask(path, body)
         except NoAnswer as error:
             raise DemoError(f"That failed: {error}.") from error
 

@@ -9,7 +9,7 @@ from threading import Event, Lock, Thread
 from typing import Any
 
 from pykbroker.demo import shop
-from pykbroker.demo.cluster import PATIENCE, DemoError
+from pykbroker.demo.cluster import COMMAND_TIMEOUT, DemoError
 
 ORDERS_A_SECOND = 5
 
@@ -36,7 +36,7 @@ class Program:
 
     def stop(self) -> None:
         self.stopping.set()
-        if not self.has_ended_by(time.monotonic() + PATIENCE):
+        if not self.has_ended_by(time.monotonic() + COMMAND_TIMEOUT):
             raise DemoError(f"{self.name} is still waiting for a broker.")
 
     def has_ended_by(self, deadline: float) -> bool:

@@ -10,7 +10,7 @@ from kafka.admin import ConfigResource
 from kafka.errors import NoError
 
 from pykbroker.demo import shop
-from pykbroker.demo.cluster import PATIENCE, DemoError
+from pykbroker.demo.cluster import COMMAND_TIMEOUT, DemoError
 from pykbroker.demo.programs import Seller, Service
 from pykbroker.demo.stage import Stage
 from pykbroker.demo.tour import Answer
@@ -62,7 +62,7 @@ def _write(stage: Stage, topic: str, age_ms: int = 0) -> None:
     records = [{"id": number, "customer": name} for number, name in enumerate(shop.CUSTOMERS, 1)]
     with closing(shop.new_producer(stage.servers, "website")) as producer:
         for future in [shop.send(producer, topic, one, at) for one in records]:
-            future.get(PATIENCE)
+            future.get(COMMAND_TIMEOUT)
 
 
 def _set_to_first(stage: Stage, group: str, topic: str) -> None:

@@ -10,14 +10,14 @@ from kafka import KafkaAdminClient, KafkaConsumer, OffsetSpec, TopicPartition
 from kafka.errors import KafkaError
 
 from pykbroker.demo import shop
-from pykbroker.demo.cluster import BROKERS, PATIENCE, Cluster, DemoError
+from pykbroker.demo.cluster import BROKERS, COMMAND_TIMEOUT, Cluster, DemoError
 from pykbroker.demo.programs import Program, Seller, Service
 
 ORDERS = "orders"
 P = TypeVar("P", bound=Program)
 T = TypeVar("T")
 _LOOK_INTERVAL = 0.2  # seconds
-_LONGEST_GOODBYE = 3.0
+_SHUTDOWN_TIMEOUT = 3.0
 
 
 class Stage:
@@ -39,7 +39,7 @@ class Stage:
     def close(self) -> None:
         for one in self.programs.values():
             one.stopping.set()
-        deadline = time.monotonic() + _LONGEST_GOODBYE
+        deadline = time.monotonic() + _SHUTDOWN_TIMEOUT
         for one in self.programs.values():
             one.has_ended_by(deadline)
         self.hang_up()
@@ -57,7 +57,7 @@ class Stage:
 
     def ask(self, question: Callable[[Any], T]) -> T:
         """Calls `question` with the admin client. Retries while leaders or the coordinator move."""
-        deadline = time.monotonic() + PATIENCE / 4
+        deadline = time.monotonic() + COMMAND_TIMEOUT / 4
         while True:
             try:
                 return question(self.admin)
@@ -89,7 +89,7 @@ class Stage:
         return True
 
     def wait(self, what: str, condition: Callable[[], object]) -> None:
-        if not self.comes_true(condition, PATIENCE):
+        if not self.comes_true(condition, COMMAND_TIMEOUT):
             raise DemoError(f"Gave up waiting for {what}. Is a fault on, or a broker down? {self.link('now')}")
 
     def tell_failure(self) -> None:
@@ -126,7 +126,7 @@ class Stage:
     def stored_orders(self) -> set[int]:
         """Reads the orders topic from the start and returns the ids of all orders."""
         ends, found = self.offsets(ORDERS), set()
-        deadline = time.monotonic() + PATIENCE
+        deadline = time.monotonic() + COMMAND_TIMEOUT
         with closing(
             KafkaConsumer(bootstrap_servers=self.servers, client_id="demo", auto_offset_reset="earliest")
         ) as reader:

@@ -5,13 +5,13 @@ from collections.abc import Iterator
 from itertools import count
 
 from pykbroker.demo import shop
-from pykbroker.demo.cluster import BROKERS, PATIENCE, DemoError
+from pykbroker.demo.cluster import BROKERS, COMMAND_TIMEOUT, DemoError
 from pykbroker.demo.programs import Program, Seller, Service
 from pykbroker.demo.stage import ORDERS, Stage
 from pykbroker.text import words
 
 Answer = Iterator[str]
-_LONGEST_WATCHED = 20.0  # seconds to wait for consumers to catch up before the prompt returns
+_CATCH_UP_TIMEOUT = 20.0  # seconds to wait for consumers to catch up before the prompt returns
 _ORDERS_AFTER_KILL = 10
 
 
@@ -64,7 +64,7 @@ def _catch_up(stage: Stage, service: Service) -> Answer:
     yield f"Watch it: {stage.link('group', service.name)}"
     ends, before, began = stage.offsets(service.topic), service.total, time.monotonic()
     stage.run(service)
-    if stage.comes_true(lambda: not stage.lag(service, ends), _LONGEST_WATCHED):
+    if stage.comes_true(lambda: not stage.lag(service, ends), _CATCH_UP_TIMEOUT):
         took = words.duration(time.monotonic() - began)
         yield f"{service.name} has caught up: {words.count(service.total - before, 'record')} in {took}."
     else:
@@ -112,13 +112,13 @@ def revive(stage: Stage, broker: int | None) -> Answer:
 def twice(stage: Stage) -> Answer:
     _need_shop(stage)
     order = shop.new_order(number := next(stage.shop.numbers))
-    first, second = (stage.shop.place(order).get(PATIENCE) for _ in range(2))
+    first, second = (stage.shop.place(order).get(COMMAND_TIMEOUT) for _ in range(2))
     yield (
         f"{order['customer'].title()} clicks Buy twice. Kafka stores order {number} twice, at offsets {first.offset} "
         f"and {second.offset} of partition {first.partition}."
     )
     readers = [one for one in stage.services() if one.topic == ORDERS]
-    stage.comes_true(lambda: all(one.got[number] >= 2 for one in readers if one.runs), _LONGEST_WATCHED)
+    stage.comes_true(lambda: all(one.got[number] >= 2 for one in readers if one.runs), _CATCH_UP_TIMEOUT)
     for one in readers:
         got, done = one.got[number], one.done[number]
         why = ": it remembers the ids of orders" if done < got else ""

@@ -3,15 +3,15 @@
 import re
 from collections.abc import Iterable
 
-_LONGEST_NAME = 100
-_MOST_LISTED = 3
+_MAX_NAME_LENGTH = 100
+_MAX_LISTED_NAMES = 3
 _MAX_KEY_BYTES = 40
 
 
 def name(text: str) -> str:
     """Returns a client-chosen name for a message: truncated if it is long, and quoted unless it is a plain word."""
-    if len(text) > _LONGEST_NAME:
-        text = text[:_LONGEST_NAME] + "…"
+    if len(text) > _MAX_NAME_LENGTH:
+        text = text[:_MAX_NAME_LENGTH] + "…"
     return text if re.fullmatch(r"[\w.:@/+-]+", text) else repr(text)
 
 
@@ -32,8 +32,8 @@ def client(client_id: str, host: str) -> str:
 
 def names(texts: Iterable[str]) -> str:
     shown = [name(text) for text in sorted(set(texts))]
-    if len(shown) > _MOST_LISTED:
-        shown[_MOST_LISTED - 1 :] = [f"{len(shown) - _MOST_LISTED + 1} others"]
+    if len(shown) > _MAX_LISTED_NAMES:
+        shown[_MAX_LISTED_NAMES - 1 :] = [f"{len(shown) - _MAX_LISTED_NAMES + 1} others"]
     return " and ".join(filter(None, [", ".join(shown[:-1]), *shown[-1:]]))
 
 

@@ -15,7 +15,7 @@ _SETUP = """\
 bash, in ~/.bashrc:                    eval "$(pykbroker completion bash)"
 zsh, in ~/.zshrc after compinit:       eval "$(pykbroker completion zsh)"
 fish, in ~/.config/fish/config.fish:   pykbroker completion fish | source"""
-_MOST_NAMES = 10
+_MAX_NAMES = 10
 
 
 def main(arguments: list[str]) -> int:
@@ -67,7 +67,7 @@ def complete(parser: ArgumentParser) -> None:
     if parser.get_default("is_client"):
         actions: list[Any] = parser._actions
         if command in VERBS:
-            for _ in range(_MOST_NAMES):
+            for _ in range(_MAX_NAMES):
                 parser.add_argument("names", action="append")
         for action in actions:
             if not action.option_strings and action.nargs in ("?", "*"):

@@ -16,7 +16,7 @@ from pykbroker.cli.client import client_config, kafka_python_patches
 from pykbroker.cli.client.screen import Failure
 
 _RETRY_SECONDS = 0.1
-_LEAST_PATIENCE = 30
+_MIN_STALL_TIMEOUT = 30
 
 
 class Kafka(NamedTuple):
@@ -30,7 +30,7 @@ class Kafka(NamedTuple):
     @property
     def patience(self) -> float:
         """Returns the seconds that reading or writing may stall. This is long enough for a leader failover."""
-        return max(self.timeout, _LEAST_PATIENCE)
+        return max(self.timeout, _MIN_STALL_TIMEOUT)
 
     def ask(self, question: Callable[..., Any], *arguments: Any) -> Any:
         """Calls `question` and retries retriable errors until the timeout, because the admin client does not retry

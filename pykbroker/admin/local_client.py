@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Any
 
 import trio
 
-from pykbroker.dispatch.dispatcher import Session
+from pykbroker.dispatch.session import Session
 from pykbroker.errors import KafkaError
 from pykbroker.network.file_region import read_region
 from pykbroker.protocol.apis import API_TABLE

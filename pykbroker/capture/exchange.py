@@ -4,8 +4,8 @@ from collections.abc import Callable
 from time import perf_counter
 from typing import Any, ClassVar, NamedTuple
 
-from pykbroker.dispatch.dispatcher import HEADER, Session
 from pykbroker.dispatch.responses import Answer
+from pykbroker.dispatch.session import HEADER, Session
 from pykbroker.errors import KafkaError, MalformedFrame
 from pykbroker.protocol.apis import API_TABLE
 from pykbroker.protocol.headers import decode_request_header, decode_response_header

@@ -6,7 +6,8 @@ The handlers in handlers/controller/ serve direct requests, Envelopes and calls 
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, cast
 
-from pykbroker.dispatch.dispatcher import Dispatcher, Session
+from pykbroker.dispatch.dispatcher import Dispatcher
+from pykbroker.dispatch.session import Session
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.request import FORWARDED, RequestContext
 from pykbroker.services import Services

@@ -37,7 +37,7 @@ from pykbroker.raft.snapshot import SnapshotId
 
 if TYPE_CHECKING:
     from pykbroker.config.broker_config import BrokerConfig
-    from pykbroker.dispatch.dispatcher import Session
+    from pykbroker.dispatch.session import Session
     from pykbroker.protocol.message import Message
     from pykbroker.quota.quota_managers import QuotaManagers
     from pykbroker.request import RequestContext

@@ -4,7 +4,7 @@ from functools import cached_property
 from typing import Any, NamedTuple
 
 from pykbroker.capture.exchange import BYTES, Arrival, Exchange, short_client_id
-from pykbroker.dispatch.dispatcher import Session
+from pykbroker.dispatch.session import Session
 from pykbroker.protocol.apis import ApiKey
 
 _MAX_COPY_BYTES = 16 * 1024  # decoding this many takes a few milliseconds

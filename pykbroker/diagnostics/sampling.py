@@ -9,7 +9,7 @@ from pykbroker.capture.exchange import Arrival
 from pykbroker.capture.tap import Subscriber, resume
 from pykbroker.diagnostics.events.journal import Journal
 from pykbroker.diagnostics.requests import Answered, Asked, Closed, peer_of
-from pykbroker.dispatch.dispatcher import Session
+from pykbroker.dispatch.session import Session
 from pykbroker.protocol.apis import ApiKey
 
 # How many requests of one API are sampled for a connection between two sweeps.

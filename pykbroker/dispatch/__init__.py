@@ -2,7 +2,8 @@
 
 served           the table of APIs, and ServedApi, which loads a handler
 responses        encodes responses and errors; the requests that wait for a coroutine, a thread or an import
-dispatcher       Dispatcher for a node, Session for a connection, and the hooks that capture/tap.py uses
+dispatcher       the state that all connections of a node share
+session          one connection: reads each request and calls its handler, or the hooks of capture/tap.py
 sasl_session     the Session of a listener with SASL
 metered_request  counts requests against quotas, and throttles their clients
 """

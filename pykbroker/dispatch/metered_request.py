@@ -1,21 +1,19 @@
-"""Requests where clients have quotas: what each uses is counted, and who uses too much is told, and not read from for a
-time. Kafka: RequestHandlerHelper, ThrottledChannel.
+"""Counts requests against quotas. A client that exceeds one gets a throttle time, and is not read from for that long.
 
-The bytes of Produce and the time of every request are counted here; Fetch counts itself before it answers, and the
-controller what it changes. What nodes ask of each other is exempt.
+The bytes of Produce and the time of every request are counted here. Fetch counts its own bytes before it responds, and
+the controller counts mutations. Requests between nodes are exempt. Kafka: RequestHandlerHelper, ThrottledChannel.
 
-ShareFetch is answered in full before its client is muted: its records are acquired, and in Kafka's empty answer nobody
-would hear of them until their locks end.
+ShareFetch gets its full response before its client is muted. Its records are already acquired, so after Kafka's empty
+response no consumer would get them until their locks expire.
 """
 
 import struct
 import types
-from collections.abc import Coroutine, Generator
+from collections.abc import Callable, Coroutine, Generator
 from functools import partial
-from typing import Any, Final
+from typing import Any, Final, Protocol
 
-from pykbroker.dispatch.dispatcher import LARGE_REQUEST, Session
-from pykbroker.dispatch.responses import Answer, Later
+from pykbroker.dispatch.responses import LARGE_REQUEST, Answer, Later
 from pykbroker.dispatch.served import ServedApi
 from pykbroker.pending import in_thread
 from pykbroker.protocol.apis import ApiKey
@@ -25,11 +23,28 @@ _START: Final = struct.Struct(">hh")  # API key, version
 _INT32: Final = struct.Struct(">i")
 
 
-def begin_metered(session: Session, quotas: QuotaManagers, frame: memoryview, received_at: float) -> "Answer | Later":
-    """As Session.begin."""
+class MeteredSession(Protocol):
+    """The members of Session that metering uses."""
+
+    apis: dict[int, ServedApi]
+    principal: str
+    client_id: str | None
+
+    @property
+    def may_stay(self) -> bool: ...
+
+
+def begin_metered(
+    begin: Callable[..., Answer | Later],
+    session: MeteredSession,
+    quotas: QuotaManagers,
+    frame: memoryview,
+    received_at: float,
+) -> Answer | Later:
+    """Calls `begin`, which is Session.begin, and counts what the request uses."""
     usage = Usage(quotas)
     usage.go_on()
-    answer = Session.begin(session, frame, received_at, usage)
+    answer = begin(session, frame, received_at, usage)
     usage.pause()
     key, version = _START.unpack_from(frame)
     api = session.apis[key]
@@ -44,13 +59,13 @@ def begin_metered(session: Session, quotas: QuotaManagers, frame: memoryview, re
 
 
 class MeteredRequest:
-    """One that waits for its answer, or whose client is throttled."""
+    """A request that waits for its response, or whose client is throttled."""
 
     __slots__ = ("_answer", "_api", "_produced", "_session", "_usage", "_version", "keeps_frame")
 
     def __init__(
         self,
-        session: Session,
+        session: MeteredSession,
         api: ServedApi,
         version: int,
         usage: Usage,
@@ -67,11 +82,11 @@ class MeteredRequest:
 
     @property
     def throttle_time(self) -> float:
-        """Seconds after the answer in which nothing is read from the client."""
+        """Seconds after the response in which nothing is read from the client."""
         return self._usage.throttle_ms / 1000
 
     async def finish(self) -> Answer:
-        """As that of Suspended."""
+        """Waits for the response, and adds the throttle time. Raises MalformedFrame."""
         answer, session, usage = self._answer, self._session, self._usage
         if not (answer is None or isinstance(answer, (bytearray, tuple))):
             answer = await self._measured(answer.finish())
@@ -81,12 +96,12 @@ class MeteredRequest:
         if answer is None or not milliseconds:
             return answer
         whole = answer if isinstance(answer, bytearray) else bytearray().join(answer[0])
-        tell = partial(_tell, self._api, self._version, whole, milliseconds)
-        return await in_thread(tell) if len(whole) > LARGE_REQUEST else tell()
+        rewrite = partial(_with_throttle_time, self._api, self._version, whole, milliseconds)
+        return await in_thread(rewrite) if len(whole) > LARGE_REQUEST else rewrite()
 
     @types.coroutine
     def _measured(self, work: Coroutine[Any, Any, Answer]) -> Generator[Any, Any, Answer]:
-        """Awaits `work`; what it takes while it has its turn counts."""
+        """Awaits `work`, and counts only the time in which it runs."""
         usage = self._usage
         sent = None
         while True:
@@ -106,7 +121,7 @@ class MeteredRequest:
 
 
 def is_for_nodes(api: ServedApi) -> bool:
-    """Whether it takes CLUSTER_ACTION, which clients don't have."""
+    """Returns whether the API needs CLUSTER_ACTION, which clients don't have."""
     info = api.info
     if "broker" not in info.listeners or (info.cluster_action and not info.forwardable):
         return True
@@ -117,14 +132,14 @@ def _size(answer: Answer) -> int:
     return answer[1] if isinstance(answer, tuple) else len(answer or b"")
 
 
-def _tell(api: ServedApi, version: int, answer: bytearray, milliseconds: int) -> bytearray:
-    """The answer, with its throttle time where the API has one."""
+def _with_throttle_time(api: ServedApi, version: int, answer: bytearray, milliseconds: int) -> bytearray:
+    """Returns the response with the throttle time, if the API has such a field."""
     body = 9 if version >= api.response_flexible else 8
     response: Any = api.response_class.decode(memoryview(answer), version, body)[0]
     if not hasattr(response, "throttle_time_ms"):
         return answer
     response.throttle_time_ms = milliseconds
-    told = answer[:body]
-    response.encode_into(told, version)
-    _INT32.pack_into(told, 0, len(told) - 4)
-    return told
+    frame = answer[:body]
+    response.encode_into(frame, version)
+    _INT32.pack_into(frame, 0, len(frame) - 4)
+    return frame

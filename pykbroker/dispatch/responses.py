@@ -18,6 +18,7 @@ from pykbroker.request import RawResponse, RequestContext
 from pykbroker.services import Services
 
 LOG = logging.getLogger("pykbroker.dispatch")
+LARGE_REQUEST = 32 * 1024  # decoding this many bytes takes about ten milliseconds
 MANY_ROWS = 1000  # encoding this many entries takes a few milliseconds
 PREFIX = struct.Struct(">ii")  # frame length, correlation id
 _IMPORTED: set[tuple[str, str, str]] = set()  # by any broker of this process

@@ -1,4 +1,4 @@
-"""A connection on a listener with SASL: nothing but a login, until the client is known; then a Session like others."""
+"""The Session of a listener with SASL. It accepts only authentication requests until the client is known."""
 
 import struct
 from functools import partial
@@ -6,9 +6,9 @@ from typing import TYPE_CHECKING, Any, Final, cast
 
 from pykbroker.diagnostics.events.connections import LONGEST_NAME, CredentialsRefused, LoginMismatch
 from pykbroker.diagnostics.events.journal import note
-from pykbroker.dispatch.dispatcher import HEADER, Dispatcher, Session
 from pykbroker.dispatch.responses import Answer, Later, encode_answer, encode_error
 from pykbroker.dispatch.served import ServedApi
+from pykbroker.dispatch.session import HEADER, Session, SessionHost
 from pykbroker.errors import AuthenticationFailed, KafkaError, MalformedFrame
 from pykbroker.protocol.apis import API_TABLE, ApiKey
 from pykbroker.protocol.error_codes import ErrorCode
@@ -24,13 +24,13 @@ _LOGIN: Final = frozenset((ApiKey.SASL_HANDSHAKE, ApiKey.SASL_AUTHENTICATE))
 
 
 class SaslSession(Session):
-    """`ends`: until when the client is logged in."""
+    """`_ends` is the time at which the client must authenticate again."""
 
     __slots__ = ("_ends", "_listener", "_login")
 
     def __init__(
         self,
-        dispatcher: Dispatcher,
+        dispatcher: SessionHost,
         listener: SaslListener,
         security_protocol: str,
         client: tuple[str, int],
@@ -43,11 +43,11 @@ class SaslSession(Session):
 
     @property
     def may_stay(self) -> bool:
-        """Not before the login."""
+        """False until the client has authenticated."""
         return self._login.identity is not None
 
     def authenticated(self, principal: str) -> None:
-        """A certificate is no login here."""
+        """Ignores the principal of a certificate, because SASL decides here."""
 
     def admit(self, start: memoryview, size: int) -> None:
         self.check_size(size)
@@ -81,9 +81,9 @@ class SaslSession(Session):
             if key != ApiKey.SASL_HANDSHAKE and now >= self._ends:
                 raise AuthenticationFailed("its session has ended, and it has not logged in again")
             if key != ApiKey.SASL_HANDSHAKE or not login.may_renew(now):
-                return super().begin(frame, now)  # which refuses it: not now
+                return super().begin(frame, now)  # the handler rejects it
         elif key == ApiKey.API_VERSIONS and login.step is Step.VERSIONS_OR_HANDSHAKE:
-            self.apis[key].load()  # the step hangs on the answer
+            self.apis[key].load()  # the next step depends on the response
             answer = super().begin(frame, now)
             if isinstance(answer, bytearray) and answer[8:10] == b"\0\0":  # its error code
                 login.step = Step.HANDSHAKE
@@ -138,7 +138,7 @@ class SaslSession(Session):
         return bytearray(_INT32.pack(len(answer)) + answer)
 
     def _take_identity(self) -> None:
-        """Who logs in again has to finish before it may go on."""
+        """Updates the principal. A client that reauthenticates must finish that before any other request."""
         login = self._login
         if login.step is not Step.LOGGED_IN:
             self._ends = NOT_YET

@@ -31,8 +31,9 @@ from pykbroker.coordinator.transaction.marker_writer import MarkerWriter
 from pykbroker.coordinator.transaction.service import ClusterAccess, TransactionCoordinatorService
 from pykbroker.diagnostics.events.journal import JOURNAL
 from pykbroker.diagnostics.why_loop import Why
-from pykbroker.dispatch.dispatcher import Dispatcher, Session
+from pykbroker.dispatch.dispatcher import Dispatcher
 from pykbroker.dispatch.served import SERVED, TELEMETRY
+from pykbroker.dispatch.session import Session
 from pykbroker.errors import KafkaError
 from pykbroker.ids import DIRECTORY_UNASSIGNED, Endpoint, TopicPartition, Uuid
 from pykbroker.log.cleaner.cleaner_loop import CleanerLoop
@@ -75,8 +76,7 @@ if TYPE_CHECKING:
     from pykbroker.telemetry.client_metrics_manager import ClientMetricsManager
 
 LOG = logging.getLogger("pykbroker.broker")
-# Seconds that requests under way have to be answered when the broker stops.
-PATIENCE = 5.0
+DRAIN_TIMEOUT = 5.0  # seconds in which requests in progress may finish when the broker stops
 MOVE_RATE = "replica.alter.log.dirs.io.max.bytes.per.second"
 
 
@@ -90,13 +90,13 @@ class Broker:
         connect: "Connect | None" = None,
         files: "Files | None" = None,
     ) -> None:
-        """`connect`: how other nodes are reached, by default over TCP. `files`: the file system, by default the
-        machine's."""
+        """`connect` reaches other nodes (default: TCP). `files` is the file system (default: the machine's)."""
         self.clock: Clock = clock or SystemClock()
         self.node_id = config.node_id
         self.is_serving = False
         self._static = config
         self._stop = trio.Event()
+        self.wait_until_stopping = self._stop.wait
         self._farewell = trio.CancelScope()
         self._failure: str | None = None
         self._starting = trio.CancelScope()
@@ -119,7 +119,6 @@ class Broker:
         self.dispatcher = Dispatcher(self, {**SERVED, **TELEMETRY}, config.unstable_api_versions_enable)
         self.why = Why(self, self._endpoint_of, lambda *whom: self.connect(*whom))
         self.tap = Tap(self.dispatcher, self.why.sampler)
-        self.why.sampler.sessions = self.tap.sessions  # type: ignore[attr-defined]  # temporary alias
         self._source: MetadataSource
         self.dynamic_config = DynamicBrokerConfig(config, self.node_id)
         self.replicas = ReplicaManager(
@@ -316,9 +315,6 @@ class Broker:
     def is_stopping(self) -> bool:
         return self._stop.is_set()
 
-    async def wait_until_stopping(self) -> None:
-        await self._stop.wait()
-
     def stop(self) -> None:
         """Lets run() end in order."""
         self._stop.set()
@@ -480,13 +476,11 @@ class Broker:
 
     async def _serve(self, lifecycle: LifecycleLoop, on_ready: Callable[[str, int], None]) -> None:
         """Until stop(), and until the requests under way are answered."""
-        dispatcher = self.dispatcher
-        dispatcher.logins = self._logins
-        dispatcher.on_close = self.on_disconnect
+        self.dispatcher.logins, self.dispatcher.on_close = self._logins, self.on_disconnect
 
         def open_session(listener: str, protocol: str, address: Address) -> Session:
             client, local = (address.client_host, address.client_port), (address.local_host, address.local_port)
-            return dispatcher.open_session(listener, protocol, client, local)
+            return self.dispatcher.open_session(listener, protocol, client, local)
 
         server = SocketServer(self._bound, self.config, self.clock, open_session, lambda: self.image.client_quotas)
         self.socket_server = server
@@ -508,7 +502,7 @@ class Broker:
             if self._shares is not None:
                 self._shares.partitions.close()
             self.replicas.shut_down()
-            server.stop(PATIENCE)
+            server.stop(DRAIN_TIMEOUT)
 
     def _apply_changes_to(self, server: SocketServer) -> None:
         """Dynamic configs of the broker, as they change."""

@@ -17,7 +17,7 @@ from pykbroker.node.shared_server import logins
 from pykbroker.raft.opening import is_fresh, open_metadata_log
 
 if TYPE_CHECKING:
-    from pykbroker.dispatch.dispatcher import Session
+    from pykbroker.dispatch.session import Session
     from pykbroker.log.log_manager import LogDirectory
     from pykbroker.network.listener import Address
     from pykbroker.network.socket_server import SocketServer

@@ -3,8 +3,8 @@
 from typing import Any
 
 from pykbroker.controller.apis import ControllerDispatcher
-from pykbroker.dispatch.dispatcher import Session
 from pykbroker.dispatch.responses import Suspended
+from pykbroker.dispatch.session import Session
 from pykbroker.protocol.headers import decode_response_header, encode_request_header
 from pykbroker.protocol.message import Message
 from pykbroker.protocol.message_classes import response_class

@@ -3,9 +3,11 @@
 import random
 import struct
 from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pytest
 
+from pykbroker.capture.exchange import Arrival
 from pykbroker.diagnostics.batches import stored_batch, stored_batches
 from pykbroker.diagnostics.requests import Answered, Asked
 from pykbroker.ids import Uuid
@@ -25,8 +27,12 @@ def frame(version, codec=0):
     return struct.pack(">hhih", 0, version, 1, -1) + bytes(version >= 9) + bytes(request.encode(version))
 
 
+def answered(head, version):
+    return Answered(Asked(Arrival(Mock(), memoryview(head), 0.0, 0, version, 1, None)))
+
+
 def read(head, version):
-    return stored_batch(Answered(Asked(None, 0, version, head, 1 << 20, 0.0, False), [], 0), VIEW)
+    return stored_batch(answered(head, version), VIEW)
 
 
 @pytest.mark.parametrize("version", [3, 8, 9, 12, 13])
@@ -44,7 +50,7 @@ def test_each_batch_of_a_request_is_read(version):
     topics = [TopicProduceData(name=TOPIC.name, topic_id=TOPIC.id, partition_data=one) for one in (rows[:3], rows[3:])]
     body = bytes(ProduceRequest(topic_data=topics).encode(version))
     head = struct.pack(">hhih", 0, version, 1, -1) + bytes(version >= 9) + body
-    batches = stored_batches(Answered(Asked(None, 0, version, head, len(head), 0.0, False), [], 0), VIEW)
+    batches = stored_batches(answered(head, version), VIEW)
     assert [(one.partition.partition, one.records[0].key) for one in batches] == [(n, b"%d" % n) for n in range(4)]
 
 

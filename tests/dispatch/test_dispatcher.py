@@ -10,9 +10,10 @@ import pytest
 import trio
 import trio.testing
 
-from pykbroker.dispatch.dispatcher import LARGEST_CONTROL_REQUEST, Dispatcher, Session
+from pykbroker.dispatch.dispatcher import Dispatcher
 from pykbroker.dispatch.responses import Suspended
 from pykbroker.dispatch.served import FORWARDED, SERVED, TELEMETRY, advertised
+from pykbroker.dispatch.session import LARGEST_CONTROL_REQUEST, Session
 from pykbroker.errors import KafkaError, MalformedFrame
 from pykbroker.handlers.errors import UNEXPECTED
 from pykbroker.protocol.apis import API_TABLE, ApiKey

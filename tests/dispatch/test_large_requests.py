@@ -10,8 +10,7 @@ from typing import Any
 import pytest
 import trio
 
-from pykbroker.dispatch.dispatcher import LARGE_REQUEST
-from pykbroker.dispatch.responses import MANY_ROWS, LargeRequest, Suspended
+from pykbroker.dispatch.responses import LARGE_REQUEST, MANY_ROWS, LargeRequest, Suspended
 from pykbroker.errors import KafkaError, MalformedFrame
 from pykbroker.handlers.large_messages import GcTuning, count_rows, free_gradually
 from pykbroker.protocol.apis import ApiKey

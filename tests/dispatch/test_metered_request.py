@@ -11,9 +11,11 @@ import trio
 from pykbroker.clock import ManualClock
 from pykbroker.config.broker_config import BrokerConfig
 from pykbroker.controller.apis import SERVED_BY_CONTROLLER
-from pykbroker.dispatch.dispatcher import LARGE_REQUEST, Dispatcher, Session
+from pykbroker.dispatch.dispatcher import Dispatcher
 from pykbroker.dispatch.metered_request import MeteredRequest, is_for_nodes
+from pykbroker.dispatch.responses import LARGE_REQUEST
 from pykbroker.dispatch.served import FORWARDED, SERVED
+from pykbroker.dispatch.session import Session
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.headers import encode_request_header
 from pykbroker.protocol.message import Message

@@ -3,8 +3,8 @@
 import struct
 from collections.abc import Callable, Iterator
 
-from pykbroker.dispatch.dispatcher import LARGEST_CONTROL_REQUEST
 from pykbroker.dispatch.served import SERVED, TELEMETRY
+from pykbroker.dispatch.session import LARGEST_CONTROL_REQUEST
 from pykbroker.protocol.apis import API_TABLE
 from pykbroker.protocol.damage import MAX_ELEMENTS
 from pykbroker.protocol.enums import CoordinatorType

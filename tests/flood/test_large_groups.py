@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 import trio
 
-from pykbroker.dispatch.dispatcher import LARGEST_CONTROL_REQUEST
+from pykbroker.dispatch.session import LARGEST_CONTROL_REQUEST
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.headers import decode_response_header
 from pykbroker.protocol.message import Message

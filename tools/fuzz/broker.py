@@ -15,8 +15,9 @@ import trio
 import trio.testing
 
 from pykbroker.config.broker_config import BrokerConfig
-from pykbroker.dispatch.dispatcher import Dispatcher, Session
+from pykbroker.dispatch.dispatcher import Dispatcher
 from pykbroker.dispatch.responses import FirstRequest, LargeRequest, Suspended
+from pykbroker.dispatch.session import Session
 from pykbroker.errors import KafkaError, MalformedFrame
 from pykbroker.ids import Uuid
 from pykbroker.node.broker import Broker

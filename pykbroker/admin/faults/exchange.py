@@ -5,8 +5,8 @@ from typing import Any, NamedTuple
 
 from pykbroker.admin.faults.match import Match
 from pykbroker.admin.local.node import Node
-from pykbroker.capture import exchange
 from pykbroker.capture.entries import ANYWHERE, Entries, Place, first_error
+from pykbroker.capture.exchange import Arrival, Exchange
 from pykbroker.config.redaction import redacted_json
 from pykbroker.errors import MalformedFrame
 from pykbroker.node.advanceable_clock import MACHINE
@@ -33,14 +33,14 @@ class Request(NamedTuple):
     fault: str | None
 
 
-class LoggedExchange(exchange.Exchange):
+class LoggedExchange(Exchange):
     """`began` and `ended` are MACHINE.monotonic().
 
     `is_served`: the request has reached the broker, which a fault may delay or prevent."""
 
     now = staticmethod(MACHINE.monotonic)
 
-    def __init__(self, arrival: exchange.Arrival, node: Node) -> None:
+    def __init__(self, arrival: Arrival, node: Node) -> None:
         super().__init__(arrival)
         self.node, self.broker, self.image = node, node.broker, node.broker.image
         self.session, self.client_id = arrival.session, arrival.client_id
@@ -115,6 +115,3 @@ class LoggedExchange(exchange.Exchange):
             self.response_bytes > 0,
             ", ".join(self.faults) or None,
         )
-
-
-Exchange = LoggedExchange

@@ -16,8 +16,8 @@ from pykbroker.admin.local_broker import LocalBroker
 from pykbroker.admin.operation import broker_call, operation
 from pykbroker.capture.exchange import Arrival
 from pykbroker.capture.tap import Interceptor
-from pykbroker.dispatch.dispatcher import Serve, Session
 from pykbroker.dispatch.responses import Answer, Later
+from pykbroker.dispatch.session import Serve, Session
 
 T = TypeVar("T")
 P = ParamSpec("P")

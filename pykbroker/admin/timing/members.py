@@ -20,7 +20,7 @@ from pykbroker.capture.entries import Place
 from pykbroker.coordinator.group.classic.group import ClassicGroup
 from pykbroker.coordinator.group.member_timers import rebalance_timers, session_timer
 from pykbroker.coordinator.timers import Timers
-from pykbroker.dispatch.dispatcher import Session
+from pykbroker.dispatch.session import Session
 from pykbroker.protocol.apis import ApiKey
 
 if TYPE_CHECKING:

@@ -6,7 +6,7 @@ Kafka: EnvelopeUtils.
 import ipaddress
 
 from pykbroker.controller.controller import Controller
-from pykbroker.dispatch.dispatcher import Session
+from pykbroker.dispatch.session import Session
 from pykbroker.errors import KafkaError, MalformedFrame
 from pykbroker.ids import TokenPrincipal
 from pykbroker.protocol.apis import API_TABLE

@@ -8,7 +8,7 @@ from typing import NamedTuple
 from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.local_broker import LocalBroker
 from pykbroker.admin.operation import broker_call
-from pykbroker.dispatch.dispatcher import Session
+from pykbroker.dispatch.session import Session
 from pykbroker.errors import MalformedFrame
 from pykbroker.pending import Turn
 from pykbroker.protocol.messages.api_versions import ApiVersionsRequest

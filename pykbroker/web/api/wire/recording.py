@@ -13,7 +13,7 @@ from time import time_ns
 from pykbroker.capture.abridged import AbridgedExchange
 from pykbroker.capture.exchange import Arrival, short_client_id
 from pykbroker.capture.tap import Subscriber, resume
-from pykbroker.dispatch.dispatcher import Session
+from pykbroker.dispatch.session import Session
 from pykbroker.web.api.wire.summary import Summary
 
 # While fewer requests than the first number are kept in this second, one lane may keep as many as the second.

@@ -1,0 +1,305 @@
+"""Routes a request frame to its handler: header, version check, decoding. Kafka: KafkaApis.handle.
+
+A handler that need not wait is a plain function, and its response wakes no task. A coroutine becomes a Suspended, which
+wakes the connection's task. Work that would block the event loop runs elsewhere: a thread decodes large requests and
+encodes responses with many entries, and handlers that build many entries pause (pending.pause_after). A plain handler
+may also define `handle_large`, a coroutine function for requests of more than LARGE_REQUEST bytes.
+"""
+
+import struct
+from collections.abc import Callable
+from functools import partial
+from types import CoroutineType
+from typing import TYPE_CHECKING, Protocol
+
+from pykbroker.diagnostics.events.connections import LONGEST_NAME, Caller, SentRemovedVersion
+from pykbroker.diagnostics.events.journal import note
+from pykbroker.dispatch.responses import (
+    LARGE_REQUEST,
+    PREFIX,
+    Answer,
+    FirstRequest,
+    LargeRequest,
+    Later,
+    Suspended,
+    encode_answer,
+    encode_error,
+    request_name,
+)
+from pykbroker.dispatch.served import ServedApi
+from pykbroker.errors import MalformedFrame, VersionRemoved
+from pykbroker.handlers.response_cache import MAX_CACHED_REQUEST_BYTES
+from pykbroker.protocol.apis import ApiKey
+from pykbroker.protocol.error_codes import ErrorCode
+from pykbroker.protocol.headers import decode_request_header
+from pykbroker.protocol.message import Message
+from pykbroker.request import RawResponse, RequestContext
+from pykbroker.services import Services
+
+if TYPE_CHECKING:
+    from pykbroker.quota.quota_managers import QuotaManagers, Usage
+
+LARGEST_CONTROL_REQUEST = 8 * 1024 * 1024  # bytes; only requests that carry records may be as large as sockets allow
+_CARRIES_RECORDS = frozenset((ApiKey.PRODUCE,))
+
+_API_VERSIONS = int(ApiKey.API_VERSIONS)
+HEADER = struct.Struct(">hhih")  # API key, version, correlation id, length of the client id
+_INT16 = struct.Struct(">h")
+_ANSWERS = (bytearray, RawResponse, Message)  # what handle_frame returns besides None and coroutines
+
+Serve = Callable[[], Answer | Later]
+Intercept = Callable[["Session", memoryview, float], Answer | Later]  # is called instead of Session.begin
+
+
+class RequestTap(Protocol):
+    """The dispatcher's view of capture.tap.Tap."""
+
+    def sample(self, session: "Session", frame: memoryview, received_at: float, serve: Serve) -> Answer | Later: ...
+    def watch(self, session: "Session", frame: memoryview, received_at: float, serve: Serve) -> Answer | Later: ...
+    def closed(self, session: "Session") -> None: ...
+
+
+class SessionHost(Protocol):
+    """The members of Dispatcher that a session uses."""
+
+    broker: Services
+    apis: dict[int, ServedApi]
+    on_close: Callable[[object], None] | None
+    tap: RequestTap | None
+    intercept: Intercept | None
+    has_detour: bool
+
+    @property
+    def quotas(self) -> "QuotaManagers | None": ...
+
+
+class Session:
+    """The state of one connection. It handles one request at a time."""
+
+    __slots__ = (
+        "_broker",
+        "_client_id_bytes",
+        "_close_listeners",
+        "_dispatcher",
+        "_last",
+        "_on_close",
+        "_who",
+        "apis",
+        "client_host",
+        "client_id",
+        "client_port",
+        "introduction",
+        "is_intercepted",
+        "listener_name",
+        "local_host",
+        "local_port",
+        "name",
+        "principal",
+        "security_protocol",
+        "untapped",
+    )
+
+    def __init__(
+        self,
+        dispatcher: SessionHost,
+        listener_name: str,
+        security_protocol: str,
+        client: tuple[str, int],
+        local: tuple[str, int],
+        principal: str,
+    ) -> None:
+        self.apis = dispatcher.apis
+        self._on_close = dispatcher.on_close
+        self._broker = dispatcher.broker
+        self._dispatcher = dispatcher
+        self.is_intercepted = False  # the interceptor has seen the current request
+        self._close_listeners: tuple[Callable[[], None], ...] = ()
+        self.untapped: frozenset[int] = frozenset()  # the APIs that bypass the tap
+        self.client_id: str | None = None
+        self._client_id_bytes = b""
+        self._last: tuple[int, int, int] | None = None  # API key, version, correlation id
+        self.introduction: tuple[int, bytes] | None = None  # version and body of the client's ApiVersions request
+        self.listener_name = listener_name
+        self.security_protocol = security_protocol
+        self.client_host, self.client_port = client
+        self.local_host, self.local_port = local
+        self.principal = principal
+        self.name = f"connection from {self.client_host}:{self.client_port} on {listener_name}"
+        # A cached response may depend on these and on the request's body.
+        self._who = listener_name, security_protocol, principal, client[0], local
+
+    @property
+    def may_stay(self) -> bool:
+        """Always true, because clients need not authenticate here."""
+        return True
+
+    @property
+    def caller(self) -> Caller:
+        return Caller((self.client_id or "")[:LONGEST_NAME], self.client_host, self.local_port, self.security_protocol)
+
+    @property
+    def last_request(self) -> str:
+        """API, version and correlation id of the latest request."""
+        if self._last is None:
+            return "the first bytes"
+        key, version, correlation_id = self._last
+        return f"{self.apis[key].name} v{version} #{correlation_id}"
+
+    def check_size(self, size: int) -> None:
+        """Accepts a frame of any size: clients need not authenticate here."""
+
+    def admit(self, start: memoryview, size: int) -> None:
+        """Rejects a large frame by its first bytes, before the rest is received. Raises MalformedFrame."""
+        if len(start) < 2:
+            return
+        (key,) = _INT16.unpack_from(start)
+        api = self.apis.get(key)
+        if api is None:
+            raise MalformedFrame(f"request of {size} bytes for API key {key}, which is not served")
+        if size > LARGEST_CONTROL_REQUEST and key not in _CARRIES_RECORDS:
+            raise MalformedFrame(f"{api.name} request of {size} bytes, more than {LARGEST_CONTROL_REQUEST}")
+
+    def begin(self, frame: memoryview, received_at: float, usage: "Usage | None" = None) -> "Answer | Later":
+        """Starts a request. Returns the response frame, None for no response, or a Later.
+
+        The caller must await a Later's finish() next, in any case, and must close the connection on MalformedFrame.
+        """
+        if self._dispatcher.has_detour and usage is None:
+            if self._dispatcher.intercept is not None and not self.is_intercepted:
+                return self._dispatcher.intercept(self, frame, received_at)
+            if (quotas := self._dispatcher.quotas) is not None:
+                from pykbroker.dispatch.metered_request import begin_metered
+
+                return begin_metered(Session.begin, self, quotas, frame, received_at)
+        try:
+            key, version, correlation_id, client_id_length = HEADER.unpack_from(frame)
+        except struct.error:
+            raise MalformedFrame(f"frame of {len(frame)} bytes is too short for a request header") from None
+        api = self.apis.get(key)
+        if api is None:
+            raise MalformedFrame(f"request for API key {key} version {version}, which is not served")
+        if not api.min_version <= version <= api.max_version:
+            return self._unsupported(api, version, correlation_id, frame)
+        self._last = key, version, correlation_id
+        if not api.loaded:
+            # Session.begin and not self.begin: a subclass has checked this request already.
+            return FirstRequest(api, partial(Session.begin, self, frame, received_at, usage))
+        if key not in self.untapped and self._dispatcher.tap is not None:
+            serve = partial(Session.begin, self, frame, received_at, usage)
+            return self._dispatcher.tap.sample(self, frame, received_at, serve)
+        api.requests[version] += 1
+        position = self._read_header(frame, client_id_length, version >= api.request_flexible)
+        question = None
+        if api.basis is not None and len(frame) <= MAX_CACHED_REQUEST_BYTES:
+            question = version, self._who, bytes(frame[position:])
+            if key == _API_VERSIONS:
+                self.introduction = version, question[2]
+            wanted = question, api.variant(self._broker, None)
+            prepared = api.prepared.find(api.basis(self._broker), wanted, received_at)
+            if prepared is not None:
+                PREFIX.pack_into(prepared, 0, len(prepared) - 4, correlation_id)
+                return prepared
+        ctx = RequestContext(
+            key,
+            version,
+            correlation_id,
+            self.client_id,
+            self.listener_name,
+            self.security_protocol,
+            self.principal,
+            self.client_host,
+            self.client_port,
+            self.local_host,
+            self.local_port,
+            received_at,
+            usage,
+            self.introduction,
+        )
+        request = None
+        try:
+            if api.handle_frame is not None and (api.handle_large is None or len(frame) <= LARGE_REQUEST):
+                result = api.handle_frame(self._broker, ctx, frame, position)
+                if result is None or isinstance(result, _ANSWERS):
+                    return encode_answer(api, ctx, result)
+                coroutine = result
+            elif len(frame) > LARGE_REQUEST:
+                return LargeRequest(self._broker, self.name, api, ctx, bytes(frame), position)
+            else:
+                request, _ = api.request_class.decode(frame, version, position)
+                result = api.handle(self._broker, ctx, request)
+                if not isinstance(result, CoroutineType):
+                    answer = encode_answer(api, ctx, result)
+                    if question is not None and isinstance(answer, bytearray):
+                        api.prepared.keep((question, api.variant(self._broker, result)), answer)
+                    return answer
+                coroutine = result
+        except MalformedFrame as error:
+            raise MalformedFrame(f"{request_name(api, ctx)}: {error}") from error
+        except Exception as error:
+            return encode_error(self.name, api, ctx, frame, request, error)
+        if request is None and not api.keeps_frame:
+            frame = memoryview(bytes(frame))  # an error may need it after the buffer has gone
+        return Suspended(self.name, api, ctx, frame, request, coroutine)
+
+    def authenticated(self, principal: str) -> None:
+        """Sets the principal of all later requests."""
+        self.principal = principal
+        self._who = self.listener_name, self.security_protocol, principal, self.client_host, self._who[-1]
+
+    def add_close_listener(self, listener: Callable[[], None]) -> None:
+        """Calls `listener` when the connection has closed."""
+        self._close_listeners += (listener,)
+
+    def closed(self) -> None:
+        """Notifies the listeners that the connection has closed, so that they release what its client held."""
+        listeners, self._close_listeners = self._close_listeners, ()
+        for listener in listeners:
+            listener()
+        if self._dispatcher.tap is not None:
+            self._dispatcher.tap.closed(self)
+        if self._on_close is not None:
+            self._on_close((self.local_host, self.local_port, self.client_host, self.client_port))
+
+    def _read_header(self, frame: memoryview, client_id_length: int, flexible: bool) -> int:
+        """Stores the client id and returns the position of the body. Raises MalformedFrame."""
+        position = 10 + client_id_length
+        if client_id_length >= 0 and position + flexible <= len(frame) and not (flexible and frame[position]):
+            raw = frame[10:position]
+            if raw != self._client_id_bytes or self.client_id is None:
+                self.client_id = _client_id(raw)
+                self._client_id_bytes = bytes(raw)
+            return position + flexible
+        header = decode_request_header(frame)
+        self.client_id = header.client_id
+        self._client_id_bytes = (header.client_id or "").encode()
+        return header.body_position
+
+    def _caller_of(self, frame: memoryview) -> Caller:
+        """Identifies the client of a request that is rejected before its header is read."""
+        length = min(HEADER.unpack_from(frame)[3], LONGEST_NAME)
+        return self.caller._replace(client=_client_id(frame[10 : 10 + max(length, 0)]))
+
+    def _unsupported(self, api: ServedApi, version: int, correlation_id: int, frame: memoryview) -> Answer:
+        """Closes the connection, as Kafka does. Only ApiVersions gets a v0 response with the range (KIP-511)."""
+        if api.info.key != ApiKey.API_VERSIONS:
+            reason = f"{api.name} v{version}, supported are {api.min_version} to {api.max_version}"
+            if 0 <= version < api.min_version:
+                note(SentRemovedVersion(self._caller_of(frame), api.info.key, version))
+                raise VersionRemoved(reason)
+            raise MalformedFrame(reason)
+        out = bytearray(8)
+        out += _UNSUPPORTED_API_VERSIONS.pack(
+            ErrorCode.UNSUPPORTED_VERSION, 1, ApiKey.API_VERSIONS, api.min_version, api.max_version
+        )
+        PREFIX.pack_into(out, 0, len(out) - 4, correlation_id)
+        return out
+
+
+def _client_id(raw: memoryview) -> str:
+    try:
+        return str(raw, "utf-8")
+    except UnicodeDecodeError:
+        return str(raw, "utf-8", "replace")  # as Java's decoder does
+
+
+_UNSUPPORTED_API_VERSIONS = struct.Struct(">hihhh")  # error, one row: key, lowest, highest

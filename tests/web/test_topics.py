@@ -9,7 +9,7 @@ from itertools import count
 from urllib.request import Request, urlopen
 
 import pytest
-from confluent_kafka import Consumer, Producer, TopicPartition
+from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
 
 from pykbroker.serde import saved_topic
 from pykbroker.serde.record import NewRecord
@@ -111,10 +111,21 @@ def test_records_by_time_offset_and_key(cluster, topic):
         assert values(cluster, topic, key=key) == [None, record["value"]["data"]]
 
 
+def has_coordinator(consumer, topic):
+    """Another broker can name the coordinator before that broker has learned of __consumer_offsets."""
+    try:
+        consumer.committed([TopicPartition(topic, 1)], 60)
+    except KafkaException as error:
+        if error.args[0].code() != KafkaError.NOT_COORDINATOR:
+            raise
+        return False
+    return True
+
+
 @pytest.mark.slow
 def test_where_groups_stand(cluster, topic):
     with closing(Consumer({"bootstrap.servers": cluster.bootstrap, "group.id": "audit"})) as consumer:
-        consumer.committed([TopicPartition(topic, 1)], 60)  # waits for the coordinator
+        eventually(lambda: has_coordinator(consumer, topic), bool)
         consumer.commit(offsets=[TopicPartition(topic, 1, 7)], asynchronous=False)
     found = eventually(lambda: cluster.get("topics/positions", topic=topic, partition=1), bool)
     assert found == [{"group": "audit", "offset": 7}]

@@ -1,9 +1,8 @@
-"""One broker in this process: builds the managers, owns the nursery tree, starts and stops in order.
+"""A broker: creates its components, runs their tasks, and starts and stops them in order. Kafka: BrokerServer.
 
-system nursery   the embedded controller or an observer of it, housekeeping of the logs ends last
-  data nursery   the coordinators, heartbeats
-    SocketServer listeners and connections                                              ends first
-Kafka: BrokerServer.
+system nursery       the embedded controller or the metadata observer   stops last
+    data nursery     coordinators, heartbeats, log housekeeping
+        SocketServer listeners and connections                          stops first
 """
 
 import logging
@@ -81,7 +80,7 @@ MOVE_RATE = "replica.alter.log.dirs.io.max.bytes.per.second"
 
 
 class Broker:
-    """Implements request.Services. run() once; stop() from another task of the same loop."""
+    """Implements services.Services. Call run() once, and stop() from another task on the same event loop."""
 
     def __init__(
         self,
@@ -102,9 +101,9 @@ class Broker:
         self._starting = trio.CancelScope()
         self._lifecycle: LifecycleLoop | None = None
         self._bound: list[BoundListener] = []
-        self._logins: dict[str, SaslSettings] = {}  # by listener
+        self._logins: dict[str, SaslSettings] = {}  # SASL settings by listener name
         self._advertised = advertised_listeners(config)
-        # What other nodes are told where a listener is open on all addresses and nothing is advertised.
+        # The host name registered for a wildcard listener that has no advertised address.
         self._host_name = ""
         self.logs = LogManager(
             config.log_dirs or config.log_dir,
@@ -163,7 +162,7 @@ class Broker:
         self.streams_topics: StreamsTopicCreation
         self.socket_server: SocketServer
 
-    # What handlers see (request.Services)
+    # The interface for request handlers (services.Services)
 
     @property
     def config(self) -> "BrokerConfig":
@@ -205,7 +204,7 @@ class Broker:
 
     @property
     def client_metrics(self) -> "ClientMetricsManager":
-        """Made when the first client asks what to push."""
+        """The client telemetry manager (KIP-714), created on first use."""
         if self._client_metrics is None:
             from pykbroker.telemetry.client_metrics_manager import ClientMetricsManager
 
@@ -215,7 +214,7 @@ class Broker:
         return self._client_metrics
 
     def on_disconnect(self, connection: object) -> None:
-        """What its client held is free."""
+        """Releases the share sessions and the telemetry state of a closed connection."""
         self.release_share_sessions(connection)
         if self._client_metrics is not None:
             self._client_metrics.disconnected(connection)
@@ -224,7 +223,7 @@ class Broker:
 
     @property
     def _share_services(self) -> "ShareServices":
-        """Made and started when first used: most brokers have no share groups, and start faster without."""
+        """The share group services, started on first use so that brokers without share groups start faster."""
         if self._shares is None:
             from pykbroker.share.share_services_loop import ShareServices
 
@@ -250,8 +249,7 @@ class Broker:
             self._shares.partitions.disconnected(connection)
 
     def on_metadata_update(self, delta: "MetadataDelta", image: "MetadataImage") -> "Steps":
-        """Clients have other quotas; a replica of the share groups' state topic is led or followed, and its coordinator
-        must stand by."""
+        """Applies the client quotas, and starts the share services once the share state topic exists."""
         self.dispatcher.enforce(self._shared.quotas())
         if self._shares is None and SHARE_GROUP_STATE_TOPIC in image.topics:
             yield _import_share_services
@@ -264,7 +262,7 @@ class Broker:
         return None if partition is None else partition.leader
 
     def _other_brokers(self) -> "OtherBrokers":
-        """Made when first one must be asked."""
+        """Returns the sender of coordinator requests to other brokers, creating it on first use."""
         if self._others is None:
             from pykbroker.coordinator.other_brokers_loop import OtherBrokers
 
@@ -274,12 +272,12 @@ class Broker:
         return self._others
 
     def _endpoint_of(self, broker_id: int) -> Endpoint | None:
-        """How brokers reach it, unless it is fenced."""
+        """Returns a broker's inter-broker endpoint, or None if the broker is unknown or fenced."""
         broker = self.image.brokers.get(broker_id)
         return None if broker is None or broker.fenced else self._reachable(broker)
 
     def _reachable(self, broker: "BrokerRegistration") -> Endpoint | None:
-        """By brokers. One on this machine needs no name, which may change with the network or mean nothing there."""
+        """Returns a broker's inter-broker endpoint, with localhost for this machine's name, which may not resolve."""
         endpoint = broker.endpoint(inter_broker_listener(self._static))
         if endpoint is not None and endpoint.host == self._host_name:
             return endpoint._replace(host="localhost")
@@ -291,7 +289,7 @@ class Broker:
         return settings_of(self.config, self.dynamic_config.broker_quota)
 
     def _start_replication(self, replication: "Replication") -> None:
-        """When the first partition with other replicas comes: most brokers of one node never have any."""
+        """Starts the replication task. Called for the first partition that has replicas on other brokers."""
         from pykbroker.replica.replication_loop import ReplicationLoop
 
         def where(broker_id: int) -> Endpoint | None:
@@ -306,7 +304,7 @@ class Broker:
         return DIRECTORY_UNASSIGNED if partition is None else partition.directory(self.node_id)
 
     def follow_metadata(self, subscriber: "Subscriber") -> None:
-        """It hears of all that the broker itself knows by then."""
+        """Subscribes to metadata updates. The subscriber is called after the broker's own components."""
         self._shared.publisher.subscribe(subscriber)
 
     # Start and stop
@@ -316,25 +314,25 @@ class Broker:
         return self._stop.is_set()
 
     def stop(self) -> None:
-        """Lets run() end in order."""
+        """Starts a graceful shutdown, after which run() returns."""
         self._stop.set()
 
     def abandon(self) -> None:
-        """As stop(), without the leave of the controller: it has gone, or there is no time."""
+        """Stops the broker like stop(), but skips the controlled shutdown with the controller."""
         self._stop.set()
         self._farewell.cancel()
 
     def _fail(self, reason: str) -> None:
-        """Stops without asking the controller, who may not answer; run() raises."""
+        """Stops the broker without a controlled shutdown, and makes run() raise BrokerFailure."""
         self._failure = self._failure or reason
         self._starting.cancel()
-        self._farewell.cancel()  # an orderly stop may be waiting for the controller already
+        self._farewell.cancel()  # a controlled shutdown may already be waiting for the controller
         self._stop.set()
 
     def _on_directory_failure(self, path: str) -> None:
         self.replicas.on_directory_failure(path)
         if self._lifecycle is None:
-            return  # loading or closing the logs, in a thread
+            return  # called from the thread that loads or closes the logs
         failed = [directory.id for directory in self.logs.directories if directory.path == path]
         if path == self._shared.metadata_directory.path:
             self._fail(f"the directory of the metadata log, {path}, has failed")
@@ -344,7 +342,7 @@ class Broker:
             self._lifecycle.directory_failed(failed[0])
 
     async def run(self, on_ready: Callable[[str, int], None]) -> None:
-        """Serves until stop(). Raises StartError, BrokerFailure; any other exception is a failure of ours."""
+        """Serves until stop(). Raises StartError, BrokerFailure. Any other exception is a bug."""
         with ExitStack() as opened:
             opened.callback(JOURNAL.reset, JOURNAL.set(self.why.journal))
             try:
@@ -355,16 +353,13 @@ class Broker:
             try:
                 await self._run(on_ready)
             except BaseException:
-                self.logs.close_files()  # a test's process lives on after its broker is cancelled
+                self.logs.close_files()  # in tests, the process outlives a cancelled broker
                 raise
         if self._failure is not None:
             raise BrokerFailure(self._failure)
 
     async def _load_logs(self) -> None:
-        """In a thread, so that a signal can interrupt a long recovery; nobody else uses the logs yet.
-
-        Raises LogDirError.
-        """
+        """Loads the logs in a thread, so that a signal can interrupt a long recovery. Raises LogDirError."""
         load = partial(self.logs.load, self.dynamic_config.log_config, self._assigned_directory)
         if self._shared.is_new and not self._shared.waits_for_disk:
             load()  # nothing to recover
@@ -376,7 +371,7 @@ class Broker:
                 raise LogDirError(f"the directory of the metadata log, {directory}, cannot be used: see above")
 
     def _open(self, opened: ExitStack) -> None:
-        """Ports, directories and the metadata log, in the order in which they may refuse."""
+        """Binds the listeners, then opens the log directories and the metadata log."""
         for endpoint in client_listeners(self._static):
             self._bound.append(BoundListener(endpoint, self._static))
             opened.callback(self._bound[-1].close)
@@ -384,7 +379,7 @@ class Broker:
         for bound in self._bound:
             bound.warn_of_exposure()
         self._logins = logins(self._static, client_listeners(self._static), lambda: self.image)
-        by_address(self._static.max_connections_per_ip_overrides)  # for a name that means nobody, before all else
+        by_address(self._static.max_connections_per_ip_overrides)  # fail early if a name does not resolve
         self._shared.open_directories(opened)
         if self.authorizer is not None:
             self._shared.publisher.subscribe(self.authorizer)
@@ -399,7 +394,7 @@ class Broker:
         self.streams_topics = StreamsTopicCreation(self.controller, self.clock, self._static.request_timeout_ms)
 
     def _correct_ephemeral_port(self, bound: Endpoint) -> None:
-        """An advertised port 0 is the one that the listener got (ListenerInfo.withEphemeralPortsCorrected)."""
+        """Replaces an advertised port 0 with the bound port (ListenerInfo.withEphemeralPortsCorrected)."""
         host, port = (self._advertised or {}).get(bound.listener, ("", -1))
         if self._advertised is not None and port == 0:
             self._advertised[bound.listener] = (host, bound.port)
@@ -423,10 +418,10 @@ class Broker:
         self._source.close()
 
     async def _run_broker(self, lifecycle: LifecycleLoop, on_ready: Callable[[str, int], None]) -> None:
-        """From its registration until its logs are closed."""
+        """Runs the registered broker until shutdown, then closes its logs."""
         async with trio.open_nursery() as data:
             self._data = data
-            # It ends with the others: its checkpoints and those of the end, in a thread, must not meet.
+            # Housekeeping must stop before logs.shutdown(), because both write checkpoint files.
             data.start_soon(Housekeeping(self.logs, self._static).run, name="housekeeping")
             data.start_soon(self.groups.runtime.run, name="group coordinator")
             data.start_soon(self.streams_topics.run, name="internal topics of streams groups")
@@ -435,11 +430,11 @@ class Broker:
             await data.start(self._publishing.run, name="metadata publisher")
             with self._starting:
                 await self._live(lifecycle.catch_up)
-                await trio.lowlevel.checkpoint()  # who has failed becomes nothing any more
+                await trio.lowlevel.checkpoint()  # a broker that has failed must not become a leader
                 self._follow_metadata()
                 await self._publishing.settled()
                 await self._live(lifecycle.unfence)
-                await self._publishing.settled()  # a controller here has elected it already
+                await self._publishing.settled()  # an embedded controller has already made this broker a leader
                 await self._create_first_topics()
             data.start_soon(self._live, lifecycle.run, name="lifecycle")
             data.start_soon(lifecycle.watch_failures, name="failed log directories")
@@ -468,14 +463,14 @@ class Broker:
             await self._publishing.settled()
 
     async def _live(self, part: Callable[[], Awaitable[None]]) -> None:
-        """A part of this broker's life; another that has taken its place ends it."""
+        """Runs a lifecycle step, and stops the broker on KafkaError, such as when another has taken its id."""
         try:
             await part()
         except KafkaError as error:
             self._fail(str(error.message or error))
 
     async def _serve(self, lifecycle: LifecycleLoop, on_ready: Callable[[str, int], None]) -> None:
-        """Until stop(), and until the requests under way are answered."""
+        """Serves clients until stop(), then performs the controlled shutdown and drains the connections."""
         self.dispatcher.logins, self.dispatcher.on_close = self._logins, self.on_disconnect
 
         def open_session(listener: str, protocol: str, address: Address) -> Session:
@@ -505,7 +500,7 @@ class Broker:
             server.stop(DRAIN_TIMEOUT)
 
     def _apply_changes_to(self, server: SocketServer) -> None:
-        """Dynamic configs of the broker, as they change."""
+        """Applies the dynamic broker configs now, and again whenever they change."""
 
         def apply() -> Iterator[None]:
             self.logs.update_producer_id_expiration(self.config.producer_id_expiration_ms)
@@ -526,14 +521,14 @@ class Broker:
         self.dynamic_config.on_rewrite = reread
         self.dynamic_config.check = server.check
         if self.dynamic_config.levels.broker:
-            reconfigure_logins(self._logins, self.config)  # those of the last run, not what the file still says
+            reconfigure_logins(self._logins, self.config)  # stored dynamic configs override the config file
         self.logs.update_producer_id_expiration(self.config.producer_id_expiration_ms)
         self.move_quota.rate = self.dynamic_config.broker_quota(MOVE_RATE)
         self.cleaner.reconfigure()
         self._cordon()
 
     def _cordon(self) -> None:
-        """The controller hears at once which directories get no new replicas."""
+        """Applies cordoned.log.dirs, and notifies the controller immediately if it has changed."""
         before = self.logs.cordoned_directory_ids
         self.logs.cordon(self.config.cordoned_log_dirs)
         if self._lifecycle is not None and self.logs.cordoned_directory_ids != before:
@@ -544,12 +539,15 @@ class Broker:
         return [bound.endpoint for bound in self._bound]
 
     def _first_address(self) -> tuple[str, int]:
-        """For people on this machine."""
+        """Returns the first listener's address for local clients, with localhost instead of a wildcard."""
         endpoint = self._bound[0].endpoint
         return endpoint.host if endpoint.host not in WILDCARDS else "localhost", endpoint.port
 
     def _follow_metadata(self) -> None:
-        """In this order: a coordinator that is elected appends at once; what depends on configs comes last."""
+        """Subscribes the components to metadata.
+
+        Replicas come first, because an elected coordinator appends immediately.
+        """
         self._shared.publisher.subscribe(self.replicas)
         self._shared.publisher.subscribe(self.replicas.directories)
         self._shared.publisher.subscribe(Elections(OFFSETS_TOPIC, self.groups, self.node_id))
@@ -578,7 +576,7 @@ class Broker:
         )
 
     def _registered_endpoints(self) -> list[Endpoint]:
-        """What other nodes are told; clients hear of endpoint_for()."""
+        """Returns the endpoints to register with the controller. Clients get theirs from endpoint_for()."""
         advertised = self._advertised or {}
         endpoints = []
         for bound in self._bound:
@@ -594,7 +592,7 @@ def _import_share_services() -> None:
 
 
 def _is_sent_away(ctx: "RequestContext", host: str, port: int) -> bool:
-    """A client on this machine, told an address that the machine does not have: of another network, or of a router."""
+    """Returns whether a local client would be sent to an IP address that this machine lacks, such as a router's."""
     if port != ctx.local_port or not is_loopback(ctx.client_host) or is_loopback(host):
         return False
     return is_number(host) and not is_here(host)

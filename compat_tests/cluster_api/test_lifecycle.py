@@ -5,7 +5,7 @@ import socket
 import pytest
 from kafka import KafkaAdminClient
 
-from pykbroker.web.connection import MAX_BODY
+from pykbroker.web.connection import MAX_BODY_BYTES
 from tests.web.served import served
 
 
@@ -57,8 +57,8 @@ def test_an_added_broker_can_lead(api):
 
 def test_a_value_larger_than_an_http_body_reaches_a_broker(api):
     """The request fits into a body, but the base64 text of its record batch does not."""
-    value = "x" * (MAX_BODY * 7 // 8)
-    topic = api.call("create_topic", settings={"max.message.bytes": 2 * MAX_BODY})
+    value = "x" * (MAX_BODY_BYTES * 7 // 8)
+    topic = api.call("create_topic", settings={"max.message.bytes": 2 * MAX_BODY_BYTES})
     assert api.call("produce", topic=topic, value=value)["offset"] == 0
 
 

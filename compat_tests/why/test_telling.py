@@ -12,7 +12,7 @@ from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient
 
 from pykbroker.admin.rpc.discovery import running
-from pykbroker.admin.rpc.http_client import Client, NoAnswer
+from pykbroker.admin.rpc.http_client import Client, RequestFailed
 from pykbroker.cli.main import main
 
 pytestmark = pytest.mark.own_broker
@@ -88,9 +88,9 @@ def test_why_and_watch_find_a_plain_broker(serve, why, folder):
         assert sum("shop  Produce" in line and "topic orders" in line for line in lines) == 21
 
         [card] = running()
-        with pytest.raises(NoAnswer, match="token"):
+        with pytest.raises(RequestFailed, match="token"):
             Client(card.url, None).ask("/events")
-        with pytest.raises(NoAnswer, match="there is no"):
+        with pytest.raises(RequestFailed, match="there is no"):
             Client(card.url, card.token).ask("/create_topic", {"name": "more"})
         assert broker.communicate(timeout=60)[0] == ""
         assert "has stopped" in watch.communicate(timeout=60)[1]

@@ -1,7 +1,7 @@
 """Operations that return and move the leaders of partitions, and with them the coordinators."""
 
 from pykbroker.admin.cluster import Cluster
-from pykbroker.admin.local.settling import PATIENCE, settle
+from pykbroker.admin.local.settling import SETTLE_TIMEOUT, settle
 from pykbroker.admin.local_broker import BrokerUnavailable, LocalBroker
 from pykbroker.admin.operation import broker_call, operation
 from pykbroker.controller.controller import Controller
@@ -51,7 +51,7 @@ async def move_leader(cluster: Cluster, topic: str, partition: int = 0, to: int 
         return successor if find_partition(controller.image, topic, partition).leader == successor else None
 
     new: int = await cluster.wait(
-        elected, lambda: f"broker {successor} is not in sync with {topic}-{partition}", PATIENCE
+        elected, lambda: f"broker {successor} is not in sync with {topic}-{partition}", SETTLE_TIMEOUT
     )
     await settle(cluster)
     return new

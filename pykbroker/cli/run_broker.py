@@ -17,7 +17,7 @@ from pykbroker.node.loop_clock import LoopClock
 from pykbroker.node.shared_server import BrokerFailure, StartError
 from pykbroker.node.stop_signals import stop_signals
 from pykbroker.observability.line_writer import unblock
-from pykbroker.supervisor.lines import HAS_CONSOLE
+from pykbroker.supervisor.lines import HAS_SUPERVISOR
 from pykbroker.system.exit_codes import BROKEN
 from pykbroker.web.diagnostics.private_port import open_private_port
 
@@ -132,11 +132,11 @@ def _controller(config: "BrokerConfig") -> "ControllerNode":
 def _private_port(broker: "OwnBroker", nursery: trio.Nursery) -> Callable[[list[str]], None]:
     """Returns a function that opens the private port for `pykbroker why` or for the supervisor."""
     offer = partial(open_private_port, nursery, broker.cluster, page=broker.page)
-    if HAS_CONSOLE not in os.environ:
+    if HAS_SUPERVISOR not in os.environ:
         return offer
-    from pykbroker.supervisor.findings import ToConsole
+    from pykbroker.supervisor.findings import ToSupervisor
 
-    console = ToConsole()
+    console = ToSupervisor()
     broker.listeners.append(console.tell)
     return partial(offer, publish=console.publish, accepts_calls=True)
 

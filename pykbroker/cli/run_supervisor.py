@@ -27,7 +27,7 @@ from pykbroker.node.shared_server import StartError
 from pykbroker.observability.line_writer import say, unblock
 from pykbroker.supervisor.launcher import Launcher
 from pykbroker.supervisor.predecessors_loop import is_served
-from pykbroker.supervisor.supervisor_loop import Console
+from pykbroker.supervisor.supervisor_loop import SupervisorLoop
 from pykbroker.system.exit_codes import BROKEN
 from pykbroker.system.processes import uses_linux_features
 from pykbroker.web.diagnostics.private_port import open_private_port
@@ -38,7 +38,7 @@ if TYPE_CHECKING:
     from pykbroker.supervisor.cluster_loop import SupervisedCluster
 
 LOG = logging.getLogger("pykbroker.console")
-Companion = Callable[[Console], Awaitable[None]]
+Companion = Callable[[SupervisorLoop], Awaitable[None]]
 
 
 def run(options: Namespace, default_port: int) -> int:
@@ -121,7 +121,7 @@ def _run(plan: Plan, options: Namespace, secured: "Secured | None") -> int:
     command = "pykbroker cluster" if is_usual else f"pykbroker cluster --data-dir {shown(plan.directory)}"
     on_ready = partial(_announce, plan=plan, command=command, is_ephemeral=options.ephemeral, secured=secured)
     chosen = set(given(plan.config, os.environ, plan.settings))
-    console: Console
+    console: SupervisorLoop
 
     @cache
     def get_cluster() -> "SupervisedCluster":
@@ -147,7 +147,7 @@ def _run(plan: Plan, options: Namespace, secured: "Secured | None") -> int:
 
             async def supervise() -> int:
                 nonlocal console
-                console = Console(plan, config, chosen, processes, ready, command)
+                console = SupervisorLoop(plan, config, chosen, processes, ready, command)
                 return await console.run(*companions)
 
             return trio.run(supervise, clock=LoopClock())
@@ -173,12 +173,12 @@ def _launcher() -> Iterator[Launcher]:
         yield SpawnedProcesses("pykbroker.cli.run_spawned", STOP_LINE)
 
 
-async def _serve_http(port: HttpPort, get_cluster: "Callable[[], SupervisedCluster]", console: Console) -> None:
+async def _serve_http(port: HttpPort, get_cluster: "Callable[[], SupervisedCluster]", console: SupervisorLoop) -> None:
     await console.ready.wait()
     await port.serve(get_cluster)
 
 
-async def _watch_stdin(console: Console) -> None:
+async def _watch_stdin(console: SupervisorLoop) -> None:
     while await read_input(sys.stdin.fileno()):
         pass
     LOG.warning("standard input has ended: stopping")

@@ -8,7 +8,7 @@ from typing import Any
 from urllib.parse import quote
 
 from pykbroker.admin.rpc.discovery import Card, running
-from pykbroker.admin.rpc.http_client import Client, NoAnswer
+from pykbroker.admin.rpc.http_client import Client, RequestFailed
 from pykbroker.cli.http_port import read_token
 from pykbroker.cli.output import as_json, run_quietly
 from pykbroker.cli.parser import Parser
@@ -55,8 +55,8 @@ def open_main(arguments: list[str]) -> int:
     try:
         card = _find(parser.parse_args(arguments).bootstrap, "a broker elsewhere logs its page's address at the start")
         if card.page is None:
-            raise NoAnswer(f"{card.addresses[0]} runs without a page: start it with --http-port 9080")
-    except NoAnswer as error:
+            raise RequestFailed(f"{card.addresses[0]} runs without a page: start it with --http-port 9080")
+    except RequestFailed as error:
         print(f"{parser.prog}: {one_line(str(error))}", file=sys.stderr)
         return MISUSED
     # The browser does not get the token, since other users can read a process's arguments.
@@ -91,7 +91,7 @@ def _run(parser: Parser, arguments: list[str], command: Callable[[Client, str, N
         else:
             client, place = Client(options.url, read_token(options.token, "--token")), options.url
         return run_quietly(lambda: command(client, place, options))
-    except (ConfigError, NoAnswer) as error:
+    except (ConfigError, RequestFailed) as error:
         print(f"{parser.prog}: {one_line(str(error))}", file=sys.stderr)
         return MISUSED
 
@@ -105,11 +105,11 @@ def _address(text: str) -> tuple[str, int]:
 
 
 def _find(wanted: tuple[str, int] | None, elsewhere: str = _ELSEWHERE) -> Card:
-    """Returns the local broker at `wanted`, or else the only one or the one on 9092. Raises NoAnswer."""
+    """Returns the local broker at `wanted`, or else the only one or the one on 9092. Raises RequestFailed."""
     try:
         cards = running()
     except OSError as error:
-        raise NoAnswer(f"{error.filename}: {error.strerror}; set {VARIABLE} for the broker and here") from None
+        raise RequestFailed(f"{error.filename}: {error.strerror}; set {VARIABLE} for the broker and here") from None
     if wanted is None and len(cards) == 1:
         return cards[0]
     host, port = wanted or ("", _USUAL_PORT)
@@ -119,18 +119,18 @@ def _find(wanted: tuple[str, int] | None, elsewhere: str = _ELSEWHERE) -> Card:
     if host in _HERE and len(on_port) == 1:
         return next(iter(on_port.values()))
     if not cards:
-        raise NoAnswer(f"no pykbroker of yours runs on this machine: `pykbroker` starts one; {elsewhere}")
+        raise RequestFailed(f"no pykbroker of yours runs on this machine: `pykbroker` starts one; {elsewhere}")
     others = ", ".join(sorted(card.addresses[0] for card in cards))
     if wanted is None:
-        raise NoAnswer(f"several brokers run here: choose one of {others} with --bootstrap or --port")
-    raise NoAnswer(f"no pykbroker of yours runs at {host or 'localhost'}:{port}, but at {others}; {elsewhere}")
+        raise RequestFailed(f"several brokers run here: choose one of {others} with --bootstrap or --port")
+    raise RequestFailed(f"no pykbroker of yours runs at {host or 'localhost'}:{port}, but at {others}; {elsewhere}")
 
 
 def _why(client: Client, place: str, options: Namespace) -> int:
     def ask(name: str) -> Any:
         answer = client.ask(f"/why?name={quote(name, errors='replace')}")
         if not (isinstance(answer, dict) and "absent_brokers" in answer):
-            raise NoAnswer(f"{place} is not the --http-port of a pykbroker")
+            raise RequestFailed(f"{place} is not the --http-port of a pykbroker")
         return answer
 
     answer = ask(name := options.name or "")
@@ -153,11 +153,11 @@ def _watch(client: Client, place: str, options: Namespace) -> int:
     messages = client.follow(f"/events/stream?requests={int(options.verbose)}")
     next(messages, None)  # skips the initial "ready" message
     print(f"Watching {place}. Ctrl-C ends it.", file=sys.stderr, flush=True)
-    ended = NoAnswer(f"{place} has stopped, or no longer responds")
+    ended = RequestFailed(f"{place} has stopped, or no longer responds")
     try:
         for kind, value in messages:
             print(as_json(value) if options.json else one_line(_line(kind, value)), flush=True)
-    except NoAnswer:
+    except RequestFailed:
         raise ended from None
     raise ended
 

@@ -8,7 +8,7 @@ from subprocess import PIPE, Popen
 from tempfile import TemporaryFile
 from typing import NamedTuple
 
-from pykbroker.admin.rpc.http_client import Client, NoAnswer
+from pykbroker.admin.rpc.http_client import Client, RequestFailed
 from pykbroker.system.processes import detached_python
 
 BROKERS = (1, 2, 3)
@@ -35,7 +35,7 @@ class Cluster(NamedTuple):
         """Sends a request to the cluster's HTTP API. Raises DemoError."""
         try:
             Client(self.page, None, COMMAND_TIMEOUT).ask(path, body)
-        except NoAnswer as error:
+        except RequestFailed as error:
             raise DemoError(f"That failed: {error}.") from error
 
     def command(self, verb: str, broker: int) -> None:

@@ -19,7 +19,7 @@ from pykbroker.supervisor.supervisor import State
 
 if TYPE_CHECKING:
     from pykbroker.controller.controller import Controller
-    from pykbroker.supervisor.supervisor_loop import Console
+    from pykbroker.supervisor.supervisor_loop import SupervisorLoop
 
 T = TypeVar("T")
 # In seconds. A wait polls often at first, and then less often.
@@ -39,7 +39,7 @@ async def begin_test(local: LocalBroker) -> None:
 
 
 class _RemoteBrokers(Brokers):
-    def __init__(self, console: "Console") -> None:
+    def __init__(self, console: "SupervisorLoop") -> None:
         self._console = console
 
     @property
@@ -55,7 +55,7 @@ class _RemoteBrokers(Brokers):
 class SupervisedCluster(Cluster):
     is_supervised = True
 
-    def __init__(self, console: "Console", secured: Secured | None, *, has_persistent_data: bool) -> None:
+    def __init__(self, console: "SupervisorLoop", secured: Secured | None, *, has_persistent_data: bool) -> None:
         super().__init__(_RemoteBrokers(console), console.nursery, secured or Secured(has_tls=False, users={}))
         self.has_persistent_data = has_persistent_data
         self._console = console

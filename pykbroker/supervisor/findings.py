@@ -17,7 +17,7 @@ LOG = logging.getLogger("pykbroker.why")
 _PREFIX = "pykbroker to console: "
 
 
-class ToConsole(logging.Filter):
+class ToSupervisor(logging.Filter):
     """In a broker: holds back the log line of an event, which comes just before the event, and sends both."""
 
     def __init__(self) -> None:
@@ -50,7 +50,7 @@ class Findings:
         self._merger = Merger()
 
     def take(self, number: int, line: str) -> bool:
-        """False for any other line than those of ToConsole."""
+        """False for any other line than those of ToSupervisor."""
         if not line.startswith(_PREFIX):
             return False
         try:

@@ -3,7 +3,7 @@
 from collections.abc import AsyncIterable, Callable
 
 READY = "pykbroker ready: "
-HAS_CONSOLE = "PYKBROKER_HAS_CONSOLE"  # in the environment of a broker whose lines a console reads
+HAS_SUPERVISOR = "PYKBROKER_HAS_CONSOLE"  # in the environment of a broker whose lines a console reads
 # A longer line is cut in pieces: nobody holds an endless one in memory.
 MAX_LINE = 64 * 1024
 

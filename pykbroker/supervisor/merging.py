@@ -4,8 +4,8 @@ from collections import defaultdict
 from collections.abc import Hashable, Sequence
 from typing import Any
 
-Told = dict[str, Any]  # the fields of why.event.Event
-_Parts = dict[Hashable, Told]  # by teller, the first one first
+EventFields = dict[str, Any]  # the fields of why.event.Event
+_Parts = dict[Hashable, EventFields]  # by teller, the first one first
 _SAME_TIME = 60.0  # seconds between the beginnings of ended events that count as one
 
 
@@ -13,13 +13,13 @@ def _has_ended(parts: _Parts) -> bool:
     return all(one["ended"] for one in parts.values())
 
 
-def _whole(parts: _Parts) -> Told:
+def _whole(parts: _Parts) -> EventFields:
     first = next(iter(parts.values()))
     text = next((one for one in parts.values() if not one["ended"]), first)["text"]
     return first | {"text": text, "count": sum(one["count"] for one in parts.values()), "ended": _has_ended(parts)}
 
 
-def _subject(event: Told) -> Hashable:
+def _subject(event: EventFields) -> Hashable:
     return event["rule"], event["group"], event["topic"], event["client"]
 
 
@@ -30,10 +30,10 @@ class Merger:
         self._known: dict[tuple[Hashable, int], _Parts] = {}
         self._alike: dict[Hashable, list[_Parts]] = defaultdict(list)
 
-    def events(self) -> list[Told]:
+    def events(self) -> list[EventFields]:
         return sorted((_whole(one) for alike in self._alike.values() for one in alike), key=lambda one: one["time"])
 
-    def take(self, teller: Hashable, event: Told) -> Told | None:
+    def take(self, teller: Hashable, event: EventFields) -> EventFields | None:
         """The merged event, if it is new or has just ended."""
         parts = self._known.get((teller, event["id"]))
         if parts is None:
@@ -42,13 +42,13 @@ class Merger:
         parts[teller] = event
         return None if _has_ended(parts) == before else _whole(parts)
 
-    def take_all(self, rows: Sequence[tuple[Hashable, Told]]) -> list[Told]:
+    def take_all(self, rows: Sequence[tuple[Hashable, EventFields]]) -> list[EventFields]:
         """As take() for each; an event that is missing from `rows` has ended."""
         news = [self.take(*row) for row in rows]
         news += [self.forget(*key) for key in self._known.keys() - {(teller, one["id"]) for teller, one in rows}]
         return list(filter(None, news))
 
-    def forget(self, teller: Hashable, number: int) -> Told | None:
+    def forget(self, teller: Hashable, number: int) -> EventFields | None:
         """Ends the teller's event; the merged event, if that has ended with it."""
         parts = self._known[teller, number]
         news = self.take(teller, parts[teller] | {"ended": True})
@@ -64,7 +64,7 @@ class Merger:
         for key in [key for key in self._known if key[0] == teller]:
             self.forget(*key)
 
-    def _place(self, teller: Hashable, event: Told) -> _Parts:
+    def _place(self, teller: Hashable, event: EventFields) -> _Parts:
         alike = self._alike[_subject(event)]
         for parts in alike:
             if teller not in parts and (

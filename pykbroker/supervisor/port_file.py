@@ -12,7 +12,7 @@ from typing import NamedTuple
 from pykbroker.system.processes import create_private
 
 # Seconds that each side waits for the first word of the other.
-PATIENCE = 10.0
+HANDSHAKE_TIMEOUT = 10.0
 _HOST = "127.0.0.1"
 
 
@@ -43,7 +43,7 @@ def connect(path: str) -> socket.socket:
     if found is None:
         raise ConnectionRefusedError(errno.ECONNREFUSED, "no console has written this file", path)
     port, greeting, secret = found.groups()
-    made = socket.create_connection((_HOST, int(port)), PATIENCE)
+    made = socket.create_connection((_HOST, int(port)), HANDSHAKE_TIMEOUT)
     try:
         _expect(made, greeting)
         made.sendall(secret)

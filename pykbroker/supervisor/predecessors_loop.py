@@ -8,7 +8,7 @@ from pykbroker.log.directory.log_dir import LogDirError
 from pykbroker.log.inspection.lock import ReadLock
 
 # Seconds: brokers without a console end sooner, and whoever is there still was started by somebody else.
-PATIENCE = 15.0
+PREDECESSOR_TIMEOUT = 15.0
 _INTERVAL = 0.1
 
 
@@ -24,11 +24,11 @@ def is_served(directory: str) -> bool:
 
 
 async def wait_for_end(directory: str, is_needed: Callable[[], bool], on_wait: Callable[[], None]) -> bool:
-    """Whether nobody serves `directory`: at once, or within PATIENCE while it `is_needed`."""
+    """Whether nobody serves `directory`: at once, or within PREDECESSOR_TIMEOUT while it `is_needed`."""
     if not is_served(directory):
         return True
     on_wait()
-    with trio.move_on_after(PATIENCE):
+    with trio.move_on_after(PREDECESSOR_TIMEOUT):
         while is_needed():
             await trio.sleep(_INTERVAL)
             if not is_served(directory):

@@ -11,7 +11,7 @@ from typing import NamedTuple
 from pykbroker.system.exit_codes import BROKEN
 
 # Seconds that a broker has to stop in order; then it is killed.
-PATIENCE = 60.0
+STOP_TIMEOUT = 60.0
 STOPPED_WELL = 0
 
 
@@ -238,7 +238,7 @@ class Supervisor:
 
     def _stop(self, child: Child, now: float) -> list[Effect]:
         child.state = State.STOPPING
-        child.deadline = now + PATIENCE
+        child.deadline = now + STOP_TIMEOUT
         return [Terminate(child.number)]
 
     def next_deadline(self) -> float:
@@ -249,7 +249,7 @@ class Supervisor:
         for child in self._late(now):
             child.deadline = float("inf")
             effects += [
-                Say(f"broker {child.number} has not stopped within {PATIENCE:.0f} seconds: killing it"),
+                Say(f"broker {child.number} has not stopped within {STOP_TIMEOUT:.0f} seconds: killing it"),
                 Kill(child.number),
             ]
         return effects

@@ -22,8 +22,8 @@ from pykbroker.pending import Pending
 from pykbroker.supervisor import socket_path
 from pykbroker.supervisor.findings import Findings
 from pykbroker.supervisor.launcher import Launched, Launcher
-from pykbroker.supervisor.lines import HAS_CONSOLE, marked, ready_address
-from pykbroker.supervisor.port_file import PATIENCE, Handshake
+from pykbroker.supervisor.lines import HAS_SUPERVISOR, marked, ready_address
+from pykbroker.supervisor.port_file import HANDSHAKE_TIMEOUT, Handshake
 from pykbroker.supervisor.predecessors_loop import wait_for_end
 from pykbroker.supervisor.status import status
 from pykbroker.supervisor.supervisor import (
@@ -54,7 +54,7 @@ _MAX_REQUEST = 4096
 _NOT_THE_OWNER = "only the owner of the data directory may command this console"
 
 
-class Console:
+class SupervisorLoop:
     """run() once. `chosen`: names of all that the user has set; `on_ready(addresses)`: all
     brokers serve; `command`: what people type to speak to this console.
     """
@@ -112,7 +112,7 @@ class Console:
         """Starts, stops or kills a broker. Returns why that was not possible, or an empty text."""
         return await self._ask(self._commands()[name], number)
 
-    async def run(self, *companions: Callable[["Console"], Awaitable[None]]) -> int:
+    async def run(self, *companions: Callable[["SupervisorLoop"], Awaitable[None]]) -> int:
         """Until a signal, or until a broker cannot start; the exit code. Raises StartError.
 
         `companions` run as tasks until the console ends.
@@ -215,7 +215,7 @@ class Console:
             code = await self._processes.work(
                 f"broker-{number}",
                 self._plan.broker(number, port, self._controller_port, self._chosen),
-                {CLUSTER_ID: self._node.cluster_id, SETTINGS_REPORTED_VARIABLE: "yes", HAS_CONSOLE: "yes"},
+                {CLUSTER_ID: self._node.cluster_id, SETTINGS_REPORTED_VARIABLE: "yes", HAS_SUPERVISOR: "yes"},
                 on_start=partial(self._started, number),
                 on_output=partial(self._take, number),
                 on_errors=partial(self._show, number),
@@ -327,7 +327,7 @@ async def _receive_from_owner(stream: trio.SocketStream, handshake: Handshake) -
     """The request; None unless the secret comes before it, and soon."""
     from hmac import compare_digest  # loads OpenSSL, which a console on a unix socket does without
 
-    with trio.move_on_after(PATIENCE):
+    with trio.move_on_after(HANDSHAKE_TIMEOUT):
         await stream.send_all(handshake.greeting)
         line, length = await _receive_line(stream), len(handshake.secret)
         if compare_digest(line[:length], handshake.secret):

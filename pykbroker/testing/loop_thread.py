@@ -13,7 +13,7 @@ from pykbroker.config import loggers
 from pykbroker.testing.monkey_patching import Signal
 
 T = TypeVar("T")
-PATIENCE = 5.0  # seconds for worker threads that go on after their task is cancelled
+WORKERS_TIMEOUT = 5.0  # seconds for worker threads that go on after their task is cancelled
 PAUSE_TIMEOUT = 5.0  # seconds that pause() waits for a busy loop
 PAUSE_WORKERS_TIMEOUT = 1.0  # seconds of these that it waits for the loop's worker threads
 
@@ -133,7 +133,7 @@ async def _wait_for_workers() -> None:
     workers = trio.to_thread.current_default_thread_limiter()
     if workers.borrowed_tokens:
         workers.total_tokens = 1  # which is free only when every worker has returned
-        with trio.move_on_after(PATIENCE):
+        with trio.move_on_after(WORKERS_TIMEOUT):
             await workers.acquire()
 
 

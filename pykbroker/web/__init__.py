@@ -6,7 +6,7 @@ own_cluster  the brokers of --brokers N
 site         the routes of --http-port
 routing      from a request to its route
 connection   HTTP/1.1 on one socket, by h11, with all limits
-messages     Request, Response, Refusal
+messages     Request, Response, HttpError
 guard        token, Host, Origin, content type
 kit_routes   the test kit's operations
 fresh_kits   kits that callers make and end

@@ -10,11 +10,11 @@ from typing import Any, NoReturn, TypeVar
 import h11
 import trio
 
-from pykbroker.web.messages import STREAM, STREAM_COMMENT, Refusal, Request, Response
+from pykbroker.web.messages import STREAM, STREAM_COMMENT, HttpError, Request, Response
 
 T = TypeVar("T")
-MAX_BODY = 16 * 2**20
-PATIENCE = 60.0  # seconds for a whole request to come, and for an answer or one chunk of a stream to be taken
+MAX_BODY_BYTES = 16 * 2**20
+TRANSFER_TIMEOUT = 60.0  # seconds for a whole request to come, and for an answer or one chunk of a stream to be taken
 _LINGER = 2.0
 _CHUNK = 2**16
 _PROBE_DELAY = 1.0  # seconds; most responses are ready sooner, and then arrive in one piece
@@ -26,7 +26,7 @@ _ALWAYS = (("Cache-Control", "no-store"), ("X-Content-Type-Options", "nosniff"),
 class Connection:
     """Serves the requests of one client.
 
-    `check` sees a request before its body is read, and may raise Refusal. `streams` limits the event streams of a port.
+    `check` sees a request before its body is read, and may raise HttpError. `streams` limits the event streams of a port.
     """
 
     def __init__(
@@ -59,12 +59,12 @@ class Connection:
                         return
                     self._http.start_next_cycle()
             except h11.RemoteProtocolError as error:
-                await self._refuse(Refusal(error.error_status_hint, f"this port speaks HTTP/1.1: {error}"))
-            except Refusal as refusal:
+                await self._refuse(HttpError(error.error_status_hint, f"this port speaks HTTP/1.1: {error}"))
+            except HttpError as refusal:
                 await self._refuse(refusal)
 
     async def _receive(self) -> Request | None:
-        deadline = monotonic() + PATIENCE
+        deadline = monotonic() + TRANSFER_TIMEOUT
         self._wants_body = True
         head = await self._next(deadline)
         if not isinstance(head, h11.Request):
@@ -84,8 +84,8 @@ class Connection:
         return request._replace(body=bytes(body))
 
     def _check_size(self, size: int) -> None:
-        if self._limits_body and size > MAX_BODY:
-            raise Refusal(413, f"a body may have at most {MAX_BODY} bytes")
+        if self._limits_body and size > MAX_BODY_BYTES:
+            raise HttpError(413, f"a body may have at most {MAX_BODY_BYTES} bytes")
 
     async def _next(self, deadline: float) -> object:
         while (event := self._http.next_event()) is h11.NEED_DATA:
@@ -106,10 +106,10 @@ class Connection:
         """Cancels the response when the client closes the connection, or sends too much ahead."""
         ahead = len(self._http.trailing_data[0])
         with suppress(OSError):
-            while ahead <= MAX_BODY and (data := await self._socket.recv(_CHUNK)):
+            while ahead <= MAX_BODY_BYTES and (data := await self._socket.recv(_CHUNK)):
                 ahead += len(data)
                 self._http.receive_data(data)
-            if ahead <= MAX_BODY:
+            if ahead <= MAX_BODY_BYTES:
                 await self._wait_for_reset()
         self._http.send_failed()
         answering.cancel()
@@ -138,7 +138,7 @@ class Connection:
             self._streams.acquire_nowait()
         except trio.WouldBlock:
             problem = f"{self._streams.total_tokens} event streams are open, which is the limit"
-            await self._respond(Refusal(503, f"{problem}. Close one, or poll GET /api/events").response)
+            await self._respond(HttpError(503, f"{problem}. Close one, or poll GET /api/events").response)
             return
         self._is_streaming = True
         try:
@@ -164,7 +164,7 @@ class Connection:
                             await self._send(h11.Data(chunk))
         await self._send(h11.EndOfMessage())
 
-    async def _refuse(self, refusal: Refusal) -> None:
+    async def _refuse(self, refusal: HttpError) -> None:
         response = refusal.response
         await self._respond(response._replace(headers=(*response.headers, ("Connection", "close"))))
         # Closing with unread bytes resets the connection, and the client could lose the answer.
@@ -181,7 +181,7 @@ class Connection:
 
     async def _write(self, data: bytes) -> None:
         left = memoryview(data)
-        deadline = monotonic() + PATIENCE
+        deadline = monotonic() + TRANSFER_TIMEOUT
         while left:
             left = left[await _before(deadline, self._socket.send, left) :]
 

@@ -13,7 +13,7 @@ from pykbroker.admin.local.options import Options, as_texts, as_topics
 from pykbroker.config.definitions import BROKER
 from pykbroker.testing.remote.call import Call
 from pykbroker.testing.thread_link import ThreadLink
-from pykbroker.web.messages import Refusal
+from pykbroker.web.messages import HttpError
 
 MAX_KITS, MAX_BROKERS = 32, 9
 _NUMBERS_AND_SWITCHES = {1, 3, 4, 5, 6}  # the types boolean, int, short, long and double of DescribeConfigs
@@ -69,7 +69,7 @@ class FreshKits:
         return [kit for kit, _ in self._kits.values()]
 
     async def make(self, options: KitOptions) -> FreshKit:
-        """Raises Refusal, ValueError, ConfigError, StartError."""
+        """Raises HttpError, ValueError, ConfigError, StartError."""
         settings = as_texts(options.settings)
         for setting, text in settings.items():
             _check_setting(setting, text)
@@ -77,7 +77,7 @@ class FreshKits:
         if not 1 <= options.brokers <= MAX_BROKERS:
             raise ValueError(f"brokers: a fresh kit starts with 1 to {MAX_BROKERS}")
         if len(self._kits) + self._starting >= MAX_KITS:
-            raise Refusal(429, f"{MAX_KITS} kits run already: GET /api/kits lists them, DELETE on its path ends one")
+            raise HttpError(429, f"{MAX_KITS} kits run already: GET /api/kits lists them, DELETE on its path ends one")
         self._starting += 1
         try:
             link = await trio.to_thread.run_sync(ThreadLink, chosen, limiter=self._threads)
@@ -99,7 +99,7 @@ class FreshKits:
             return await self._call(link, Call(operation, arguments))
         except Exception:
             if name not in self._kits:
-                raise Refusal(404, f"kit {name} was ended during this call") from None
+                raise HttpError(404, f"kit {name} was ended during this call") from None
             raise
 
     async def end(self, name: str) -> None:
@@ -113,7 +113,7 @@ class FreshKits:
 
     def _link(self, name: str) -> ThreadLink:
         if name not in self._kits:
-            raise Refusal(404, f"there is no kit {name}: POST /api/kits makes one")
+            raise HttpError(404, f"there is no kit {name}: POST /api/kits makes one")
         return self._kits[name][1]
 
     async def _call(self, link: ThreadLink, call: Call) -> Any:

@@ -3,7 +3,7 @@
 import re
 from hmac import compare_digest
 
-from pykbroker.web.messages import JSON, Refusal, Request
+from pykbroker.web.messages import JSON, HttpError, Request
 from pykbroker.web.port import is_loopback
 
 # These tell nothing of the data, and neither an address bar nor a health check sends a token.
@@ -12,7 +12,7 @@ _SCRIPT = re.compile(r"/+page/[\w/-]+\.js")
 
 
 def check(token: str | None, request: Request) -> None:
-    """Needs no body. Raises Refusal."""
+    """Needs no body. Raises HttpError."""
     headers = request.headers
     host = headers.get("host", "").lower()
     scheme, _, given = headers.get("authorization", "").partition(" ")
@@ -24,16 +24,16 @@ def check(token: str | None, request: Request) -> None:
     is_exempt = has_token or (token is not None and only_reads and _SCRIPT.fullmatch(request.path))
     if not is_exempt and "origin" in headers and headers["origin"].lower() not in (f"http://{host}", f"https://{host}"):
         advice = "Behind a proxy, start pykbroker with --http-token and send the token"
-        raise Refusal(403, f"a web page of another origin may not call pykbroker. {advice}")
+        raise HttpError(403, f"a web page of another origin may not call pykbroker. {advice}")
     if only_reads and _PUBLIC.fullmatch(request.path):
         return
     if token is not None:
         if not has_token:
             advice = "send the header Authorization: Bearer TOKEN, with --http-token or what `pykbroker open` tells"
-            raise Refusal(401, advice, (("WWW-Authenticate", "Bearer"),))
+            raise HttpError(401, advice, (("WWW-Authenticate", "Bearer"),))
     # A foreign page can point its own name at this machine, and then has the same origin.
     elif not is_loopback(re.sub(r":[0-9]+$", "", host).strip("[]")):
-        raise Refusal(403, f"Host {host!r}: without --http-token, call localhost, 127.0.0.1 or [::1]")
+        raise HttpError(403, f"Host {host!r}: without --http-token, call localhost, 127.0.0.1 or [::1]")
     # A browser sends this type to another origin only with a permission that is never given here.
     if request.method == "POST" and headers.get("content-type", "").partition(";")[0].strip().lower() != JSON:
-        raise Refusal(415, f"send the header Content-Type: {JSON}")
+        raise HttpError(415, f"send the header Content-Type: {JSON}")

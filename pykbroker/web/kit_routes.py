@@ -7,7 +7,7 @@ from pykbroker.admin.catalog import catalog
 from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.json_values import shape_of, to_json
 from pykbroker.web.fresh_kits import FreshKits, KitOptions
-from pykbroker.web.messages import Refusal, Request, Response, Route, json_response
+from pykbroker.web.messages import HttpError, Request, Response, Route, json_response
 from pykbroker.web.openapi import document
 from pykbroker.web.statuses import with_status
 
@@ -48,7 +48,7 @@ class KitRoutes:
         if name not in self._catalog:
             near = get_close_matches(name.lower(), self._catalog, 1)
             advice = f"did you mean {near[0]}?" if near else "GET /api/openapi.json lists them"
-            raise Refusal(404, f"there is no operation {name}: {advice}")
+            raise HttpError(404, f"there is no operation {name}: {advice}")
         entry = self._catalog[name]
         target = self._own.run if kit is None else partial(self._kits.call, kit)
         return json_response(to_json(await target(entry.function, entry.parameters.read(request.json(), name))))

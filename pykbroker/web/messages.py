@@ -27,7 +27,7 @@ def json_response(value: Any, status: int = 200, headers: Headers = ()) -> Respo
     return Response(status, text.encode(errors="backslashreplace"), JSON, headers)
 
 
-class Refusal(Exception):
+class HttpError(Exception):
     def __init__(self, status: int, message: str, headers: Headers = ()) -> None:
         super().__init__(message)
         name = HTTPStatus(status).phrase.replace(" ", "")
@@ -44,11 +44,11 @@ class Request(NamedTuple):
     body: bytes = b""
 
     def json(self) -> Any:
-        """An empty body and null mean no arguments. Raises Refusal."""
+        """An empty body and null mean no arguments. Raises HttpError."""
         try:
             value = json_text.loads(self.body) if self.body.strip() else None
         except (ValueError, RecursionError) as error:
-            raise Refusal(400, f"the body is not JSON in UTF-8: {error}") from None
+            raise HttpError(400, f"the body is not JSON in UTF-8: {error}") from None
         return {} if value is None else value
 
 

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 LOG = logging.getLogger("pykbroker.http")
 MAX_CONNECTIONS = 384  # further clients wait in the backlog
 MAX_STREAMS = 128  # event streams never end, so they may take only a part of the connections
-_PAUSE = 5.0  # seconds after a failure
+_RETRY_DELAY = 5.0  # seconds after a failure
 
 
 def is_loopback(host: str) -> bool:
@@ -78,7 +78,7 @@ class HttpPort:
                 await serve_site(self._sockets, "pykbroker.web.site", self.page.token, get_cluster)
             except Exception:  # as when descriptors are lacking for an import: the broker goes on
                 LOG.exception("The HTTP port has failed, and begins again")
-            await trio.sleep(_PAUSE)
+            await trio.sleep(_RETRY_DELAY)
 
 
 def _bind_or_free(host: str, port: int) -> list[socket.socket]:

@@ -8,7 +8,7 @@ import trio
 
 from pykbroker.web import guard
 from pykbroker.web.connection import Connection
-from pykbroker.web.messages import Refusal, Request, Response, Route
+from pykbroker.web.messages import HttpError, Request, Response, Route
 from pykbroker.web.port import LOG, MAX_STREAMS
 
 Serve = Callable[[trio.socket.SocketType], Awaitable[None]]
@@ -25,11 +25,11 @@ def server(token: str | None, routes: Sequence[Route], *, limits_body: bool = Tr
 async def _answer(routes: Sequence[Route], request: Request) -> Response:
     try:
         return await _route(routes, request)
-    except Refusal as refusal:
+    except HttpError as refusal:
         return refusal.response
     except Exception as error:
         LOG.exception("%s %s has failed", request.method, request.path)
-        return Refusal(500, f"{type(error).__name__}: {error}").response
+        return HttpError(500, f"{type(error).__name__}: {error}").response
 
 
 async def _route(routes: Sequence[Route], request: Request) -> Response:
@@ -42,5 +42,5 @@ async def _route(routes: Sequence[Route], request: Request) -> Response:
                 return await route.answer(request, *found.groups())
             others.add(route.method)
     if allowed := ", ".join(sorted(others)):
-        raise Refusal(405, f"{path} takes {allowed}", (("Allow", allowed),))
-    raise Refusal(404, f"there is no {path}: GET /api/openapi.json lists all paths")
+        raise HttpError(405, f"{path} takes {allowed}", (("Allow", allowed),))
+    raise HttpError(404, f"there is no {path}: GET /api/openapi.json lists all paths")

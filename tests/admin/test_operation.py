@@ -9,7 +9,7 @@ import pytest
 from pykbroker.admin.catalog import catalog, entry_of
 from pykbroker.admin.operation import BROKER_CALLS, OPERATIONS, is_in_process_only
 from pykbroker.admin.rpc.discovery import running
-from pykbroker.admin.rpc.http_client import Client, NoAnswer
+from pykbroker.admin.rpc.http_client import Client, RequestFailed
 from pykbroker.testing import KafkaBroker
 from pykbroker.web.api.endpoint import endpoints
 from tests.web.served import served
@@ -86,5 +86,5 @@ def test_the_private_port_of_a_plain_broker_runs_no_broker_calls():
         [card] = [card for card in running() if card.page == api.url]
         client = Client(card.url, card.token)
         assert client.ask("/events") == []
-        with pytest.raises(NoAnswer, match="there is no /api/call"):
+        with pytest.raises(RequestFailed, match="there is no /api/call"):
             client.ask("/call", {"module": "pykbroker.admin.cluster", "name": "ping", "arguments": {}})

@@ -9,7 +9,7 @@ import pytest
 import trio
 import trio.testing
 
-from pykbroker.supervisor.predecessors_loop import PATIENCE, is_served, wait_for_end
+from pykbroker.supervisor.predecessors_loop import PREDECESSOR_TIMEOUT, is_served, wait_for_end
 
 HOLD = """
 import sys
@@ -65,7 +65,7 @@ async def test_a_stranger_is_not_awaited_for_ever(
     tmp_path: Path, holder: subprocess.Popen[str], autojump_clock: trio.testing.MockClock
 ) -> None:
     assert not await wait_for_end(str(tmp_path), lambda: True, lambda: None)
-    assert trio.current_time() == pytest.approx(PATIENCE, abs=0.2)
+    assert trio.current_time() == pytest.approx(PREDECESSOR_TIMEOUT, abs=0.2)
 
 
 async def test_who_is_not_needed_any_more_does_not_wait(

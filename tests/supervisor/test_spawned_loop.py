@@ -59,7 +59,7 @@ def test_other_users_get_neither_command_nor_password(tmp_path):
 
 @pytest.mark.slow
 def test_a_program_on_the_port_of_a_killed_console_is_sent_nothing(tmp_path, monkeypatch):
-    monkeypatch.setattr(port_file, "PATIENCE", 0.5)
+    monkeypatch.setattr(port_file, "HANDSHAKE_TIMEOUT", 0.5)
     silent, _ = port_file.listen(str(tmp_path / "console.sock"))
     with silent:
         with pytest.raises(ConnectionRefusedError):

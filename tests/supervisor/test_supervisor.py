@@ -3,7 +3,7 @@
 import pytest
 
 from pykbroker.supervisor.supervisor import (
-    PATIENCE,
+    STOP_TIMEOUT,
     Announce,
     Answer,
     Effect,
@@ -157,9 +157,9 @@ def test_a_second_call_kills() -> None:
 def test_one_that_does_not_stop_is_killed() -> None:
     supervisor = serving(2)
     supervisor.shut_down(10.0)
-    assert supervisor.next_deadline() == 10.0 + PATIENCE
-    assert supervisor.on_deadline(10.0 + PATIENCE - 1) == []
-    effects = supervisor.on_deadline(10.0 + PATIENCE)
+    assert supervisor.next_deadline() == 10.0 + STOP_TIMEOUT
+    assert supervisor.on_deadline(10.0 + STOP_TIMEOUT - 1) == []
+    effects = supervisor.on_deadline(10.0 + STOP_TIMEOUT)
     assert effects == [Say("broker 2 has not stopped within 60 seconds: killing it"), Kill(2)]
     assert supervisor.next_deadline() == float("inf")
     assert said(supervisor.exited(2, -9, 80.0)) == ["broker 2 (pid 1002) ended by signal 9 while it stopped"]

@@ -96,7 +96,7 @@ def test_a_wait_in_another_thread_is_told_of_the_close():
 
 
 def test_stop_waits_for_an_abandoned_worker(monkeypatch):
-    monkeypatch.setattr(loop_thread, "PATIENCE", 60)
+    monkeypatch.setattr(loop_thread, "WORKERS_TIMEOUT", 60)
     cancelled, may_end, ended = trio.Event(), threading.Event(), threading.Event()
 
     def work():

@@ -26,7 +26,7 @@ def call(link, name, *arguments, **named):
 
 def test_every_operation_has_a_form_in_json_and_a_name_of_its_own():
     source = "".join(path.read_text("utf-8") for path in Path(testing.__file__).parent.parent.rglob("*.py"))
-    assert sorted(re.findall(r"^@operation\nasync def (\w+)", source, re.MULTILINE)) == list(catalog())
+    assert sorted(re.findall(r"^@\w*operation\nasync def (\w+)", source, re.MULTILINE)) == list(catalog())
 
 
 @pytest.mark.slow

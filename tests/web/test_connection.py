@@ -85,13 +85,13 @@ def test_a_half_closed_client_gets_the_events_of_a_stream():
 
 
 def test_a_silent_client_is_closed(monkeypatch):
-    monkeypatch.setattr(connection, "PATIENCE", 0.01)
+    monkeypatch.setattr(connection, "TRANSFER_TIMEOUT", 0.01)
     assert trio.run(talk, b"", None) == b""
 
 
 @pytest.mark.parametrize(("sent", "status"), [(b"\0\0\0\x10", b"400"), (CHUNKED + b"5\r\n12345\r\n", b"413")])
 def test_refused_bytes(monkeypatch, sent, status):
-    monkeypatch.setattr(connection, "MAX_BODY", 4)
+    monkeypatch.setattr(connection, "MAX_BODY_BYTES", 4)
     assert trio.run(talk, sent, None).split()[1] == status
 
 

@@ -6,7 +6,7 @@ import pytest
 import trio
 
 from pykbroker.web.diagnostics.routes import MAX_POLLS_PER_SECOND, diagnostic_routes
-from pykbroker.web.messages import Refusal, Request
+from pykbroker.web.messages import HttpError, Request
 
 
 async def sweeps(query):
@@ -25,7 +25,7 @@ async def sweeps(query):
 
 async def test_events_are_fresh_unless_the_caller_waives_that():
     assert [await sweeps(query) for query in ("", "fresh=1", "fresh=False")] == [[True], [True], [False]]
-    with pytest.raises(Refusal, match="fresh must be true or false"):
+    with pytest.raises(HttpError, match="fresh must be true or false"):
         await sweeps("fresh=perhaps")
 
 

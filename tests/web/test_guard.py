@@ -3,7 +3,7 @@
 import pytest
 
 from pykbroker.web import guard
-from pykbroker.web.messages import JSON, Refusal, Request
+from pykbroker.web.messages import JSON, HttpError, Request
 
 
 @pytest.mark.parametrize(
@@ -33,6 +33,6 @@ def test_an_origin_that_differs_from_host_needs_the_token(token, sent, request_l
     if status == 200:
         guard.check(token, request)
         return
-    with pytest.raises(Refusal) as raised:
+    with pytest.raises(HttpError) as raised:
         guard.check(token, request)
     assert raised.value.response.status == status

@@ -11,8 +11,8 @@ from pykbroker.admin.operation import broker_call
 from pykbroker.metadata.topic_names import GROUP_METADATA_TOPIC, TRANSACTION_STATE_TOPIC
 
 # Seconds. Replicas that take longer are held up by a throttle or a fault of the test, and catch up later.
-PATIENCE = 10.0
-_LOADING_PAUSE = 0.001
+SETTLE_TIMEOUT = 10.0
+_LOADING_POLL_INTERVAL = 0.001
 
 
 async def settle(cluster: Cluster) -> None:
@@ -22,7 +22,7 @@ async def settle(cluster: Cluster) -> None:
         return all((await cluster.brokers.call_all(is_in_sync)).values()) or None
 
     await cluster.spread()
-    await cluster.within(PATIENCE, are_in_sync)
+    await cluster.within(SETTLE_TIMEOUT, are_in_sync)
     await cluster.spread()
     await cluster.brokers.call_all(wait_for_coordinators)
 
@@ -34,10 +34,10 @@ async def is_in_sync(local: LocalBroker) -> bool:
 
 @broker_call
 async def wait_for_coordinators(local: LocalBroker) -> None:
-    with trio.move_on_after(PATIENCE):
+    with trio.move_on_after(SETTLE_TIMEOUT):
         # A coordinator does not signal that it has loaded.
         while local.is_serving and not _has_loaded(local.node):  # noqa: ASYNC110
-            await trio.sleep(_LOADING_PAUSE)
+            await trio.sleep(_LOADING_POLL_INTERVAL)
 
 
 def _caught_up(node: Node) -> Iterator[bool]:

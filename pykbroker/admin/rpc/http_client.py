@@ -10,7 +10,7 @@ from urllib.parse import urlsplit
 from pykbroker.config.redaction import redact_text
 
 
-class NoAnswer(Exception):
+class RequestFailed(Exception):
     """The text is for people."""
 
     def __str__(self) -> str:
@@ -18,7 +18,7 @@ class NoAnswer(Exception):
 
 
 class Client:
-    """Both methods raise NoAnswer."""
+    """Both methods raise RequestFailed."""
 
     def __init__(self, url: str, token: str | None, patience: float = 30.0) -> None:
         self._url = url if "://" in url else f"http://{url}"
@@ -50,7 +50,7 @@ class Client:
         try:
             url = urlsplit(self._url)
             if url.scheme not in ("http", "https") or not url.hostname:
-                raise NoAnswer(f"{self._url} is not a URL such as http://localhost:9080")
+                raise RequestFailed(f"{self._url} is not a URL such as http://localhost:9080")
             base = url.path.rstrip("/")
             path = (base if "/api/" in f"{base}/" else f"{base}/api") + path
             kind = HTTPSConnection if url.scheme == "https" else HTTPConnection
@@ -60,14 +60,16 @@ class Client:
                     self._check(response, expected)
                     yield response
         except (HTTPException, ValueError, LookupError, TypeError):
-            raise NoAnswer(f"{self._url} does not answer as the --http-port of a pykbroker does") from None
+            raise RequestFailed(f"{self._url} does not answer as the --http-port of a pykbroker does") from None
         except OSError as error:
-            raise NoAnswer(f"{self._url} does not answer: {error.strerror or error}") from None
+            raise RequestFailed(f"{self._url} does not answer: {error.strerror or error}") from None
 
     def _check(self, response: HTTPResponse, expected: str) -> None:
         if response.status == 401:
-            raise NoAnswer(f"{self._url} needs the broker's --http-token: give it by --token or PYKBROKER_HTTP_TOKEN")
+            raise RequestFailed(
+                f"{self._url} needs the broker's --http-token: give it by --token or PYKBROKER_HTTP_TOKEN"
+            )
         if response.status >= 300:
-            raise NoAnswer(json.load(response)["message"])
+            raise RequestFailed(json.load(response)["message"])
         if response.headers.get_content_type() != expected:
             raise HTTPException

@@ -14,7 +14,7 @@ from pykbroker.admin.failures import describe, revive
 from pykbroker.admin.json_values import to_json
 from pykbroker.admin.local_broker import BrokerUnavailable
 from pykbroker.admin.operation import BROKER_CALLS, AsyncFunction
-from pykbroker.admin.rpc.http_client import Client, NoAnswer
+from pykbroker.admin.rpc.http_client import Client, RequestFailed
 
 _RESOLVED: dict[tuple[str, str], AsyncFunction] = {}
 
@@ -29,7 +29,7 @@ async def send(
         body = {"module": function.__module__, "name": function.__name__, "arguments": to_json(dict(arguments))}
         try:
             response = Client(*port, BROKER_CALLS[function].timeout).ask("/call", body)
-        except NoAnswer as error:
+        except RequestFailed as error:
             raise BrokerUnavailable(f"broker {number}: {error}") from None
         if "failure" in response:
             raise revive(response["failure"])

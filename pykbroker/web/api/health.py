@@ -9,7 +9,7 @@ from pykbroker.pending import Pending
 from pykbroker.web.api.endpoint import endpoint
 from pykbroker.web.messages import Response, json_response
 
-PATIENCE = 5.0  # seconds; Prometheus gives a scrape 10
+READY_TIMEOUT = 5.0  # seconds; Prometheus gives a scrape 10
 
 
 @broker_call
@@ -18,7 +18,7 @@ async def is_unfenced(local: LocalBroker) -> bool:
     return own is not None and not own.fenced
 
 
-class RollCall:
+class ReadinessChecks:
     """Callers share the question that is under way, so that questions never pile up before a frozen broker."""
 
     def __init__(self, cluster: Cluster) -> None:
@@ -31,7 +31,7 @@ class RollCall:
         if answer is None:
             answer = self._asked[number] = Pending()
             self._cluster.nursery.start_soon(self._ask, number, answer)
-        return answer.result() if await answer.wait_until(trio.current_time() + PATIENCE) else None
+        return answer.result() if await answer.wait_until(trio.current_time() + READY_TIMEOUT) else None
 
     async def _ask(self, number: int, answer: Pending[bool | None]) -> None:
         try:
@@ -55,7 +55,7 @@ async def ready(cluster: Cluster, broker: int | None = None) -> Response:
     """200 while at least one broker (or the given one) serves clients and is not fenced, else 503. Needs no token."""
 
     async def ask(number: int) -> None:
-        if await cluster.part(RollCall).is_ready(number):
+        if await cluster.part(ReadinessChecks).is_ready(number):
             nursery.cancel_scope.cancel()
 
     async with trio.open_nursery() as nursery:

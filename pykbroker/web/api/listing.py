@@ -6,15 +6,15 @@ from typing import Any, NamedTuple, TypeVar
 from pykbroker.pending import compute, in_turns
 
 R = TypeVar("R", bound=tuple[Any, ...])
-MOST_ROWS = 1000
+MAX_ROWS = 1000
 
 
 def page_of(skip: int, limit: int) -> slice:
     """Raises ValueError."""
     if skip < 0:
         raise ValueError(f"skip must be 0 or more, not {skip}")
-    if not 0 <= limit <= MOST_ROWS:
-        raise ValueError(f"limit must be from 0 to {MOST_ROWS}, not {limit}")
+    if not 0 <= limit <= MAX_ROWS:
+        raise ValueError(f"limit must be from 0 to {MAX_ROWS}, not {limit}")
     return slice(skip, skip + limit)
 
 

@@ -17,10 +17,10 @@ from pykbroker.ids import TopicPartition
 from pykbroker.metadata.topic_names import GROUP_METADATA_TOPIC
 from pykbroker.pending import compute, pause_after
 from pykbroker.web.api.endpoint import endpoint
-from pykbroker.web.api.listing import MOST_ROWS, Listing
+from pykbroker.web.api.listing import MAX_ROWS, Listing
 
-_MOST_PARTITIONS = 20
-_MOST_HELD = 100
+_MAX_PARTITIONS = 20
+_MAX_HELD = 100
 
 
 class Transaction(NamedTuple):
@@ -77,7 +77,7 @@ async def held_partitions(local: LocalBroker) -> list[HeldPartition]:
 
 
 def _worst(held: list[HeldPartition]) -> list[HeldPartition]:
-    return nlargest(_MOST_HELD, held, key=attrgetter("records"))
+    return nlargest(_MAX_HELD, held, key=attrgetter("records"))
 
 
 @broker_call
@@ -110,7 +110,7 @@ def _described(local: LocalBroker, one: TransactionMetadata) -> Transaction:
         None if one.state in IDLE_STATES else max(0, local.broker.clock.wall_ms() - one.start_timestamp),
         None if one.timeout_ms == NEVER_MS else one.timeout_ms,
         len(one.partitions),
-        nsmallest(_MOST_PARTITIONS, one.partitions),
+        nsmallest(_MAX_PARTITIONS, one.partitions),
     )
 
 
@@ -118,8 +118,8 @@ def _described(local: LocalBroker, one: TransactionMetadata) -> Transaction:
 async def transactions(cluster: Cluster, match: str = "", skip: int = 0, limit: int = 100) -> Transactions:
     """Transactional ids, those with an open transaction first; the first 1,000 whose id or state fits `match`."""
     listing = Listing(match, skip, limit).checked()
-    if skip + limit > MOST_ROWS:
-        raise ValueError(f"only the first {MOST_ROWS} transactional ids are listed: narrow the list with a filter")
+    if skip + limit > MAX_ROWS:
+        raise ValueError(f"only the first {MAX_ROWS} transactional ids are listed: narrow the list with a filter")
     held = _worst([one for rows in (await cluster.brokers.call_all(held_partitions)).values() for one in rows])
     answers = (await cluster.brokers.call_all(coordinated, listing, [one.producer_id for one in held])).values()
     if not answers:

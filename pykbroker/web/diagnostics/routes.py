@@ -15,10 +15,10 @@ from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.events import BrokerEvents, broker_events
 from pykbroker.admin.local_broker import LocalBroker
 from pykbroker.admin.operation import AsyncFunction, broker_call
-from pykbroker.supervisor.merging import Merger, Told
+from pykbroker.supervisor.merging import EventFields, Merger
 from pykbroker.web.diagnostics.status import status
 from pykbroker.web.diagnostics.tail import Tail
-from pykbroker.web.messages import STREAM, STREAM_COMMENT, Refusal, Request, Response, Route, json_response
+from pykbroker.web.messages import STREAM, STREAM_COMMENT, HttpError, Request, Response, Route, json_response
 
 _LEVELS = ("error", "warning", "info")
 # Runs `function(cluster, **arguments)` on the event loop of a cluster.
@@ -56,7 +56,7 @@ def diagnostic_routes(cluster: Cluster, call_kit: Callable[..., Awaitable[Any]] 
         if kit is None:
             return await respond(lambda function, arguments: function(cluster, **arguments), request)
         if call_kit is None:
-            raise Refusal(404, "this port has no kits")
+            raise HttpError(404, "this port has no kits")
         return await respond(partial(call_kit, kit), request)
 
     pace = _Pace()
@@ -75,7 +75,7 @@ async def _poll(cluster: Cluster, sweep: bool, watcher: str | None = None) -> _P
     return _Poll(await cluster.brokers.call_all(broker_events, sweep), list(requests.values()))
 
 
-def _news(merger: Merger, by_broker: dict[int, BrokerEvents]) -> list[Told]:
+def _news(merger: Merger, by_broker: dict[int, BrokerEvents]) -> list[EventFields]:
     """Returns the events that have begun or ended. All events of a stopped broker count as ended."""
     events = [
         (own.incarnation, event._asdict() | {"broker": number, "ended": event.ended or not own.is_serving})
@@ -85,7 +85,7 @@ def _news(merger: Merger, by_broker: dict[int, BrokerEvents]) -> list[Told]:
     return merger.take_all(sorted(events, key=lambda pair: float(pair[1]["time"])))
 
 
-def _merged(by_broker: dict[int, BrokerEvents]) -> list[Told]:
+def _merged(by_broker: dict[int, BrokerEvents]) -> list[EventFields]:
     _news(merger := Merger(), by_broker)
     return merger.events()
 
@@ -93,7 +93,7 @@ def _merged(by_broker: dict[int, BrokerEvents]) -> list[Told]:
 def _flag(request: Request, name: str, *, default: bool) -> bool:
     given = dict(parse_qsl(request.query)).get(name, str(default)).strip().lower()
     if given not in ("true", "1", "false", "0"):
-        raise Refusal(400, f"{name} must be true or false")
+        raise HttpError(400, f"{name} must be true or false")
     return given in ("true", "1")
 
 
@@ -112,7 +112,7 @@ async def _diagnose(cluster: Cluster, name: str | None) -> dict[str, Any]:
     by_broker = await cluster.brokers.call_all(broker_events, sweep=True)
     absent = [number for number in cluster.brokers.ids if number not in by_broker or not by_broker[number].is_serving]
     if absent == cluster.brokers.ids:
-        raise Refusal(409, "no broker serves at the moment")
+        raise HttpError(409, "no broker serves at the moment")
     events = [event for event in _merged(by_broker) if not event["ended"]]
     events.sort(key=lambda event: _LEVELS.index(event["level"]))
     about: list[str] = []
@@ -139,12 +139,12 @@ async def _follow(pace: _Pace, run: _Run, watcher: str | None, poll: _Poll) -> A
         await pace.wait()
         try:
             poll = await run(_poll, {"sweep": False, "watcher": watcher})
-        except Refusal:  # the fresh kit has ended
+        except HttpError:  # the fresh kit has ended
             return
         news = _news(merger, poll.events)
 
 
-def _messages(news: list[Told], tails: list[dict[str, Any]]) -> Iterator[bytes]:
+def _messages(news: list[EventFields], tails: list[dict[str, Any]]) -> Iterator[bytes]:
     for request in sorted((row for tail in tails for row in tail["requests"]), key=lambda row: row["time"]):
         yield _message("request", request)
     if skipped := sum(tail["skipped"] for tail in tails):

@@ -13,7 +13,7 @@ from pykbroker.pending import in_thread
 from pykbroker.state.groups import coordinated_groups, subscribed_topics
 from pykbroker.state.lag import Lag
 from pykbroker.state.model import Group, Topic
-from pykbroker.supervisor.merging import Told
+from pykbroker.supervisor.merging import EventFields
 from pykbroker.text import words
 from pykbroker.text.near_names import closest
 
@@ -21,7 +21,7 @@ from pykbroker.text.near_names import closest
 class Status(NamedTuple):
     """`events` concern the name. `about` has a sentence for each thing with the name. If none has it, see `similar`."""
 
-    events: list[Told]
+    events: list[EventFields]
     about: list[str]
     similar: list[str]
 
@@ -34,7 +34,7 @@ class _Uses(NamedTuple):
     connections: int
 
 
-async def status(cluster: Cluster, name: str, events: list[Told], *, all_serve: bool) -> Status:
+async def status(cluster: Cluster, name: str, events: list[EventFields], *, all_serve: bool) -> Status:
     group = await describe_group(cluster, name)
     topics = await describe_topics(cluster, sorted({name, *(group.topics if group else ())}))
     reported = (await cluster.brokers.call_all(uses_of, name)).values()
@@ -65,14 +65,14 @@ async def uses_of(local: LocalBroker, name: str) -> _Uses:
     return _Uses(
         [group.name for group in groups if name in subscribed_topics(group.members)],
         [group.name for group in groups if any(member.client == name for member in group.members)],
-        sum(session.client_id == name for session in local.broker.why.sampler.sessions),
+        sum(session.client_id == name for session in local.broker.tap.sessions),
     )
 
 
 @broker_call(timeout=10.0)
 async def similar_names(local: LocalBroker, name: str) -> list[str]:
     broker = local.broker
-    clients = {session.client_id for session in broker.why.sampler.sessions if session.client_id}
+    clients = {session.client_id for session in broker.tap.sessions if session.client_id}
     known = [*clients, *(group.name for group in coordinated_groups(broker)), *broker.image.topics.names()]
     return await in_thread(partial(closest, name, known))
 

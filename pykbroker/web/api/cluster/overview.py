@@ -20,7 +20,7 @@ from pykbroker.system import disk_space
 from pykbroker.web.api.cluster.partitions import PartitionCounts, count_partitions
 from pykbroker.web.api.endpoint import endpoint
 
-_CONTROLLER_PATIENCE = 2.0  # seconds
+_CONTROLLER_TIMEOUT = 2.0  # seconds
 
 
 class LogDirectory(NamedTuple):
@@ -88,7 +88,7 @@ def _registered(broker: BrokerRegistration) -> ClusterBroker:
 
 async def _controller(local: LocalBroker) -> int | None:
     """Metadata would name some broker, as in Kafka."""
-    with trio.move_on_after(_CONTROLLER_PATIENCE):
+    with trio.move_on_after(_CONTROLLER_TIMEOUT):
         answer = await local.client.ask(DescribeQuorumRequest([TopicData("__cluster_metadata", [PartitionData(0)])]))
         return next((row.leader_id for one in answer.topics for row in one.partitions if not row.error_code), None)
     return None
@@ -96,7 +96,7 @@ async def _controller(local: LocalBroker) -> int | None:
 
 @broker_call
 async def usage(local: LocalBroker) -> tuple[int, tuple[LogDirectory, ...]]:
-    logs, sampler = local.broker.logs, local.broker.dispatcher.sampler
+    logs = local.broker.logs
     sizes: Counter[str] = Counter()
     for count, log in enumerate(logs.all(), 1):
         await pause_after(count)
@@ -106,7 +106,7 @@ async def usage(local: LocalBroker) -> tuple[int, tuple[LogDirectory, ...]]:
         LogDirectory(one.path, one.is_online, sizes[one.path], await in_thread(partial(_free, one.path)))
         for one in logs.directories
     ]
-    return 0 if sampler is None else len(sampler.sessions), tuple(directories)
+    return len(local.broker.tap.sessions), tuple(directories)
 
 
 def _free(path: str) -> int | None:

@@ -6,7 +6,7 @@ from typing import NamedTuple
 from pykbroker.metadata.topics import TopicsImage
 from pykbroker.pending import pause_after
 
-_MOST_TROUBLED = 200
+_MAX_TROUBLED_PARTITIONS = 200
 
 
 class TroubledPartition(NamedTuple):
@@ -51,5 +51,5 @@ async def count_partitions(topics: TopicsImage) -> PartitionCounts:
                 internal.append(row)
             else:
                 short.append(row)
-    troubled = (offline + short + internal)[:_MOST_TROUBLED]
+    troubled = (offline + short + internal)[:_MAX_TROUBLED_PARTITIONS]
     return PartitionCounts(total, len(offline), len(short) + len(internal), electable, leaders, replicas, troubled)

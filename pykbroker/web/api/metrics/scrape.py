@@ -9,11 +9,11 @@ import trio
 from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.local_broker import BrokerUnavailable
 from pykbroker.web.api.endpoint import endpoint
-from pykbroker.web.api.health import RollCall
+from pykbroker.web.api.health import ReadinessChecks
 from pykbroker.web.api.metrics import of_broker, of_cluster, of_groups
 from pykbroker.web.api.metrics.exposition import CONTENT_TYPE, Exposition
 from pykbroker.web.api.metrics.table import Table, unpack
-from pykbroker.web.messages import Refusal, Response
+from pykbroker.web.messages import HttpError, Response
 
 T = TypeVar("T")
 NO_BROKER = "none"
@@ -31,13 +31,13 @@ async def metrics(cluster: Cluster, broker: str = "") -> Response:
     if not wanted:
         raise ValueError(f"there is no broker {broker!r:.40} here: give {', '.join(map(str, ids))} or {NO_BROKER}")
     # A frozen broker is waited for once, and not by every probe.
-    states = await _of_each(wanted, cluster.part(RollCall).is_ready)
+    states = await _of_each(wanted, cluster.part(ReadinessChecks).is_ready)
     living = [number for number, state in states.items() if state is not None]
     out = Exposition()
     if broker in ("", NO_BROKER):
         await _add_cluster(cluster, out, living)
     elif not living:
-        raise Refusal(503, f"broker {broker} does not serve")
+        raise HttpError(503, f"broker {broker} does not serve")
     if broker != NO_BROKER:
         await _add_brokers(cluster, out, wanted, living)
     return Response(200, out.chunks(), CONTENT_TYPE)

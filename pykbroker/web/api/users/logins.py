@@ -13,7 +13,7 @@ from pykbroker.pending import pause_after
 from pykbroker.protocol.enums import SCRAM_MECHANISM_MECHANISM_NAME, ScramMechanism
 from pykbroker.request import NODE
 from pykbroker.web.api.endpoint import endpoint
-from pykbroker.web.api.listing import MOST_ROWS, Listing
+from pykbroker.web.api.listing import MAX_ROWS, Listing
 
 if TYPE_CHECKING:
     from pykbroker.security.sasl.listener import SaslSettings
@@ -110,7 +110,7 @@ async def connected(local: LocalBroker, match: str) -> list[Connected]:
         if one.may_stay:  # else it has not logged in yet
             counts[str(one.principal), one.caller.client, one.client_host, one.listener_name] += 1
     fits = Listing(match).fits
-    return (await Listing(limit=MOST_ROWS).page(Connected(*key, n) for key, n in counts.items() if fits(*key)))[1]
+    return (await Listing(limit=MAX_ROWS).page(Connected(*key, n) for key, n in counts.items() if fits(*key)))[1]
 
 
 @endpoint("GET", "/api/users/connections")

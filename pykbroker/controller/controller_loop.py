@@ -9,7 +9,7 @@ from pykbroker.controller.controller import Controller
 
 # Minimum seconds between two deadline checks, to avoid a busy loop.
 MINIMUM_PAUSE = 0.01
-# A deadline check that is STALL_SECONDS seconds overdue means that the event loop was stalled. It then yields YIELDS_AFTER_STALL times, so
+# A deadline check that is this late means that the event loop was stalled. It then yields YIELDS_AFTER_STALL times, so
 # that queued heartbeats are read before any broker is fenced.
 STALL_SECONDS = 0.2
 YIELDS_AFTER_STALL = 20

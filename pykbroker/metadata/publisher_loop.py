@@ -11,7 +11,7 @@ TIME_SLICE_SECONDS = 0.01
 
 
 class PublisherLoop:
-    """Drives a MetadataPublisher. Up to TIME_SLICE_SECONDS seconds of work run inside publish(), and the rest runs in this task."""
+    """Drives a MetadataPublisher. publish() works for up to TIME_SLICE_SECONDS, and this task does the rest."""
 
     def __init__(self, publisher: MetadataPublisher, clock: Clock) -> None:
         self._publisher = publisher

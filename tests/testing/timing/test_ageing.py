@@ -1,4 +1,4 @@
-"""Records age from their arrival, although clients stamp them by a clock that is not wound."""
+"""Records age from their arrival, although their timestamps come from clocks that do not advance."""
 
 from pathlib import Path
 

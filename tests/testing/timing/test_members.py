@@ -1,4 +1,4 @@
-"""Wound time ends the sessions of silent members only, in every kind of group."""
+"""An advance of the clock expires only silent members, in every type of group."""
 
 import pytest
 

@@ -50,7 +50,7 @@ def _read(file: source.File, options: Namespace, reading: ReadOptions) -> Iterat
     """Yields the values and keys of the file. Raises ValueError."""
     head = file.peek(1)
     if not options.input and head.startswith(f'{{"format": "{saved_topic.FORMAT}"'.encode()):
-        raise ValueError("it is a saved topic, which `pykbroker load` brings back")
+        raise ValueError("it is a saved topic, which you can restore with `pykbroker load`")
     suffix = f".{options.input}" if options.input else os.path.splitext(options.file)[1].lower()
     if options.separator or not (options.field or reading.implies_csv or suffix in file_records.SUFFIXES):
         yield from _lines(file, options, reading)

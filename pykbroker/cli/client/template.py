@@ -73,5 +73,5 @@ def _part(piece: str) -> bytes | Callable[["Record"], bytes]:
     if piece in _FIELDS:
         return _FIELDS[piece]
     if piece.startswith("%"):
-        raise ArgumentTypeError(f"{piece!r} stands for nothing; there are {' '.join(_FIELDS)} and %%")
+        raise ArgumentTypeError(f"{piece!r} is not a placeholder; use {' '.join(_FIELDS)} and %%")
     return bytes.fromhex(piece[2:]) if len(piece) == 4 and piece.startswith(r"\x") else os.fsencode(piece)

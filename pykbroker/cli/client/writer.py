@@ -140,7 +140,7 @@ class Writer:
 
     def _cause(self, error: Exception) -> str:
         if isinstance(error, errors.KafkaTimeoutError):
-            return f"no broker has taken records for {words.duration(self._kafka.patience)}"
+            return f"no broker has acknowledged records for {words.duration(self._kafka.patience)}"
         return told(error)
 
     def _settle(self) -> str:
@@ -162,8 +162,8 @@ class Writer:
 
 def _auto_created(kafka: Kafka, name: str) -> Topic:
     """A broker answers alike whether it creates the topic or not, so only its config or a wait can tell."""
-    advice = f"`pykbroker topics create {name}` makes it"
-    refusal = Failure(f"there is no topic {name}, and the broker creates none by itself: {advice}")
+    advice = f"`pykbroker topics create {name}` creates it"
+    refusal = Failure(f"there is no topic {name}, and the broker does not auto-create topics: {advice}")
     if topic_facts.broker_config(kafka, "auto.create.topics.enable") == "false":
         raise refusal
     check(name, kafka_python_patches.auto_create(kafka.admin, name))

@@ -35,7 +35,7 @@ def test_an_old_kafka_python_is_named(capsys):
         ("groups reset a", "reset needs --to"),
         ("groups delete a --dry-run", "belongs to `pykbroker groups reset`"),
         ("consume a -o soon", "'soon' is not a position"),
-        ("consume a -f %x", "'%x' stands for nothing"),
+        ("consume a -f %x", "'%x' is not a placeholder"),
         ("consume a -g g -o 5", "groups reset"),
         ("produce a -H b", "'b' is not NAME=VALUE"),
         ("consume -k -- a", "expected one argument"),

@@ -1,4 +1,4 @@
-"""pykbroker consume: in place of kafka-console-consumer and kcat -C."""
+"""pykbroker consume: a replacement for kafka-console-consumer and kcat -C."""
 
 import sys
 from argparse import Namespace

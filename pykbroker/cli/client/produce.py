@@ -1,4 +1,4 @@
-"""pykbroker produce: in place of kafka-console-producer and kcat -P."""
+"""pykbroker produce: a replacement for kafka-console-producer and kcat -P."""
 
 import os
 import sys
@@ -58,7 +58,7 @@ def _read(file: source.File, options: Namespace, reading: ReadOptions) -> Iterat
     first_line = head.partition(b"\n")[0].strip()
     is_object = first_line.startswith(b"{") and first_line.endswith(b"}")
     if options.file == "-" and is_object and not options.input and not reading.implies_csv:
-        suffix = ".jsonl"  # the first line of a pipe must not wait for the second
+        suffix = ".jsonl"  # detecting the format would delay the first line of a pipe until the second arrives
     record = None
     for record in file_records.records_of(file, suffix, options.field, reading):
         yield record

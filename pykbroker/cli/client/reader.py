@@ -55,7 +55,7 @@ class Reader:
         self._committed: Offsets = {}
         self._idle_polls = 0
         self.is_done = False
-        self.passed = 0  # offsets that the last poll went past
+        self.passed = 0  # how many offsets the last poll advanced
 
     def assign(self, starts: Offsets) -> None:
         self._consumer.assign(list(starts))
@@ -66,7 +66,7 @@ class Reader:
     def subscribe(self, topics: list[str]) -> None:
         self._joining.is_waiting = True
         self._consumer.subscribe(topics, listener=self._joining)
-        self._consumer.topics()  # a leader that joins without metadata would first assign no partitions
+        self._consumer.topics()  # a group leader that joins without metadata would first assign no partitions
 
     def poll(self, limit: int = _MAX_POLL_RECORDS) -> list[Record]:
         """Returns the next records. Raises Failure if reading makes no progress towards the end."""
@@ -82,7 +82,7 @@ class Reader:
                 if record.offset < end
             ]
             if len(kept) < len(batch):
-                self._consumer.seek(partition, batch[len(kept)].offset)  # a commit must not cover what was dropped
+                self._consumer.seek(partition, batch[len(kept)].offset)  # so that the dropped records are not committed
             records += kept
         self._note_positions()
         return records

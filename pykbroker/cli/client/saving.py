@@ -1,4 +1,4 @@
-"""pykbroker save and load: a topic to a file and back, in the format of the test kit."""
+"""pykbroker save and load: export a topic to a file and import it again, in the test kit's format."""
 
 import os
 import sys
@@ -54,7 +54,7 @@ def save(kafka: Kafka, options: Namespace) -> None:
                 file.flush()
         except KeyboardInterrupt:
             outcome = "the output is incomplete" if path == "-" else f"{words.name(path)} was not saved"
-            # remark() would wait for a pipe that is not being read.
+            # remark() flushes standard output, which would block on a pipe that is not being read.
             print(f"Stopped after {words.count(count, 'record')}; {outcome}.", file=sys.stderr, flush=True)
             raise
     if path != "-":

@@ -1,4 +1,4 @@
-"""The format of `consume -f`, with the letters of kcat and rpk."""
+"""The format string of `consume -f`, with the placeholders of kcat and rpk."""
 
 import os
 import re
@@ -31,7 +31,7 @@ def _headers(record: "Record") -> bytes:
 def _date(record: "Record") -> bytes:
     try:
         return datetime.fromtimestamp(record.timestamp / 1000).astimezone().isoformat("T", "milliseconds").encode()
-    except (ValueError, OverflowError, OSError):  # a producer may give any number as the time
+    except (ValueError, OverflowError, OSError):  # a producer may set any number as the timestamp
         return b"%d" % record.timestamp
 
 
@@ -51,7 +51,7 @@ _FIELDS |= {"%s": _FIELDS["%v"], "%S": _FIELDS["%V"]}
 
 
 class Template:
-    """Raises ArgumentTypeError."""
+    """A parsed format string. The constructor raises ArgumentTypeError for an unknown placeholder."""
 
     def __init__(self, text: str) -> None:
         self._parts = [_part(piece) for piece in re.split(r"(%.?|\\x[0-9a-fA-F]{2}|\\.)", text) if piece]

@@ -1,4 +1,4 @@
-"""Records into a topic, in order and with bounded memory."""
+"""Writes records to a topic, in order and with bounded memory."""
 
 import time
 from argparse import Namespace
@@ -22,10 +22,10 @@ from pykbroker.text import words
 
 # kafka-python's producer buffers without a limit, so the writer waits for it after this many bytes.
 _WINDOW_BYTES = 8 << 20
-_BYTES_PER_RECORD = 1000  # what the producer keeps beside the record itself
+_BYTES_PER_RECORD = 1000  # the producer's memory overhead per record
 _BATCH_BYTES = 128 << 10
 _LAST_FLUSH_SECONDS = 2
-_DEFAULT_MAX_MESSAGE_BYTES = 1_048_588  # Kafka's; assumed if ACLs hide the topic's configs
+_DEFAULT_MAX_MESSAGE_BYTES = 1_048_588  # Kafka's default, assumed if ACLs hide the topic's configs
 _TOO_LARGE = (errors.MessageSizeTooLargeError, errors.RecordListTooLargeError)
 _CAUSED_BY_RECORD = (*_TOO_LARGE, errors.InvalidRecordError, errors.InvalidTimestampError)
 
@@ -41,9 +41,10 @@ def before_writing() -> Iterator[None]:
 
 
 class Writer:
-    """Lets the broker create the topic if it is missing. Raises Failure.
+    """A producer for one topic, which the broker auto-creates if it is missing. Raises Failure.
 
-    With `may_compress` and no `compression`, only a record that exceeds max.message.bytes is compressed."""
+    With `may_compress` and no `compression`, only a record that exceeds max.message.bytes is compressed.
+    """
 
     def __init__(self, kafka: Kafka, name: str, compression: str | None = None, *, may_compress: bool = False) -> None:
         self._kafka = kafka
@@ -70,7 +71,7 @@ class Writer:
         )
 
     def write(self, records: Iterable[NewRecord]) -> None:
-        """Returns when the brokers have all. Raises Failure, which tells how many they have."""
+        """Writes the records and waits until all are acknowledged. Raises Failure with the number written."""
         try:
             for record in records:
                 self._send(record)
@@ -116,7 +117,7 @@ class Writer:
         self._written += 1
 
     def _note(self, line: int | None, outcome: Any) -> None:
-        """Runs in the producer's thread."""
+        """Records the result of one send. Runs in the producer's thread."""
         if not isinstance(outcome, Exception):
             self._written += 1
         elif isinstance(outcome, _CAUSED_BY_RECORD) and not isinstance(self._error, Failure):
@@ -156,12 +157,15 @@ class Writer:
         result(options, text, topic=name, records=self._written, seconds=round(seconds, 3))
 
     def close(self) -> None:
-        with suppress(errors.KafkaTimeoutError):  # write() has told of records that were left unsent
+        with suppress(errors.KafkaTimeoutError):  # write() has already reported the unsent records
             self._producer.close(_LAST_FLUSH_SECONDS)
 
 
 def _auto_created(kafka: Kafka, name: str) -> Topic:
-    """A broker answers alike whether it creates the topic or not, so only its config or a wait can tell."""
+    """Has the broker auto-create the topic. Raises Failure if it does not.
+
+    The Metadata response is the same in both cases, so this checks the broker's config and then waits for the topic.
+    """
     advice = f"`pykbroker topics create {name}` creates it"
     refusal = Failure(f"there is no topic {name}, and the broker does not auto-create topics: {advice}")
     if topic_facts.broker_config(kafka, "auto.create.topics.enable") == "false":

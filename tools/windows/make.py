@@ -1,4 +1,4 @@
-"""python -m tools.windows.make [--install-wine]: builds the test bed, unless it is there and up to date."""
+"""python -m tools.windows.make [--install-wine]: builds the Wine environment, unless it is up to date."""
 
 import argparse
 import hashlib
@@ -39,7 +39,7 @@ def make() -> None:
     with wine.locked(), tempfile.TemporaryDirectory(dir=wine.HOME) as scratch:
         if wine.is_there() and wine.STAMP.read_text(encoding="ascii") == wanted:
             return
-        print(f"making the test bed for Windows in {wine.HOME}", flush=True)
+        print(f"creating the Wine environment in {wine.HOME}", flush=True)
         wine.STAMP.unlink(missing_ok=True)
         if PYTHON.exists():
             shutil.rmtree(PYTHON)
@@ -133,7 +133,7 @@ def main() -> None:
         require_wine(may_install=parser.parse_args().install_wine)
         make()
     except (BedError, subprocess.SubprocessError) as error:
-        sys.exit(f"no test bed for Windows: {error}")
+        sys.exit(f"cannot create the Wine environment: {error}")
 
 
 if __name__ == "__main__":

@@ -21,7 +21,7 @@ CPYTHON = f"org.bytedeco:cpython:{VERSION}.5-1.5.12:jar:windows-x86_64"
 LINKER = "x86_64-w64-mingw32-ld"
 DEBIAN = ("wine", "wine64", "binutils-mingw-w64-x86-64")
 FOR_TESTS = ("pytest", "pytest-trio", "pytest-timeout", "pytest-mock", "hypothesis")
-# pip judges markers by the system that it runs on, and would miss these.
+# pip evaluates markers for the system that it runs on, so it would skip these dependencies.
 ONLY_ON_WINDOWS = ("cffi", "colorama")
 MARKERS = {
     "sys_platform": "win32",
@@ -34,7 +34,7 @@ PACKAGES = PYTHON / "Lib" / "site-packages"
 
 
 def make() -> None:
-    """A change of the exact versions or of this file renews the bed."""
+    """Builds the Wine environment if it is missing, or if the pinned versions or this file have changed."""
     wanted = hashlib.sha256(environment.PINS.read_bytes() + Path(__file__).read_bytes()).hexdigest()
     with wine.locked(), tempfile.TemporaryDirectory(dir=wine.HOME) as scratch:
         if wine.is_there() and wine.STAMP.read_text(encoding="ascii") == wanted:
@@ -78,7 +78,7 @@ def install_python(scratch: Path) -> None:
     for pattern, folder in (("vcruntime*", PYTHON), ("*.dll", PYTHON / "DLLs"), ("*.pyd", PYTHON / "DLLs")):
         for file in list(library.glob(pattern)):
             file.rename(folder / file.name)
-    # The jar lacks python3.dll, which wheels for the stable ABI load (cryptography), but has the list of its names.
+    # Wheels for the stable ABI (cryptography) load python3.dll. The jar lacks it, so build it from its import library.
     names = re.findall(r"__imp_(\w+)\0", (PYTHON / "libs" / "python3.lib").read_text(encoding="latin-1"))
     forward("python3.dll", {name: f"python{VERSION.replace('.', '')}.{name}" for name in names}, scratch)
 
@@ -99,11 +99,11 @@ def install_wheels(scratch: Path) -> None:
 
 
 def fill_gaps_of_wine(scratch: Path) -> None:
-    """Wine 8 lacks four things that Windows has. pykbroker itself runs unchanged."""
+    """Works around four Windows features that Wine 8 lacks. pykbroker itself runs unchanged."""
     # The standard library has fallbacks for WMI and CopyFile2, and takes them when the names are missing.
     hide = "import _winapi, sys\nsys.modules['_wmi'] = None\ndel _winapi.CopyFile2\n"
     (PACKAGES / "sitecustomize.py").write_text(hide, encoding="ascii")
-    # Trio detects network filters by a socket query that Wine refuses; the bed has no such filters.
+    # Trio detects network filters (LSPs) with an ioctl that Wine rejects. This environment has no such filters.
     trio = PACKAGES / "trio" / "_core" / "_io_windows.py"
     trio.write_bytes(trio.read_bytes().replace(b"WSAIoctls.SIO_BSP_HANDLE_SELECT", b"WSAIoctls.SIO_BASE_HANDLE"))
     # Rust's runtime (cramjam, cryptography) needs ProcessPrng; the older RtlGenRandom takes the same arguments.
@@ -111,7 +111,7 @@ def fill_gaps_of_wine(scratch: Path) -> None:
 
 
 def forward(library: str, targets: dict[str, str], scratch: Path) -> None:
-    """Links a DLL without code, whose names lead to other DLLs."""
+    """Builds a DLL without code that forwards its exports to other DLLs."""
     exports = scratch / "exports.def"
     lines = (f"{name}={target}\n" for name, target in targets.items())
     exports.write_text("EXPORTS\n" + "".join(lines), encoding="ascii")

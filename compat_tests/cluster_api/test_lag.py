@@ -6,7 +6,7 @@ from contextlib import closing
 from urllib.request import urlopen
 
 import pytest
-from confluent_kafka import Consumer
+from confluent_kafka import Consumer, ShareConsumer
 
 from compat_tests.commands.running import Commands
 from compat_tests.lagging import EXPECTED, create_lagging_groups
@@ -41,6 +41,10 @@ def on_page(api, group):
     return rows and (rows[0]["lag"], rows[0]["unknown_partitions"])
 
 
+def detail(api, group):
+    return api.get("groups/detail", name=group)
+
+
 def in_why(api, group):
     return in_text(api.get("why", name=group)["about"][0])
 
@@ -68,6 +72,22 @@ def test_the_lag_of_a_group_without_any_commit_is_unknown_everywhere(api, capfd)
         cli = Commands(api.bootstrap, capfd)
         assert cli.json("groups new")["lag"] is None
         assert in_text(cli("groups new")) == in_why(api, "new") == in_report(api, "new") == (None, 0)
+
+
+def test_a_share_group_has_the_same_lag_everywhere(api, capfd):
+    with closing(ShareConsumer({"bootstrap.servers": api.bootstrap, "group.id": "sharing"})) as consumer:
+        consumer.subscribe(["after-commit"])
+
+        def has_joined():
+            consumer.poll(0.1)
+            return bool(on_page(api, "sharing") and detail(api, "sharing")["members"])
+
+        eventually(has_joined, True)
+    eventually(lambda: detail(api, "sharing")["members"], [])
+    api.call("groups/offsets", name="sharing", offsets={"after-commit": {"0": 4}})
+    eventually(lambda: on_page(api, "sharing"), (6, 0))
+    assert Commands(api.bootstrap, capfd).json("groups sharing")["lag"] == 6
+    assert in_why(api, "sharing") == in_report(api, "sharing") == (6, 0)
 
 
 def test_metrics_keep_the_definition_of_kafka_exporter(api):

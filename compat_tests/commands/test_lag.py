@@ -13,9 +13,9 @@ def test_deleted_records_and_the_ends_of_transactions_are_no_lag(bootstrap, capf
     cli = Commands(bootstrap, capfd)
     while cli.json("topics after-abort")["records"] < 29:  # the last marker is written after the abort has returned
         pass
-    groups = {group["name"]: (group["lag"], group["unknown_partitions"]) for group in cli.json("groups")}
-    assert {name: groups[name] for name in EXPECTED} == EXPECTED
-    assert "without-commit\twithout-commit\t0 behind, lag unknown in 1 partition\t" in cli("groups")
+    groups = {name: cli.json(f"groups {name}") for name in EXPECTED}
+    assert {name: (group["lag"], group["unknown_partitions"]) for name, group in groups.items()} == EXPECTED
+    assert ": 0 behind, lag unknown in 1 partition, no members" in cli("groups without-commit")
     assert "an offset is past the end" in cli("groups past-the-end")
 
 

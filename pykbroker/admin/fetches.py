@@ -6,7 +6,7 @@ from math import inf
 from typing import NamedTuple
 
 from pykbroker.admin.cluster import Cluster
-from pykbroker.admin.faults.exchange import Exchange
+from pykbroker.admin.faults.exchange import LoggedExchange
 from pykbroker.admin.faults.requests import Requests
 from pykbroker.admin.local.cluster import LocalCluster, Part
 from pykbroker.admin.local_broker import LocalBroker
@@ -55,11 +55,11 @@ class Fetches(Part):
             self._note(exchange)
         requests.observers.append(self._observe)
 
-    def _observe(self, exchange: Exchange) -> None:
+    def _observe(self, exchange: LoggedExchange) -> None:
         if exchange.ended is None or exchange.key == ApiKey.SHARE_FETCH:
             self._note(exchange)
 
-    def _note(self, exchange: Exchange) -> None:
+    def _note(self, exchange: LoggedExchange) -> None:
         if exchange.key not in (ApiKey.FETCH, ApiKey.SHARE_FETCH, ApiKey.SYNC_GROUP, *_HEARTBEATS):
             return
         if (request := exchange.request) is None:
@@ -80,7 +80,7 @@ class Fetches(Part):
             activity.joined[request.group_id] = exchange.began
 
 
-def _note_partitions(exchange: Exchange, activity: Activity) -> None:
+def _note_partitions(exchange: LoggedExchange, activity: Activity) -> None:
     for place in exchange.places:
         if place.topic is not None and place.partition is not None:
             times = activity.fetched.setdefault(f"{place.topic}-{place.partition}", {})

@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.events import events
-from pykbroker.admin.faults.exchange import Exchange
+from pykbroker.admin.faults.exchange import LoggedExchange
 from pykbroker.admin.faults.registry import faults
 from pykbroker.admin.faults.requests import Requests
 from pykbroker.admin.fetches import activity_of
@@ -80,14 +80,14 @@ def about_position(position: Position) -> str:
 @broker_call(when_stopped=True)
 async def last_requests(local: LocalBroker) -> dict[str, list[_Run]]:
     """Returns the last requests of each client to this broker."""
-    by_client: dict[str, list[Exchange]] = {}
+    by_client: dict[str, list[LoggedExchange]] = {}
     for exchange in local.cluster.part(Requests).kept:
         if exchange.node is local.node:
             by_client.setdefault(exchange.client_id or "", []).append(exchange)
     return {client: _last(list(_runs(exchanges))) for client, exchanges in by_client.items()}
 
 
-def _runs(exchanges: list[Exchange]) -> Iterator[_Run]:
+def _runs(exchanges: list[LoggedExchange]) -> Iterator[_Run]:
     for (text, outcome), equal in groupby(exchanges, _request):
         times = [exchange.began for exchange in equal]
         yield _Run(times[-1], text, outcome, len(times))
@@ -103,7 +103,7 @@ def _about_run(run: _Run) -> str:
     return f"{MACHINE.monotonic() - run.began:5.1f} s ago  {run.text}{times}{run.outcome and ': '}{run.outcome}"
 
 
-def _request(exchange: Exchange) -> tuple[str, str]:
+def _request(exchange: LoggedExchange) -> tuple[str, str]:
     names = sorted({_name(name) for place in exchange.places for name in (place.group, place.topic) if name})
     outcome = [exchange.error, "waits" if exchange.ended is None else "", *(f"by {one}" for one in exchange.faults)]
     return " ".join([exchange.api, f"v{exchange.version}", *shortened(names)]), " ".join(filter(None, outcome))

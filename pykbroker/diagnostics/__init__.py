@@ -1,19 +1,19 @@
-"""Says in one sentence why something does not work.
+"""Diagnoses common client and broker problems, for `pykbroker why` and the `why:` log lines.
 
-Requests (sampling) and other facts (pykbroker.diagnostics.events) go into a journal. Once a second why_loop plays it to the
-rules, whose sentences become episodes. A new rule is one new file in rules/.
+Sampled requests and other events are written to a journal. Once a second, why_loop passes the journal to the rules
+and lets them check the broker's state (a "sweep"). The rules return findings. Repeated findings about one subject
+form an episode, which is reported once. To add a rule, add a file to rules/.
 
-rule, rules/     what a rule is and says; one file for each state
-requests, view   what a rule hears of requests, and what it may read of the broker
-words, recent    names and figures in sentences; the bounded memory of a rule
-sampling         which requests are noted
-wire/            copies of requests for people who watch them; loaded only then
+rule, rules/     the base class of rules; one file for each problem
+events/          the journal, and the events that other packages write to it
+requests, view   the sampled requests and the broker state that rules read
+recent           a bounded dict for the state of a rule
+sampling         chooses which requests are written to the journal
 diagnosis        finds and runs the rules
-episodes, event  told once, counted, ended; and how people and programs get them
-why_loop         the task, and the lines in the log
+episodes, event  merges findings into episodes; the public form of an episode
+why_loop         the background task, which also writes the log lines
 
-Shared by several rules: positions and fetch_positions (what a fetch reads, and for which group), batches and sender
-(what a producer sent), error_rows (the errors in any answer), refusal_rule (clients that are not let in).
-near_names and topic_typos find what a misspelt name means; partitioners has the hashes of client libraries.
-In a cluster, coordinators_loop asks other brokers for the group of a consumer whose start (starts) a rule suspects.
+Shared by several rules: positions and fetch_positions (fetch offsets, and the consumer's group), batches and sender
+(what a producer sent), error_rows (the errors in a response), refusal_rule (rejected connections), topic_typos
+(misspelt topic names). In a cluster, coordinators_loop queries other brokers for the group of a consumer (starts).
 """

@@ -1,4 +1,4 @@
-"""The first batches of a sampled Produce request, as far as the request's first bytes show them."""
+"""Decodes the first batches of a sampled Produce request from the bytes that were copied."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -29,7 +29,7 @@ _ACKS_AND_TIMEOUT = 6  # bytes
 
 @dataclass
 class Batch:
-    """`is_alone`: the request has no other batch. `payload`: the readable bytes after the header."""
+    """A produced batch. `is_alone`: the request has no other batch. `payload`: the copied bytes after the header."""
 
     partition: TopicPartition
     topic_id: Uuid
@@ -75,13 +75,13 @@ def _read(answered: Answered, topics: TopicsImage) -> list[Batch]:
     try:
         for batch in islice(_batches(answered.asked, topics), _MAX_BATCHES):
             batches.append(batch)
-    except (MalformedFrame, KafkaError):  # the head ends here
+    except (MalformedFrame, KafkaError):  # the copied bytes end here
         return batches
     return batches
 
 
 def _batches(asked: Asked, topics: TopicsImage) -> Iterator[Batch]:
-    """Reads the head by hand, because the codecs reject a frame that is cut off."""
+    """Parses the copied start of the request manually, because the codecs reject a truncated frame."""
     head, is_flexible = asked.head, asked.version >= FLEXIBLE_FROM
     read_string = wire.read_compact_nullable_string if is_flexible else wire.read_nullable_string
     read_count = _read_compact_count if is_flexible else wire.read_int32

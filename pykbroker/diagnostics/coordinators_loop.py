@@ -1,4 +1,4 @@
-"""Asks the cluster's coordinators for the group of a suspicious consumer, with the requests of an admin client."""
+"""Finds the group of a consumer by sending admin requests to the cluster's group coordinators."""
 
 import logging
 from collections import defaultdict
@@ -22,13 +22,13 @@ from pykbroker.state.groups import parse_classic
 
 LOG = logging.getLogger("pykbroker.why")
 _TIMEOUT = 15.0  # seconds
-_MOST_GROUPS = 200  # with members, of one coordinator
-_AT_ONCE = 10  # groups in one answer, which is decoded on the broker's loop
+_MOST_GROUPS = 200  # non-empty groups per coordinator
+_AT_ONCE = 10  # groups per describe request; the response is decoded on the broker's event loop
 _Holding = tuple[str, str, TopicPartition]  # client id, host, partition
 
 
 async def identify(starts: list[Start], channels: Iterable[NodeChannel], note: Callable[[Identified], None]) -> None:
-    """Notes each start that exactly one group fits. `channels`: to all live brokers; they are closed at the end."""
+    """Calls `note` for each start that matches exactly one group. Closes `channels`, one to each live broker."""
     with ExitStack() as stack:
         try:
             await _identify(starts, [stack.enter_context(closing(one)) for one in channels], note)

@@ -1,4 +1,4 @@
-"""Plays happenings and sweeps to all rules. Without I/O."""
+"""Finds the rules and runs them on the journal's events. Does no I/O."""
 
 import logging
 from collections import defaultdict
@@ -18,7 +18,7 @@ LOG = logging.getLogger("pykbroker.why")
 
 @cache
 def all_rules() -> list[type[Rule]]:
-    """Imports them, which is work for a thread."""
+    """Imports and returns all rule classes. Call it in a worker thread, because importing blocks."""
     modules = [import_module(one.name) for one in walk_packages(rules.__path__, f"{rules.__name__}.")]
     return [
         kind
@@ -36,14 +36,14 @@ class Diagnosis:
     def __init__(self, kinds: Iterable[type[Rule]]) -> None:
         self._rules = [kind() for kind in kinds]
         self.episodes = Episodes({name_of(rule): rule.CAUSED_BY for rule in self._rules})
-        self._hearing: dict[object, list[Rule]] = defaultdict(list)  # by API key or by type of happening
+        self._hearing: dict[object, list[Rule]] = defaultdict(list)  # the subscribed rules, by API key or event type
         self._failed: set[Rule] = set()
         for rule in self._rules:
             for kind in (*rule.APIS, *rule.HAPPENINGS):
                 self._hearing[kind].append(rule)
 
     def play(self, happenings: Iterable[tuple[float, object]], view: View) -> Iterator[None]:
-        """The happenings, then a sweep at view.now; in short steps, between which the broker may serve others."""
+        """Passes the events to the rules, then runs each rule's sweep. Yields often so that other tasks can run."""
         now = view.now
         for view.now, one in happenings:
             for rule in self._hearing[one.key if isinstance(one, (Asked, Answered)) else type(one)]:
@@ -58,7 +58,7 @@ class Diagnosis:
         try:
             for said in step(view):
                 self.episodes.take(name_of(rule), said, view.now, is_state=is_state)
-        except Exception:  # advice must never stop the broker
+        except Exception:  # a bug in a rule must not stop the broker
             if rule not in self._failed:
                 self._failed.add(rule)
                 LOG.exception("The rule %s has a bug", name_of(rule))

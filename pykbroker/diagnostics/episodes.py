@@ -1,24 +1,24 @@
-"""Sentences in, episodes out: told once, counted when repeated, ended when over. Without I/O."""
+"""Merges repeated findings into episodes, and decides when each is reported and when it ends. Does no I/O."""
 
 from collections import deque
 from collections.abc import Hashable, Iterator
 
 from pykbroker.diagnostics.rule import Over, Sentence
 
-MOST_OPEN = 100  # of one rule
+MOST_OPEN = 100  # open episodes per rule
 MOST_KEPT = 500
 
 
 class Episode:
-    """`sentence`: the latest one. Times are monotonic seconds."""
+    """One occurrence of a problem, with its latest finding. Times are monotonic seconds."""
 
     def __init__(self, rule: str, sentence: Sentence, now: float) -> None:
         self.rule = rule
         self.sentence = sentence
         self.first = self.latest = now
         self.count = 0
-        self.is_state = False  # a sweep said it
-        self.id = 0  # from 1 on, once it is told
+        self.is_state = False  # true if the finding came from Rule.sweep()
+        self.id = 0  # 0 until the episode is reported
         self.has_ended = False
         self.ends_silently = False
 
@@ -34,7 +34,7 @@ class Episode:
 
 
 class Episodes:
-    """`told`: the latest ones, the newest last. `causes`: Rule.CAUSED_BY by rule."""
+    """Tracks the open episodes and the most recently reported ones. `causes` has Rule.CAUSED_BY by rule name."""
 
     def __init__(self, causes: dict[str, tuple[str, ...]]) -> None:
         self.told: deque[Episode] = deque(maxlen=MOST_KEPT)
@@ -44,7 +44,7 @@ class Episodes:
         self._count = 0
 
     def open(self) -> list[Episode]:
-        """Told or not, without the consequences of others."""
+        """Returns the open episodes, except unreported ones that another open episode explains."""
         return [one for own in self._open.values() for one in own.values() if one.id or not self._has_cause(one)]
 
     def take(self, rule: str, said: Sentence | Over, now: float, *, is_state: bool = False) -> None:
@@ -62,7 +62,7 @@ class Episodes:
         episode.count = max(episode.count, 1) if is_state else episode.count + 1
 
     def settle(self, now: float) -> Iterator[Episode]:
-        """After the sweep at `now`: the episodes that are told or have ended since the last one."""
+        """Yields the episodes that must now be reported or have just ended. Call it after the sweep at `now`."""
         for episode in self.open():
             is_stale = episode.is_state and episode.latest < now
             if not episode.id and episode.is_certain and not is_stale:

@@ -1,4 +1,4 @@
-"""The errors in a response of any API."""
+"""Extracts the error codes from a response of any API."""
 
 from functools import lru_cache
 from typing import NamedTuple
@@ -14,7 +14,7 @@ AFTER_LOGIN = tuple(set(API_TABLE) - {ApiKey.API_VERSIONS, ApiKey.SASL_HANDSHAKE
 
 
 class ErrorRow(NamedTuple):
-    """`within`: the entry of the response that is about one topic."""
+    """An error code in a response. `within` is the topic entry that contains it, if any."""
 
     code: int
     within: Struct | None

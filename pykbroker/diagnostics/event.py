@@ -1,10 +1,10 @@
-"""An episode as people and programs get it."""
+"""The public form of a diagnosed problem."""
 
 from typing import NamedTuple
 
 
 class Event(NamedTuple):
-    """`time`: when the episode began, in seconds since 1970. `id` is 0 while the broker is not certain yet."""
+    """A diagnosed problem. `time` is when it began, in seconds since 1970. `id` is 0 until it is confirmed."""
 
     id: int
     rule: str

@@ -1,14 +1,14 @@
-"""What a Fetch reads, and for which group."""
+"""Finds the offsets that a Fetch request reads, and the consumer's group."""
 
 from pykbroker.diagnostics.requests import Asked, Peer
 from pykbroker.diagnostics.view import View
 from pykbroker.ids import TopicPartition
 
-MOST_PARTITIONS = 500  # that a rule looks at in one step
+MOST_PARTITIONS = 500  # partitions that a rule examines in one step
 
 
 def positions(asked: Asked, view: View) -> dict[TopicPartition, int] | None:
-    """Fetch offsets, with those that an incremental fetch leaves to its session. None: unreadable or too many."""
+    """Returns the fetch offsets, including the fetch session's. Returns None if they are unreadable or too many."""
     if (request := asked.request) is None:
         return None
     session = view.broker.fetch_sessions.get(request.session_id)
@@ -23,7 +23,7 @@ def positions(asked: Asked, view: View) -> dict[TopicPartition, int] | None:
 
 
 def group_of(peer: Peer, partition: TopicPartition, view: View) -> str | None:
-    """The group of a fetching client, if only one fits: a Fetch names none."""
+    """Returns the client's group if exactly one has assigned it `partition`. A Fetch request has no group id."""
     groups = [
         group.name
         for group in view.groups.values()

@@ -1,8 +1,8 @@
-"""Finds out for which group a connection fetches, and where it began.
+"""Infers the group of a fetching connection, and the offset at which it started.
 
-A Fetch names no group. A consumer that starts sends OffsetFetch, ListOffsets if nothing is committed, and then fetches
-at the offset that it was told. Only a broker that coordinates the group and leads the partition sees that whole chain.
-To any other leader the consumer is a stranger, whose group it can ask the coordinators for.
+A Fetch request has no group id. A new consumer sends OffsetFetch, then ListOffsets if nothing is committed, and then
+fetches from the returned offset. Only a broker that is both the group's coordinator and the partition's leader sees
+all three requests. Any other leader must query the coordinators for the group; such a consumer is called a stranger.
 """
 
 from collections.abc import Iterator
@@ -17,8 +17,8 @@ from pykbroker.diagnostics.view import View
 from pykbroker.ids import TopicPartition
 from pykbroker.protocol.apis import ApiKey
 
-LATEST, EARLIEST = -1, -2  # timestamps of ListOffsets
-_MOST_ROWS = 64  # partitions of one request that are followed
+LATEST, EARLIEST = -1, -2  # special timestamps in a ListOffsets request
+_MOST_ROWS = 64  # partitions tracked per request
 _MOST_KEPT = 1000
 _LONGEST_START = 10.0  # seconds from OffsetFetch to the first Fetch
 
@@ -30,7 +30,7 @@ class Fetched(NamedTuple):
 
 
 class _Lookup(NamedTuple):
-    """An OffsetFetch. `group` is None where consumers of several groups start at once under one client.id."""
+    """An OffsetFetch result. `group` is None if consumers of several groups start concurrently with one client.id."""
 
     group: str | None
     committed: int
@@ -43,7 +43,7 @@ class PositionRule(Rule):
 
     APIS: ClassVar[tuple[int, ...]] = (ApiKey.OFFSET_FETCH, ApiKey.LIST_OFFSETS, ApiKey.FETCH)
     HAPPENINGS = (Closed, Identified)
-    HEARS_STRANGERS: ClassVar[bool] = False  # in started() and fetched()
+    HEARS_STRANGERS: ClassVar[bool] = False  # if true, started() and fetched() also get consumers of unknown groups
 
     def __init__(self) -> None:
         self._lookups: Recent[tuple[str, str, TopicPartition], _Lookup] = Recent(_MOST_KEPT)
@@ -53,19 +53,19 @@ class PositionRule(Rule):
         self._suspects: Recent[Start, None] = Recent(_MOST_KEPT)
 
     def started(self, start: Start, view: View) -> None:
-        """A consumer of a known group has sent its first Fetch of a partition."""
+        """Handles a consumer's first Fetch of a partition. Subclasses override it."""
 
     def fetched(self, start: Start, fetched: Fetched, view: View) -> Said:
-        """A sampled Fetch of such a consumer was answered."""
+        """Handles a sampled Fetch response to a consumer that was passed to started(). Subclasses override it."""
         return ()
 
     def ask_for_group(self, stranger: Start, view: View) -> None:
-        """If the coordinators know the group, identified() is called in a later sweep."""
+        """Queries the coordinators for the consumer's group. If it is found, a later sweep calls identified()."""
         self._suspects[stranger] = None
         view.suspects.append(stranger)
 
     def identified(self, start: Start, committed: dict[int, int], view: View) -> Said:
-        """`start` is the stranger's, now with its group."""
+        """Handles a result of ask_for_group(). `start.group` is now set. Subclasses override it."""
         return ()
 
     def is_connected(self, peer: Peer) -> bool:
@@ -76,13 +76,13 @@ class PositionRule(Rule):
             self._connected.pop(happening.peer, None)
         elif isinstance(happening, Identified) and (start := happening.start) in self._suspects:
             del self._suspects[start]
-            # Of a group that it coordinates, this broker has seen the whole chain and found that it does not fit.
+            # Skip a group that this broker coordinates: it saw all of the consumer's requests, and they did not match.
             if view.group(happening.group) is None and not self._has_namesake(start):
                 return self.identified(start._replace(group=happening.group), happening.committed, view)
         return ()
 
     def _has_namesake(self, start: Start) -> bool:
-        """Coordinators know a member by client.id and host, which another reader of the partition may share."""
+        """Returns whether another connection with the same client.id and host fetches the partition."""
         own = start.peer
         others = (one for one in self._connected if (one.client, one.host) == (own.client, own.host) and one != own)
         return any((one, start.partition) in self._fetching for one in others)
@@ -140,7 +140,7 @@ class PositionRule(Rule):
         topic = view.broker.image.topics.get(partition.topic)
         if topic is None:
             return None
-        # A program that asks for both ends, or fetches elsewhere, chooses its position itself.
+        # A client that lists both the earliest and the latest offset, or fetches at another offset, seeks manually.
         reset = next(iter(listed)) if list(listed.values()) == [offset] else None
         if lookup is None or lookup.group is None or not self._is_current(lookup, view):
             is_heard = self.HEARS_STRANGERS and len(view.broker.image.brokers) > 1
@@ -159,7 +159,8 @@ class PositionRule(Rule):
         if not starts or not answered.size:
             return
         if answered.response is None:
-            # The answer was too large to keep. Its records are certain only where a single partition had any.
+            # The response was too large to copy. Its records can be attributed only if just one partition had unread
+            # data.
             behind = [one for one, at in offsets.items() if (ends := view.offsets(one)) and ends[0] <= at < ends[1]]
             if len(behind) == 1 and behind[0] in starts:
                 yield starts[behind[0]], Fetched(offsets[behind[0]], 0, True)
@@ -172,7 +173,7 @@ class PositionRule(Rule):
 
 
 def committed_offsets(answered: Answered, view: View) -> Iterator[tuple[str, TopicPartition, int]]:
-    """Group, partition and offset from an OffsetFetch as consumers send it: for one group and named partitions."""
+    """Yields group, partition and offset from a consumer's OffsetFetch (one group, with explicit partitions)."""
     request, response = answered.asked.request, answered.response
     if request is None or response is None:
         return
@@ -188,7 +189,7 @@ def committed_offsets(answered: Answered, view: View) -> Iterator[tuple[str, Top
 
 
 def committed_now(start: Start, view: View) -> int:
-    """The group's committed offset in the partition, or -1."""
+    """Returns the group's committed offset in the partition, or -1."""
     service = view.broker.groups
     if not service.runtime.is_active(number := service.partition_for(start.group)):
         return -1

@@ -1,4 +1,4 @@
-"""The memory of a rule."""
+"""A bounded dict for the state of a rule."""
 
 from collections import OrderedDict
 from typing import TypeVar
@@ -8,7 +8,7 @@ V = TypeVar("V")
 
 
 class Recent(OrderedDict[K, V]):
-    """Keeps the entries that were set last: clients, groups and topics come and go without end."""
+    """A dict that keeps only the `most` entries that were set most recently."""
 
     def __init__(self, most: int = 500) -> None:
         super().__init__()

@@ -1,4 +1,4 @@
-"""What the rules about refused connections share: one episode for a client at a port, until that client gets in."""
+"""The base of rules about rejected connections. An episode covers one client and port until the client connects."""
 
 from typing import ClassVar, NamedTuple
 
@@ -11,24 +11,24 @@ from pykbroker.protocol.apis import ApiKey
 from pykbroker.text import words
 
 _LASTS = 60.0  # seconds
-# Another client of the same name may still be refused: librdkafka tries again after 10 s at most.
+# Seconds without a rejection that end an episode. librdkafka retries within 10 s, and clients may share an id.
 _QUIET = 12.0
 
 
 class _Refusals(NamedTuple):
-    in_a_row: int  # 0 once the client has got in
+    in_a_row: int  # 0 once the client has connected successfully
     latest: float
 
 
 class RefusalRule(Rule):
-    APIS = (ApiKey.METADATA,)  # the first request of every client that has got in
-    IN_A_ROW: ClassVar[int] = 1  # refusals before one is told
+    APIS = (ApiKey.METADATA,)  # every client sends Metadata first after it has connected
+    IN_A_ROW: ClassVar[int] = 1  # consecutive rejections needed for a report
 
     def __init__(self) -> None:
         self._refusals: Recent[tuple[str, str, int], _Refusals] = Recent()
 
     def refused(self, caller: Caller, predicate: str, view: View) -> Said:
-        """`predicate`: the sentence after the client's name."""
+        """Counts a rejection, and yields a finding after IN_A_ROW. `predicate` is the text after the client's name."""
         subject = caller.client, caller.host, caller.port
         before = self._refusals.get(subject)
         in_a_row = before.in_a_row + 1 if before and view.now - before.latest <= _LASTS else 1

@@ -56,19 +56,19 @@ class Asked(Exchange):
 
     @cached_property
     def request(self) -> Any:
-        """The message, which all rules share. None if it is large, secret or malformed."""
+        """Returns the decoded request, which all rules share, or None if it is large, secret or malformed."""
         return None if len(self.head) < self.request_bytes else super().request
 
 
 class Answered:
-    """A sampled request has got its response, of `size` bytes."""
+    """The response to a sampled request. `size` is in bytes."""
 
     def __init__(self, asked: Asked) -> None:
         self.asked, self.key, self.size = asked, asked.key, asked.response_bytes
 
     @cached_property
     def response(self) -> Any:
-        """The message, with zeros for fetched records. None if it is large or secret, or if there was none."""
+        """Returns the decoded response with fetched records zeroed, or None if it is large, secret or absent."""
         return self.asked.response
 
 

@@ -1,4 +1,4 @@
-"""What a rule is, and what it says."""
+"""The base class of rules, and the results that rules return."""
 
 from collections.abc import Hashable, Iterable
 from typing import ClassVar, Literal, NamedTuple
@@ -8,10 +8,11 @@ from pykbroker.diagnostics.view import View
 
 
 class Sentence(NamedTuple):
-    """A rule and a `subject` make an episode, which is told once.
+    """A problem that a rule has found. Findings with the same rule and `subject` form one episode.
 
-    It is told when it was said `times` times and `after` seconds lie between the first and the latest. It ends `lasts`
-    seconds after the latest, and a sentence from sweep() with the first sweep that does not repeat it."""
+    The episode is reported after `times` findings that span at least `after` seconds. It ends `lasts` seconds after
+    the latest finding. An episode from sweep() ends with the first sweep that does not repeat the finding.
+    """
 
     subject: Hashable
     text: str
@@ -25,7 +26,7 @@ class Sentence(NamedTuple):
 
 
 class Over(NamedTuple):
-    """Ends an episode, or forgets one that was not told yet. `is_silent`: as when its client has gone."""
+    """Ends an episode, or discards it if it is unreported. If `is_silent` is true, no `Over:` line is logged."""
 
     subject: Hashable
     is_silent: bool = False
@@ -35,11 +36,11 @@ Said = Iterable[Sentence | Over]
 
 
 class Rule:
-    """Takes what happened and returns sentences, without I/O. Its name is that of its file; its state is bounded."""
+    """Detects one problem, without I/O and with bounded state. A rule's public name is its file name."""
 
-    APIS: ClassVar[tuple[int, ...]] = ()  # whose requests asked() and answered() get
-    HAPPENINGS: ClassVar[tuple[type, ...]] = ()  # which happened() gets
-    # Rules whose open episode about the same group or client is the cause, so that this one stays silent.
+    APIS: ClassVar[tuple[int, ...]] = ()  # the APIs whose sampled requests and responses the rule receives
+    HAPPENINGS: ClassVar[tuple[type, ...]] = ()  # the event types that the rule receives
+    # This rule is not reported while one of the named rules has an open episode for the same group or client.
     CAUSED_BY: ClassVar[tuple[str, ...]] = ()
 
     def asked(self, asked: Asked, view: View) -> Said:
@@ -52,5 +53,5 @@ class Rule:
         return ()
 
     def sweep(self, view: View) -> Said:
-        """What holds now; called once a second."""
+        """Returns findings about the broker's current state. Called once a second."""
         return ()

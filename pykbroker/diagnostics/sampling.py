@@ -21,11 +21,11 @@ _FREQUENT: dict[int, int] = {
     ApiKey.HEARTBEAT: 3,
 }
 _OTHERS = 8
-_MAX_FREQUENT = 200  # of all connections between two sweeps
+_MAX_FREQUENT = 200  # samples of the _FREQUENT APIs per sweep, for all connections together
 # A connection's first small Produce requests are sampled in addition, so that rules see a short-lived producer's keys.
 _FIRST_PRODUCES = 32
 _MAX_FIRST_PRODUCE_BYTES = 2048
-_MAX_FIRST_PRODUCES = 128  # of all connections between two sweeps
+_MAX_FIRST_PRODUCES = 128  # per sweep, for all connections together
 _MAX_RESUMED = 16  # busy connections that are sampled again after a sweep
 
 
@@ -35,8 +35,8 @@ class Sampler(Subscriber[Asked]):
         self._left: dict[Session, dict[int, int]] = {}
         self._frequent = 0
         self._first_produces = 0
-        self._produces: dict[Session, int] = {}  # how many of its first Produce requests were sampled
-        self._busy: dict[Session, set[int]] = {}  # with the APIs that are skipped; the longest busy first
+        self._produces: dict[Session, int] = {}  # the number of first Produce requests sampled so far
+        self._busy: dict[Session, set[int]] = {}  # the APIs skipped for each busy connection, oldest first
 
     def capture(self, arrival: Arrival) -> Asked | None:
         return None if arrival.key in self._busy.get(arrival.session, ()) else Asked(arrival)

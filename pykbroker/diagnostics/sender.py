@@ -1,4 +1,4 @@
-"""Which idempotent or transactional producer has sent a request."""
+"""Extracts the producer id, epoch and transactional id from a request."""
 
 from typing import NamedTuple
 
@@ -23,7 +23,7 @@ class Sender(NamedTuple):
 
 
 def sender_of(asked: Asked) -> Sender | None:
-    """For the APIs OF_PRODUCERS. None where the request has no producer id or cannot be read."""
+    """Returns the producer of a request in OF_PRODUCERS, or None if it has no producer id or is unreadable."""
     if (request := asked.request) is None:
         return None
     if asked.key == ApiKey.PRODUCE:

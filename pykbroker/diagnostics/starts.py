@@ -1,4 +1,4 @@
-"""Where a consumer began to fetch, and for which group."""
+"""The offset at which a consumer started to fetch, and its group."""
 
 from typing import NamedTuple
 
@@ -7,9 +7,10 @@ from pykbroker.ids import TopicPartition, Uuid
 
 
 class Start(NamedTuple):
-    """A consumer's first Fetch of a partition. `reset`: LATEST or EARLIEST, or None at a committed offset.
+    """A consumer's first Fetch of a partition. `group` is empty if it is unknown.
 
-    `group` is empty for a stranger."""
+    `reset` is LATEST or EARLIEST, or None if the consumer started at a committed offset.
+    """
 
     group: str
     peer: Peer
@@ -20,7 +21,7 @@ class Start(NamedTuple):
 
 
 class Identified(NamedTuple):
-    """The coordinators' answer about a stranger. `committed`: the group's offsets in the topic, by partition."""
+    """A consumer's group, as found on its coordinator. `committed` has the group's offsets in the topic."""
 
     start: Start
     group: str

@@ -1,4 +1,4 @@
-"""What the rules about misspelt topics share: who created and who fetches a topic, and its near names."""
+"""State for the rules about misspelt topics: which client created a topic, when it was fetched, similar names."""
 
 from typing import NamedTuple
 
@@ -9,8 +9,8 @@ from pykbroker.diagnostics.requests import Asked
 from pykbroker.diagnostics.view import View
 from pykbroker.text.near_names import spellings
 
-_MAX_SEARCHES = 3  # in one sweep
-_SEARCH_INTERVAL = 10.0  # seconds, because the near topic may be created later
+_MAX_SEARCHES = 3  # searches per sweep
+_SEARCH_INTERVAL = 10.0  # seconds until a search is repeated, because a similar topic may be created later
 
 
 class Creator(NamedTuple):
@@ -22,7 +22,7 @@ class Creator(NamedTuple):
 
 
 class TopicTypos:
-    """The cost of a search depends on the length of the name, not on the number of topics."""
+    """Finds topics with similar names. The cost depends on the length of the name, not on the number of topics."""
 
     HAPPENINGS = (TopicsAutoCreated, TopicsDeleted)
 
@@ -44,7 +44,7 @@ class TopicTypos:
                 self.fetched_at.pop(name, None)
 
     def fetched(self, asked: Asked, view: View) -> set[str]:
-        """Notes and returns the topics of a Fetch request."""
+        """Records and returns the topics of a Fetch request."""
         topics = {partition.topic for partition in positions(asked, view) or ()}
         for topic in topics:
             self.fetched_at[topic] = view.now
@@ -57,7 +57,7 @@ class TopicTypos:
         """Returns the topics that are one typo away from `name`, or None if the search is postponed."""
         topics = view.broker.image.topics
         searched_at, found = self._found.get(name, (float("-inf"), None))
-        # Repeated searches leave one turn to a name that has had none.
+        # Reserve one search per sweep for a name that has not been searched yet.
         limit = _MAX_SEARCHES if found is None else _MAX_SEARCHES - 1
         if view.now - searched_at >= _SEARCH_INTERVAL and self._searches < limit:
             self._searches += 1

@@ -1,4 +1,4 @@
-"""The task that shows a broker's journal to the rules once a second, and tells what they find."""
+"""The task that runs the rules on a broker's journal once a second, and logs their findings."""
 
 import logging
 from collections.abc import Awaitable, Callable
@@ -27,11 +27,14 @@ if TYPE_CHECKING:
 
 LOG = logging.getLogger("pykbroker.why")
 INTERVAL = 1.0  # seconds
-_MOST_SUSPECTS = 64  # in one round of questions
+_MOST_SUSPECTS = 64  # consumers whose group is looked up in one round
 
 
 class Why:
-    """`listeners` get each event when it is told and when it has ended. `where`: how a live broker is reached."""
+    """Runs the diagnostics of one broker. `where` returns the endpoint of a live broker.
+
+    Each of `listeners` is called when a problem is reported and when it ends.
+    """
 
     def __init__(self, broker: "Services", where: "Callable[[int], Endpoint | None]", connect: "Connect") -> None:
         self.journal = Journal(broker.clock)
@@ -53,7 +56,7 @@ class Why:
                     asking.start_soon(self._ask_coordinators, name="why: coordinators")
 
     def on_metadata_update(self, delta: "MetadataDelta", image: "MetadataImage") -> None:
-        """Notes deleted topics and added partitions, so that rules get them in order with the requests."""
+        """Records deleted topics and added partitions in the journal, so that they are ordered with the requests."""
         if deleted := tuple(topic.name for topic in islice(delta.deleted_topics.values(), MAX_TOPICS)):
             self.journal.note(TopicsDeleted(deleted))
         changed = islice(delta.changed_topics, MAX_TOPICS)
@@ -70,11 +73,11 @@ class Why:
         try:
             identify = await in_thread(_load_coordinators)
             await identify(suspects, channels, self.journal.note)
-        except Exception:  # advice must never stop the broker
+        except Exception:  # a bug in diagnostics must not stop the broker
             LOG.exception("Asking the coordinators has a bug")
 
     async def sweep(self) -> None:
-        """Also for callers that want to know now. The rules are loaded when a client has come."""
+        """Runs the rules now and reports their findings. Imports the rules once the journal has its first entry."""
         async with self._sweeping:
             if self._diagnosis is None:
                 if not self.journal.entries:
@@ -91,7 +94,7 @@ class Why:
                 self._tell(episode)
 
     async def conclude(self) -> None:
-        """When the broker stops: the refusals and failures of its last second are still told."""
+        """Runs a last sweep at shutdown, so that rejections and failures of the last second are still reported."""
         if not all(isinstance(one, (Asked, Answered, Closed)) for _, one in self.journal.entries):
             await self.sweep()
 
@@ -101,11 +104,11 @@ class Why:
         return View(self._broker, self._broker.clock.monotonic(), self._started_at, self.journal.incomplete_at)
 
     def events(self) -> list[Event]:
-        """What was told of late, the newest last."""
+        """Returns the recently reported problems, the newest last."""
         return [] if self._diagnosis is None else [self._event(one) for one in self._diagnosis.episodes.told]
 
     def open_events(self) -> list[Event]:
-        """What is wrong now, also what has not lasted long enough to be told."""
+        """Returns the current problems, including those that have not lasted long enough to be reported."""
         episodes = [] if self._diagnosis is None else self._diagnosis.episodes.open()
         return [self._event(one) for one in episodes if one.id or one.count >= one.sentence.times]
 
@@ -118,7 +121,7 @@ class Why:
     def _tell(self, episode: "Episode") -> None:
         event = self._event(episode)
         if not event.ended:
-            # ERROR in the log is kept for the broker's own failures.
+            # The log level ERROR is reserved for the broker's own failures.
             LOG.log(logging.INFO if event.level == "info" else logging.WARNING, "%s", event.text)
         elif not episode.ends_silently:
             LOG.info("Over: %s", event.text.partition(". ")[0])

@@ -1,4 +1,4 @@
-"""What a broker notes for the rules in why/: facts, without a judgement. Any layer may note them.
+"""The events that the diagnostic rules read. Any layer of the broker may record them.
 
-journal has the bounded list of one broker, and note(). Each other module has the facts about its subject.
+journal has the bounded event queue of one broker, and note(). Each other module defines the events of one subject.
 """

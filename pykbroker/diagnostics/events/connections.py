@@ -1,12 +1,12 @@
-"""Clients that the broker has not let in."""
+"""Events for client connections that the broker has rejected."""
 
 from typing import NamedTuple
 
-LONGEST_NAME = 200  # characters that are noted of a name from a client
+LONGEST_NAME = 200  # longer names from clients are truncated
 
 
 class Caller(NamedTuple):
-    """`client`: its client.id, empty where unknown. `port` and `security_protocol` are the listener's."""
+    """A rejected client. `client` is its client.id, or empty. `port` and `security_protocol` are the listener's."""
 
     client: str
     host: str
@@ -19,19 +19,19 @@ class SpokeHttp(NamedTuple):
 
 
 class SpokeTls(NamedTuple):
-    """To a listener without TLS."""
+    """A client started a TLS handshake on a listener without TLS."""
 
     caller: Caller
 
 
 class SpokePlaintext(NamedTuple):
-    """A Kafka request came where a TLS hello belongs."""
+    """A client sent a plaintext Kafka request to a TLS listener."""
 
     caller: Caller
 
 
 class LoginMismatch(NamedTuple):
-    """`offered`: the client's SASL mechanism, None without a login. `taken`: the listener's, none without SASL."""
+    """A client's SASL mechanism (`offered`, None without SASL) is not among the listener's (`taken`, may be empty)."""
 
     caller: Caller
     offered: str | None
@@ -39,7 +39,7 @@ class LoginMismatch(NamedTuple):
 
 
 class CredentialsRefused(NamedTuple):
-    """Without the user's name, since people type passwords there."""
+    """Authentication failed. The user name is left out, because users sometimes type their password there."""
 
     caller: Caller
     mechanism: str

@@ -1,10 +1,10 @@
-"""Disks that run out of space. Sizes are bytes."""
+"""Events for disks that run out of space. Sizes are in bytes."""
 
 from typing import NamedTuple
 
 
 class StoredTopic(NamedTuple):
-    """`retention_ms`: negative for ever, None where the topic is only compacted."""
+    """A topic's size on disk. `retention_ms` is negative if unlimited, and None if the topic is only compacted."""
 
     name: str
     size: int
@@ -12,7 +12,7 @@ class StoredTopic(NamedTuple):
 
 
 class DiskFilling(NamedTuple):
-    """Less is `free` than the logs of the directory have `grown` within the last hour."""
+    """A log directory has less space `free` than its logs have `grown` in the last hour."""
 
     directory: str
     free: int

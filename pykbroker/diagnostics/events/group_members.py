@@ -1,10 +1,10 @@
-"""Members of groups come and go. Durations are seconds."""
+"""Events for members that join or leave a group. Durations are in seconds."""
 
 from typing import NamedTuple
 
 
 class MemberJoined(NamedTuple):
-    """`address`: the client's end of its connection. `subscription`: topics, or the bytes of a classic member."""
+    """A member joined from `address`. `subscription` has topic names, or a classic member's encoded subscription."""
 
     group: str
     member_id: str
@@ -15,7 +15,7 @@ class MemberJoined(NamedTuple):
 
 
 class MemberLeft(NamedTuple):
-    """By its own request, or by missing a rebalance. `senior`: the first member of the group, possibly this one."""
+    """A member left, or missed a rebalance. `senior` is the id of the group's first member, possibly this one."""
 
     group: str
     member_id: str
@@ -24,7 +24,10 @@ class MemberLeft(NamedTuple):
 
 
 class SessionExpired(NamedTuple):
-    """`setting` names the timeout. `is_awaited`: by design the member ends without leaving, as static ones do."""
+    """A member's session timed out. `setting` is the name of the timeout's config.
+
+    `is_awaited` is true for members that by design close without leaving the group, such as static members.
+    """
 
     group: str
     member_id: str
@@ -36,7 +39,7 @@ class SessionExpired(NamedTuple):
 
 
 class InstanceFenced(NamedTuple):
-    """A static member still sends requests after another client has taken its place."""
+    """A static member still sends requests after another client has taken over its group.instance.id."""
 
     group: str
     instance_id: str

@@ -1,4 +1,4 @@
-"""What has happened in one broker since the rules last looked."""
+"""The queue of events that a broker has recorded since the rules last ran."""
 
 from collections import deque
 from contextvars import ContextVar
@@ -10,7 +10,10 @@ MOST_BYTES = 2 * 1024 * 1024
 
 
 class Journal:
-    """`incomplete_at`: when something was last left out; rules that conclude from an absence must mind it."""
+    """A bounded event queue. `incomplete_at` is when it last dropped an event.
+
+    A rule that draws conclusions from the absence of an event must check `incomplete_at`.
+    """
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
@@ -19,7 +22,7 @@ class Journal:
         self.incomplete_at = float("-inf")
 
     def note(self, happening: object, size: int = 0) -> None:
-        """`size`: the bytes of clients that the happening holds."""
+        """Adds an event, or drops it if the journal is full. `size` is the bytes of client data that it holds."""
         now = self._clock.monotonic()
         if len(self.entries) < MOST_HAPPENINGS and self._size + size <= MOST_BYTES:
             self._size += size
@@ -32,11 +35,11 @@ class Journal:
         return taken
 
 
-# All tasks of a broker inherit its journal, so that several brokers can share a loop and no layer has to pass it on.
+# The current broker's journal. As a context variable it needs no passing, and brokers can share an event loop.
 JOURNAL: ContextVar[Journal | None] = ContextVar("journal", default=None)
 
 
 def note(happening: object) -> None:
-    """For errors, joins, leaves and timers, never for every request. Outside of a broker nothing is noted."""
+    """Records an event in the current broker's journal, if any. Use it for rare events, not for every request."""
     if (journal := JOURNAL.get()) is not None:
         journal.note(happening)

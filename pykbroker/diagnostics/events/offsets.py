@@ -1,4 +1,4 @@
-"""What happens to committed offsets."""
+"""Events for committed offsets."""
 
 from typing import NamedTuple
 
@@ -8,7 +8,7 @@ MOST_PARTITIONS = 32
 
 
 class OffsetsExpired(NamedTuple):
-    """offsets.retention.minutes has removed offsets of a group. `partitions`: the first MOST_PARTITIONS of them."""
+    """Offsets of a group expired (offsets.retention.minutes). `partitions` has at most MOST_PARTITIONS entries."""
 
     group: str
     partitions: frozenset[TopicPartition]

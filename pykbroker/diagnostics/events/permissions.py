@@ -1,10 +1,10 @@
-"""What the authorizer refuses."""
+"""The event for an operation that the authorizer denied."""
 
 from typing import NamedTuple
 
 
 class Denied(NamedTuple):
-    """`connection`: the client's host and port. `is_by_acl`: an ACL denies it, so that one more would not help."""
+    """A denied operation. `connection` is the client's host and port. `is_by_acl` is true if a DENY ACL matched."""
 
     connection: tuple[str, int]
     api_key: int

@@ -1,4 +1,4 @@
-"""Batches that a partition has refused."""
+"""The event for a produced batch that a partition rejected."""
 
 from typing import NamedTuple
 
@@ -7,7 +7,7 @@ from pykbroker.ids import TopicPartition
 
 
 class BatchRefused(NamedTuple):
-    """`size`: bytes as sent. `timestamp`: the batch's latest. `reason`: the message for its first refused record."""
+    """A rejected batch of `size` bytes, with its max timestamp. `reason` is the error of its first invalid record."""
 
     client: str
     host: str
@@ -21,7 +21,7 @@ class BatchRefused(NamedTuple):
 
 
 def note_refusal(refused: BatchRefused) -> None:
-    """A producer can be refused thousands of times a second, so half of the journal is left to other happenings."""
+    """Records the event only while the journal is less than half full, because rejections can flood it."""
     journal = JOURNAL.get()
     if journal is not None and len(journal.entries) < MOST_HAPPENINGS // 2:
         journal.note(refused, len(refused.client))

@@ -1,8 +1,8 @@
-"""Topics that are deleted, get more partitions, or are created by a client's Metadata request."""
+"""Events for topics that are deleted, get more partitions, or are auto-created."""
 
 from typing import NamedTuple
 
-MAX_TOPICS = 500  # names in one happening
+MAX_TOPICS = 500  # topic names per event
 
 
 class TopicsDeleted(NamedTuple):
@@ -16,7 +16,7 @@ class PartitionsAdded(NamedTuple):
 
 
 class TopicsAutoCreated(NamedTuple):
-    """`connection`: the client's host and port, and the broker's port."""
+    """A Metadata request created topics. `connection` is the client's host and port, and the broker's port."""
 
     names: tuple[str, ...]
     client: str

@@ -1,4 +1,4 @@
-"""What the transaction coordinator does to producers. `producer`: the id and the epoch that it happened to."""
+"""Events from the transaction coordinator. `producer` is the affected producer id and epoch."""
 
 from typing import NamedTuple
 
@@ -11,7 +11,7 @@ class ProducerReplaced(NamedTuple):
 
 
 class ProducerFenced(NamedTuple):
-    """A partition was not let into a transaction, because the producer's epoch is over."""
+    """Adding a partition to a transaction was rejected, because the producer's epoch is stale."""
 
     transactional_id: str
     producer: tuple[int, int]

@@ -1,1 +1,1 @@
-"""One state in which people get stuck a file. Every Rule in these folders is found and run."""
+"""The diagnostic rules, one problem per file. Every Rule subclass in this package is found and run automatically."""

@@ -1,4 +1,4 @@
-"""An error without a rule of its own, when it repeats or the client closes its connection after it."""
+"""Reports an error that no other rule covers, if it repeats or the client disconnects right after it."""
 
 from pykbroker.diagnostics.error_rows import AFTER_LOGIN, error_rows
 from pykbroker.diagnostics.recent import Recent
@@ -32,7 +32,7 @@ _SILENT = {
     *(ErrorCode[name] for name in (_MENDED_BY_CLIENTS + _EXPECTED_BY_TOOLS + _TOLD_BY_OTHER_RULES).split()),
 } - {ErrorCode.CORRUPT_MESSAGE}
 
-# By error, or by API and error. `config` is the broker's.
+# Advice by error name, or by API and error name. `config` in the texts is the broker's config.
 _REMEDIES = {
     "INVALID_SESSION_TIMEOUT": "Set its session.timeout.ms between {config.group_min_session_timeout_ms} "
     "(group.min.session.timeout.ms) and {config.group_max_session_timeout_ms} (group.max.session.timeout.ms).",
@@ -73,7 +73,7 @@ class RepeatedError(Rule):
     )
 
     def __init__(self) -> None:
-        # By connection, the API, time and sentence of its latest error, until that API succeeds.
+        # By connection: the API key, time and finding of its latest error. Removed when that API succeeds.
         self._latest: Recent[tuple[str, int, int], tuple[int, float, Sentence]] = Recent()
 
     def answered(self, answered: Answered, view: View) -> Said:
@@ -97,7 +97,7 @@ class RepeatedError(Rule):
 
 
 def _sentence(asked: Asked, error: str, topic: str | None, view: View) -> Sentence:
-    """Without the answer's own message, which may quote a secret setting."""
+    """Builds the finding. Leaves out the response's error message, because it may quote a secret config."""
     peer, group = asked.peer, getattr(asked.request, "group_id", None) or None
     about = (f" for topic {words.name(topic)}" if topic else "") + (f" in group {words.name(group)}" if group else "")
     text = f"{words.client(peer.client, peer.host)} sent {asked.api}{about} and was refused with {error}."

@@ -1,1 +1,1 @@
-"""Why a client does not get in."""
+"""Rules about clients that cannot connect, authenticate or get authorized."""

@@ -1,6 +1,6 @@
-"""The broker began with empty data under running clients, which show ids that this cluster never gave.
+"""The broker started with empty data, but running clients still use ids from the previous cluster.
 
-An unknown topic id is no proof: a deleted topic looks the same.
+An unknown topic id is no evidence of this, because the topic may have been deleted.
 """
 
 from pykbroker.diagnostics.recent import Recent
@@ -12,8 +12,8 @@ from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.text import words
 
-_SOON = 600.0  # seconds after the start
-_FAR = 10**7  # each cluster begins its producer ids at random, and gives fewer than these so soon
+_SOON = 600.0  # seconds after broker startup during which the rule applies
+_FAR = 10**7  # a cluster's producer ids start at a random value, and a new cluster has issued fewer than this
 _MOST_GROUPS = 500
 _OF_MEMBERS = ApiKey.JOIN_GROUP, ApiKey.HEARTBEAT, ApiKey.CONSUMER_GROUP_HEARTBEAT
 _UNKNOWN = ErrorCode.UNKNOWN_MEMBER_ID, ErrorCode.GROUP_ID_NOT_FOUND
@@ -24,7 +24,7 @@ class EarlierCluster(Rule):
 
     def __init__(self) -> None:
         self._clients: Recent[str, None] = Recent(100)
-        self._joined: set[str] | None = set()  # the groups that had a member here; None when one may be missing
+        self._joined: set[str] | None = set()  # groups that have had a member on this broker; None if incomplete
 
     def answered(self, answered: Answered, view: View) -> Said:
         if view.now - view.started_at > _SOON or not view.broker.logs.began_empty:
@@ -60,5 +60,5 @@ def _has_earlier_id(asked: Asked, view: View) -> bool:
         return False
     image = view.broker.image
     if image.producer_ids.next_producer_id < 0:
-        return len(image.brokers) == 1  # another broker may know of the first block sooner
+        return len(image.brokers) == 1  # in a cluster, another broker may see the first producer id block sooner
     return abs(sender.producer_id - image.producer_ids.next_producer_id) > _FAR

@@ -1,4 +1,4 @@
-"""The authorizer refuses a client. Only an error in the answer counts: a list that leaves things out is healthy."""
+"""The authorizer denies a request. Only error codes count: filtering unauthorized entries from a list is normal."""
 
 from pykbroker.diagnostics.error_rows import AFTER_LOGIN, error_rows
 from pykbroker.diagnostics.events.permissions import Denied
@@ -17,7 +17,7 @@ _RESOURCES: dict[int, int] = {
     ErrorCode.CLUSTER_AUTHORIZATION_FAILED: ResourceType.CLUSTER,
     ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED: ResourceType.TRANSACTIONAL_ID,
 }
-# Clients fail at DESCRIBE first, but an ACL for that alone would only lead them to the next refusal.
+# Clients are denied DESCRIBE first, but need more. So the advice names the ACL that they really need.
 _NEEDED: dict[tuple[int, int], str] = {
     (ApiKey.METADATA, ResourceType.TOPIC): "READ for a consumer or WRITE for a producer",
     (ApiKey.FIND_COORDINATOR, ResourceType.GROUP): "READ for a consumer",
@@ -69,7 +69,7 @@ def _by_denial(peer: Peer, denied: Denied) -> Sentence:
 
 
 def _by_answer(asked: Asked, code: int, topic: str | None) -> Sentence:
-    """Where a controller on another node has decided, or no single resource was refused."""
+    """Builds the finding from the error code, if a remote controller denied the request or no resource is known."""
     about = f" for topic {words.name(topic)}" if topic else ""
     is_idempotent = asked.key == ApiKey.INIT_PRODUCER_ID and code == ErrorCode.CLUSTER_AUTHORIZATION_FAILED
     text = (

@@ -1,4 +1,4 @@
-"""A client and a listener disagree on whether to log in, or by which mechanism."""
+"""A client and a listener disagree on whether to use SASL, or on the mechanism."""
 
 from pykbroker.diagnostics.events.connections import LoginMismatch
 from pykbroker.diagnostics.refusal_rule import RefusalRule

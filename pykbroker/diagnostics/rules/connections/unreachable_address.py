@@ -1,6 +1,6 @@
-"""A client gets advertised.listeners in its Metadata and never arrives there.
+"""A client receives an advertised address in Metadata, but never connects to it.
 
-Behind a port mapping the advertised address differs from the reached one too, so only the client's behaviour tells.
+With port mapping the advertised and the local address differ too, so the rule relies on the client's behaviour.
 """
 
 from pykbroker.config.sources.hosts import is_loopback
@@ -32,7 +32,7 @@ _AT_THE_ADVERTISED_ADDRESS = (
 
 
 class _Visits:
-    """Connections of a client in quick succession, on which it only asked the way."""
+    """A quick series of connections on which a client sent only bootstrap requests, such as Metadata."""
 
     def __init__(self, peer: Peer, told: tuple[str, int], now: float) -> None:
         self.peer, self.told = peer, told
@@ -43,12 +43,15 @@ class _Visits:
 
     @property
     def keeps_returning(self) -> bool:
-        """As librdkafka does."""
+        """Returns whether the client keeps reconnecting to the bootstrap address, as librdkafka does."""
         return self.closed >= _LEAST_VISITS and self.latest - self.first >= _CERTAIN and not self.open
 
     @property
     def has_left_for_another_port(self) -> bool:
-        """kafka-python asks once and falls silent. So does an idle one behind a port mapping, but not from loopback."""
+        """Returns whether a local client got another port in Metadata and disconnected, as kafka-python does.
+
+        A remote client does not count, because an idle one behind a port mapping looks the same.
+        """
         is_sent_away = is_loopback(self.peer.host) and self.told[1] != self.peer.local_port
         return is_sent_away and self.closed == 1 and not self.open and not self.names_topics
 
@@ -60,7 +63,7 @@ class UnreachableAddress(Rule):
     def __init__(self) -> None:
         self._visits: Recent[tuple[str, str, str], _Visits] = Recent()
         self._arrived: Recent[tuple[str, str], None] = Recent()  # host and listener
-        self._served: Recent[tuple[str, int, int], None] = Recent()  # connections of tools that got what they came for
+        self._served: Recent[tuple[str, int, int], None] = Recent()  # connections that did more than bootstrap
 
     def asked(self, asked: Asked, view: View) -> Said:
         peer = asked.peer
@@ -78,7 +81,7 @@ class UnreachableAddress(Rule):
         if answered.key != ApiKey.METADATA or peer.connection in self._served or not self._is_in_doubt(peer, view):
             return ()
         response = answered.response
-        if response is None or len(response.brokers) != 1:  # in a cluster the client may go on at another broker
+        if response is None or len(response.brokers) != 1:  # in a cluster, the client may continue on another broker
             return ()
         host, port = response.brokers[0].host, response.brokers[0].port
         if port == peer.local_port and (host == peer.local_host or (is_loopback(host) and is_loopback(peer.host))):
@@ -100,7 +103,7 @@ class UnreachableAddress(Rule):
             return
         del visits.open[peer.port]
         visits.closed += 1
-        if visits.closed > 1 and view.now - visits.latest > _LONGEST_PAUSE:  # a client that returns to stay has arrived
+        if visits.closed > 1 and view.now - visits.latest > _LONGEST_PAUSE:  # a reconnection that stayed open succeeded
             del self._visits[_subject(peer)]
         elif visits.keeps_returning:
             yield from self._tell(visits, view)

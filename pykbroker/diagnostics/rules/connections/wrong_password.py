@@ -1,4 +1,4 @@
-"""A client's logins keep failing. The sentence tells neither the user's name nor whether the user exists."""
+"""A client repeatedly fails to authenticate. The diagnosis reveals neither the user name nor whether it exists."""
 
 from pykbroker.diagnostics.events.connections import CredentialsRefused
 from pykbroker.diagnostics.refusal_rule import RefusalRule

@@ -1,1 +1,1 @@
-"""Why a consumer gets nothing, or gets records again."""
+"""Rules about consumers that receive no records, or receive records twice."""

@@ -1,4 +1,4 @@
-"""A program makes up a group.id at each start, and so reads its topic from the start each time."""
+"""An application generates a new group.id on every run, and so reads its topic from the beginning each time."""
 
 import re
 
@@ -37,7 +37,7 @@ class ChangingGroupId(PositionRule):
         runs = self._runs[key] = self._runs.get(key) or Recent(_MOST_GROUPS)
         if start.group in runs:
             return
-        # Instances that run side by side have a group each in order to get all records.
+        # Count only finished runs: concurrent instances use a group each on purpose, so that each gets all records.
         groups = 1 + sum(view.now - at <= _WINDOW and not self.is_connected(peer) for peer, at in runs.values())
         runs[start.group] = start.peer, view.now
         if groups >= _LEAST_GROUPS:

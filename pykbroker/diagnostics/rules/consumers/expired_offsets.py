@@ -25,7 +25,8 @@ class ExpiredOffsets(Rule):
     def answered(self, answered: Answered, view: View) -> Said:
         for group, partition, offset in committed_offsets(answered, view) if self._expired else ():
             expired = self._expired.get(group)
-            # The group went with its offsets. A member brings it back; a tool that only asks does not.
+            # The group was deleted with its offsets. It exists again only if a consumer joined, not if a tool queried
+            # it.
             if expired is None or partition not in expired.partitions or view.group(group) is None:
                 continue
             del self._expired[group]

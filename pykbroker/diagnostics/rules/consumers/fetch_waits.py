@@ -1,4 +1,4 @@
-"""Records arrive late, because each Fetch waits for more bytes than there are."""
+"""Records arrive late, because each Fetch waits in vain for fetch.min.bytes."""
 
 from pykbroker.diagnostics.fetch_positions import group_of
 from pykbroker.diagnostics.requests import Answered

@@ -1,4 +1,4 @@
-"""A group asks for records that retention has removed. An old commit alone proves nothing, as clients read ahead."""
+"""A group fetches records that retention has deleted. An old commit alone is no evidence: clients read ahead."""
 
 from typing import NamedTuple
 
@@ -12,11 +12,11 @@ from pykbroker.ids import TopicPartition
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.text import words
 
-_LEAST_SHOWN = 3.0  # seconds, so that a record which arrives at once does not keep the loss from being told
+_LEAST_SHOWN = 3.0  # seconds that the finding stays open, so that it is reported even if a new record arrives
 
 
 class _Starving(NamedTuple):
-    """A consumer for which retention has left nothing in the partition."""
+    """A consumer whose partition is empty because retention has deleted all records."""
 
     sentence: Sentence
     start: Start
@@ -30,13 +30,14 @@ class MissedRecords(PositionRule):
     def __init__(self) -> None:
         super().__init__()
         self._reached: Recent[tuple[Peer, TopicPartition], int] = Recent()
-        self._refused: Recent[tuple[Peer, TopicPartition], int] = Recent(100)  # offsets, until the group is known
+        # out-of-range offsets, kept until the group is known
+        self._refused: Recent[tuple[Peer, TopicPartition], int] = Recent(100)
         self._starving: Recent[tuple[str, str], _Starving] = Recent(100)
 
     def fetched(self, start: Start, fetched: Fetched, view: View) -> Said:
         key = start.peer, start.partition
         if fetched.offset < self._reached.get(key, start.offset):
-            return  # the program went back to records that it has had
+            return  # the application seeked back to records that it has already read
         self._reached[key] = fetched.offset + fetched.has_records
         if fetched.error != ErrorCode.OFFSET_OUT_OF_RANGE:
             return
@@ -48,7 +49,7 @@ class MissedRecords(PositionRule):
 
     def identified(self, start: Start, committed: dict[int, int], view: View) -> Said:
         offset, own = self._refused.get((start.peer, start.partition)), committed.get(start.partition.partition)
-        # With any other commit, the program may have chosen the old offset itself.
+        # Unless the commit or an offset reset explains the old offset, the application may have seeked to it.
         if offset is not None and (start.reset is not None if own is None else own <= offset):
             yield from self._tell(start, offset, view)
 
@@ -64,18 +65,18 @@ class MissedRecords(PositionRule):
             yield sentence
 
     def sweep(self, view: View) -> Said:
-        """The sentence stays for as long as it explains why a consumer gets nothing."""
+        """Repeats the finding while the partition stays empty, because it explains why the consumer gets nothing."""
         for key, (sentence, start, ends, since) in list(self._starving.items()):
             has_gone = not self.is_connected(start.peer) and view.now - since > sentence.lasts
             if has_gone or (view.offsets(start.partition) != ends and view.now - since > _LEAST_SHOWN):
                 del self._starving[key]
-                yield Over(key, is_silent=True)  # the records stay lost
+                yield Over(key, is_silent=True)  # no "Over:" line, because the records are still lost
             else:
                 yield sentence
 
 
 def _loss(partition: TopicPartition, offset: int, view: View) -> str | None:
-    """What retention has removed from the offset on, and by which setting."""
+    """Describes how many records retention has deleted from `offset` on, and by which config. None if none."""
     replica = view.broker.replicas.find(*partition)
     removed = None if replica is None else replica.log.removed_by_retention
     if removed is None or not removed.first <= offset < removed.end:

@@ -20,7 +20,7 @@ class NoCommits(PositionRule):
     def __init__(self) -> None:
         super().__init__()
         self._earlier: Recent[tuple[str, Uuid, int], tuple[Start, float]] = Recent()
-        # Offsets can be deleted and commits refused, so a missing offset does not show that a group never commits.
+        # Groups that have sent a commit. Stored offsets do not show this: offsets can be deleted and commits rejected.
         self._committing: Recent[str, None] = Recent(2000)
 
     def asked(self, asked: Asked, view: View) -> Said:

@@ -1,4 +1,4 @@
-"""A reader of committed records waits at the first record of a transaction that does not end."""
+"""A read_committed consumer is blocked by a transaction that stays open."""
 
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
@@ -36,7 +36,7 @@ class OpenTransaction(Rule):
 
     def __init__(self) -> None:
         self._waits: Recent[tuple[str, str, str], _Wait] = Recent(100)  # by client id, host and topic
-        # By topic, the longest wait that a producer ended itself: some commit once a minute by design.
+        # The longest wait per topic that did not end in a timeout. Some producers commit only once a minute by design.
         self._usual: Recent[str, float] = Recent()
 
     def asked(self, asked: Asked, view: View) -> Said:
@@ -82,7 +82,7 @@ def _first_held(partition: TopicPartition, view: View) -> int | None:
 
 
 def _transaction(wait: _Wait, view: View) -> "TransactionMetadata | None":
-    """None where another broker coordinates the transaction."""
+    """Returns the transaction that blocks the consumer, or None if another broker coordinates it."""
     runtime, found = view.broker.transactions.runtime, view.broker.replicas.find(*wait.partition)
     for number in filter(runtime.is_active, runtime.partitions()):
         for _, one in runtime.shard(number).table.items():

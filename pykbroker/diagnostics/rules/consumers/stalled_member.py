@@ -1,4 +1,4 @@
-"""A member sends heartbeats and holds a partition with waiting records, but does not move on."""
+"""A member sends heartbeats, but makes no progress on an assigned partition that has lag."""
 
 from math import inf
 
@@ -18,12 +18,12 @@ from pykbroker.text import words
 
 CERTAIN_AFTER = 30.0
 CHECK_INTERVAL = 5.0
-LONGEST_STEP = 10.0  # that one check counts for, so that a jump of the clock proves nothing
-LEAST_COMMITS = 3  # that show how a member usually commits
+LONGEST_STEP = 10.0  # seconds that one check can add at most, so that a clock jump causes no report
+LEAST_COMMITS = 3  # commits needed to know a member's usual commit pattern
 
 
 class _Progress:
-    """Of a member in one partition. `uncommitted`, `unfetched`: seconds for which records have waited so."""
+    """A member's progress in one partition. `uncommitted` and `unfetched` are how many seconds records have waited."""
 
     def __init__(self, committed: int) -> None:
         self.committed = committed
@@ -51,7 +51,7 @@ class StalledMember(Rule):
     CAUSED_BY = ("dead_member", "stuck_record", "missing_permission")
 
     def __init__(self) -> None:
-        # By client id: until when its latest fetch may wait, and the offset.
+        # By client id and partition: the deadline and the offset of the latest fetch.
         self._fetched: Recent[tuple[str, TopicPartition], tuple[float, int]] = Recent(2 * MOST_PARTITIONS)
         self._unreadable_at: Recent[str, float] = Recent()
         self._members: Recent[tuple[str, str], tuple[float, dict[TopicPartition, _Progress]]] = Recent()
@@ -59,7 +59,7 @@ class StalledMember(Rule):
     def asked(self, asked: Asked, view: View) -> Said:
         if asked.key == ApiKey.FETCH:
             self._note_fetch(asked, view)
-        # With a rack-aware selector the member may fetch from a follower, out of this broker's sight.
+        # With a rack-aware selector the member may fetch from a follower, which this broker cannot see.
         elif asked.request is not None and view.broker.config.replica_selector_class != RACK_AWARE:
             key = asked.request.group_id, asked.request.member_id
             is_due = key not in self._members or view.now - self._members[key][0] >= CHECK_INTERVAL
@@ -94,12 +94,14 @@ class StalledMember(Rule):
             own = held[partition] = before.get(partition) or _Progress(committed)
             unread = end - max(committed, fetched[1], found.log.log_start_offset)
             own.unfetched = own.unfetched + step if unread > 0 and fetched[0] < checked_at else 0.0
-            own.uncommitted = own.uncommitted + step if end > committed + 1 else 0.0  # one may be a marker
+            # the last offset may be a transaction marker
+            own.uncommitted = own.uncommitted + step if end > committed + 1 else 0.0
             own.overdue = own.overdue + step if end - committed > 2 * own.largest_commit else 0.0
             own.note_commit(committed)
             if own.unfetched >= own.patience:
                 sign = f"fetched nothing from it for {words.duration(own.unfetched)}"
-            elif own.commits >= LEAST_COMMITS and own.overdue >= own.patience:  # librdkafka goes on reading ahead
+            # librdkafka keeps prefetching while the application hangs
+            elif own.commits >= LEAST_COMMITS and own.overdue >= own.patience:
                 sign = f"committed no progress for {words.duration(own.uncommitted)}"
             else:
                 continue

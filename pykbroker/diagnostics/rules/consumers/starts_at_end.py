@@ -1,4 +1,4 @@
-"""A group without offsets starts behind the records of a topic, and no new record comes."""
+"""A group without committed offsets starts at the end of a non-empty topic, and no new record arrives."""
 
 from typing import NamedTuple
 
@@ -12,13 +12,13 @@ from pykbroker.ids import TopicPartition, Uuid
 from pykbroker.text import words
 
 _QUIET = 5.0  # seconds
-# A sweep looks at the end of each partition for each waiting group.
+# These limits bound a sweep, which reads the end offset of every partition for every waiting group.
 _MOST_WAITING = 20
 _MOST_PARTITIONS = 100
 
 
 class _Waiting(NamedTuple):
-    ends: dict[int, int]  # of all partitions when the group started
+    ends: dict[int, int]  # the end offset of each partition when the group started
     starts: dict[int, Start]
 
 
@@ -29,7 +29,8 @@ class StartsAtEnd(PositionRule):
     def __init__(self) -> None:
         super().__init__()
         self._waiting: Recent[tuple[str, str], _Waiting] = Recent(_MOST_WAITING)
-        self._served: Recent[tuple[str | Peer, Uuid], None] = Recent()  # by group, or by a stranger's connection
+        # by group, or by connection if the group is unknown
+        self._served: Recent[tuple[str | Peer, Uuid], None] = Recent()
 
     def started(self, start: Start, view: View) -> None:
         topic, number = start.partition
@@ -76,7 +77,7 @@ class StartsAtEnd(PositionRule):
 
 
 def _ends(name: str, view: View) -> dict[int, int]:
-    """Empty unless this broker sees all partitions, since records may arrive in the others."""
+    """Returns the high watermarks by partition, or an empty dict unless this broker hosts all partitions."""
     topic = view.broker.image.topics.get(name)
     if topic is None or len(topic.partitions) > _MOST_PARTITIONS:
         return {}

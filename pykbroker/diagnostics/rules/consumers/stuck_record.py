@@ -18,8 +18,8 @@ _Key = tuple[str, Uuid, int]
 
 @dataclass(slots=True)
 class _Loop:
-    offset: int  # to which the group last went back
-    latest: int  # of the last Fetch that got records
+    offset: int  # the offset that the group last went back to
+    latest: int  # the offset of the last Fetch that returned records
     began_at: float
     returned_at: float
     deliveries: int = 1

@@ -1,4 +1,4 @@
-"""A client keeps asking for a topic that does not exist, or reads an empty one that a typo has created."""
+"""A client keeps requesting a topic that does not exist, or reads an empty topic that a typo auto-created."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -101,7 +101,7 @@ class UnknownTopic(Rule):
 
     def _misspelt(self, key: tuple[str, str, str], wanted: _Wanted, near: list[str], view: View) -> Said:
         client, host, topic = key
-        # A younger topic without a consumer is left to misspelt_topic.
+        # The rule misspelt_topic handles a similar topic that is newer and has no consumer.
         likely = (one for one in near if one in self._typos.fetched_at or not self._typos.is_younger(one, topic))
         meant = next((one for one in likely if any(_ends(one, view))), None)
         if wanted.is_fetched and meant:
@@ -127,7 +127,7 @@ def _is_empty(name: str, view: View) -> bool:
 
 
 def _ends(name: str, view: View) -> Iterator[int | None]:
-    """The high watermarks of a topic; None for a partition on other brokers."""
+    """Yields the high watermark of each partition, or None if this broker has no replica of it."""
     topic = view.broker.image.topics.get(name)
     for number in range(min(len(topic.partitions), MOST_PARTITIONS) if topic else 0):
         offsets = view.offsets(TopicPartition(name, number))

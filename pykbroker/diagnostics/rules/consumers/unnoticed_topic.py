@@ -1,7 +1,7 @@
-"""A classic group has not assigned a new topic or new partitions, because its leader has old metadata.
+"""A classic group has not assigned a new topic or new partitions, because its leader has stale metadata.
 
-Classic members keep their patterns to themselves, so only topics that they name are seen. In the other protocols the
-broker assigns, and notices at once.
+Classic members do not send their subscription patterns, so the rule sees only the topics that they list. With the
+newer protocols the broker computes the assignment, and sees changes immediately.
 """
 
 from typing import TYPE_CHECKING
@@ -44,7 +44,8 @@ class UnnoticedTopic(Rule):
                 continue
             key = one.name, group.generation_id, next(iter(group.members))
             if key not in self._known and group.protocol_name in ASSIGNING_ALL and read < MOST_READ:
-                # A fresh view: earlier in this sweep, another rule may have read the members in mid-rebalance.
+                # Read the group again: another rule may have cached its members during a rebalance earlier in this
+                # sweep.
                 self._known[key] = _known_partitions(view.group(one.name) or one, group)
                 read += 1
             for topic, known in self._known.get(key, {}).items():
@@ -67,12 +68,12 @@ class UnnoticedTopic(Rule):
 
 
 def _known_partitions(seen: GroupView, group: "ClassicGroup") -> dict[str, int]:
-    """How many partitions of each subscribed topic the group knows of."""
+    """Returns the partition count of each subscribed topic according to the group's assignment."""
     from pykbroker.coordinator.group.classic.subscription import parse_subscription
 
     known = {topic: 0 for member in seen.members for topic in member.topics}
     partitions = [partition for member in seen.members for partition in member.partitions]
-    # Between the two rounds of a cooperative rebalance, a moving partition shows only in its last owner's subscription.
+    # During a cooperative rebalance, a moving partition appears only in its previous owner's subscription.
     for member in group.members.values():
         if subscription := dict(member.protocols).get("cooperative-sticky"):
             try:

@@ -1,1 +1,1 @@
-"""Why members leave, idle or keep rebalancing."""
+"""Rules about groups whose members leave, are idle or keep rebalancing."""

@@ -1,4 +1,4 @@
-"""A member has ended or hangs, and keeps its partitions until its session expires."""
+"""A member has crashed or hangs, and keeps its partitions until its session expires."""
 
 from pykbroker.coordinator.group.classic.group import ClassicGroup
 from pykbroker.coordinator.group.consumer.group import ConsumerGroup
@@ -11,7 +11,7 @@ from pykbroker.protocol.apis import ApiKey
 from pykbroker.state.groups import GroupView
 from pykbroker.text import words
 
-_RECONNECT = 5.0  # seconds within which a living client is back
+_RECONNECT = 5.0  # seconds within which a live client reconnects
 _MOST_MEMBERS = 1000
 _CLOSE = "Close consumers when the program ends, so that the others take over at once."
 
@@ -27,7 +27,7 @@ class DeadMember(Rule):
     HAPPENINGS = (Closed, MemberJoined, MemberLeft, SessionExpired)
 
     def __init__(self) -> None:
-        # by group and member id: from which address and when
+        # By group and member id: the address and the time of the member's latest request.
         self._heard: Recent[tuple[str, str], tuple[tuple[str, int], float]] = Recent(_MOST_MEMBERS)
         self._connected: Recent[tuple[str, int], tuple[str, str]] = Recent(_MOST_MEMBERS)
         self._lost_at: Recent[tuple[str, str], float] = Recent(100)
@@ -71,7 +71,7 @@ class DeadMember(Rule):
         self._lost_at.pop(key, None)
 
     def _is_in_use(self, name: str, view: View) -> bool:
-        """A dead member harms nobody in a group whose other members have gone too."""
+        """Returns whether any member is still connected. Otherwise a dead member does no harm."""
         found = view.groups.get(name)
         heard = (self._heard.get((name, member_id)) for member_id in (found.group.members if found else ()))
         return any(one is not None and one[0] in self._connected for one in heard)
@@ -80,7 +80,7 @@ class DeadMember(Rule):
         key = expired.group, expired.member_id
         address, heard_at = self._heard.pop(key, (None, float("-inf")))
         is_connected = address in self._connected
-        is_evicted = view.now - heard_at < expired.timeout / 2  # by the test kit
+        is_evicted = view.now - heard_at < expired.timeout / 2  # the test kit expired the session early
         if is_evicted or not (is_connected or self._is_in_use(expired.group, view)):
             return
         remedy = f"It has ended, or could not reach its coordinator. {_CLOSE}"
@@ -107,7 +107,7 @@ class DeadMember(Rule):
 
 
 def _timeout_of_absent(found: GroupView, member_id: str) -> str | None:
-    """None for a member that is expected back, or waits for the broker's answer."""
+    """Describes the member's session timeout. Returns None if it is static or waits for JoinGroup or SyncGroup."""
     group = found.group
     if isinstance(group, ClassicGroup):
         member = group.members[member_id]

@@ -1,4 +1,4 @@
-"""Short-lived members keep interrupting a member that stays."""
+"""Short-lived members keep causing rebalances for a long-lived member."""
 
 from typing import NamedTuple
 
@@ -19,14 +19,14 @@ class _Visit(NamedTuple):
 
 
 class FrequentRebalances(Rule):
-    """Counts stays that follow one another. Those of a rolling restart or of scaling overlap, and count as one."""
+    """Counts consecutive short memberships. Overlapping ones, as in a rolling restart or scaling, count as one."""
 
     HAPPENINGS = (MemberJoined, MemberLeft)
     CAUSED_BY = ("dead_member", "slow_poll", "stuck_record", "shared_instance_id")
 
     def __init__(self) -> None:
         self._joined: Recent[tuple[str, str], tuple[str, float]] = Recent(1000)
-        self._visits: Recent[tuple[str, str], list[_Visit]] = Recent()  # by group and the member that stays
+        self._visits: Recent[tuple[str, str], list[_Visit]] = Recent()  # by group and long-lived member id
 
     def happened(self, happening: object, view: View) -> Said:
         if isinstance(happening, MemberJoined):

@@ -14,7 +14,7 @@ from pykbroker.state.model import Member
 from pykbroker.text import words
 
 _LASTS = 120.0  # seconds
-_MAX_GROUPS = 20  # of one DeleteGroups request
+_MAX_GROUPS = 20  # groups examined per DeleteGroups request
 _ACTIONS: dict[int, str] = {
     ApiKey.OFFSET_COMMIT: "reset the offsets of",
     ApiKey.ALTER_SHARE_GROUP_OFFSETS: "reset the offsets of",
@@ -26,7 +26,7 @@ _MEMBER_APIS = (ApiKey.JOIN_GROUP, ApiKey.HEARTBEAT, ApiKey.CONSUMER_GROUP_HEART
 
 
 class _Rejection(NamedTuple):
-    """`topic`: set if only the members that subscribe to it are in the way."""
+    """A rejected group operation. `topic` is set if only the members that subscribe to it block the operation."""
 
     group: str
     error: ErrorCode
@@ -91,7 +91,7 @@ def _rejections(answered: Answered, view: View) -> Iterator[_Rejection]:
 
 
 def _members(rejection: _Rejection, view: View) -> list[Member]:
-    """Returns the members that are in the way. A member without known topics may subscribe by a pattern."""
+    """Returns the members that block the operation. A member without known topics may subscribe by a pattern."""
     group = view.groups.get(rejection.group)
     members = [] if group is None else group.members
     return [one for one in members if rejection.topic is None or not one.topics or rejection.topic in one.topics]

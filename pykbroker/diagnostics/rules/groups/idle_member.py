@@ -13,7 +13,7 @@ from pykbroker.text import words
 
 _AFTER = 5.0
 _AFTER_IF_QUIET = 30.0
-_MOST_WATCHED = 16  # partitions of a group
+_MOST_WATCHED = 16  # partitions watched per group
 
 
 class _Idle(NamedTuple):
@@ -59,5 +59,5 @@ def _idle(group: GroupView, view: View) -> _Idle | None:
 
 
 def _progress(group: GroupView, partitions: list[TopicPartition], view: View) -> int:
-    """Commits stand in for the ends of partitions that lie on other brokers."""
+    """Returns the sum of the high watermarks. Uses the committed offset for a partition on another broker."""
     return sum(ends[1] if (ends := view.offsets(tp)) else group.committed.get(tp, 0) for tp in partitions)

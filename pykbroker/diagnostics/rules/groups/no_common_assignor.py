@@ -1,4 +1,4 @@
-"""A client cannot join because it shares no assignor, or not even the kind of group, with the members."""
+"""A client cannot join a group, because its assignors, protocol type or group type do not match the members'."""
 
 from typing import TYPE_CHECKING
 

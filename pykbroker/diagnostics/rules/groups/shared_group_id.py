@@ -1,4 +1,4 @@
-"""Two applications are in one group and split its records."""
+"""Two applications use the same group.id, so each gets only a part of the records."""
 
 import re
 from itertools import combinations, islice
@@ -10,7 +10,7 @@ from pykbroker.state.groups import GroupView
 from pykbroker.text import words
 
 _AFTER = 10.0
-_ROLLING_UPDATE = 60.0  # seconds for which old and new subscriptions may stand side by side
+_ROLLING_UPDATE = 60.0  # seconds for which old and new subscriptions may coexist
 _MOST_COMPARED = 12
 _LONGEST_ID = 100
 
@@ -47,7 +47,7 @@ def _strangers(group: GroupView, view: View) -> Sentence | None:
 
 
 def _words_of(client_id: str) -> frozenset[str]:
-    """What is left of a client.id without counters, single letters and random hexadecimal parts."""
+    """Returns the words of a client.id, without counters, very short words and random hexadecimal parts."""
     spaced = re.sub(r"(?<=[a-z])(?=[A-Z])", " ", client_id[:_LONGEST_ID]).lower()
     parts = (part.rstrip("0123456789") for part in re.split(r"[\W_]+", spaced))
     return frozenset(part for part in parts if len(part) > 2 and part.isalpha() and part.strip("abcdef"))

@@ -1,4 +1,4 @@
-"""Two clients use one group.instance.id: the classic protocol fences the older, the newer ones refuse the second."""
+"""Two clients share a group.instance.id. The classic protocol fences the first; newer ones reject the second."""
 
 from pykbroker.diagnostics.events.group_members import InstanceFenced
 from pykbroker.diagnostics.requests import Answered

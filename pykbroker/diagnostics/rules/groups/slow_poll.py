@@ -25,7 +25,7 @@ class _Stay(NamedTuple):
 
 
 class SlowPoll(Rule):
-    """Only Java names the reason. Other clients show it by returning to the same topics on the same connection."""
+    """Only the Java client sends a leave reason. Others are detected when they rejoin on the same connection."""
 
     HAPPENINGS = (Closed, MemberJoined, MemberLeft)
 
@@ -62,7 +62,7 @@ def _hash_of_topics(subscription: frozenset[str] | bytes) -> int | None:
         return None
     try:
         return hash(frozenset(parse_subscription(subscription).topics))
-    except MalformedFrame:  # the member is no consumer
+    except MalformedFrame:  # the member is not a consumer
         return None
 
 

@@ -1,4 +1,4 @@
-"""For rules that judge assignments: each stable group is read once per generation, and only a few per sweep."""
+"""Evaluates the assignment of each stable group once per generation, and only a few groups per sweep."""
 
 from collections.abc import Callable, Iterator
 from typing import Generic, TypeVar
@@ -9,7 +9,7 @@ from pykbroker.diagnostics.view import View
 from pykbroker.state.groups import GroupView
 
 T = TypeVar("T")
-_MOST_BYTES = 32 * 1024  # of subscriptions and assignments per sweep; a larger group is never judged
+_MOST_BYTES = 32 * 1024  # subscription and assignment bytes read per sweep; a larger group is skipped
 _BYTES_PER_GROUP = 300
 _BYTES_PER_ROW = 16
 
@@ -20,7 +20,7 @@ class StableGroups(Generic[T]):
         self._found: dict[tuple[str, int, str], T | None] = {}
 
     def findings(self, view: View) -> Iterator[tuple[GroupView, T]]:
-        """Nothing in the first sweep of a generation, so that each rebalance restarts the wait of a sentence."""
+        """Yields each group with its result. Skips a generation's first sweep, so a rebalance restarts the episode."""
         before, self._found, room = self._found, {}, _MOST_BYTES
         for one in view.groups.values():
             group = one.group
@@ -32,7 +32,7 @@ class StableGroups(Generic[T]):
                 generation = group.generation_id
             else:
                 continue
-            key = one.name, generation, next(iter(group.members))  # a deleted group counts its generations anew
+            key = one.name, generation, next(iter(group.members))  # a recreated group reuses generation numbers
             if key in before:
                 found = self._found[key] = before[key]
                 if found is not None:

@@ -1,1 +1,1 @@
-"""Why records are refused, slow or unreadable."""
+"""Rules about produced records that are rejected, slow or unreadable."""

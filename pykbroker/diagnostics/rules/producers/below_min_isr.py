@@ -1,4 +1,4 @@
-"""A partition refuses acks=all because too few of its replicas are in sync."""
+"""A partition rejects acks=all, because its ISR is smaller than min.insync.replicas."""
 
 from typing import TYPE_CHECKING
 
@@ -16,7 +16,7 @@ _TIME_TO_RESTART = 10.0  # seconds
 
 
 class BelowMinIsr(Rule):
-    """One partition stands for its topic."""
+    """Tracks only one partition per topic."""
 
     HAPPENINGS = (BatchRefused,)
 

@@ -1,4 +1,4 @@
-"""A compacted topic refuses records without a key."""
+"""A compacted topic rejects records without a key."""
 
 from pykbroker.diagnostics.events.produced import BatchRefused
 from pykbroker.diagnostics.rule import Rule, Said, Sentence
@@ -11,7 +11,7 @@ class MissingKey(Rule):
 
     def happened(self, happening: object, view: View) -> Said:
         assert isinstance(happening, BatchRefused)
-        # INVALID_RECORD has many causes, which only Kafka's message for the record tells apart.
+        # INVALID_RECORD has many causes, and only the record's error message identifies this one.
         if "without key" in happening.reason:
             client, topic = happening.client, happening.partition.topic
             text = (

@@ -1,4 +1,4 @@
-"""A producer writes to an auto-created topic that has no consumer, while a topic with a near name has one."""
+"""A producer writes to an auto-created topic without consumers, while a topic with a similar name has consumers."""
 
 from pykbroker.diagnostics.batches import stored_batches
 from pykbroker.diagnostics.recent import Recent
@@ -10,12 +10,12 @@ from pykbroker.protocol.apis import ApiKey
 from pykbroker.text import words
 
 _CERTAIN_AFTER = 5.0  # seconds
-_FETCH_TIMEOUT = 15.0  # without a Fetch, after which a consumer counts as gone
-_WRITE_TIMEOUT = 300.0  # without a record, after which the problem counts as over
+_FETCH_TIMEOUT = 15.0  # seconds without a Fetch after which a consumer counts as gone
+_WRITE_TIMEOUT = 300.0  # seconds without a record after which the episode ends
 
 
 class MisspeltTopic(Rule):
-    """If the consumer's topic is the younger one, unknown_topic reports the pair."""
+    """If the consumer's topic was created later than the producer's, unknown_topic reports the problem instead."""
 
     APIS = (ApiKey.PRODUCE, ApiKey.FETCH)
     HAPPENINGS = TopicTypos.HAPPENINGS

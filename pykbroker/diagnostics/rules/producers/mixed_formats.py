@@ -25,7 +25,7 @@ class MixedFormats(Rule):
     APIS = (ApiKey.PRODUCE,)
 
     def __init__(self) -> None:
-        # When a schema id was last seen, and by how many the sampled values with one outnumber the others.
+        # By topic: when a schema id was last seen, and the sampled values with a schema id minus those without.
         self._topics: Recent[Uuid, tuple[float, int]] = Recent()
 
     def answered(self, answered: Answered, view: View) -> Said:
@@ -50,7 +50,7 @@ class MixedFormats(Rule):
 
 
 def _has_schema_id(value: bytes) -> bool:
-    """Returns whether the value is framed, and is not more likely a binary number, such as one of eight bytes."""
+    """Returns whether the value starts with a plausible schema id. A value of 8 bytes is more likely a number."""
     return 0 < (schema_id(value) or 0) <= _MAX_LIKELY_ID and len(value) not in (FRAME_BYTES, 8)
 
 

@@ -20,7 +20,7 @@ _MOST_PARTITIONS = 256
 
 @dataclass
 class _Period:
-    """`ends`: the partitions' offsets at its start. `alike`: how many of the sampled `batches` had its first key."""
+    """An observation period. `ends` has the initial high watermarks. `alike` counts batches with the first key."""
 
     since: float
     ends: list[int]
@@ -30,7 +30,7 @@ class _Period:
 
 
 class OnePartition(Rule):
-    """Samples show the keys, offsets the amounts. A broker that lacks a partition of the topic stays silent."""
+    """Takes keys from sampled batches and record counts from offsets. Needs all partitions on this broker."""
 
     APIS = (ApiKey.PRODUCE,)
 
@@ -71,7 +71,7 @@ class OnePartition(Rule):
 
 
 def _ends(batch: Batch, view: View) -> list[int]:
-    """The high watermarks of the batch's topic; empty unless this broker has all its partitions in sync."""
+    """Returns the high watermarks of the batch's topic, or [] unless this broker is in the ISR of all partitions."""
     topic = view.broker.image.topics.by_id(batch.topic_id)
     if topic is None or len(topic.partitions) > _MOST_PARTITIONS:
         return []

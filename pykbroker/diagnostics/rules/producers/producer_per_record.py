@@ -24,13 +24,14 @@ class _Sent(NamedTuple):
 
 
 class ProducerPerRecord(Rule):
-    """Counts connections that follow one another. Test suites differ: they set up topics and consumers in between."""
+    """Counts consecutive one-record connections. Ignores test suites, which set up topics or consumers in between."""
 
     APIS = (ApiKey.PRODUCE, ApiKey.CREATE_TOPICS, ApiKey.LIST_OFFSETS)
     HAPPENINGS = (Closed,)
 
     def __init__(self) -> None:
-        self._only_record: Recent[tuple[str, int, int], _Sent | None] = Recent(2000)  # None: more than one
+        # None: the connection sent more than one record
+        self._only_record: Recent[tuple[str, int, int], _Sent | None] = Recent(2000)
         self._closed: Recent[tuple[str, str, str], deque[tuple[float, _Sent]]] = Recent(200)
         self._set_up_at: Recent[str, float] = Recent()
 
@@ -59,7 +60,7 @@ class ProducerPerRecord(Rule):
         if closed:
             closed_at, previous = closed[-1]
             if sent.at < closed_at or sent.producer_id == previous.producer_id >= 0:
-                return  # producers side by side, or one that has reconnected
+                return  # concurrent producers, or one that has reconnected
         closed.append((view.now, sent))
         since = closed[0][1].at
         if (

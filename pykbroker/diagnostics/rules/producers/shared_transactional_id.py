@@ -1,4 +1,4 @@
-"""A producer goes on after another has taken over its transactional.id. After a restart the older one is silent."""
+"""A producer keeps sending after another has taken over its transactional.id. A mere restart is not reported."""
 
 from pykbroker.diagnostics.error_rows import error_rows
 from pykbroker.diagnostics.events.transactions import ProducerFenced, ProducerReplaced, TransactionTimedOut
@@ -15,11 +15,11 @@ _FENCED = ErrorCode.INVALID_PRODUCER_EPOCH, ErrorCode.PRODUCER_FENCED
 
 class SharedTransactionalId(Rule):
     APIS = OF_PRODUCERS
-    # ProducerFenced also comes where another broker answers the producer.
+    # ProducerFenced is recorded even if another broker sends the error to the producer.
     HAPPENINGS = ProducerReplaced, ProducerFenced, TransactionTimedOut
 
     def __init__(self) -> None:
-        # By producer id, the latest epoch that ended this way.
+        # By producer id: the latest epoch that was replaced, and the latest that timed out.
         self._replaced: Recent[int, int] = Recent()
         self._timed_out: Recent[int, int] = Recent()
 

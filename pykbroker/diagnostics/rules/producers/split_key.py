@@ -14,17 +14,17 @@ from pykbroker.protocol.apis import ApiKey
 from pykbroker.serde.partitioners import CRC32, PARTITIONERS, Partitioner, default_of
 from pykbroker.text import words
 
-_MAX_RECORDS = 64  # that are read of one request
+_MAX_RECORDS = 64  # records read per request
 _MAX_TOPICS = 100
-_MAX_PRODUCERS = 6  # of one topic
-_MAX_KEYS = 64  # of one producer
+_MAX_PRODUCERS = 6  # producers tracked per topic
+_MAX_KEYS = 64  # keys kept per producer
 _MAX_KEY_BYTES = 1024
-_MAX_BYTES = 8 * 1024  # of the keys of one producer
-_MAX_HASHED_KEYS = 12  # by which a partitioner is recognised
-_MAX_COMPARISONS = 4  # pairs of producers in one sweep
+_MAX_BYTES = 8 * 1024  # total key bytes kept per producer
+_MAX_HASHED_KEYS = 12  # keys used to recognise a partitioner
+_MAX_COMPARISONS = 4  # pairs of producers compared per sweep
 _MAX_EARLIER_PARTITIONS = 256
-_MIN_ODDS = 25  # against keys fitting a hash by chance
-_MIN_SPLIT_KEYS = 3  # if one of the partitioners is unknown
+_MIN_ODDS = 25  # required odds against the keys matching a hash function by chance
+_MIN_SPLIT_KEYS = 3  # split keys needed if one of the partitioners is unknown
 _REMEMBERED = 3600.0  # seconds
 _LASTS = 300.0
 
@@ -33,9 +33,9 @@ _Connection = tuple[str, int, int]
 
 @dataclass(eq=False)
 class _Producer:
-    """One connection that writes to one topic. `keys`: the partitions of its first keys.
+    """One connection that writes to one topic. `keys` maps its first keys to their partitions.
 
-    `default`: the partitioner of its library. `ignores_keys`: it has sent one key to two partitions by itself.
+    `default` is its library's default partitioner. `ignores_keys` is true if it has sent one key to two partitions.
     """
 
     peer: Peer
@@ -54,7 +54,7 @@ class _Producer:
 
 
 class _Split(NamedTuple):
-    """`key` is among the keys of `earlier`, and `later` has sent it to another `partition`."""
+    """A key that the producer `earlier` sent to one partition, and `later` sent to another `partition`."""
 
     key: bytes
     partition: int
@@ -63,7 +63,7 @@ class _Split(NamedTuple):
 
 
 class _Side(NamedTuple):
-    """One producer of a split, with its partition for the key. `samples`: keys with their partitions."""
+    """One of the two producers that split a key. `partition` is where it sent the key. `samples` has more keys."""
 
     producer: _Producer
     partition: int
@@ -72,7 +72,7 @@ class _Side(NamedTuple):
 
 
 class SplitKey(Rule):
-    """Partitions that a program chooses itself look the same, so at least one partitioner must be recognised."""
+    """Reports only if at least one partitioner is recognised, because manual partitioning looks the same."""
 
     APIS = (ApiKey.API_VERSIONS, ApiKey.PRODUCE)
     HAPPENINGS = (Closed, TopicsDeleted, PartitionsAdded)
@@ -117,7 +117,8 @@ class SplitKey(Rule):
     def happened(self, happening: object, view: View) -> Said:
         if isinstance(happening, Closed):
             self._defaults.pop(happening.peer.connection, None)
-            # A producer that restarts with the advised setting must not be compared with its former self.
+            # Forget the closed producer, so that it is not compared with itself when it restarts with the advised
+            # config.
             for topic, reported_at in self._reported_at.items():
                 if view.now - reported_at <= _LASTS and topic in self._topics:
                     self._topics[topic].pop(happening.peer.connection, None)
@@ -150,7 +151,7 @@ def _partition_count(name: str, view: View) -> int:
 
 
 def _disagreeing(split: _Split, partitions: int) -> tuple[_Side, _Side] | None:
-    """Returns the side that may stay and the side that should change, or None if partitioners are not the cause."""
+    """Returns the producer to keep and the producer to reconfigure, or None if partitioners are not the cause."""
     if partitions < 2 or split.earlier.ignores_keys or split.later.ignores_keys:
         return None
     sides = (
@@ -188,7 +189,7 @@ def _has_old_metadata(side: _Side, other: _Side, partitions: int) -> bool:
 
 
 def _looks_like_partitioner(side: _Side, other: _Producer) -> bool:
-    """Returns whether another program than `other` spreads its keys over partitions, and splits several of them."""
+    """Returns whether `side` has another client.id, uses several partitions, and disagrees on several keys."""
     keys = side.producer.keys
     split_keys = sum(other.keys.get(key, partition) != partition for key, partition in keys.items())
     return (
@@ -214,7 +215,7 @@ def _diagnosis(topic: str, key: bytes, stays: _Side, changes: _Side) -> Sentence
 
 
 def _label(side: _Side, other: _Side) -> str:
-    """Names a client, with its address if the client.id does not identify it."""
+    """Returns a client's name, with its address if the client.id does not identify it."""
     peer = side.producer.peer
     name = f"client {words.name(peer.client)}" if peer.client else "a client"
     return name if peer.client and peer.client != other.producer.peer.client else f"{name} at {peer.host}:{peer.port}"

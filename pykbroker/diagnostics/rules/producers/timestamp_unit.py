@@ -48,7 +48,7 @@ class TimestampUnit(Rule):
 
 
 def _wrong_unit(timestamp: int, view: View) -> str | None:
-    """The unit in which the timestamp would be near the present."""
+    """Returns the unit, other than milliseconds, in which the timestamp would be near the present, or None."""
     now = view.broker.clock.wall_ms()
     return next((unit for unit, factor in _MILLISECONDS_IN.items() if abs(timestamp * factor - now) < _NEAR_MS), None)
 

@@ -12,7 +12,7 @@ _REMEMBERED = 60.0
 
 
 class TooLarge(Rule):
-    """Java splits a refused batch of small records, so such a batch counts only if its records fail to arrive."""
+    """The Java producer splits and retries a batch of small records, so that is reported only if they never arrive."""
 
     HAPPENINGS = (BatchRefused,)
 

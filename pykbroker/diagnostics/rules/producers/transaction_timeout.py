@@ -1,4 +1,4 @@
-"""The coordinator has aborted a transaction, and its producer reads of a newer instance that does not exist."""
+"""A transaction timed out. Its producer gets a misleading error about a newer producer that does not exist."""
 
 from pykbroker.diagnostics.events.transactions import TransactionTimedOut
 from pykbroker.diagnostics.rule import Rule, Said, Sentence
@@ -17,4 +17,4 @@ class TransactionTimeout(Rule):
             "so the broker aborted it and fenced its producer; no second producer caused that. "
             "Commit sooner, or raise the setting."
         )
-        yield Sentence(name, text, "error", lasts=timeout + 60)  # the next one that times out belongs to this episode
+        yield Sentence(name, text, "error", lasts=timeout + 60)  # long enough to cover the next timeout too

@@ -18,7 +18,7 @@ from typing import Any
 from pykbroker.record.compression import Codec, decompress
 from pykbroker.serde.framing import FRAME_BYTES, schema_id
 
-MAX_AVRO_BYTES = 1_000_000  # of a schema, of a decompressed container, and of the JSON
+MAX_AVRO_BYTES = 1_000_000  # the limit for a schema, a decompressed container, and the JSON output
 _MAX_CPU_SECONDS = 1.0  # for all values of one AvroReader
 _CALLS, _CALLS_PER_BYTE = 5000, 200
 _MAX_DECIMAL_BYTES = 500
@@ -44,12 +44,12 @@ def parse_schema(*texts: str) -> Any:
         *others, last = map(_loaded, texts)
         for other in others:
             fastavro.parse_schema(other, named)
-        # Only a parsed record carries the named types along.
+        # Wrap the schema in a record, because fastavro keeps named types only in a parsed record.
         wrapper = {"type": "record", "name": "pykbroker_datum", "fields": [{"name": "datum", "type": last}]}
         return fastavro.parse_schema(wrapper, named)
     except json.JSONDecodeError as error:
         raise ValueError(f"the schema is not JSON: {error}") from None
-    except Exception as error:  # fastavro raises whatever a wrong schema leads to
+    except Exception as error:  # fastavro raises arbitrary exceptions for an invalid schema
         raise ValueError(f"this is not an Avro schema ({type(error).__name__}: {error!s:.200})") from None
 
 
@@ -101,7 +101,7 @@ class AvroReader:
             self._calls = _CALLS + _CALLS_PER_BYTE * len(data)
             try:
                 return _as_json(attempt())
-            except Exception as error:  # fastavro raises whatever wrong bytes lead to
+            except Exception as error:  # fastavro raises arbitrary exceptions for invalid data
                 reason = "they end too early" if isinstance(error, EOFError) else f"{error!s:.200}"
                 problem = f"The bytes cannot be read as Avro: {reason}."
         raise ValueError(problem)
@@ -146,7 +146,7 @@ class AvroReader:
 
         before = sys.getprofile()
         try:
-            sys.setprofile(count)  # of this thread alone
+            sys.setprofile(count)  # affects only this thread
             yield
         finally:
             sys.setprofile(before)
@@ -176,7 +176,7 @@ def _decompressed(codec: str, block: bytes) -> bytes:
 
 def _as_json(datum: Any) -> str:
     def plain(value: Any) -> str:
-        return value.decode("latin-1") if isinstance(value, bytes) else str(value)  # bytes as in Avro's own JSON
+        return value.decode("latin-1") if isinstance(value, bytes) else str(value)  # as Avro's JSON encoding does
 
     parts, room = [], MAX_AVRO_BYTES
     for part in json.JSONEncoder(ensure_ascii=False, default=plain).iterencode(datum):

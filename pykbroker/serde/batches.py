@@ -1,4 +1,4 @@
-"""Encodes new records as batches, for the kit, the page and the commands."""
+"""Encodes new records as batches, for the test kit, the web page and the commands."""
 
 from collections.abc import Sequence
 
@@ -8,7 +8,7 @@ from pykbroker.serde.record import NewRecord, name_bytes
 
 _OVERHEAD = 100  # bytes that a batch, a record or a header takes at most in addition to its data
 # Every client can read gzip. zstd finds repetitions that are too far apart for gzip, as snappy and lz4 do.
-_CODECS = ((Codec.GZIP, 9), (Codec.ZSTD, 19))  # with a level that compresses better than the default, and slowly
+_CODECS = ((Codec.GZIP, 9), (Codec.ZSTD, 19))  # each with a slow, high compression level
 _MAX_GAIN_OF_LEVEL = 2
 
 

@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from pykbroker.serde.text import MAX_PIECE, is_fence
 
-NO_DELIMITER = "\n"  # for a table with one column: no line contains it before its end
+NO_DELIMITER = "\n"  # for a table with one column; a newline never occurs inside a line
 
 
 class Cells(NamedTuple):

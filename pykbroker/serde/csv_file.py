@@ -14,7 +14,7 @@ from pykbroker.serde.options import ReadOptions
 from pykbroker.serde.text import is_fence, report_fence
 
 _SAMPLE_LINES, _SAMPLE_CHARACTERS = 1000, 1_000_000
-_SEP_LINE = re.compile(r'"?sep=([^"\r\n])"?[\r\n]+')  # names the delimiter for Excel
+_SEP_LINE = re.compile(r'"?sep=([^"\r\n])"?[\r\n]+')  # Excel's optional first line, such as sep=;
 _encode = json.JSONEncoder(ensure_ascii=False, separators=(",", ":")).encode
 
 
@@ -57,7 +57,7 @@ def _sample(lines: Iterator[str]) -> list[str]:
 
 
 class _Table:
-    """Names the cells of each row. Raises ValueError."""
+    """Maps the cells of each row to the header's column names. Raises ValueError."""
 
     def __init__(self, header: Cells, layout: Layout, options: ReadOptions) -> None:
         self._options, self._delimiter, self._header = options, layout.delimiter, header

@@ -7,7 +7,7 @@ from typing import NamedTuple
 from pykbroker.serde.csv_cells import NO_DELIMITER, Cells, split_rows
 from pykbroker.serde.options import ReadOptions
 
-# Of two that fit equally well the earlier is used, because it is rarer inside a cell.
+# If two delimiters fit equally well, the earlier one wins, because it is rarer inside a cell.
 _DELIMITERS = "\t;|,"
 _SAMPLE_ROWS = 100
 _MAX_TITLE_ROWS = 30
@@ -15,7 +15,7 @@ _NUMERIC = re.compile(r"[-+]?\d[\d.,:/ TZ+-]*")  # also a date or a time
 
 
 class Layout(NamedTuple):
-    """The first rows as one delimiter splits them: those above the header, and the header with those below it."""
+    """The first rows, split at one delimiter. `titles` are above the header. `table` starts with the header."""
 
     delimiter: str
     titles: list[Cells]
@@ -30,7 +30,7 @@ class Layout(NamedTuple):
 def guess_layout(
     head: list[str], first_line: int, delimiter: str | None, suffix: str, key: str | None, options: ReadOptions
 ) -> Layout | None:
-    """Returns None if there are no rows. `head` starts with the header if `options` has a header row."""
+    """Guesses the layout, or returns None without rows. If `options` sets a header row, `head` starts with it."""
 
     def layout_for(delimiter: str) -> Layout:
         rows = list(islice((row for row in split_rows(head, delimiter, first_line) if not row.is_fence), _SAMPLE_ROWS))
@@ -103,7 +103,7 @@ def _has_name(cells: list[str], key: str | None) -> bool:
 
 
 def _is_title(cells: list[str], table_width: int) -> bool:
-    """A title fills one cell, or is a label with a value. `,name` is the header that pandas and R write."""
+    """Returns whether a row is a title: one cell, or `label:` and a value. `,name` is a header from pandas or R."""
     if 2 in (len(cells), table_width) and extent(cells) == 2 and not cells[0]:
         return False
     return sum(map(bool, cells)) <= 1 or (extent(cells) == 2 and cells[0].endswith(":") and cells[1][-1] != ":")
@@ -124,7 +124,7 @@ def _header_position(rows: list[Cells], key: str | None) -> int:
     below = rows[first + 1 :]
     if first and not rows[first].follows_blank and sum(len(row.cells) > 1 for row in below) <= len(below) / 2:
         return 0  # one column, in which some values contain the delimiter
-    # The details of an export are narrower than the table, and an empty row follows them.
+    # Skip the metadata at the top of an export: it is narrower than the table, and an empty row follows it.
     for position, row in enumerate(top[:-1]):
         is_wider = position > first and extent(row.cells) > max(extents[:position])
         if is_wider and row.follows_blank and not _data_cell(row.cells):
@@ -172,7 +172,7 @@ def _report_header(layout: Layout, options: ReadOptions) -> None:
 
 
 def _second_header(rows: list[Cells]) -> Cells | None:
-    """Returns the first row, or one after an empty row, if it has text in a column of numbers and no number itself."""
+    """Returns a row that looks like another header: it has no numbers, and has text above a column of numbers."""
     for position, row in enumerate(rows[:_MAX_TITLE_ROWS]):
         if (position == 0 or row.follows_blank) and not _data_cell(row.cells) and (below := rows[position + 1 :]):
             columns = zip(row.cells, *(other.cells for other in below), strict=False)

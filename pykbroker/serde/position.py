@@ -33,13 +33,13 @@ class _ClockChangeError(ValueError):
 
 
 class Position(NamedTuple):
-    """`number`: the offset, how many offsets before the end, or milliseconds since 1970."""
+    """A position in a partition. By `kind`, `number` is an offset, a count before the end, or ms since 1970."""
 
     kind: Literal["start", "end", "offset", "last", "time"]
     number: int = 0
 
     def within(self, start: int, end: int) -> int:
-        """The offset in a partition with these bounds. A time has to be looked up in the log instead."""
+        """Returns the offset, clamped to `start` and `end`. Not for the kind "time", which needs a log lookup."""
         wanted = {"start": start, "end": end, "offset": self.number, "last": end - self.number}[self.kind]
         return max(start, min(wanted, end))
 
@@ -58,7 +58,7 @@ def parse(text: str, now: float, utc_offset: int | None, changes: OffsetChanges 
         return Position("end")
     if number := re.fullmatch(_NUMBER, word):
         return Position("last" if number[1] else "offset", int(number[2].replace(",", "")))
-    if stamp := re.fullmatch(r"s?@([0-9]{1,18})", word):  # as kcat and rpk take it; ten digits are seconds
+    if stamp := re.fullmatch(r"s?@([0-9]{1,18})", word):  # the syntax of kcat and rpk; ten digits mean seconds
         return Position("time", int(stamp[1]) * (1000 if len(stamp[1]) == 10 else 1))
     word = word.removeprefix("@")
     if (age := milliseconds(word.removeprefix("-").removesuffix(" ago"))) is not None:
@@ -72,7 +72,7 @@ def parse(text: str, now: float, utc_offset: int | None, changes: OffsetChanges 
 
 
 def milliseconds(text: str) -> int | None:
-    """Of a duration such as 1d, 10 min or 1h30m; None for any other text."""
+    """Converts a duration such as 1d, 10 min or 1h30m to milliseconds. Returns None for any other text."""
     word = text.strip().lower()
     if not re.fullmatch(f"(?:{_SPAN})+", word):
         return None
@@ -106,7 +106,7 @@ def _moment(word: str, now: float, zone: Zone) -> datetime:
     valid = _valid(readings, zone)
     if len(valid) == 1:
         return valid[0]
-    if not has_time:  # the day has a first moment even if the clocks change at midnight
+    if not has_time:  # a date means the start of that day, even if the clocks change at midnight
         return valid[0] if valid else readings[-1]
     problem = "occurs twice, because the clocks go back" if valid else "does not exist, because the clocks go forward"
     choices = " or ".join(reading.isoformat() for reading in readings)

@@ -64,7 +64,7 @@ def replacing(path: str | os.PathLike[str]) -> Iterator[TextIO]:
 
 
 def head_line(name: str, partitions: int, settings: dict[str, str]) -> str:
-    """Returns the first line. It announces END_LINE, which the files of earlier releases do not have."""
+    """Returns the first line. Its `has_end` says that END_LINE must follow; files of earlier releases lack both."""
     return json_line({"format": FORMAT, "topic": name, "partitions": partitions, "settings": settings, "has_end": True})
 
 
@@ -85,7 +85,7 @@ _encode = json.JSONEncoder(ensure_ascii=False, default=bytes_to_json).encode
 
 
 def read(path: Path) -> SavedTopic:
-    """Raises OSError, ValueError."""
+    """Reads a saved topic with all its records. Raises OSError, ValueError."""
     try:
         topic, records = stream(text_lines(in_memory(path.read_bytes())))
         return topic._replace(records=list(records))

@@ -10,7 +10,7 @@ from pykbroker.serde.options import ReadOptions
 
 File: TypeAlias = "io.BufferedReader[Any]"
 
-MAX_PIECE = 100_000_000  # characters of a line, a CSV row or a JSON document, which are held in memory
+MAX_PIECE = 100_000_000  # the most characters in a line, a CSV row or a JSON document; each is held in memory
 _HEAD_BYTES = 4096
 _BYTE_ORDER_MARKS = {
     codecs.BOM_UTF32_LE: "utf-32-le",
@@ -31,7 +31,7 @@ _BINARY_FORMATS = {
 }
 _CONTROL = re.compile(rb"[\0-\x07\x0e-\x1a]")
 _UNDECODED = re.compile(r"[\udc00-\udcff]")
-# Leaves out the rare letters that two Windows-1252 characters form by chance, such as ß and a closing quote.
+# Characters that suggest UTF-8. Omits rare ones that two Windows-1252 bytes can form by chance.
 _LIKELY_UTF8 = re.compile(r"[\xa0-\u021f\u0370-\u06ff\u0800-\ud7ff\ue000-\U0010ffff]")
 # Windows reads the five bytes that its table leaves out as Latin-1.
 _WINDOWS_1252 = {0xDC00 + byte: bytes([byte]).decode("cp1252", "ignore") or chr(byte) for byte in range(128, 256)}
@@ -139,7 +139,7 @@ def _decode_head(head: bytes, encoding: str) -> str:
 def _reject_binary(head: bytes, encoding: str, advice: str = "") -> None:
     kind = next((kind for kind, start in _BINARY_FORMATS.items() if re.match(start, head, re.DOTALL)), None)
     if kind is None and encoding == "utf-8":
-        # A few control characters occur in text. A short binary value without a line end is not cut, and so is safe.
+        # Text may have a few control characters. A short binary value without a newline is not split, so it is allowed.
         controls = len(_CONTROL.findall(head))
         is_cut = b"\n" in head[:-1] or len(head) == _HEAD_BYTES
         if (

@@ -41,7 +41,7 @@ ANYWHERE = Place()
 
 
 def errors_in(entry: Struct, topic_entry: Struct | None = None) -> Iterator[tuple[int, Struct | None]]:
-    """Yields each error code of a response, outermost first, with the enclosing entry of a topic if there is spec.
+    """Yields each error code of a response, outermost first, with the enclosing entry of a topic if there is one.
 
     This does not load the schemas, which are too large for every broker to hold."""
     if topic_entry is None and "Topic" in type(entry).__name__ and not hasattr(entry, "API_KEY"):

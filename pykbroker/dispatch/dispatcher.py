@@ -40,10 +40,6 @@ class Dispatcher:
         """The quotas of clients, or None while there are none."""
         return self._quotas
 
-    @property
-    def sampler(self):  # type: ignore[no-untyped-def]  # temporary alias
-        return self.tap
-
     def enforce(self, quotas: "QuotaManagers | None") -> None:
         self._quotas = quotas
         self.has_detour = quotas is not None or self.intercept is not None

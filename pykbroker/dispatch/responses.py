@@ -37,23 +37,29 @@ class Later(Protocol):
     async def finish(self) -> Answer: ...
 
 
-class Suspended:
-    """A request whose handler has returned a coroutine, which has not started. `peer` names the connection in logs."""
+class Named(Protocol):
+    """A session, of which log lines need only the name."""
 
-    __slots__ = ("_api", "_coroutine", "_ctx", "_frame", "_peer", "_request", "keeps_frame")
+    name: str
+
+
+class Suspended:
+    """A request whose handler has returned a coroutine, which has not started."""
+
+    __slots__ = ("_api", "_coroutine", "_ctx", "_frame", "_request", "_session", "keeps_frame")
 
     throttle_time = 0.0
 
     def __init__(
         self,
-        peer: str,
+        session: Named,
         api: ServedApi,
         ctx: RequestContext,
         frame: memoryview,
         request: Any,
         coroutine: Coroutine[Any, Any, Any],
     ) -> None:
-        self._peer = peer
+        self._session = session
         self._api = api
         self._ctx = ctx
         self._frame = frame
@@ -63,33 +69,33 @@ class Suspended:
 
     async def finish(self) -> Answer:
         """Runs the coroutine and returns the response. Raises MalformedFrame."""
-        peer, api, ctx = self._peer, self._api, self._ctx
+        session, api, ctx = self._session, self._api, self._ctx
         try:
             result = await self._coroutine
         except MalformedFrame as error:
             raise MalformedFrame(f"{request_name(api, ctx)}: {error}") from error
         except Exception as error:
-            return encode_error(peer, api, ctx, self._frame, self._request, error)
+            return encode_error(session, api, ctx, self._frame, self._request, error)
         if not isinstance(result, Message) or count_rows(result) < MANY_ROWS:
-            return _encode_or_fail(peer, api, ctx, self._frame, self._request, result)
+            return _encode_or_fail(session, api, ctx, self._frame, self._request, result)
         messages = [self._request, result]
         del result
-        return await in_thread(partial(_encode_and_free, peer, api, ctx, self._frame, messages))
+        return await in_thread(partial(_encode_and_free, session, api, ctx, self._frame, messages))
 
 
 class LargeRequest:
     """A request that a thread must decode. `frame` is a copy, so that the receive buffer can be reused."""
 
-    __slots__ = ("_api", "_broker", "_ctx", "_frame", "_peer", "_position")
+    __slots__ = ("_api", "_broker", "_ctx", "_frame", "_position", "_session")
 
     keeps_frame = False
     throttle_time = 0.0
 
     def __init__(
-        self, broker: Services, peer: str, api: ServedApi, ctx: RequestContext, frame: bytes, position: int
+        self, broker: Services, session: Named, api: ServedApi, ctx: RequestContext, frame: bytes, position: int
     ) -> None:
         self._broker = broker
-        self._peer = peer
+        self._session = session
         self._api = api
         self._ctx = ctx
         self._frame = memoryview(frame)
@@ -111,10 +117,12 @@ class LargeRequest:
             raise MalformedFrame(f"{request_name(api, ctx)}: {error}") from error
         except Exception as error:
             return await in_thread(partial(self._fail, messages, error))
-        return await in_thread(partial(_encode_and_free, self._peer, api, ctx, frame, messages))
+        return await in_thread(partial(_encode_and_free, self._session, api, ctx, frame, messages))
 
     def _fail(self, messages: list[Any], error: Exception) -> Answer:
-        answer = encode_error(self._peer, self._api, self._ctx, self._frame, messages[0] if messages else None, error)
+        answer = encode_error(
+            self._session, self._api, self._ctx, self._frame, messages[0] if messages else None, error
+        )
         free_gradually(messages)
         return answer
 
@@ -175,14 +183,14 @@ def _length(part: Any) -> int:
 
 
 def encode_error(
-    peer: str, api: ServedApi, ctx: RequestContext, frame: memoryview, request: Any, error: Exception
+    session: Named, api: ServedApi, ctx: RequestContext, frame: memoryview, request: Any, error: Exception
 ) -> Answer:
     """Logs the error and returns the error response. Raises MalformedFrame if Kafka has none for this API."""
     if isinstance(error, KafkaError):
-        LOG.debug("%s from %s: %s", request_name(api, ctx), peer, error)
+        LOG.debug("%s from %s: %s", request_name(api, ctx), session.name, error)
         drop_traceback(error)
     else:
-        LOG.error("%s from %s failed", request_name(api, ctx), peer, exc_info=error)
+        LOG.error("%s from %s failed", request_name(api, ctx), session.name, exc_info=error)
         drop_traceback(error)
         error = KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, UNEXPECTED)
     if request is None:
@@ -202,16 +210,18 @@ def request_name(api: ServedApi, ctx: RequestContext) -> str:
 
 
 def _encode_or_fail(
-    peer: str, api: ServedApi, ctx: RequestContext, frame: memoryview, request: Any, response: Any
+    session: Named, api: ServedApi, ctx: RequestContext, frame: memoryview, request: Any, response: Any
 ) -> Answer:
     try:
         return encode_answer(api, ctx, response)
     except Exception as error:
-        return encode_error(peer, api, ctx, frame, request, error)
+        return encode_error(session, api, ctx, frame, request, error)
 
 
-def _encode_and_free(peer: str, api: ServedApi, ctx: RequestContext, frame: memoryview, messages: list[Any]) -> Answer:
+def _encode_and_free(
+    session: Named, api: ServedApi, ctx: RequestContext, frame: memoryview, messages: list[Any]
+) -> Answer:
     """Runs in a thread, so no other code may change the response. `messages` holds the request and the response."""
-    answer = _encode_or_fail(peer, api, ctx, frame, *messages)
+    answer = _encode_or_fail(session, api, ctx, frame, *messages)
     free_gradually(messages)
     return answer

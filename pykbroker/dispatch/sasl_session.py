@@ -110,9 +110,7 @@ class SaslSession(Session):
         ctx, request = self._decode(api, version, correlation_id, frame, now)
         if key != expected:
             message = f"Unexpected Kafka request of type {ApiKey(key).name} during SASL authentication."
-            answer = encode_error(
-                self.name, api, ctx, frame, request, KafkaError(ErrorCode.ILLEGAL_SASL_STATE, message)
-            )
+            answer = encode_error(self, api, ctx, frame, request, KafkaError(ErrorCode.ILLEGAL_SASL_STATE, message))
             raise self._refused(f"it sends {api.name} within its login", answer)
         try:
             response = (

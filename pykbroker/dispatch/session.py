@@ -223,7 +223,7 @@ class Session:
                     return encode_answer(api, ctx, result)
                 coroutine = result
             elif len(frame) > LARGE_REQUEST:
-                return LargeRequest(self._broker, self.name, api, ctx, bytes(frame), position)
+                return LargeRequest(self._broker, self, api, ctx, bytes(frame), position)
             else:
                 request, _ = api.request_class.decode(frame, version, position)
                 result = api.handle(self._broker, ctx, request)
@@ -236,10 +236,10 @@ class Session:
         except MalformedFrame as error:
             raise MalformedFrame(f"{request_name(api, ctx)}: {error}") from error
         except Exception as error:
-            return encode_error(self.name, api, ctx, frame, request, error)
+            return encode_error(self, api, ctx, frame, request, error)
         if request is None and not api.keeps_frame:
             frame = memoryview(bytes(frame))  # an error may need it after the buffer has gone
-        return Suspended(self.name, api, ctx, frame, request, coroutine)
+        return Suspended(self, api, ctx, frame, request, coroutine)
 
     def authenticated(self, principal: str) -> None:
         """Sets the principal of all later requests."""

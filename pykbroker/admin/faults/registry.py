@@ -57,9 +57,10 @@ class Fault:
         return not self.is_lifted and (times is None or count("applied") < times or count("held") > count("released"))
 
     async def inject(self) -> FaultState:
-        async with self._faults.changing:
-            if not self.is_lifted:
-                await call_each_process(self.cluster, install_effect, self.spec)
+        with trio.CancelScope(shield=True):  # a fault that is listed must be in the brokers
+            async with self._faults.changing:
+                if not self.is_lifted:
+                    await call_each_process(self.cluster, install_effect, self.spec)
         return self.state
 
     async def lift(self) -> None:

@@ -62,6 +62,15 @@ def test_passwords_are_hidden():
 
 
 @pytest.mark.slow
+def test_a_failed_authentication_is_listed_with_its_error():
+    with KafkaBroker(users={"alice": "sesame"}) as kafka, Wire(kafka) as wire:
+        wire.ask(SaslHandshakeRequest(mechanism="PLAIN"), 1)
+        wire.ask(SaslAuthenticateRequest(auth_bytes=b"\0alice\0wrong"), 2)
+        (login,) = kafka.requests("SaslAuthenticate")
+    assert (login.is_answered, login.error) == (True, "SASL_AUTHENTICATION_FAILED")
+
+
+@pytest.mark.slow
 def test_brokers_pass_the_list_and_the_rules():
     with KafkaBroker(brokers=3) as kafka:
         fault = kafka.disconnect("*")

@@ -39,6 +39,13 @@ def test_links_lead_somewhere(page: Path) -> None:
     assert [link for link in links if not (page.parent / link).exists()] == []
 
 
+@pages
+def test_anchors_name_a_heading(page: Path) -> None:
+    for file, anchor in re.findall(r"\]\((?!https?:)([^)#]*)#([^)]+)\)", page.read_text()):
+        headings = re.findall(r"^#+ (.+)", (page.parent / file if file else page).read_text(), re.MULTILINE)
+        assert anchor in [re.sub(r"[^\w -]", "", heading).lower().replace(" ", "-") for heading in headings]
+
+
 def test_the_readme_leads_to_every_page() -> None:
     assert set(re.findall(r"pykbroker/manual/([\w-]+)\.md", PAGES[0].read_text())) == {page.stem for page in PAGES[1:]}
 

@@ -23,10 +23,10 @@ def containers(text: str, person: Person) -> None:
     assert [name for name in files if not (ROOT / name).is_file()] == []
     unit = (ROOT / "tools/image/pykbroker.service").read_text()
     dockerfile = (ROOT / "tools/image/Dockerfile").read_text()
-    environment, data, settings = (
+    venv, data, settings = (
         _find(pattern, text) for pattern in (r"-m venv (\S+)", "keeps its data in `(.+?)`", "lines from `(.+?)`")
     )
-    assert f"ExecStart={environment}/bin/pykbroker --data-dir {data}\n" in unit
+    assert f"ExecStart={venv}/bin/pykbroker --data-dir {data}\n" in unit
     assert f"EnvironmentFile=-{settings}\n" in unit
     assert f"FROM {_find('the base image `(.+?)`', text)}\n" in dockerfile
     command, user, port = re.findall(r"\| command, user, port \| `(.+?)`, `(.+?)` \(\d+\), (\d+) \|", text)[0]
@@ -34,8 +34,8 @@ def containers(text: str, person: Person) -> None:
 
 
 def limits(text: str, person: Person) -> None:
-    """The broker does not start with what the page calls refused."""
-    refused = re.findall(r"`([a-z.]+\.class|[a-z.]+=true)`[^|]* refused", text)
+    """The broker does not start with a setting that the page calls rejected."""
+    refused = re.findall(r"`([a-z.]+\.class|[a-z.]+=true)`[^|]* rejected", text)
     assert refused
     for setting in refused:
         name, _, value = setting.partition("=")
@@ -48,6 +48,22 @@ def _refusal(person: Person, options: str) -> str:
     """Returns the message of a broker that must exit with 2. One that starts exits with 0 at the end of its input."""
     person.run(["bash", "-c", f"true | pykbroker --ephemeral --port 0 --stop-with-stdin {options}; test $? = 2"])
     return person.printed
+
+
+def environment(text: str, person: Person) -> None:
+    """The page lists exactly the PYKBROKER_* variables that the source names."""
+    variable = re.compile(r"\bPYKBROKER_[A-Z_]*[A-Z]\b")
+    source = "\n".join(path.read_text("utf-8") for path in (ROOT / "pykbroker").rglob("*.py"))
+    assert set(variable.findall(text)) == set(variable.findall(source))
+
+
+def platforms(text: str, person: Person) -> None:
+    """The oldest supported Python is the one that the package requires, and the files that the page names exist."""
+    project = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["project"]
+    assert project["requires-python"] == ">=" + _find(r"CPython ([0-9.]+) to", text)
+    files = re.findall(r"`(tools/.+?)`", text)
+    assert files
+    assert [name for name in files if not (ROOT / name).is_file()] == []
 
 
 def speed(text: str, person: Person) -> None:
@@ -97,14 +113,16 @@ async def _send_with_aiokafka(kafka: KafkaBroker) -> None:
 
 
 def _find(pattern: str, text: str) -> str:
-    match = re.search(pattern, text)
+    match = re.search(pattern, " ".join(text.split()))  # a statement may be wrapped
     assert match, f"the page no longer says {pattern!r}"
     return match[1]
 
 
 CHECKS: dict[str, Callable[[str, Person], None]] = {
     "containers": containers,
+    "environment": environment,
     "limits": limits,
+    "platforms": platforms,
     "speed": speed,
     "windows": windows,
     "works-with": works_with,

@@ -3,6 +3,7 @@
 import io
 import os
 import pty
+import re
 import select
 import subprocess
 import sys
@@ -19,7 +20,7 @@ ROOT = Path(__file__).resolve().parent.parent.parent
 PAGES = [
     Page("clients", "# Clients\n\nWhat works with it.\n\nrebalance"),
     Page("cluster", "# Three brokers\n\nThree brokers\non a `machine`.\n\n- x"),
-    Page("data", "# Your data\n\nWhere they lie, and how to wipe them."),
+    Page("data", "# Data directory\n\nWhere they lie, and how to wipe them."),
     Page("settings-list", "# Settings\n"),
 ]
 
@@ -77,7 +78,7 @@ def test_help_lists_commands_and_pages(arguments: list[str], capsys: pytest.Capt
     assert program(arguments) == 0
     shown = capsys.readouterr().out
     assert shown.startswith("usage: pykbroker [serve]")
-    assert "\n  data  Where the records lie" in shown.replace("       ", " ")
+    assert re.search(r"\n  data +Where the records are stored", shown)
 
 
 @pytest.mark.parametrize(
@@ -143,13 +144,13 @@ def test_a_page_that_is_longer_than_the_screen_comes_by_the_pager(tmp_path: Path
     pager = tmp_path / "pager"
     pager.write_text("#!/bin/sh\necho PAGER $1; /bin/cat\n")
     pager.chmod(0o755)
-    assert on_terminal(20, PAGER=f"{pager} -x").startswith("PAGER -x\r\nYour data\r\n")
+    assert on_terminal(20, PAGER=f"{pager} -x").startswith("PAGER -x\r\nData directory\r\n")
     assert "PAGER" not in on_terminal(500, PAGER=str(pager))
-    assert "\x1b[1mYour data" in on_terminal(20, PAGER="no-such-pager")
+    assert "\x1b[1mData directory" in on_terminal(20, PAGER="no-such-pager")
 
 
 def test_colours_are_for_who_wants_them() -> None:
-    assert "\x1b[1mYour data" in on_terminal(500)
+    assert "\x1b[1mData directory" in on_terminal(500)
     assert "\x1b" not in on_terminal(500, NO_COLOR="1")
 
 
@@ -158,7 +159,7 @@ def test_a_pipe_gets_plain_text() -> None:
         [sys.executable, "-m", "pykbroker", "help", "data"], capture_output=True, timeout=60, check=True,
         env={**os.environ, "PAGER": "false"},
     )  # fmt: skip
-    assert done.stdout.startswith(b"Your data\n=========\n")
+    assert done.stdout.startswith(b"Data directory\n==============\n")
     assert b"\x1b" not in done.stdout
 
 

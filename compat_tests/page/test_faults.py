@@ -10,7 +10,7 @@ from kafka.errors import KafkaError, PolicyViolationError
 from pykbroker.admin.faults.requests import requests
 from pykbroker.config.parse import load
 from pykbroker.node.loop_clock import LoopClock
-from pykbroker.web.api.cluster.overview import cluster
+from pykbroker.web.api.cluster.overview import overview
 from pykbroker.web.api.faults import list_faults, switch_off, switch_on
 from pykbroker.web.own_broker import OwnBroker
 from tests.handlers.cluster_asker import eventually
@@ -124,7 +124,7 @@ def test_requests_take_a_detour_only_for_a_fault_or_a_test(tmp_path):
             nursery.start_soon(owner.run, lambda *_: ready.set())
             await ready.wait()
             site = owner.cluster()
-            await cluster(site)
+            await overview(site)
             await list_faults(site)
             assert not await site.brokers.call(1, has_detour)
             await switch_on(site, "hold", api="Fetch")

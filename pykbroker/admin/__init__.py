@@ -1,1 +1,25 @@
-"""Operations on brokers."""
+"""Operations on brokers, written once for the test kit, the HTTP API and the page.
+
+An operation gets a Cluster and reaches its brokers only through broker calls. So it works for one broker, for a kit's
+cluster and for the processes of `--brokers N`. To add one, write it in any module of this package:
+
+    @broker_call
+    async def count_logs(local: LocalBroker) -> int: ...
+
+    @operation
+    async def logs(cluster: Cluster) -> int:
+        return sum((await cluster.brokers.call_all(count_logs)).values())
+
+operation, catalog           the two decorators, and the list of all operations
+cluster, local_broker        the arguments of an operation and of a broker call; parts is their lazily created state
+local_client                 Kafka requests to a broker in this process
+json_values, failures        arguments, results and exceptions as JSON
+local/, rpc/                 brokers in this process, and in other processes
+plan                         the settings of the nodes of a cluster
+lifecycle, leaders, settling starting and stopping brokers, and moving leaders
+topics, records/, groups     topics, records and groups; data_loss logs what an operation has deleted
+waits, fetches               waits for groups
+events, report               diagnoses, and the report of a failed test
+client_settings              settings for client libraries
+faults/, timing/, versions/  injected faults, the clock, and the responses of older Kafka releases
+"""

@@ -49,7 +49,7 @@ class Brokers(ABC):
 
     async def serving(self) -> list[int]:
         """Returns the ids of the brokers that are serving."""
-        return list(await self.call_all(ping))
+        return [number for number, serves in (await self.call_all(is_serving)).items() if serves]
 
     async def call_any(self, function: BrokerCall[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
         """Runs the function on the first available broker. It may run twice if a broker stops during the call."""
@@ -180,12 +180,14 @@ class Cluster(HasParts, ABC):
         return sorted(dict.fromkeys(lines), key=lambda line: line.startswith("perhaps"))[:MAX_REASONS]
 
 
-@broker_call(timeout=5.0)
-async def ping(local: LocalBroker) -> None:
-    """Succeeds if the broker is serving."""
+@broker_call(timeout=5.0, when_stopped=True)
+async def is_serving(local: LocalBroker) -> bool:
+    return local.is_serving
 
 
-@broker_call
+@broker_call(when_stopped=True)
 async def open_diagnoses(local: LocalBroker) -> list[str]:
+    if not local.is_serving:
+        return []
     await local.broker.why.sweep()
     return [f"{'why' if event.id else 'perhaps'}: {event.text}" for event in local.broker.why.open_events()]

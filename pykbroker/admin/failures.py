@@ -1,4 +1,4 @@
-"""Exceptions as JSON."""
+"""Converts exceptions to JSON and back, to pass them between processes."""
 
 import builtins
 from typing import Any
@@ -12,13 +12,13 @@ from pykbroker.protocol.error_codes import ErrorCode
 _KINDS: dict[str, type[Exception]] = {
     kind.__name__: kind
     for kind in (*vars(builtins).values(), ConfigError, StartError, BrokerFailure, BrokerUnavailable)
-    # The two that are left out cannot be made from a message alone.
+    # The two excluded classes cannot be created from a message alone.
     if isinstance(kind, type) and issubclass(kind, Exception) and not issubclass(kind, (UnicodeError, ExceptionGroup))
 }
 
 
 def describe(error: Exception) -> dict[str, Any]:
-    """Names the nearest class that the other side knows."""
+    """Returns the JSON form, with the name of the nearest base class that revive() knows."""
     if isinstance(error, KafkaError):
         named = KafkaError(ErrorCode(error.code), error.message)
         return {"error": "KafkaError", "message": str(named), "code": int(error.code)}

@@ -1,9 +1,9 @@
 """Operations that return and move the leaders of partitions, and with them the coordinators."""
 
 from pykbroker.admin.cluster import Cluster
-from pykbroker.admin.local.settling import SETTLE_TIMEOUT, settle
 from pykbroker.admin.local_broker import BrokerUnavailable, LocalBroker
 from pykbroker.admin.operation import broker_call, operation
+from pykbroker.admin.settling import SETTLE_TIMEOUT, settle
 from pykbroker.controller.controller import Controller
 from pykbroker.controller.election_rules import may_lead, rules_of
 from pykbroker.controller.leader_election import PREFERRED, partition_change

@@ -3,9 +3,9 @@
 # ruff: noqa: A002  # `id` is the public name of the parameter
 
 from pykbroker.admin.cluster import Cluster
-from pykbroker.admin.local.settling import settle
 from pykbroker.admin.operation import operation
 from pykbroker.admin.plan import MAX_BROKERS
+from pykbroker.admin.settling import settle
 
 
 @operation

@@ -1,5 +1,7 @@
-"""Requests that the kit makes itself: by the handlers that serve everybody, without a connection, past faults,
-authorization and the list of requests."""
+"""Sends Kafka requests to a broker in this process, through its normal handlers but without a connection.
+
+The requests bypass faults and ACLs, and do not appear in requests().
+"""
 
 from collections.abc import Awaitable, Callable
 from typing import TYPE_CHECKING, Any
@@ -23,19 +25,19 @@ CLIENT_ID = "pykbroker.testing"
 
 
 class LocalClient:
-    """Of one broker; for the event loop's thread."""
+    """The client of one broker. Use it only in the event loop's thread."""
 
     def __init__(
         self, dispatcher: "Dispatcher", address: tuple[str, int], spread: Callable[[], Awaitable[None]]
     ) -> None:
-        """`spread` returns when all brokers know what the controller has decided."""
+        """`spread` returns when all brokers have the controller's latest metadata."""
         self._spread = spread
         self._waiting: set[trio.CancelScope] = set()
         self._clock = dispatcher.broker.clock
         self._session = Session(dispatcher, "PLAINTEXT", "PLAINTEXT", ("127.0.0.1", 0), address, NODE)
 
     async def ask(self, request: "Message", version: int | None = None) -> Any:
-        """The response, by the newest version that is served if none is named."""
+        """Returns the response. The default `version` is the newest one."""
         key = request.API_KEY
         if version is None:
             version = API_TABLE[key].max_version
@@ -65,7 +67,7 @@ class LocalClient:
         return answer
 
     def close(self) -> None:
-        """Fails the requests that still wait: a broker that has ended never answers them."""
+        """Fails the pending requests, because a broker that has ended never responds."""
         for scope in self._waiting:
             scope.cancel()
 

@@ -10,7 +10,7 @@ F = TypeVar("F", bound=AsyncFunction)
 class CallOptions(NamedTuple):
     """`timeout`: seconds to wait for a broker in another process.
 
-    `when_stopped`: the call also runs on a stopped broker, if that broker is in this process.
+    `when_stopped`: the call also runs on a stopped or failed broker, if that broker is in this process.
     """
 
     timeout: float = 15.0

@@ -1,19 +1,19 @@
-"""Several brokers on one machine: `pykbroker serve --brokers N`, and `pykbroker cluster` that talks to it.
+"""Runs several brokers on one machine: `pykbroker serve --brokers N`, controlled by `pykbroker cluster`.
 
-supervisor     states of the brokers' processes: events in, effects out. Pure
-settings       what the controller and each broker are started with. Pure
-status         what `cluster status` shows, from the metadata image and the processes
-lines          lines of a process, marked with its number
-findings       the brokers' sentences, logged once for the cluster, and their private ports
-merging        one event of those that several brokers tell. Pure
-socket_path    where the console listens
-port_file      Windows, macOS: a loopback port and a secret in place of a unix socket
-launcher       what the console needs of its brokers' processes
-spawned_loop   Windows, macOS: each broker a new Python, commanded through its standard input
-spawner        Linux: the process from which brokers are forked, everything imported
-processes_loop those processes, their pipes and ends
-predecessors_loop  brokers that an earlier console has left
-console_loop   the embedded controller, the brokers, signals, the socket
+supervisor         the states of the brokers' processes: events in, effects out. No I/O
+supervisor_loop    runs the embedded controller and the brokers, and handles signals and commands
+cluster_loop       the brokers as a Cluster, for operations and the page
+status             the output of `cluster status`, from the metadata image and the processes
+lines              reads a broker's output, and marks each line with the broker's id
+findings           logs the brokers' events once for the cluster, and collects their private ports
+merging            merges the equal events of several brokers. No I/O
+socket_path        the socket on which the supervisor accepts commands
+port_file          Windows, macOS: a loopback port and a secret instead of a Unix socket
+launcher           the interface for starting the brokers' processes
+spawned_loop       Windows, macOS: each broker is a new Python, controlled through its standard input
+spawner            Linux: the process from which brokers are forked, with all modules imported
+processes_loop     Linux: the forked processes, their pipes and their exits
+predecessors_loop  waits for the brokers of an earlier supervisor to stop
 
-The console process is the controller alone, so that any broker may be killed. May import all below cli.
+The supervisor's own process runs only the controller, so any broker can be killed. The settings are in admin/plan.py.
 """

@@ -39,15 +39,15 @@ async def begin_test(local: LocalBroker) -> None:
 
 
 class _RemoteBrokers(Brokers):
-    def __init__(self, console: "SupervisorLoop") -> None:
-        self._console = console
+    def __init__(self, supervisor: "SupervisorLoop") -> None:
+        self._supervisor = supervisor
 
     @property
     def ids(self) -> list[int]:
-        return list(self._console.brokers)
+        return list(self._supervisor.brokers)
 
     async def _call(self, number: int, function: AsyncFunction, args: Sequence[Any], kwargs: dict[str, Any]) -> Any:
-        if (port := self._console.findings.ports.get(number)) is None:
+        if (port := self._supervisor.findings.ports.get(number)) is None:
             raise BrokerUnavailable(f"broker {number} does not serve")
         return await send(number, port, function, args, kwargs)
 
@@ -55,25 +55,25 @@ class _RemoteBrokers(Brokers):
 class SupervisedCluster(Cluster):
     is_supervised = True
 
-    def __init__(self, console: "SupervisorLoop", secured: Secured | None, *, has_persistent_data: bool) -> None:
-        super().__init__(_RemoteBrokers(console), console.nursery, secured or Secured(has_tls=False, users={}))
+    def __init__(self, supervisor: "SupervisorLoop", secured: Secured | None, *, has_persistent_data: bool) -> None:
+        super().__init__(_RemoteBrokers(supervisor), supervisor.nursery, secured or Secured(has_tls=False, users={}))
         self.has_persistent_data = has_persistent_data
-        self._console = console
+        self._supervisor = supervisor
         self._test_begins = trio.Lock()
         self.on_broker_start.append(self._continue_test)
-        console.on_broker_start = self.on_broker_start
+        supervisor.on_broker_start = self.on_broker_start
 
     def listeners(self) -> dict[str, str]:
-        addresses = [child.address for child in self._console.brokers.values() if child.address]
+        addresses = [child.address for child in self._supervisor.brokers.values() if child.address]
         return {self.secured.protocol: ",".join(addresses)}
 
     def listener_security(self) -> list[ListenerSecurity]:
         protocol = self.secured.protocol
-        return [ListenerSecurity(Endpoint(protocol, protocol, "", 0), self.secured, self._console.config.texts)]
+        return [ListenerSecurity(Endpoint(protocol, protocol, "", 0), self.secured, self._supervisor.config.texts)]
 
     @property
     def controller(self) -> "Controller":
-        return self._console.controller
+        return self._supervisor.controller
 
     async def run(self, function: Callable[..., Awaitable[T]], arguments: dict[str, Any]) -> T:
         if is_in_process_only(function):
@@ -114,8 +114,8 @@ class SupervisedCluster(Cluster):
         errors: list[str] = []
 
         async def command(number: int) -> None:
-            if self._console.brokers[number].state not in goals:
-                errors.append(await self._console.command(name, number))
+            if self._supervisor.brokers[number].state not in goals:
+                errors.append(await self._supervisor.command(name, number))
 
         numbers = self.brokers.named(number)
         async with trio.open_nursery() as nursery:
@@ -125,12 +125,12 @@ class SupervisedCluster(Cluster):
             raise LookupError(error)
 
     async def add_broker(self) -> int:
-        number = self._console.add_broker()
+        number = self._supervisor.add_broker()
         await self.start(number)
         return number
 
     def check_brokers(self) -> None:
-        for child in self._console.brokers.values():
+        for child in self._supervisor.brokers.values():
             if failure := child.unreported_failure:
                 child.unreported_failure = ""
                 raise BrokerFailure(failure)

@@ -1,20 +1,18 @@
-"""The HTTP port. Until a client connects, only the first three modules are loaded.
+"""The HTTP port. Until a client connects, only port, own_broker and diagnostics/private_port are loaded.
 
-port         the socket, and when a token is required
-own_broker   the broker of this process, which gets a kit with the first call
-own_cluster  the brokers of --brokers N
-site         the routes of --http-port
-routing      from a request to its route
-connection   HTTP/1.1 on one socket, by h11, with all limits
-messages     Request, Response, HttpError
-guard        token, Host, Origin, content type
-kit_routes   the test kit's operations
-fresh_kits   kits that callers make and end
-openapi      the description of the routes
-statuses     the HTTP status of each exception
-page_routes  serves the files of the page
-page/        those files: HTML, CSS and JavaScript
-api/         the JSON that the page uses, metrics and health checks
-probing/     runs functions for api/ inside the brokers, in this process or in others
-telling/     what the rules have found, also on a private port for `pykbroker why`
+port          the socket, and when a token is required
+own_broker    runs the broker of this process, and offers it as a Cluster
+site          the routes of --http-port
+routing       finds the route of a request
+connection    HTTP/1.1 on one socket, using h11, with all limits
+messages      Request, Response, HttpError
+guard         checks the token, Host, Origin and content type
+kit_routes    the operations of admin/ as POST /api/NAME, and the routes of fresh kits
+fresh_kits    kits that clients create and delete
+openapi       the description of the routes
+statuses      the HTTP status of each exception
+page_routes   serves the files of the page
+page/         those files: HTML, CSS and JavaScript
+api/          the JSON that the page uses, metrics and health checks
+diagnostics/  events and `why`, also on a private port for `pykbroker why`
 """

@@ -1,4 +1,4 @@
-"""The broker of this process beside an HTTP port: the process lives on while a caller has the broker stopped."""
+"""Runs the broker of `pykbroker serve` and its HTTP port. The process keeps running while a client stops the broker."""
 
 from collections.abc import Callable
 from typing import TYPE_CHECKING, cast
@@ -18,20 +18,20 @@ if TYPE_CHECKING:
 
 
 class OwnBroker:
-    """Is run and stopped as a Broker is."""
+    """Has the same run(), stop() and abandon() as a Broker."""
 
     def __init__(self, config: "BrokerConfig", port: "HttpPort | None", secured: "Secured | None") -> None:
-        """`port`: None with --http-port off, as for a console's broker."""
+        """`port` is None with --http-port off, which is how a supervisor starts its brokers."""
         self._config = config
         self._port = port
         self._secured = secured
-        self._first_life = trio.CancelScope()
-        self._shall_end = trio.Event()
+        self._first_scope = trio.CancelScope()
+        self._should_exit = trio.Event()
         self._node: Node | None = None
         self.has_persistent_data = True
         self.listeners: list[Callable[[Event], None]] = []
         self._first: Broker
-        self._kit: LocalCluster
+        self._cluster: LocalCluster
         self._address: tuple[str, int]
         self._nursery: trio.Nursery
 
@@ -48,15 +48,15 @@ class OwnBroker:
         self._first.stop()
 
     def _end(self) -> None:
-        self._shall_end.set()
+        self._should_exit.set()
         if self._node is not None:
-            self._kit.is_closing = True
+            self._cluster.is_closing = True
 
     def abandon(self) -> None:
         (self._first if self._node is None else self._node.broker).abandon()
 
     async def run(self, on_ready: Callable[[str, int], None]) -> None:
-        """Raises StartError, BrokerFailure."""
+        """Runs until stop(), or until the broker fails. Raises StartError, BrokerFailure."""
 
         def ready(host: str, port: int) -> None:
             self._address = host, port
@@ -69,16 +69,16 @@ class OwnBroker:
         failure: Exception | None = None
         async with trio.open_nursery() as self._nursery:
             try:
-                with self._first_life:
+                with self._first_scope:
                     await self._first.run(ready)
             except Exception as error:  # raised below, outside of an exception group
                 failure = error
             if self._node is not None:
                 self._node.ended(failure)
-                if self._node.is_end_expected and self._port is not None:  # a console starts its brokers itself
-                    await self._shall_end.wait()
-                    await self._kit.nodes.stop()
-                    failure = self._kit.nodes.failure
+                if self._node.is_end_expected and self._port is not None:  # a supervisor restarts its brokers itself
+                    await self._should_exit.wait()
+                    await self._cluster.nodes.stop()
+                    failure = self._cluster.nodes.failure
             self._nursery.cancel_scope.cancel()
         if self._port is not None:
             self._port.close()
@@ -89,7 +89,7 @@ class OwnBroker:
         """Returns the broker as a cluster. That is created for the first client of a port, to keep the start fast."""
         if self._node is None:
             self._attach()
-        return self._kit
+        return self._cluster
 
     def _attach(self) -> None:
         from pykbroker.admin.local.assembly import assemble
@@ -104,7 +104,7 @@ class OwnBroker:
         clock = ProcessClock(cast("LoopClock", trio.lowlevel.current_clock()))
         nodes = Nodes(options, self._secured, has_test=False)
         nodes.on_failure = lambda _: self._end()
-        self._kit = assemble(options, nodes, clock, self._nursery)
-        self._kit.is_closing = self._shall_end.is_set()
-        self._kit.has_persistent_data = self.has_persistent_data
-        self._node = nodes.adopt(self._nursery, clock, self._first, self._config, host, port, self._first_life)
+        self._cluster = assemble(options, nodes, clock, self._nursery)
+        self._cluster.is_closing = self._should_exit.is_set()
+        self._cluster.has_persistent_data = self.has_persistent_data
+        self._node = nodes.adopt(self._nursery, clock, self._first, self._config, host, port, self._first_scope)

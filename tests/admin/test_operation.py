@@ -87,4 +87,4 @@ def test_the_private_port_of_a_plain_broker_runs_no_broker_calls():
         client = Client(card.url, card.token)
         assert client.ask("/events") == []
         with pytest.raises(RequestFailed, match="there is no /api/call"):
-            client.ask("/call", {"module": "pykbroker.admin.cluster", "name": "ping", "arguments": {}})
+            client.ask("/call", {"module": "pykbroker.admin.cluster", "name": "is_serving", "arguments": {}})

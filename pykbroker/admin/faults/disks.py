@@ -22,9 +22,9 @@ from pykbroker.admin.faults.transport import Delay
 from pykbroker.admin.local.cluster import LocalCluster
 from pykbroker.admin.local.node import Node
 from pykbroker.admin.local.nodes import together
-from pykbroker.admin.local.settling import settle
 from pykbroker.admin.local_broker import LocalBroker
 from pykbroker.admin.operation import broker_call, operation
+from pykbroker.admin.settling import settle
 from pykbroker.protocol.message import Message
 from pykbroker.protocol.messages.fetch import FetchResponse
 

@@ -11,8 +11,8 @@ from pykbroker.admin.faults.registry import Fault, FaultState
 from pykbroker.admin.faults.requests import Requests
 from pykbroker.admin.leaders import find_partition, find_topic
 from pykbroker.admin.local.node import Node
-from pykbroker.admin.local.settling import settle
 from pykbroker.admin.operation import operation
+from pykbroker.admin.settling import settle
 from pykbroker.controller.election_rules import may_lead, rules_of
 from pykbroker.controller.leader_election import partition_change
 from pykbroker.controller.result import ControllerResult

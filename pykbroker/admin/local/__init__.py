@@ -1,1 +1,7 @@
-"""The brokers in this process."""
+"""A Cluster whose brokers run on this event loop.
+
+cluster, assembly                          LocalCluster, and how it is created
+nodes, node                                its brokers and its controller
+options, node_settings, listener_security  the arguments of KafkaBroker, and the settings that follow from them
+arrivals                                   the order of appends, and the signal that wakes waits
+"""

@@ -1,4 +1,4 @@
-"""What arrived in the partitions of one KafkaBroker, in order; and who waits until something is true in it."""
+"""Records the order of appends in a LocalCluster, and wakes the waits when something changes."""
 
 from bisect import bisect_right
 from collections.abc import Callable, Coroutine
@@ -21,7 +21,7 @@ T = TypeVar("T")
 
 
 class Changes:
-    """Whatever may make a difference says so, and those who wait look again: once for all that came together."""
+    """Makes the waits check their conditions again. Changes that happen together cause one check."""
 
     def __init__(self) -> None:
         self._changed = trio.Event()
@@ -34,15 +34,15 @@ class Changes:
             self._changed = trio.Event()
 
     async def until(self, find: "Callable[[], T | Coroutine[Any, Any, T | None] | None]") -> T:
-        """What `find`, a plain function or a coroutine function, gives as soon as that is not None."""
+        """Returns the first result of `find` that is not None. `find` may be a coroutine function."""
         while True:
             self._has_waiters = True
             changed = self._changed
-            found = find()
-            if isinstance(found, CoroutineType):
-                found = await found
-            if found is not None:
-                return cast("T", found)
+            result = find()
+            if isinstance(result, CoroutineType):
+                result = await result
+            if result is not None:
+                return cast("T", result)
             await changed.wait()
 
 
@@ -51,7 +51,7 @@ class Arrivals:
 
     def __init__(self) -> None:
         self._count = 0
-        self._ends: dict[tuple[Uuid, int], tuple[list[int], list[int]]] = {}  # offsets behind appends, their numbers
+        self._ends: dict[tuple[Uuid, int], tuple[list[int], list[int]]] = {}  # end offsets and numbers of appends
 
     def add(self, partition: "Partition") -> None:
         end = partition.log.log_end_offset
@@ -62,14 +62,14 @@ class Arrivals:
             numbers.append(self._count)
 
     def number(self, topic_id: Uuid, partition: int, offset: int) -> int:
-        """Of the append that brought the record."""
+        """Returns the number of the append that wrote the record."""
         ends, numbers = self._ends.get((topic_id, partition), ([], []))
         at = bisect_right(ends, offset)
         return numbers[at] if at < len(numbers) else self._count + 1
 
 
 class Watcher:
-    """Waits at all partitions of one broker (replica.partition.Waiter), and follows the metadata to know them."""
+    """A replica.partition.Waiter on every partition of one broker. It follows the metadata to find new partitions."""
 
     def __init__(
         self, replicas: "ReplicaManager", arrivals: Arrivals, changes: Changes, clock: "AdvanceableClock"

@@ -1,4 +1,4 @@
-"""One broker of a kit, which may be stopped and started again."""
+"""One broker of a LocalCluster, which can be stopped and restarted."""
 
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Protocol
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
 
 class Host(Protocol):
-    """What a node needs of Nodes."""
+    """The part of Nodes that a Node uses."""
 
     nursery: trio.Nursery
     clock: "AdvanceableClock"
@@ -41,7 +41,7 @@ class Host(Protocol):
 
 
 class Node:
-    """One broker, again and again on the same data and the same port."""
+    """Runs a new Broker at each start, with the same data and the same ports."""
 
     def __init__(self, nodes: Host, config: "BrokerConfig", host: str, files: Files) -> None:
         self.number = config.node_id
@@ -52,7 +52,7 @@ class Node:
         self.is_serving = False
         self.is_stopped_by_test = False
         self.has_met_full_disk = False
-        self.metadata_offset = -1  # up to which the broker has acted on the controller's decisions
+        self.metadata_offset = -1  # of the latest metadata that the broker has applied
         self.broker: Broker
         self.client: LocalClient
         self._nodes = nodes
@@ -66,7 +66,7 @@ class Node:
         return self.is_stopped_by_test or self.has_met_full_disk
 
     async def start(self) -> bool:
-        """Returns when the broker serves: False if it did already. Raises StartError."""
+        """Starts the broker and waits until it serves. Returns False if it was serving. Raises StartError."""
         async with self._starting:
             if self.is_serving and (self.broker.is_stopping or self._scope.cancel_called):
                 await self._ended.wait()
@@ -77,12 +77,12 @@ class Node:
             try:
                 await self._nodes.nursery.start(self._run)
             except BaseException:
-                self._nodes.fence(self)  # it may have registered, which would keep the next start out
+                self._nodes.fence(self)  # it may have registered, which would block the next start
                 raise
             return True
 
     def adopt(self, broker: Broker, port: int, scope: trio.CancelScope) -> None:
-        """Takes a broker that serves already, inside `scope`. The task that runs it must call ended()."""
+        """Adopts a broker that is already serving inside `scope`. The task that runs it must call ended()."""
         self._begin(broker, scope)
         self._serves(port)
 
@@ -128,7 +128,7 @@ class Node:
         try:
             with self._scope:
                 await self.broker.run(ready)
-        except Exception as error:  # a bug too must reach the test, and not end the loop that the test waits for
+        except Exception as error:  # even a bug must reach the test, instead of crashing the kit's event loop
             if self.is_serving:
                 self.ended(error)
             elif isinstance(error, BrokerFailure):
@@ -139,7 +139,7 @@ class Node:
             self.ended(None)
 
     def ended(self, error: Exception | None) -> None:
-        """The broker's run() has returned, was cancelled, or has raised `error`."""
+        """Records that the broker's run() has returned, was cancelled, or has raised `error`."""
         self.is_serving = False
         self.client.close()
         self._ended.set()
@@ -149,14 +149,14 @@ class Node:
         self._nodes.changes.happened()
 
     async def stop(self) -> None:
-        """In order."""
+        """Stops the broker gracefully."""
         self.is_stopped_by_test = True
         if self.is_serving:
             self.broker.stop()
             await self._ended.wait()
 
     async def kill(self) -> None:
-        """As a crash of its process would end it."""
+        """Ends the broker as a crash of its process would."""
         self.is_stopped_by_test = True
         if self.is_serving:
             self._scope.cancel()

@@ -1,4 +1,4 @@
-"""The brokers of one KafkaBroker, and the controller of a cluster. All of it runs in the loop's thread."""
+"""The brokers of a LocalCluster, and its controller. Everything here runs in the event loop's thread."""
 
 import shutil
 from collections.abc import Awaitable, Callable, Coroutine, Sequence
@@ -40,9 +40,9 @@ class _CheckedChanges(Changes):
 
 
 class Nodes:
-    """Call start() or adopt() once. `controller`: None for a single broker, which is its own.
+    """Call start() or adopt() once. `controller` is None for a single broker, which is its own controller.
 
-    `has_test`: False while only the page uses the kit, which then records neither appends nor requests.
+    `has_test` is that of the LocalCluster: while it is false, appends are not recorded.
     """
 
     def __init__(self, options: Options, secured: Secured | None = None, *, has_test: bool = True) -> None:
@@ -53,10 +53,10 @@ class Nodes:
         self.all: dict[int, Node] = {}
         self.controller: Controller | None = None
         self.failure: BrokerFailure | None = None
-        self.is_failure_told = False
+        self.is_failure_reported = False
         self.on_failure: Callable[[BrokerFailure], None] = lambda _: None
         self.on_broker: Callable[[Node], None]
-        self.on_metadata: list[Callable[[Node], None]] = []  # called when a broker has acted on new metadata
+        self.on_metadata: list[Callable[[Node], None]] = []  # called when a broker has applied new metadata
         self.nursery: trio.Nursery
         self.clock: AdvanceableClock
         self._options = options
@@ -67,7 +67,7 @@ class Nodes:
     # Start and end
 
     async def start(self, nursery: trio.Nursery, clock: "AdvanceableClock") -> None:
-        """Returns when all brokers serve and know each other. Raises ConfigError, StartError."""
+        """Starts all nodes, and returns when the brokers serve and know each other. Raises ConfigError, StartError."""
         self.nursery, self.clock = nursery, clock
         self.folder = make_scratch_folder("pykbroker-")
         self._settings = NodeSettings(self._options, self.secured, self.folder)
@@ -86,14 +86,14 @@ class Nodes:
         port: int,
         scope: trio.CancelScope,
     ) -> Node:
-        """Takes a broker that serves already (see Node.adopt). Its data are never removed."""
+        """Adds a broker that is already serving (see Node.adopt). Its data is never removed."""
         self.nursery, self.clock = nursery, clock
         node = self.all[config.node_id] = Node(self, config, host, broker.logs.files)
         node.adopt(broker, port, scope)
         return node
 
     def add(self) -> Node:
-        """One more broker, not started yet. Raises ConfigError."""
+        """Adds a broker without starting it. Raises ConfigError."""
         number = max(self.all, default=0) + 1
         config = self._settings.broker(number, self._controller_port)
         node = self.all[number] = Node(self, config, self._options.host, UnsyncedFiles())
@@ -110,22 +110,22 @@ class Nodes:
 
         try:
             await node.run(ready)
-        except Exception as error:  # as for a broker: the test gets it
+        except Exception as error:  # reported to the test, like the failure of a broker
             if self.controller is None:
                 raise
             self.controller = None
             self.failed("the controller", error)
-            await together(Node.kill, self.serving())  # they would wait for the controller without end
+            await together(Node.kill, self.serving())  # they would wait for the controller forever
 
     async def stop(self) -> None:
-        """Stops all brokers in order."""
+        """Stops all brokers gracefully."""
         await together(Node.stop, self.serving())
 
     def remove_data(self) -> None:
         if self.folder is not None:
             shutil.rmtree(self.folder, ignore_errors=True)
 
-    # Failures that no test has asked for
+    # Failures that the test did not cause
 
     def failed(self, name: str, error: Exception) -> None:
         if self.failure is None:
@@ -138,34 +138,27 @@ class Nodes:
     def check(self) -> None:
         """Raises BrokerFailure once a node has failed."""
         if self.failure is not None:
-            self.is_failure_told = True
+            self.is_failure_reported = True
             raise self.failure.with_traceback(None)
 
     def check_once(self) -> None:
-        """As check(), unless the failure was raised before. Any thread may ask."""
-        if not self.is_failure_told:
+        """Like check(), but raises a failure only once. Any thread may call this."""
+        if not self.is_failure_reported:
             self.check()
 
     # The controller
 
     def fence(self, node: Node) -> None:
-        """Spares the cluster the wait for the session of a broker that has ended."""
+        """Fences a broker that has ended, so that the cluster need not wait for its session to expire."""
         if self.controller is not None:
             self.controller.broker_died(node.number)
 
     async def spread(self) -> None:
-        """Returns when all brokers that run have acted on what the controller has decided so far."""
+        """Returns when all serving brokers have applied the controller's latest metadata."""
         self.check()
         if self.controller is not None:
             offset = self.controller.image.offset
             await self.changes.until(lambda: all(node.metadata_offset >= offset for node in self.serving()) or None)
-
-    def controller_for(self, purpose: str) -> "Controller":
-        """Raises ValueError for a single broker."""
-        self.check()
-        if self.controller is None:
-            raise ValueError(f"{purpose} needs a cluster: use KafkaBroker(brokers=3) or the fixture kafka_cluster")
-        return self.controller
 
     # Finding brokers
 
@@ -178,7 +171,7 @@ class Nodes:
         return [node for node in self.all.values() if node.is_serving]
 
     def named(self, number: int | None) -> list[Node]:
-        """The broker with this id, or all for None. Raises ValueError."""
+        """Returns the broker with this id, or all for None. Raises ValueError."""
         self.check()
         if number is None:
             return list(self.all.values())
@@ -187,20 +180,11 @@ class Nodes:
         return [self.all[number]]
 
     def any(self) -> Node:
-        """Raises LookupError."""
+        """Returns a serving broker. Raises LookupError."""
         self.check()
         for node in self.serving():
             return node
         raise LookupError("no broker of this KafkaBroker runs")
-
-    def leader(self, topic: str, partition: int) -> Node:
-        """The broker that leads the partition, as its own metadata say. Raises LookupError."""
-        self.check()
-        for node in self.serving():
-            found = node.broker.replicas.find(topic, partition)
-            if found is not None and found.is_leader:
-                return node
-        raise LookupError(f"{topic}-{partition} has no leader")
 
 
 async def together(action: Callable[[T], Awaitable[object]], items: Sequence[T]) -> None:

@@ -1,4 +1,4 @@
-"""Asks the HTTP port or the private port of a pykbroker. Uses no proxy and follows no redirect."""
+"""A blocking client for the HTTP port or the private port of a pykbroker. Uses no proxy and follows no redirect."""
 
 import json
 from collections.abc import Iterator
@@ -11,7 +11,7 @@ from pykbroker.config.redaction import redact_text
 
 
 class RequestFailed(Exception):
-    """The text is for people."""
+    """Its message is meant for the user."""
 
     def __str__(self) -> str:
         return redact_text(super().__str__())
@@ -20,18 +20,18 @@ class RequestFailed(Exception):
 class Client:
     """Both methods raise RequestFailed."""
 
-    def __init__(self, url: str, token: str | None, patience: float = 30.0) -> None:
+    def __init__(self, url: str, token: str | None, timeout: float = 30.0) -> None:
         self._url = url if "://" in url else f"http://{url}"
         self._token = token
-        self._patience = patience
+        self._timeout = timeout
 
     def ask(self, path: str, body: object = None) -> Any:
-        """`path` lies below /api, or below the fresh kit that the URL names."""
+        """Returns the JSON response. `path` is relative to /api, or to the fresh kit that the URL names."""
         with self._response(path, body, "application/json") as response:
             return json.load(response)
 
     def follow(self, path: str) -> Iterator[tuple[str, Any]]:
-        """The type and the data of each server-sent event, until the connection ends."""
+        """Yields the type and the data of each server-sent event, until the connection ends."""
         with self._response(path, None, "text/event-stream") as response:
             kind = "message"
             for line in response:
@@ -54,7 +54,7 @@ class Client:
             base = url.path.rstrip("/")
             path = (base if "/api/" in f"{base}/" else f"{base}/api") + path
             kind = HTTPSConnection if url.scheme == "https" else HTTPConnection
-            with closing(kind(url.hostname, url.port or kind.default_port, timeout=self._patience)) as connection:
+            with closing(kind(url.hostname, url.port or kind.default_port, timeout=self._timeout)) as connection:
                 connection.request("POST" if body else "GET", path, json.dumps(body) if body else None, headers)
                 with connection.getresponse() as response:
                     self._check(response, expected)

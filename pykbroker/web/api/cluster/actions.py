@@ -16,7 +16,7 @@ _ACTIONS = {"stop": lifecycle.stop, "kill": lifecycle.kill, "start": lifecycle.s
 
 
 class Election(NamedTuple):
-    """Numbers of partitions. `left` keep their leader, since the preferred replica is down or not in sync."""
+    """Counts of partitions. Those in `left` keep their leader, because the preferred replica is down or not in sync."""
 
     moved: int
     left: int
@@ -24,7 +24,7 @@ class Election(NamedTuple):
 
 @endpoint("POST", "/api/cluster/broker")
 async def change_broker(cluster: Cluster, broker: int, action: str) -> None:
-    """`action`: stop, kill or start. Works as the test kit's call of that name, but starts no recording of requests."""
+    """Runs the operation `action` (stop, kill or start) on a broker, without starting to record requests."""
     if action not in _ACTIONS:
         raise ValueError(f"action must be stop, kill or start, not {action!r}")
     await _ACTIONS[action](cluster, broker)

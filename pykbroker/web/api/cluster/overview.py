@@ -87,7 +87,7 @@ def _registered(broker: BrokerRegistration) -> ClusterBroker:
 
 
 async def _controller(local: LocalBroker) -> int | None:
-    """Metadata would name some broker, as in Kafka."""
+    """Returns the controller's id from DescribeQuorum, because Metadata names an arbitrary broker, as in Kafka."""
     with trio.move_on_after(_CONTROLLER_TIMEOUT):
         answer = await local.client.ask(DescribeQuorumRequest([TopicData("__cluster_metadata", [PartitionData(0)])]))
         return next((row.leader_id for one in answer.topics for row in one.partitions if not row.error_code), None)
@@ -117,15 +117,15 @@ def _free(path: str) -> int | None:
 
 
 @endpoint("GET", "/api/cluster")
-async def cluster(site: Cluster) -> ClusterOverview:
-    """The brokers, the controller, the feature levels, and the partitions that are offline or under-replicated."""
-    running = await site.brokers.call_all(usage)
+async def overview(cluster: Cluster) -> ClusterOverview:
+    """Returns the brokers, the controller, the feature levels, and the offline or under-replicated partitions."""
+    running = await cluster.brokers.call_all(usage)
     try:
-        known = await site.brokers.call_any(from_metadata)
+        known = await cluster.brokers.call_any(from_metadata)
     except BrokerUnavailable:
         known = ClusterOverview([])
     brokers = {one.id: one for one in known.brokers}
-    for number in site.brokers.ids:
+    for number in cluster.brokers.ids:
         row = brokers.get(number, ClusterBroker(number, "down"))._replace(is_own=True)
         if number in running:
             connections, directories = running[number]

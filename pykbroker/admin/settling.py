@@ -1,4 +1,4 @@
-"""Waits until the brokers of a kit have got over a change of leaders, so that the test's next line sees the outcome."""
+"""Waits until a change of leaders is complete, so that the next line of a test sees the result."""
 
 from collections.abc import Iterator
 
@@ -10,7 +10,7 @@ from pykbroker.admin.local_broker import LocalBroker
 from pykbroker.admin.operation import broker_call
 from pykbroker.metadata.topic_names import GROUP_METADATA_TOPIC, TRANSACTION_STATE_TOPIC
 
-# Seconds. Replicas that take longer are held up by a throttle or a fault of the test, and catch up later.
+# In seconds. Replicas that take longer are slowed by a throttle or a fault, and catch up later.
 SETTLE_TIMEOUT = 10.0
 _LOADING_POLL_INTERVAL = 0.001
 
@@ -27,7 +27,7 @@ async def settle(cluster: Cluster) -> None:
     await cluster.brokers.call_all(wait_for_coordinators)
 
 
-@broker_call
+@broker_call(timeout=5.0)
 async def is_in_sync(local: LocalBroker) -> bool:
     return all(_caught_up(local.node))
 

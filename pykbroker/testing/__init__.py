@@ -1,4 +1,4 @@
-"""A Kafka for tests: `from pykbroker.testing import KafkaBroker`, or the pytest fixture `kafka`.
+"""The test kit: `from pykbroker.testing import KafkaBroker`, or the pytest fixture `kafka`.
 
 A method of KafkaBroker calls an operation of admin/ through a link. Operations run on the brokers' event loop, and the
 HTTP port serves the same ones. Every `@operation` is a method; api/ declares the documented ones for type checkers.
@@ -9,7 +9,7 @@ forks, monkey_patching   keep a kit working when the test forks, or uses gevent 
 first_topics             creates the topics of `topics=`
 plugin, own_address      the pytest fixtures, and an address that is known before the broker starts
 
-All of it is imported when it is first used: pytest loads the plugin in every run.
+Everything is imported on first use, because pytest loads the plugin in every run.
 """
 
 import sys
@@ -39,7 +39,11 @@ _PLACES = {
 
 
 def __getattr__(name: str) -> Any:
-    """Besides __all__, each of Kafka's errors, such as NOT_LEADER_OR_FOLLOWER, as fail() and Request.error name it."""
+    """Imports the names of __all__ on first use.
+
+    The name of a Kafka error, such as NOT_LEADER_OR_FOLLOWER, is returned as a string, which fail() accepts and
+    Request.error contains.
+    """
     from importlib import import_module
 
     if name in _PLACES:

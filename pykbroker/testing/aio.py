@@ -1,4 +1,4 @@
-"""Methods that wait, made awaitable on asyncio and Trio: each has one implementation, which then waits in a thread."""
+"""Makes blocking methods awaitable on asyncio and Trio, by running them in a worker thread."""
 
 from collections.abc import Callable, Coroutine
 from concurrent.futures import Future
@@ -15,19 +15,19 @@ from pykbroker.testing.monkey_patching import patching_library, start_beside_asy
 P = ParamSpec("P")
 T = TypeVar("T")
 S = TypeVar("S")
-# A greenlet sees the asyncio loop of its thread, but a worker's wait does not block that loop.
+# A worker greenlet sees the asyncio loop of its thread, but does not block that loop when it waits.
 IS_WORKER = ContextVar("IS_WORKER", default=False)
 
 
 class AsyncFace:
-    """Of an object whose methods wait."""
+    """Base class of the awaitable counterparts. Wraps the object that has the blocking methods."""
 
     def __init__(self, waiting: Any) -> None:
         self._waiting = waiting
 
 
 def awaitable(method: Callable[Concatenate[S, P], T]) -> Callable[Concatenate[AsyncFace, P], Coroutine[Any, Any, T]]:
-    """The same method for the async face."""
+    """Returns an async method that runs the blocking `method` in a worker thread."""
 
     @wraps(method)
     async def call(self: AsyncFace, /, *arguments: P.args, **named: P.kwargs) -> T:
@@ -37,9 +37,9 @@ def awaitable(method: Callable[Concatenate[S, P], T]) -> Callable[Concatenate[As
 
 
 async def _in_thread(work: Callable[[], T]) -> T:
-    """Whoever is cancelled leaves the thread to itself: it waits until its time or the broker ends."""
+    """Runs `work` in a thread. If the caller is cancelled, `work` continues until it times out or the broker closes."""
     if running_loop() == "trio":
-        unlimited = trio.CapacityLimiter(1)  # of this wait alone: the default one belongs to the program under test
+        unlimited = trio.CapacityLimiter(1)  # the default limiter belongs to the program under test
         return await trio.to_thread.run_sync(work, abandon_on_cancel=True, limiter=unlimited)
     import asyncio
 
@@ -49,14 +49,14 @@ async def _in_thread(work: Callable[[], T]) -> T:
     def deliver(result: "outcome.Outcome[T]") -> None:
         try:
             done.set_result(result.unwrap())
-        except BaseException as error:  # whoever has asked gets it
+        except BaseException as error:  # the awaiting caller raises it
             done.set_exception(error)
 
     def in_greenlet() -> None:
         IS_WORKER.set(True)
         deliver(outcome.capture(work))
 
-    # Not asyncio's own threads, which are few: those who wait here would keep them from the program under test.
+    # asyncio's executor has few threads, and the program under test may need them.
     if patching_library():  # Trio's thread cache may mix patched threads with original locks
         start_beside_asyncio(in_greenlet)
     else:

@@ -1,4 +1,4 @@
-"""Creates the topics that `topics=` of a KafkaBroker names."""
+"""Creates the topics listed in `KafkaBroker(topics=...)`."""
 
 from pykbroker.admin.local.cluster import LocalCluster
 from pykbroker.admin.topics import BROKER_DEFAULT, ensure_topic
@@ -7,7 +7,10 @@ from pykbroker.errors import KafkaError
 
 
 async def create_first_topics(kit: LocalCluster) -> None:
-    """Returns when all brokers know the topics. They have the default replication factor. Raises ConfigError."""
+    """Creates the topics with the default replication factor, and waits until all brokers know them.
+
+    Raises ConfigError.
+    """
     for name, partitions in kit.options.topics.items():
         try:
             await ensure_topic(kit, name, BROKER_DEFAULT if partitions is None else partitions, BROKER_DEFAULT, {})

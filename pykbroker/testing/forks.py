@@ -15,14 +15,14 @@ from pykbroker.system.processes import descriptors_below
 from pykbroker.testing.loop_thread import LoopThread
 
 CHILD_TIMEOUT = 10.0  # seconds that the parent waits for the child to close its copies
-# The kits in threads, each with a function that returns its data folder, and the pipes to the kits in processes.
+# LOOPS maps each in-thread kit to a function that returns its data folder. PIPES has the pipes to kit processes.
 LOOPS: dict[LoopThread, Callable[[], str | None]] = {}
 PIPES: set[int] = set()
 _ONE_FORK_AT_A_TIME = threading.Lock()
 
 
 class _Fork(threading.local):
-    """The state of the fork that the current thread makes."""
+    """The state of the fork that the current thread is making."""
 
     def __init__(self) -> None:
         self.cleanup = ExitStack()
@@ -70,7 +70,7 @@ def _in_child() -> None:
         LOOPS.clear()
         PIPES.clear()
         if descriptors:
-            # The numbers stay in use, because the objects that own them may still close them.
+            # Keeps the descriptor numbers in use, because the objects that own them may still close them.
             with open(os.devnull, "r+b") as nothing:
                 for descriptor in descriptors:
                     os.dup2(nothing.fileno(), descriptor, inheritable=False)

@@ -1,4 +1,4 @@
-"""KafkaBroker: a real broker, and what tests ask of it."""
+"""KafkaBroker and its awaitable counterpart. Most of their methods are inherited from api/."""
 
 from collections.abc import Iterable, Mapping
 from types import MethodType
@@ -20,7 +20,10 @@ from pykbroker.testing.thread_link import ThreadLink
 
 
 class KafkaBroker(Brokers, Looking, Filling, Waiting, Breaking, Timing):
-    """Starts with start() or `with`, ends with close(): then nothing of it is left."""
+    """A real Kafka broker or cluster for tests.
+
+    Start it with start() or a `with` block. close(), or the end of the block, stops it and deletes its data.
+    """
 
     def __init__(
         self,
@@ -35,11 +38,17 @@ class KafkaBroker(Brokers, Looking, Filling, Waiting, Breaking, Timing):
         host: str = "127.0.0.1",
         process: bool = False,
     ) -> None:
-        """`settings`: by Kafka's names. `users`: passwords by name; under an authorizer the first may do everything.
+        """Stores the options. The brokers are not started yet.
 
-        `tls`: with a certificate of its own. `version`: the release of Kafka to answer as, such as "3.6".
-        `topics`: topics to create at the start, as names or as partitions by name. `port` 0: a free one.
-        `process`: in a process of its own, not in a thread of this one; always so under gevent and eventlet."""
+        - `settings`: broker configs, by their Kafka names.
+        - `users`: SASL passwords by user name. If an authorizer is set, the first user is a super user.
+        - `tls`: enables TLS with a generated certificate.
+        - `topics`: the topics to create at the start, as names or as partition counts by name.
+        - `version`: the Kafka release whose API versions the brokers offer, such as "3.6".
+        - `brokers`: the number of brokers.
+        - `port`, `host`: the address to listen on. Port 0 selects a free port.
+        - `process`: runs the brokers in a child process instead of a thread. Always true under gevent and eventlet.
+        """
         self._has_own_process = process
         self._options = Options(
             as_texts(settings), dict(users or {}), tls, version, brokers, port, host, as_topics(topics)
@@ -60,27 +69,28 @@ class KafkaBroker(Brokers, Looking, Filling, Waiting, Breaking, Timing):
 
     @property
     def bootstrap_servers(self) -> str:
-        """The addresses of all brokers on the first listener."""
+        """The addresses of all brokers on the first listener, separated by commas."""
         return next(iter(self.listeners.values()))
 
     @property
     def listeners(self) -> dict[str, str]:
-        """The bootstrap servers of each listener, by its name."""
+        """The bootstrap servers of each listener, by listener name."""
         return self._running.listeners()
 
     def client_config(self, user: str | None = None, listener: str | None = None) -> dict[str, Any]:
-        """Returns settings for confluent-kafka's clients.
+        """Returns the configuration for a confluent-kafka client.
 
-        `user`: one of `users`, by default the first; with mutual TLS, any name for the client's certificate.
-        `listener`: by default the first one, or the first that can authenticate `user`."""
+        `user` is one of `users` (default: the first). With mutual TLS, it may be any name for the client certificate.
+        `listener` is a listener name (default: the first listener, or the first that can authenticate `user`).
+        """
         return self._call(client_settings.client_config, user, listener)
 
     def client_kwargs(self, user: str | None = None, listener: str | None = None) -> dict[str, Any]:
-        """Returns arguments for kafka-python's and aiokafka's clients. The parameters are those of client_config()."""
+        """Returns keyword arguments for a kafka-python or aiokafka client. See client_config() for the parameters."""
         settings = self._call(client_settings.client_kwargs, user, listener)
-        if settings["security_protocol"] == "PLAINTEXT":  # the default, and no argument of FastStream
+        if settings["security_protocol"] == "PLAINTEXT":  # the default; FastStream rejects the argument
             del settings["security_protocol"]
-        if authority := settings.pop("ssl_cafile", None):  # aiokafka takes no file
+        if authority := settings.pop("ssl_cafile", None):  # aiokafka accepts only an SSLContext
             import ssl
 
             settings["ssl_context"] = context = ssl.create_default_context(cafile=authority)
@@ -90,7 +100,7 @@ class KafkaBroker(Brokers, Looking, Filling, Waiting, Breaking, Timing):
 
     client_certificate = method(client_settings.client_certificate)
 
-    if not TYPE_CHECKING:  # the type checker would accept every name
+    if not TYPE_CHECKING:  # otherwise the type checker would accept every name
 
         def __getattr__(self, name: str) -> Any:
             """Returns an operation that has no typed method."""
@@ -98,12 +108,12 @@ class KafkaBroker(Brokers, Looking, Filling, Waiting, Breaking, Timing):
 
     @property
     def aio(self) -> "AsyncKafkaBroker":
-        """The same methods, awaitable on asyncio and Trio."""
+        """An object with the same methods, awaitable on asyncio and Trio. It also supports `async with`."""
         return AsyncKafkaBroker(self)
 
 
 class AsyncKafkaBroker(AsyncBrokers, AsyncLooking, AsyncFilling, AsyncWaiting, AsyncBreaking, AsyncTiming):
-    """KafkaBroker.aio: has each of its methods."""
+    """The type of KafkaBroker.aio. Has an awaitable form of each method."""
 
     _waiting: KafkaBroker
     client_config = awaitable(KafkaBroker.client_config)
@@ -125,17 +135,17 @@ class AsyncKafkaBroker(AsyncBrokers, AsyncLooking, AsyncFilling, AsyncWaiting, A
 
     @property
     def bootstrap_servers(self) -> str:
-        """The addresses of all brokers on the first listener."""
+        """The addresses of all brokers on the first listener, separated by commas."""
         return self._waiting.bootstrap_servers
 
     @property
     def listeners(self) -> dict[str, str]:
-        """The bootstrap servers of each listener, by its name."""
+        """The bootstrap servers of each listener, by listener name."""
         return self._waiting.listeners
 
 
 def _find_operation(owner: object, name: str) -> AsyncFunction:
-    """Raises AttributeError."""
+    """Returns the operation called `name`. Raises AttributeError."""
     if name not in OPERATIONS and not name.startswith("_"):
         from pykbroker.admin.catalog import import_operations
 

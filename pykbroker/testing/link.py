@@ -17,16 +17,16 @@ Operation = Callable[Concatenate[LocalCluster, P], Awaitable[T]]
 
 class Link(Protocol):
     def call(self, operation: Operation[P, T], /, *arguments: P.args, **named: P.kwargs) -> T:
-        """Returns or raises what the operation does. Any number of threads may call at once."""
+        """Runs the operation and returns its result or raises its exception. Thread-safe."""
 
     def listeners(self) -> dict[str, str]:
-        """Returns what the operation does, without a call. Also works in a forked child."""
+        """Returns the bootstrap servers by listener, without calling the brokers. Also works in a forked child."""
 
     def check_brokers(self) -> None:
-        """Raises what the operation does. Does nothing in a forked child."""
+        """Raises BrokerFailure if a broker has failed and no call has reported it. Does nothing in a forked child."""
 
     def close(self) -> None:
-        """Ends the brokers and removes their data."""
+        """Stops the brokers and deletes their data."""
 
 
 class Face:
@@ -48,7 +48,7 @@ class Face:
         __tracebackhide__ = True
         try:
             return self._running.call(operation, *arguments, **named)
-        except TimeoutError as error:  # the kit's own frames would only distract from the message
+        except TimeoutError as error:  # hides the kit's own frames, which distract from the message
             raise error.with_traceback(None) from None
 
     def _wait(self, operation: Operation[P, T], /, *arguments: P.args, **named: P.kwargs) -> T:
@@ -60,7 +60,10 @@ class Face:
 
 
 def method(operation: Operation[P, T]) -> Callable[Concatenate[Face, P], T]:
-    """Turns an operation into a method with the same parameters and docstring. One named `wait_…` waits for clients."""
+    """Turns an operation into a method with the same parameters and docstring.
+
+    An operation named `wait_…` is called through _wait().
+    """
 
     @wraps(operation)
     def call(self: Face, /, *arguments: P.args, **named: P.kwargs) -> T:

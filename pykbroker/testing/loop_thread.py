@@ -1,4 +1,4 @@
-"""An event loop in a thread of its own. Tests call from theirs, on which their own loop may run."""
+"""A Trio event loop in its own thread. A test calls it from another thread, which may run its own loop."""
 
 import sys
 import threading
@@ -13,13 +13,13 @@ from pykbroker.config import loggers
 from pykbroker.testing.monkey_patching import Signal
 
 T = TypeVar("T")
-WORKERS_TIMEOUT = 5.0  # seconds for worker threads that go on after their task is cancelled
+WORKERS_TIMEOUT = 5.0  # seconds to wait for worker threads whose task was cancelled
 PAUSE_TIMEOUT = 5.0  # seconds that pause() waits for a busy loop
-PAUSE_WORKERS_TIMEOUT = 1.0  # seconds of these that it waits for the loop's worker threads
+PAUSE_WORKERS_TIMEOUT = 1.0  # the part of PAUSE_TIMEOUT spent waiting for worker threads
 
 
 class LoopThread:
-    """start() once, then run() from any other threads, until stop()."""
+    """Call start() once. Other threads may then call run() until stop()."""
 
     def __init__(self, clock: trio.abc.Clock | None = None) -> None:
         self._clock = clock
@@ -30,13 +30,13 @@ class LoopThread:
         self.nursery: trio.Nursery  # for tasks that live as long as the loop; use it in the loop's thread
 
     def start(self) -> None:
-        """Raises OSError where the process has no descriptors left for a loop."""
-        # Trio keeps an idle thread for some seconds, which spares the next test a tenth of its broker's start.
+        """Starts the loop. Raises OSError if the process is out of file descriptors."""
+        # Trio caches idle threads for a few seconds, which saves the next test a tenth of its broker's start time.
         trio.lowlevel.start_thread_soon(self._run, lambda _: self._is_over.set(), name="pykbroker")
         self._ready.result()
 
     def stop(self) -> None:
-        """Cancels all tasks and waits for their end. Raises RuntimeError if a task has crashed the loop."""
+        """Cancels all tasks and waits for them to finish. Raises RuntimeError if a task has crashed the loop."""
         with suppress(trio.RunFinishedError):
             self._token.run_sync_soon(self.nursery.cancel_scope.cancel)
         self._is_over.wait()
@@ -49,7 +49,7 @@ class LoopThread:
 
         async def block() -> None:
             try:
-                # A worker may be importing a module, whose lock would stay taken in a forked child.
+                # A worker may be importing a module, and its import lock would stay held in a forked child.
                 with trio.move_on_after(PAUSE_WORKERS_TIMEOUT):
                     while trio.to_thread.current_default_thread_limiter().borrowed_tokens:  # noqa: ASYNC110
                         await trio.sleep(0.001)
@@ -97,7 +97,10 @@ class LoopThread:
         return RuntimeError(f"this KafkaBroker has crashed: {self._failure!r}")
 
     def run(self, work: Callable[..., Awaitable[T]], *arguments: Any) -> T:
-        """Returns or raises what `work` does on the loop; Ctrl-C cancels it. Raises RuntimeError if the loop ends."""
+        """Runs `work` on the loop, and returns its result or raises its exception.
+
+        Ctrl-C cancels it. Raises RuntimeError if the loop stops first.
+        """
         done: Future[T] = Future()
         scope = trio.CancelScope()
 
@@ -108,7 +111,7 @@ class LoopThread:
                 except Exception as error:
                     done.set_exception(error)
                 finally:
-                    done.cancel()  # without effect once there is an outcome
+                    done.cancel()  # does nothing if a result or exception is set
 
         def begin() -> None:
             if self.nursery.cancel_scope.cancel_called:
@@ -129,16 +132,16 @@ class LoopThread:
 
 
 async def _wait_for_workers() -> None:
-    """A recovery or a copy that was abandoned in its thread must not write into a folder that is being removed."""
+    """Waits for abandoned worker threads, so that a recovery or copy does not write into a folder being deleted."""
     workers = trio.to_thread.current_default_thread_limiter()
     if workers.borrowed_tokens:
-        workers.total_tokens = 1  # which is free only when every worker has returned
+        workers.total_tokens = 1  # the only token is free once every worker has returned
         with trio.move_on_after(WORKERS_TIMEOUT):
             await workers.acquire()
 
 
 def running_loop() -> str:
-    """Of this thread: "asyncio", "trio" or "" for none. Whoever blocks it hangs what runs on it."""
+    """Returns "asyncio" or "trio" if that event loop is running in this thread, otherwise an empty string."""
     if "trio" in sys.modules and trio.lowlevel.in_trio_run():
         return "trio"
     if "asyncio" in sys.modules:

@@ -98,7 +98,7 @@ def native_lock() -> _thread.LockType:
 
 
 class Signal:
-    """Like threading.Event, but any thread may set it for any greenlet, whenever the process was patched."""
+    """Like threading.Event, but any thread may set it for any greenlet, regardless of when the process was patched."""
 
     def __init__(self) -> None:
         self.is_set = False
@@ -112,7 +112,7 @@ class Signal:
             self._gate.release()
 
     def wait(self, seconds: float = math.inf) -> bool:
-        """Returns whether the signal is set. Other greenlets run meanwhile: they may be the clients of the broker."""
+        """Waits for the signal and returns whether it is set. Other greenlets, such as Kafka clients, keep running."""
         if library := patching_library():
             pause = _FIRST_POLL_SECONDS
             while not self.is_set and seconds > 0:

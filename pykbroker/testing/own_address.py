@@ -1,4 +1,4 @@
-"""One address for all the brokers that a test run starts one after the other, known before the application reads it."""
+"""Reserves one address for the successive brokers of a test run, before the application reads its configuration."""
 
 import os
 import socket
@@ -10,12 +10,12 @@ HOST = "127.0.0.1"
 
 
 class OwnAddress:
-    """`names`: environment variables that hold it until release()."""
+    """Reserves a port, and stores its address in the environment variables `names` until release()."""
 
     def __init__(self, names: Iterable[str]) -> None:
         self._holder = socket.socket()
         if CAN_RESERVE_PORTS:
-            # With it a broker may have the port as well; the system gives it to nobody else meanwhile.
+            # SO_REUSEADDR lets a broker bind the port too. The system does not assign it to other sockets.
             self._holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         self._holder.bind((HOST, 0))
         self.port: int = self._holder.getsockname()[1]
@@ -25,7 +25,7 @@ class OwnAddress:
         os.environ.update(dict.fromkeys(self._before, f"{HOST}:{self.port}"))
 
     def release(self) -> None:
-        """The environment is as it was before."""
+        """Releases the port and restores the environment variables."""
         self._holder.close()
         for name, value in self._before.items():
             if value is None:

@@ -1,6 +1,6 @@
-"""The pytest plugin: a fresh Kafka for each test that asks for one.
+"""The pytest plugin, which provides the `kafka` fixtures and marker.
 
-pytest loads this module in every run, so it imports nothing of pykbroker before a fixture or a setting needs it.
+pytest loads this module in every run, so it imports the rest of pykbroker only when a fixture or a setting needs it.
 """
 
 import sys
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 Scope = Literal["session", "package", "module", "class", "function"]
 _ENV = "pykbroker_env"
 _ADDRESS: "pytest.StashKey[OwnAddress]" = pytest.StashKey()
-_RUNNING: "pytest.StashKey[dict[KafkaBroker, str]]" = pytest.StashKey()  # with the names of their fixtures
+_RUNNING: "pytest.StashKey[dict[KafkaBroker, str]]" = pytest.StashKey()  # broker -> name of its fixture
 _MARKER = (
     "kafka(settings=None, users=None, tls=False, topics=None, ...): the broker of the fixture `kafka` is made with "
     "these arguments of pykbroker.testing.KafkaBroker; without any the marker does nothing"
@@ -26,8 +26,10 @@ _MARKER = (
 
 
 class _AsItIs:
-    """Finds our modules before pytest does, which would compile each of them anew for better messages of asserts that
-    they don't have: that takes longer than all else."""
+    """Finds pykbroker's modules before pytest's import hook does.
+
+    The hook would recompile each module to rewrite its asserts, which takes longer than the rest of the start.
+    """
 
     @staticmethod
     def find_spec(fullname: str, path: Sequence[str] | None, target: ModuleType | None = None, /) -> ModuleSpec | None:
@@ -44,7 +46,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_load_initial_conftests(early_config: pytest.Config) -> None:
-    """Before the first conftest.py, which may import the application."""
+    """Sets the `pykbroker_env` variables before the first conftest.py is loaded, which may import the application."""
     if names := early_config.getini(_ENV):
         from pykbroker.testing.own_address import OwnAddress
 
@@ -58,7 +60,7 @@ def pytest_configure(config: pytest.Config) -> None:
 
 @pytest.hookimpl(hookwrapper=True)
 def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, Any, None]:
-    """The report of a failed test shows what its brokers saw."""
+    """Adds the report() of each broker that a failed test used to that test's report."""
     report = (yield).get_result()
     if not report.failed or report.when == "teardown":
         return
@@ -66,13 +68,16 @@ def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, Any, None]:
         if fixture in getattr(item, "fixturenames", ()):
             try:
                 seen = broker.report()
-            except Exception as error:  # raised from a hook, this would end the whole run
+            except Exception as error:  # an exception in a hook would abort the whole run
                 seen = f"no report: {error!r}"
             report.sections.append((f"What the broker saw ({fixture})", seen))
 
 
 def kafka_fixture(scope: Scope = "module", **options: Any) -> Callable[..., Any]:
-    """A fixture under the name that it is assigned to. `options`: arguments of KafkaBroker."""
+    """Returns a pytest fixture that provides a running KafkaBroker. `options` are the arguments of KafkaBroker.
+
+    Assign the result to a variable in a test module or conftest.py. The variable's name is the fixture's name.
+    """
 
     @pytest.fixture(scope=scope)
     def fixture(request: pytest.FixtureRequest) -> "Generator[KafkaBroker]":
@@ -83,19 +88,19 @@ def kafka_fixture(scope: Scope = "module", **options: Any) -> Callable[..., Any]
 
 @pytest.fixture
 def kafka(request: pytest.FixtureRequest) -> "Generator[KafkaBroker]":
-    """A fresh Kafka broker for this test, gone at its end: pykbroker.testing.KafkaBroker."""
+    """Provides a new pykbroker.testing.KafkaBroker, which is closed after the test."""
     yield from _broker(request, {})
 
 
 @pytest.fixture(scope="session")
 def kafka_session(request: pytest.FixtureRequest) -> "Generator[KafkaBroker]":
-    """One Kafka broker for all tests of this run: pykbroker.testing.KafkaBroker."""
+    """Provides one pykbroker.testing.KafkaBroker that all tests of the session share."""
     yield from _broker(request, {})
 
 
 @pytest.fixture
 def kafka_cluster(request: pytest.FixtureRequest) -> "Generator[KafkaBroker]":
-    """Three fresh Kafka brokers for this test, gone at its end: pykbroker.testing.KafkaBroker."""
+    """Provides a new pykbroker.testing.KafkaBroker with three brokers, which is closed after the test."""
     yield from _broker(request, {"brokers": 3})
 
 
@@ -114,7 +119,10 @@ def _broker(request: pytest.FixtureRequest, options: Mapping[str, Any]) -> "Gene
 
 
 def _marked(request: pytest.FixtureRequest, options: Mapping[str, Any]) -> dict[str, Any]:
-    """With the arguments of the markers; those next to the test count most, and settings and topics add up."""
+    """Merges the arguments of the `kafka` markers into `options`.
+
+    The marker closest to the test wins. `settings` and `topics` are merged entry by entry.
+    """
     from pykbroker.admin.local.options import as_topics
 
     chosen = dict(options)

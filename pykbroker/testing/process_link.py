@@ -1,4 +1,4 @@
-"""A kit in a process of its own, which ends when its standard input does: at the latest with its parent."""
+"""Runs a kit in a child process. The child exits when its standard input closes, so it cannot outlive its parent."""
 
 import atexit
 import inspect
@@ -20,11 +20,11 @@ from pykbroker.testing import forks
 from pykbroker.testing.link import Operation, P, T
 from pykbroker.testing.monkey_patching import Signal, native_lock, start_native_thread, start_process
 
-_EXIT_TIMEOUT = 30.0  # seconds for the process to end by itself
+_EXIT_TIMEOUT = 30.0  # seconds to wait for the process to exit before it is killed
 
 
 class _Response:
-    """`message` stays None if the process ends first."""
+    """The response to one call. `message` stays None if the process exits first."""
 
     def __init__(self) -> None:
         self.arrived = Signal()
@@ -32,10 +32,10 @@ class _Response:
 
 
 class ProcessLink:
-    """Uses plain pipes and a native thread, because gevent and eventlet may have patched any part of the rest."""
+    """Uses plain pipes and a native thread, because gevent and eventlet may have patched the alternatives."""
 
     def __init__(self, options: Options) -> None:
-        """Returns when the brokers serve. Raises ConfigError, StartError."""
+        """Starts the process, and returns when the brokers are serving. Raises ConfigError or StartError."""
         python, apart = detached_python({**os.environ, "PYTHONPATH": os.pathsep.join(map(str, sys.path))})
         command = [python, "-P", "-m", "pykbroker.testing.remote.child"]
         with ExitStack() as of_child, ExitStack() as own:
@@ -76,7 +76,7 @@ class ProcessLink:
         atexit.unregister(self.close)
         if os.getpid() != self._parent:
             return
-        with self._writing, suppress(OSError):  # the process may have ended
+        with self._writing, suppress(OSError):  # the process may have exited
             if not self._pipe.closed:
                 forks.PIPES.discard(self._pipe.fileno())
                 self._pipe.close()
@@ -108,7 +108,7 @@ class ProcessLink:
 
     def _send(self, **message: Any) -> None:
         line = json.dumps(message).encode() + b"\n"
-        with self._writing, suppress(OSError):  # the reader tells all callers that the process has ended
+        with self._writing, suppress(OSError):  # if the process has exited, _read() wakes all callers
             if not self._pipe.closed:
                 self._pipe.write(line)
                 self._pipe.flush()
@@ -116,7 +116,7 @@ class ProcessLink:
     def _read(self) -> None:
         try:
             for line in self._lines:
-                if line.startswith(b'{"id"') and line.endswith(b"\n"):  # a sitecustomize may have printed
+                if line.startswith(b'{"id"') and line.endswith(b"\n"):  # skips the output of a sitecustomize
                     answer = json.loads(line)
                     self._give(answer["id"], answer)
         finally:

@@ -1,4 +1,4 @@
-"""A kit in a thread of the caller's process."""
+"""Runs a kit in a thread of the caller's process."""
 
 import atexit
 import os
@@ -17,14 +17,14 @@ from pykbroker.testing.monkey_patching import patching_library
 
 class ThreadLink:
     def __init__(self, options: Options) -> None:
-        """Returns when the brokers serve. Raises ConfigError, StartError."""
+        """Starts the thread, and returns when the brokers are serving. Raises ConfigError or StartError."""
         clock = AdvanceableClock()
         self._thread = thread = LoopThread(clock)
         self._nodes = Nodes(options)
         self._pid = os.getpid()
         thread.start()
         forks.LOOPS[thread] = lambda: self._nodes.folder
-        atexit.register(self.close)  # the data of a forgotten kit would stay in memory until the machine restarts
+        atexit.register(self.close)  # otherwise an unclosed kit's data would stay in /dev/shm until a reboot
         try:
             self._kit = assemble(options, self._nodes, clock, thread.nursery)
             thread.run(self._nodes.start, thread.nursery, clock)

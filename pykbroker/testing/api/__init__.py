@@ -1,1 +1,1 @@
-"""The methods of KafkaBroker, one subject a file. Each calls an operation through the link."""
+"""The methods of KafkaBroker, one file per subject. Each method calls an operation through the link."""

@@ -1,4 +1,4 @@
-"""Starting, stopping and breaking the brokers themselves."""
+"""Methods that start and stop brokers, move leaders, and inject broker failures."""
 
 # ruff: noqa: A002  # `id` is the public name of the parameter
 
@@ -13,15 +13,18 @@ from pykbroker.testing.link import Face, Link, method
 
 
 class Brokers(Face, ABC):
-    """The brokers have the ids 1, 2, 3 and so on. Without an `id` a method means all of them."""
+    """Broker ids are 1, 2, 3 and so on. If `id` is omitted, a method applies to all brokers."""
 
     @abstractmethod
     def _open(self) -> Link:
-        """Starts a fresh kit, and returns when its brokers serve."""
+        """Starts a new kit, and returns when its brokers are serving."""
 
     def start(self, id: int | None = None) -> Self:
-        """The first call starts all brokers. Later calls start those that were stopped or killed, with their data and
-        ports, and return when they serve and are in sync. Raises ConfigError, StartError."""
+        """Starts all brokers on the first call. Later calls restart stopped or killed brokers with their data and
+        ports.
+
+        Returns when the brokers are serving and in sync. Raises ConfigError or StartError.
+        """
         if self._link is None and id is None:
             self._link = self._open()
         else:
@@ -29,8 +32,10 @@ class Brokers(Face, ABC):
         return self
 
     def close(self) -> None:
-        """Ends the brokers, if they run, and removes their data. Raises BrokerFailure if a broker has ended by an error
-        that no other call has reported."""
+        """Stops the brokers, if they are running, and deletes their data.
+
+        Raises BrokerFailure if a broker has failed with an error that no other call has reported.
+        """
         link, self._link = self._link, None
         if link is not None:
             try:
@@ -47,17 +52,22 @@ class Brokers(Face, ABC):
     move_coordinator = method(leaders.move_coordinator)
 
     def below_min_isr(self, topic: str, partition: int | None = None) -> Fault:
-        """Followers of the partition, or of all, fall out of sync until one replica too few is left. The topic needs
-        min.insync.replicas of 2 or more. Fires for each Produce that gets NOT_ENOUGH_REPLICAS."""
+        """Takes followers out of sync until the ISR is one replica smaller than min.insync.replicas.
+
+        Applies to `partition`, or to all partitions of the topic. The topic needs min.insync.replicas of 2 or more. The
+        fault fires for each Produce request that gets NOT_ENOUGH_REPLICAS.
+        """
         return Fault(self, self._call(min_isr.below_min_isr, topic, partition))
 
     def full_disk(self, id: int | None = None) -> Fault:
-        """Each write fails. As in Kafka, the first one is answered with KAFKA_STORAGE_ERROR and takes the broker down.
-        lift() starts it again."""
+        """Makes every write to disk fail.
+
+        As in Kafka, the first failed write returns KAFKA_STORAGE_ERROR and shuts the broker down. lift() restarts it.
+        """
         return Fault(self, self._call(disks.full_disk, id))
 
     def slow_disk(self, seconds: float, id: int | None = None) -> Fault:
-        """Each write of records, offsets or transaction state takes so much longer, as leader and as follower."""
+        """Adds `seconds` to each write of records, offsets or transaction state, on leaders and on followers."""
         return Fault(self, self._call(disks.slow_disk, seconds, id))
 
 

@@ -1,4 +1,4 @@
-"""The handle of a fault."""
+"""The object through which a test observes and lifts a fault."""
 
 from typing import Self
 
@@ -8,7 +8,7 @@ from pykbroker.testing.link import Face, Link
 
 
 class Fault(Face):
-    """A fault. It is active until lift(), the end of its `with` block, or KafkaBroker.clear()."""
+    """An injected fault. It is active until lift(), the end of its `with` block, or KafkaBroker.clear()."""
 
     def __init__(self, owner: Face, state: registry.FaultState) -> None:
         self._owner = owner
@@ -47,7 +47,7 @@ class Fault(Face):
 
     @property
     def aio(self) -> "AsyncFault":
-        """The same methods, awaitable on asyncio and Trio."""
+        """An object with `fired` and the same methods, awaitable on asyncio and Trio."""
         return AsyncFault(self)
 
     def __enter__(self) -> Self:
@@ -64,7 +64,7 @@ class Fault(Face):
 
 
 class AsyncFault(AsyncFace):
-    """Fault.aio."""
+    """The type of Fault.aio."""
 
     _waiting: Fault
     lift = awaitable(Fault.lift)

@@ -1,4 +1,4 @@
-"""Fills a topic from a file of CSV or JSON."""
+"""The method that fills a topic from a CSV or JSON file."""
 
 import warnings
 from os import PathLike
@@ -23,11 +23,13 @@ class Filling(Face):
         header_row: int | None = None,
         encoding: str | None = None,
     ) -> int:
-        """Writes a record for each row of a file of JSON or CSV, and returns their number.
+        """Writes a record for each row of a JSON or CSV file, and returns the number of records.
 
-        `key` is the field that holds the key. `delimiter`, `header_row` (a line number from 1) and `encoding` are
-        guessed if they are None, and a guess that may be wrong issues a UserWarning.
-        Raises OSError, KafkaError; ValueError before anything is written."""
+        `key` names the field that holds the record key. `delimiter`, `header_row` (a line number, counted from 1) and
+        `encoding` are guessed if they are None. An uncertain guess issues a UserWarning.
+
+        Raises OSError or KafkaError. Invalid input raises ValueError before anything is written.
+        """
         guesses: list[str] = []
         try:
             records = read_table(Path(file), key, ReadOptions(guesses.append, delimiter, header_row, encoding))

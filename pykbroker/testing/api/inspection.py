@@ -1,4 +1,4 @@
-"""Writing and looking. These calls pass by faults, authorization and the list of requests."""
+"""Methods that manage topics, and write and read records."""
 
 import warnings
 from collections.abc import Iterable, Mapping
@@ -21,6 +21,8 @@ from pykbroker.testing.link import Face, method
 
 
 class Looking(Face):
+    """These calls bypass faults and ACLs, and do not appear in requests()."""
+
     def create_topic(
         self,
         name: str | None = None,
@@ -28,7 +30,10 @@ class Looking(Face):
         replicas: int = 1,
         settings: Mapping[str, object] | None = None,
     ) -> str:
-        """The topic's name: a fresh one where none is given. One that is there and equal is fine. Raises KafkaError."""
+        """Creates a topic and returns its name, which is generated if `name` is None.
+
+        Succeeds if an identical topic exists already. Raises KafkaError.
+        """
         return self._call(topics.create_topic, name, partitions, replicas, as_texts(settings))
 
     def delete_topic(self, topic: str) -> None:
@@ -36,11 +41,11 @@ class Looking(Face):
         self._call(topics.delete_topic, topic)
 
     def topics(self) -> list[str]:
-        """The names of all topics, without Kafka's internal ones."""
+        """Returns the names of all topics except Kafka's internal ones."""
         return self._call(topics.topics)
 
     def describe_topic(self, topic: str) -> Topic:
-        """Its partitions, replicas, own settings and offsets. Raises KafkaError."""
+        """Returns the topic's partition count, replication factor, config overrides and offsets. Raises KafkaError."""
         return self._call(topics.describe_topic, topic)
 
     def produce(
@@ -54,31 +59,36 @@ class Looking(Face):
         timestamp: int | None = None,
         partitioner: str = "java",
     ) -> Record:
-        """Writes bytes as they are, text as UTF-8, None as a tombstone, all else as JSON. Raises KafkaError.
+        """Writes one record and returns it. Raises KafkaError.
 
-        A key chooses the partition as in Java's client, or with `partitioner="librdkafka"` as in confluent-kafka."""
+        Bytes are written unchanged, a string as UTF-8, and other objects as JSON. A `value` of None is a tombstone. The
+        key selects the partition as in the Java client, or with `partitioner="librdkafka"` as in confluent-kafka.
+        """
         pairs = headers.items() if isinstance(headers, Mapping) else headers or ()
         raw = exact_headers((name, as_bytes(content)) for name, content in pairs)
         return self._call(write.produce, topic, as_bytes(value), as_bytes(key), raw, partition, timestamp, partitioner)
 
     def copy(self, source: str, target: str) -> int:
-        """Fills the topic `target` with the records of `source`, and returns their number. Raises KafkaError."""
+        """Copies the records of topic `source` to topic `target`, and returns their number. Raises KafkaError."""
         return self._call(transfer.copy, source, target)
 
     def save(self, topic: str, file: str | PathLike[str]) -> int:
         """Writes the topic's committed records to a file for load(), and returns their number.
 
-        If writing fails, the former file stays. Raises OSError, KafkaError."""
+        If writing fails, an existing file is left unchanged. Raises OSError or KafkaError.
+        """
         text = self._call(transfer.save, topic)
         with saved_topic.replacing(file) as output:
             output.write(text)
         return text.count("\n") - 2  # the first and the last line are not records
 
     def load(self, file: str | PathLike[str], topic: str | None = None) -> int:
-        """Writes the records of a saved file to its topic or to `topic`, and returns their number.
+        """Writes the records of a saved file to their original topic or to `topic`, and returns their number.
 
-        A missing topic is created, with a warning for each saved setting that the broker rejects. Raises OSError,
-        KafkaError; ValueError before anything is written."""
+        A missing topic is created, with a warning for each saved setting that the broker rejects.
+
+        Raises OSError or KafkaError. An invalid file raises ValueError before anything is written.
+        """
         saved = saved_topic.read(Path(file))
         name, settings = topic or saved.name, {}
         if name not in self.topics():
@@ -86,21 +96,24 @@ class Looking(Face):
         return self._call(transfer.load, name, saved.records, saved.partitions, settings)
 
     def records(self, topic: str, partition: int | None = None, committed: bool = True) -> list[Record]:
-        """The topic's records in the order of their arrival. `committed`: without open and aborted transactions."""
+        """Returns the records of the topic, or of one partition, in order of arrival.
+
+        If `committed` is true, records of open and aborted transactions are left out.
+        """
         return self._call(read.records, topic, partition, committed)
 
     def committed(self, group: str, topic: str) -> dict[int, int]:
-        """The group's offsets by partition; none where it has committed nothing."""
+        """Returns the group's committed offsets by partition. Partitions without a commit are left out."""
         return self._call(groups.committed, group, topic)
 
     events = method(events.events)
 
     def report(self) -> str:
-        """What the broker has seen, as pytest shows it for a failed test."""
+        """Returns the summary of problems, topics, groups and requests that pytest prints for a failed test."""
         return self._call(report.report)
 
     def clear(self) -> None:
-        """Removes all records, faults and listed requests. Topics, connections, members and offsets stay."""
+        """Removes all records and faults, and empties requests(). Keeps topics, connections, members and offsets."""
         self._call(transfer.clear)
 
 

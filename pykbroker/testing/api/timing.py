@@ -10,7 +10,7 @@ from pykbroker.testing.link import Face
 
 
 class KafkaClock(Face):
-    """KafkaBroker.clock."""
+    """The brokers' clock, available as KafkaBroker.clock."""
 
     def __init__(self, owner: Face) -> None:
         self._owner = owner
@@ -31,7 +31,7 @@ class AsyncKafkaClock(AsyncFace):
 class Timing(Face):
     @property
     def clock(self) -> KafkaClock:
-        """The time of the brokers."""
+        """The brokers' clock, which a test can advance."""
         return KafkaClock(self)
 
     def evict(self, group: str, client_id: str) -> Fault:
@@ -47,5 +47,5 @@ class AsyncTiming(AsyncFace):
 
     @property
     def clock(self) -> AsyncKafkaClock:
-        """The time of the brokers."""
+        """The brokers' clock, which a test can advance."""
         return AsyncKafkaClock(self._waiting.clock)

@@ -1,4 +1,4 @@
-"""Waiting. The broker wakes each wait; timeouts are real seconds, and a TimeoutError says what is missing."""
+"""Methods that wait for clients. The broker wakes each wait when its state changes."""
 
 from collections.abc import Callable
 
@@ -13,13 +13,19 @@ __tracebackhide__ = True
 
 
 class Waiting(Face):
+    """`timeout` is in seconds of real time. When it expires, a TimeoutError says what is still missing."""
+
     def wait_for_records(
         self, topic: str, count: int = 1, where: Callable[[Record], object] | None = None, *, timeout: float = 10.0
     ) -> list[Record]:
-        """The topic's records since the start or clear() that fit `where`, as soon as there are at least `count`."""
+        """Waits until the topic has at least `count` records, and returns all of them.
+
+        Records are counted from the start or clear(). If `where` is given, only the records for which it returns true
+        are counted and returned.
+        """
         if where is None:
             return self._wait(read.wait_for_records, topic, count, timeout)
-        # The test's function runs in the test's thread, where it may take long or ask the kit.
+        # `where` runs in the test's thread, so it may be slow or call the kit.
         ends = MACHINE.monotonic() + timeout
         found: list[Record] = []
         offsets: dict[int, int] = {}
@@ -37,17 +43,20 @@ class Waiting(Face):
                 raise TimeoutError("\n".join([f"not within {timeout:g} s: {missing}", *self._call(events.reasons)]))
 
     def wait_until_consumed(self, group: str, topic: str | None = None, *, timeout: float = 10.0) -> None:
-        """Until the group has committed all records that it can read, of `topic` or of all that it reads."""
+        """Waits until the group has committed all records that it can read, in `topic` or in all of its topics."""
         self._wait(waits.wait_until_consumed, group, topic, timeout)
 
     def wait_until_assigned(self, group: str, members: int = 1, *, timeout: float = 10.0) -> None:
-        """Until the group has at least so many members, which have their partitions and fetch from them."""
+        """Waits until the group has at least `members` members that have their partitions and fetch from them."""
         self._wait(waits.wait_until_assigned, group, members, timeout)
 
     wait_for_event = method(events.wait_for_event)
 
     def wait_until_quiet(self, seconds: float = 0.2, *, timeout: float = 10.0) -> None:
-        """Until nothing was written or committed for `seconds`: then assert that something is absent."""
+        """Waits until nothing has been written or committed for `seconds`.
+
+        Call it before you assert that something did not happen.
+        """
         self._wait(waits.wait_until_quiet, seconds, timeout)
 
 

@@ -1,4 +1,4 @@
-"""The program that process=True runs: a kit that lives until its standard input ends.
+"""The program that process=True runs: a kit that serves until its standard input closes.
 
 Each line is JSON. In: {id, options}, then {id, operation, arguments} or {cancel}. Out: {id, result} or {id, failure}.
 The first result is the kit's listeners.
@@ -66,7 +66,7 @@ class _Child:
 
     def _send(self, **message: Any) -> None:
         line = json.dumps(message).encode() + b"\n"
-        # If the parent has gone, standard input ends too.
+        # A write error means that the parent has exited. Standard input then closes too, which ends serve().
         with self._writing, suppress(OSError), open(self._answers, "wb", closefd=False) as pipe:
             pipe.write(line)
 
@@ -77,7 +77,7 @@ def _main() -> None:
     with open(os.devnull, "r+b") as nothing:
         os.dup2(nothing.fileno(), 0)
         os.dup2(nothing.fileno(), 1)
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))  # so that the data are removed
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))  # exits through the cleanup that deletes the data
     with open(calls, "rb") as lines:
         _Child(answers).serve(lines)
 

@@ -35,7 +35,7 @@ def test_files(cli, kit, name, content, options):
 def test_a_bad_file_writes_nothing(cli):
     Path("a.jsonl").write_text('{"id":1}\n{"id":\n')
     Path("word").write_text("hello\n")
-    assert "a.jsonl: line 2 is no JSON" in cli("produce t a.jsonl", 1)
+    assert "a.jsonl: line 2 is not valid JSON" in cli("produce t a.jsonl", 1)
     assert "line 1 has no field 'x'" in cli("produce t a.jsonl --key x", 1)
     assert "-k gives the key itself" in cli("produce t word --key me", 1)
     assert "line 1 has no ':'" in cli("produce t word -K :", 1)

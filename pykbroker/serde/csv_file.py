@@ -91,7 +91,7 @@ class _Table:
 
     def _check_syntax(self, row: Cells) -> None:
         if row.problem:
-            raise ValueError(f"line {row.line} is no CSV: {row.problem}. {self._advice()}")
+            raise ValueError(f"line {row.line} is not valid CSV: {row.problem}. {self._advice()}")
 
     def _advice(self) -> str:
         name = self._options.name

@@ -107,7 +107,7 @@ def _after_space(text: str, start: int) -> int:
 def _invalid(error: json.JSONDecodeError | RecursionError, first_line: int) -> ValueError:
     if isinstance(error, RecursionError):
         return ValueError(f"the JSON in line {first_line} is nested too deeply")
-    return ValueError(f"line {first_line + error.lineno - 1} is no JSON: {error.msg} at column {error.colno}")
+    return ValueError(f"line {first_line + error.lineno - 1} is not valid JSON: {error.msg} at column {error.colno}")
 
 
 def _is_json(line: str) -> bool:

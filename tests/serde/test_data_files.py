@@ -146,8 +146,8 @@ def test_options_override_the_guesses(content, options, expected):
     ("content", "suffix", "options", "message"),
     [
         (PARQUET, ".csv", {}, "a Parquet file"),
-        ('a,b\n1,"x"y', ".csv", {}, "line 2 is no CSV: 'y' follows a closing quote"),
-        ('a,b\n1,2\n3,"x\n4,5', ".csv", {}, "line 3 is no CSV: a quote is not closed"),
+        ('a,b\n1,"x"y', ".csv", {}, "line 2 is not valid CSV: 'y' follows a closing quote"),
+        ('a,b\n1,2\n3,"x\n4,5', ".csv", {}, "line 3 is not valid CSV: a quote is not closed"),
         ("a,b\n1,2,3\n4,5,6", ".csv", {}, "line 2 has a value in a column"),
         ("a,b\n\n1,2", ".csv", {"header_row": 2}, "line 2 has no column names"),
         ("a,b", ".csv", {"header_row": 2**70}, "has no column names"),
@@ -158,11 +158,11 @@ def test_options_override_the_guesses(content, options, expected):
         ("a\nb".encode("utf-16")[:-1], ".csv", {}, "line 2 is not valid UTF-16"),
         ("a".encode("utf-8-sig"), ".csv", {"encoding": "cp1251"}, "byte-order mark of UTF-8"),
         ("[]", ".json", {"delimiter": ";"}, "for CSV"),
-        ("[1,\n2,]", ".json", {}, "line 2 is no JSON"),
-        ("[1 2]", ".json", {}, "line 1 is no JSON"),
+        ("[1,\n2,]", ".json", {}, "line 2 is not valid JSON"),
+        ("[1 2]", ".json", {}, "line 1 is not valid JSON"),
         ("[1] 2", ".json", {}, "Extra data"),
-        ("[", ".json", {}, "is no JSON"),
-        pytest.param("[" * 200_000, ".json", {}, "nested too deeply|is no JSON", id="deep"),
+        ("[", ".json", {}, "is not valid JSON"),
+        pytest.param("[" * 200_000, ".json", {}, "nested too deeply|is not valid JSON", id="deep"),
         (r'[1, "\ud800"]', ".json", {}, "item 2 in line 1 has a string with half a surrogate pair"),
         ('{"Id":1,"ID":2}', ".json", {"key": "id"}, "has no field 'id'"),
     ],
@@ -177,7 +177,7 @@ def test_lines_and_rows_have_a_limit(monkeypatch):
     monkeypatch.setattr(csv_cells, "MAX_PIECE", 20)
     with pytest.raises(ValueError, match="line 2 is too long"):
         read("a\n" + "x" * 20)
-    with pytest.raises(ValueError, match="line 2 is no CSV: a quote is not closed within"):
+    with pytest.raises(ValueError, match="line 2 is not valid CSV: a quote is not closed within"):
         read('a\n"' + "x\n" * 20 + '"')
 
 

@@ -37,11 +37,11 @@ def test_every_form_gives_the_same_records(kafka, tmp_path, name):
 @pytest.mark.parametrize(
     ("name", "text", "cause"),
     [
-        ("a.jsonl", '{"id": 1}\n\n{id: 2}', "line 3 is no JSON"),
+        ("a.jsonl", '{"id": 1}\n\n{id: 2}', "line 3 is not valid JSON"),
         ("a.jsonl", '{"id": 1}\n{"nr": 2}', "line 2 has no field 'id' for the key; it has nr"),
         ("a.csv", "id,id\n1,2", "the column 'id' twice"),
         ("a.csv", "id,item\n1,a\n2,b,c", "line 3 has a value in a column"),
-        ("a.csv", 'id,item\n1,"a\n2,b', "is no CSV"),
+        ("a.csv", 'id,item\n1,"a\n2,b', "is not valid CSV"),
         ("a.xlsx", "PK\x03\x04\x00\x00\x01", "workbook or an archive, not text"),
     ],
 )

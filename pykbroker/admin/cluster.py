@@ -1,7 +1,7 @@
 """The argument of operations and of the page's endpoints: brokers that run in this process or in others."""
 
 from abc import ABC, abstractmethod
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Coroutine, Sequence
 from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, TypeVar, cast
 
 import trio
@@ -19,6 +19,7 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 P = ParamSpec("P")
 BrokerCall = Callable[Concatenate[LocalBroker, P], Awaitable[T]]
+Find = Callable[[], Coroutine[Any, Any, T | None]]  # returns None while the condition of a wait is false
 MAX_REASONS = 10
 
 
@@ -149,7 +150,7 @@ class Cluster(HasParts, ABC):
         """Returns when all serving brokers have applied the controller's latest metadata."""
 
     @abstractmethod
-    async def within(self, seconds: float, find: Callable[[], NowOrLater[T | None]]) -> T | None:
+    async def within(self, seconds: float, find: Find[T]) -> T | None:
         """Calls `find` until its result is not None, and returns that result. Gives up after `seconds` real seconds."""
 
     async def run(self, function: Callable[..., Awaitable[T]], arguments: dict[str, Any]) -> T:
@@ -164,9 +165,7 @@ class Cluster(HasParts, ABC):
             raise ValueError(f"{purpose} needs a cluster: use KafkaBroker(brokers=3) or the fixture kafka_cluster")
         return controller
 
-    async def wait(
-        self, find: Callable[[], NowOrLater[T | None]], missing: Callable[[], NowOrLater[str]], timeout: float
-    ) -> T:
+    async def wait(self, find: Find[T], missing: Callable[[], NowOrLater[str]], timeout: float) -> T:
         """Returns the first result of `find` that is not None. Raises TimeoutError with the text of `missing`."""
         result = await self.within(timeout, find)
         if result is None:

@@ -50,7 +50,7 @@ async def move_leader(cluster: Cluster, topic: str, partition: int = 0, to: int 
         await controller.execute(lambda image: _elect_preferred(controller, image, topic, partition))
         return successor if find_partition(controller.image, topic, partition).leader == successor else None
 
-    new: int = await cluster.wait(
+    new = await cluster.wait(
         elected, lambda: f"broker {successor} is not in sync with {topic}-{partition}", SETTLE_TIMEOUT
     )
     await settle(cluster)

@@ -39,7 +39,7 @@ async def wait_until_consumed(cluster: Cluster, group: str, topic: str | None = 
             )
         return f"group {group}: {', '.join(parts)}"
 
-    _ = await cluster.wait(is_consumed, missing, timeout)
+    await cluster.wait(is_consumed, missing, timeout)
 
 
 async def _are_fetched(cluster: Cluster, name: str, late: list[Position]) -> bool:
@@ -77,7 +77,7 @@ async def wait_until_assigned(cluster: Cluster, group: str, members: int = 1, ti
     async def missing() -> str:
         return f"group {group}: {', '.join(filter(None, [await obstacle(), *await about_members(cluster, group)]))}"
 
-    _ = await cluster.wait(is_assigned, missing, timeout)
+    await cluster.wait(is_assigned, missing, timeout)
 
 
 @operation

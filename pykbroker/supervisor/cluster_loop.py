@@ -5,7 +5,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 import trio
 
-from pykbroker.admin.cluster import Brokers, Cluster
+from pykbroker.admin.cluster import Brokers, Cluster, Find
 from pykbroker.admin.local.listener_security import ListenerSecurity
 from pykbroker.admin.local_broker import BrokerUnavailable, LocalBroker
 from pykbroker.admin.operation import AsyncFunction, broker_call, is_in_process_only
@@ -14,7 +14,7 @@ from pykbroker.controller.result import ControllerResult
 from pykbroker.ids import Endpoint
 from pykbroker.node.secured import Secured
 from pykbroker.node.shared_server import BrokerFailure
-from pykbroker.pending import NowOrLater, eventually
+from pykbroker.pending import eventually
 from pykbroker.supervisor.supervisor import State
 
 if TYPE_CHECKING:
@@ -145,7 +145,7 @@ class SupervisedCluster(Cluster):
 
         await self.wait(is_spread, lambda: "a broker has not received the latest metadata", SPREAD_TIMEOUT)
 
-    async def within(self, seconds: float, find: Callable[[], NowOrLater[T | None]]) -> T | None:
+    async def within(self, seconds: float, find: Find[T]) -> T | None:
         deadline, interval = trio.current_time() + seconds, FIRST_POLL_INTERVAL
         while (result := await eventually(find())) is None and trio.current_time() < deadline:
             await trio.sleep_until(min(trio.current_time() + interval, deadline))

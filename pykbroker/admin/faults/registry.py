@@ -163,4 +163,7 @@ async def wait_until_fired(cluster: Cluster, id: int, times: int = 1, timeout: f
         text = f"{description} fired {fired} of {times} times{' and is lifted' if is_lifted else ''}"
         return f"{text}; {await request_summary(cluster)}" if fault.spec.match.keys else text
 
-    return await cluster.wait(lambda: state if (state := fault.state).fired >= times else None, progress, timeout)
+    async def find() -> FaultState | None:
+        return state if (state := fault.state).fired >= times else None
+
+    return await cluster.wait(find, progress, timeout)

@@ -5,7 +5,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 import trio
 
-from pykbroker.admin.cluster import Brokers, Cluster
+from pykbroker.admin.cluster import Brokers, Cluster, Find
 from pykbroker.admin.local.listener_security import ListenerSecurity
 from pykbroker.admin.local.node import Node
 from pykbroker.admin.local.nodes import Nodes, together
@@ -13,7 +13,7 @@ from pykbroker.admin.local.options import Options
 from pykbroker.admin.local_broker import BrokerUnavailable, LocalBroker
 from pykbroker.admin.operation import BROKER_CALLS, DEFAULT_OPTIONS, AsyncFunction
 from pykbroker.node.advanceable_clock import MACHINE, AdvanceableClock
-from pykbroker.pending import NowOrLater, eventually
+from pykbroker.pending import eventually
 
 if TYPE_CHECKING:
     from pykbroker.controller.controller import Controller
@@ -155,7 +155,7 @@ class LocalCluster(Cluster):
     async def spread(self) -> None:
         await self.nodes.spread()
 
-    async def within(self, seconds: float, find: Callable[[], NowOrLater[T | None]]) -> T | None:
+    async def within(self, seconds: float, find: Find[T]) -> T | None:
         """Calls `find` after each change. Advancing the clock does not end the wait."""
         ends = MACHINE.monotonic() + seconds
         while (left := ends - MACHINE.monotonic()) > 0:

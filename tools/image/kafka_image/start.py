@@ -14,6 +14,7 @@ def main(arguments: list[str]) -> int:
     signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
     from pykbroker.cli import main as cli
     from pykbroker.config.errors import ConfigError
+from pykbroker.system.exit_codes import MISUSED
 
     from .settings import prepare
 
@@ -21,7 +22,7 @@ def main(arguments: list[str]) -> int:
         node = prepare(os.environ)
     except ConfigError as error:
         print(f"pykbroker: {error}", file=sys.stderr)
-        return cli.MISUSED
+        return MISUSED
     lines = f"[KafkaRaftServer nodeId={node.id}] Kafka Server started\n"
     if node.is_broker:
         lines = f"[BrokerLifecycleManager id={node.id}] Transitioning from RECOVERY to RUNNING.\n{lines}"

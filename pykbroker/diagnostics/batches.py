@@ -6,7 +6,7 @@ from functools import cached_property
 from itertools import islice
 from weakref import WeakKeyDictionary
 
-from pykbroker.diagnostics.requests import Answered, Asked
+from pykbroker.diagnostics.requests import SampledRequest, SampledResponse
 from pykbroker.diagnostics.view import View
 from pykbroker.errors import KafkaError, MalformedFrame
 from pykbroker.ids import TopicPartition, Uuid
@@ -50,22 +50,22 @@ class Batch:
         return list(islice(iterate_prefixes(self.header, data, _VALUE_PREFIX_BYTES), limit))
 
 
-_ALREADY_READ: WeakKeyDictionary[Answered, list[Batch]] = WeakKeyDictionary()  # several rules read one response
+_ALREADY_READ: WeakKeyDictionary[SampledResponse, list[Batch]] = WeakKeyDictionary()  # several rules read one response
 
 
-def stored_batch(answered: Answered, view: View) -> Batch | None:
+def stored_batch(answered: SampledResponse, view: View) -> Batch | None:
     """Returns the first of stored_batches(), if there is one."""
     return next(iter(stored_batches(answered, view)), None)
 
 
-def stored_batches(answered: Answered, view: View) -> list[Batch]:
+def stored_batches(answered: SampledResponse, view: View) -> list[Batch]:
     """Returns the first batches of a request. Returns none if it is unreadable or any of its batches was rejected."""
     if answered not in _ALREADY_READ:
         _ALREADY_READ[answered] = _read(answered, view.broker.image.topics)
     return _ALREADY_READ[answered]
 
 
-def _read(answered: Answered, topics: TopicsImage) -> list[Batch]:
+def _read(answered: SampledResponse, topics: TopicsImage) -> list[Batch]:
     if answered.size > _MAX_RESPONSE_BYTES:
         return []
     response = answered.response  # None for acks=0
@@ -80,7 +80,7 @@ def _read(answered: Answered, topics: TopicsImage) -> list[Batch]:
     return batches
 
 
-def _batches(asked: Asked, topics: TopicsImage) -> Iterator[Batch]:
+def _batches(asked: SampledRequest, topics: TopicsImage) -> Iterator[Batch]:
     """Parses the copied start of the request manually, because the codecs reject a truncated frame."""
     head, is_flexible = asked.head, asked.version >= FLEXIBLE_FROM
     read_string = wire.read_compact_nullable_string if is_flexible else wire.read_nullable_string

@@ -22,8 +22,8 @@ from pykbroker.state.groups import parse_classic
 
 LOG = logging.getLogger("pykbroker.why")
 _TIMEOUT = 15.0  # seconds
-_MOST_GROUPS = 200  # non-empty groups per coordinator
-_AT_ONCE = 10  # groups per describe request; the response is decoded on the broker's event loop
+_MAX_GROUPS = 200  # non-empty groups per coordinator
+_GROUPS_PER_REQUEST = 10  # groups per describe request; the response is decoded on the broker's event loop
 _Holding = tuple[str, str, TopicPartition]  # client id, host, partition
 
 
@@ -60,11 +60,11 @@ async def _ask(channel: NodeChannel, key: ApiKey, version: int, request: Any) ->
 async def _described_groups(channel: NodeChannel) -> list[Any]:
     states = ["Stable", "PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling"]
     listed = (await _ask(channel, ApiKey.LIST_GROUPS, 5, ListGroupsRequest(states_filter=states))).groups
-    if len(listed) > _MOST_GROUPS:
+    if len(listed) > _MAX_GROUPS:
         raise KafkaError(ErrorCode.POLICY_VIOLATION, f"{len(listed)} groups are too many to look through")
     groups = []
-    for at in range(0, len(listed), _AT_ONCE):
-        some = [one for one in listed[at : at + _AT_ONCE] if one.protocol_type == "consumer"]
+    for at in range(0, len(listed), _GROUPS_PER_REQUEST):
+        some = [one for one in listed[at : at + _GROUPS_PER_REQUEST] if one.protocol_type == "consumer"]
         if names := [one.group_id for one in some if one.group_type.lower() == "classic"]:
             groups += (await _ask(channel, ApiKey.DESCRIBE_GROUPS, 5, DescribeGroupsRequest(groups=names))).groups
         if names := [one.group_id for one in some if one.group_type.lower() == "consumer"]:

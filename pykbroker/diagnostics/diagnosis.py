@@ -9,8 +9,8 @@ from pkgutil import walk_packages
 
 from pykbroker.diagnostics import rules
 from pykbroker.diagnostics.episodes import Episodes
-from pykbroker.diagnostics.requests import Answered, Asked
-from pykbroker.diagnostics.rule import Rule, Said
+from pykbroker.diagnostics.requests import SampledRequest, SampledResponse
+from pykbroker.diagnostics.rule import Findings, Rule
 from pykbroker.diagnostics.view import View
 
 LOG = logging.getLogger("pykbroker.why")
@@ -36,37 +36,39 @@ class Diagnosis:
     def __init__(self, kinds: Iterable[type[Rule]]) -> None:
         self._rules = [kind() for kind in kinds]
         self.episodes = Episodes({name_of(rule): rule.CAUSED_BY for rule in self._rules})
-        self._hearing: dict[object, list[Rule]] = defaultdict(list)  # the subscribed rules, by API key or event type
+        self._subscribers: dict[object, list[Rule]] = defaultdict(
+            list
+        )  # the subscribed rules, by API key or event type
         self._failed: set[Rule] = set()
         for rule in self._rules:
-            for kind in (*rule.APIS, *rule.HAPPENINGS):
-                self._hearing[kind].append(rule)
+            for kind in (*rule.APIS, *rule.EVENTS):
+                self._subscribers[kind].append(rule)
 
-    def play(self, happenings: Iterable[tuple[float, object]], view: View) -> Iterator[None]:
+    def play(self, events: Iterable[tuple[float, object]], view: View) -> Iterator[None]:
         """Passes the events to the rules, then runs each rule's sweep. Yields often so that other tasks can run."""
         now = view.now
-        for view.now, one in happenings:
-            for rule in self._hearing[one.key if isinstance(one, (Asked, Answered)) else type(one)]:
-                self._run(rule, partial(_hear, rule, one), view, is_state=False)
+        for view.now, one in events:
+            for rule in self._subscribers[one.key if isinstance(one, (SampledRequest, SampledResponse)) else type(one)]:
+                self._run(rule, partial(_deliver, rule, one), view, is_state=False)
             yield
         view.now = now
         for rule in self._rules:
             self._run(rule, rule.sweep, view, is_state=True)
             yield
 
-    def _run(self, rule: Rule, step: Callable[[View], Said], view: View, *, is_state: bool) -> None:
+    def _run(self, rule: Rule, step: Callable[[View], Findings], view: View, *, is_state: bool) -> None:
         try:
-            for said in step(view):
-                self.episodes.take(name_of(rule), said, view.now, is_state=is_state)
+            for result in step(view):
+                self.episodes.take(name_of(rule), result, view.now, is_state=is_state)
         except Exception:  # a bug in a rule must not stop the broker
             if rule not in self._failed:
                 self._failed.add(rule)
                 LOG.exception("The rule %s has a bug", name_of(rule))
 
 
-def _hear(rule: Rule, happening: object, view: View) -> Said:
-    if isinstance(happening, Asked):
-        return rule.asked(happening, view)
-    if isinstance(happening, Answered):
-        return rule.answered(happening, view)
-    return rule.happened(happening, view)
+def _deliver(rule: Rule, event: object, view: View) -> Findings:
+    if isinstance(event, SampledRequest):
+        return rule.on_request(event, view)
+    if isinstance(event, SampledResponse):
+        return rule.on_response(event, view)
+    return rule.on_event(event, view)

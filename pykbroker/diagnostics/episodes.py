@@ -3,18 +3,18 @@
 from collections import deque
 from collections.abc import Hashable, Iterator
 
-from pykbroker.diagnostics.rule import Over, Sentence
+from pykbroker.diagnostics.rule import Finding, Over
 
-MOST_OPEN = 100  # open episodes per rule
-MOST_KEPT = 500
+MAX_OPEN_EPISODES = 100  # open episodes per rule
+MAX_REPORTED_EPISODES = 500
 
 
 class Episode:
     """One occurrence of a problem, with its latest finding. Times are monotonic seconds."""
 
-    def __init__(self, rule: str, sentence: Sentence, now: float) -> None:
+    def __init__(self, rule: str, finding: Finding, now: float) -> None:
         self.rule = rule
-        self.sentence = sentence
+        self.finding = finding
         self.first = self.latest = now
         self.count = 0
         self.is_state = False  # true if the finding came from Rule.sweep()
@@ -24,10 +24,10 @@ class Episode:
 
     @property
     def is_certain(self) -> bool:
-        return self.count >= self.sentence.times and self.latest - self.first >= self.sentence.after
+        return self.count >= self.finding.times and self.latest - self.first >= self.finding.after
 
     def shares_a_name(self, other: "Episode") -> bool:
-        own, theirs = self.sentence, other.sentence
+        own, theirs = self.finding, other.finding
         if own.group is not None and theirs.group is not None:
             return own.group == theirs.group
         return own.client is not None and own.client == theirs.client
@@ -37,7 +37,7 @@ class Episodes:
     """Tracks the open episodes and the most recently reported ones. `causes` has Rule.CAUSED_BY by rule name."""
 
     def __init__(self, causes: dict[str, tuple[str, ...]]) -> None:
-        self.told: deque[Episode] = deque(maxlen=MOST_KEPT)
+        self.reported: deque[Episode] = deque(maxlen=MAX_REPORTED_EPISODES)
         self._causes = causes
         self._open: dict[str, dict[Hashable, Episode]] = {rule: {} for rule in causes}
         self._ended: list[Episode] = []
@@ -47,18 +47,18 @@ class Episodes:
         """Returns the open episodes, except unreported ones that another open episode explains."""
         return [one for own in self._open.values() for one in own.values() if one.id or not self._has_cause(one)]
 
-    def take(self, rule: str, said: Sentence | Over, now: float, *, is_state: bool = False) -> None:
+    def take(self, rule: str, result: Finding | Over, now: float, *, is_state: bool = False) -> None:
         own = self._open[rule]
-        episode = own.get(said.subject)
-        if isinstance(said, Over):
+        episode = own.get(result.subject)
+        if isinstance(result, Over):
             if episode is not None:
-                self._end(episode, is_silent=said.is_silent)
+                self._end(episode, is_silent=result.is_silent)
             return
         if episode is None:
-            if len(own) >= MOST_OPEN:
+            if len(own) >= MAX_OPEN_EPISODES:
                 return
-            episode = own[said.subject] = Episode(rule, said, now)
-        episode.sentence, episode.latest, episode.is_state = said, now, is_state
+            episode = own[result.subject] = Episode(rule, result, now)
+        episode.finding, episode.latest, episode.is_state = result, now, is_state
         episode.count = max(episode.count, 1) if is_state else episode.count + 1
 
     def settle(self, now: float) -> Iterator[Episode]:
@@ -67,10 +67,10 @@ class Episodes:
             is_stale = episode.is_state and episode.latest < now
             if not episode.id and episode.is_certain and not is_stale:
                 episode.id = self._count = self._count + 1
-                self.told.append(episode)
+                self.reported.append(episode)
                 yield episode
         for episode in [one for own in self._open.values() for one in own.values()]:
-            if now - episode.latest > (0 if episode.is_state else episode.sentence.lasts):
+            if now - episode.latest > (0 if episode.is_state else episode.finding.lasts):
                 self._end(episode, is_silent=not episode.is_state)
         ended, self._ended = self._ended, []
         yield from ended
@@ -80,7 +80,7 @@ class Episodes:
         return any(map(episode.shares_a_name, causes))
 
     def _end(self, episode: Episode, *, is_silent: bool) -> None:
-        del self._open[episode.rule][episode.sentence.subject]
+        del self._open[episode.rule][episode.finding.subject]
         episode.has_ended, episode.ends_silently = True, is_silent
         if episode.id:
             self._ended.append(episode)

@@ -4,13 +4,15 @@ from functools import lru_cache
 from typing import NamedTuple
 
 from pykbroker.capture.entries import errors_in
-from pykbroker.diagnostics.requests import Answered
+from pykbroker.diagnostics.requests import SampledResponse
 from pykbroker.diagnostics.view import View
 from pykbroker.ids import Uuid
 from pykbroker.protocol.apis import API_TABLE, ApiKey
 from pykbroker.protocol.message import Struct
 
-AFTER_LOGIN = tuple(set(API_TABLE) - {ApiKey.API_VERSIONS, ApiKey.SASL_HANDSHAKE, ApiKey.SASL_AUTHENTICATE})
+APIS_AFTER_AUTHENTICATION = tuple(
+    set(API_TABLE) - {ApiKey.API_VERSIONS, ApiKey.SASL_HANDSHAKE, ApiKey.SASL_AUTHENTICATE}
+)
 
 
 class ErrorRow(NamedTuple):
@@ -26,7 +28,7 @@ class ErrorRow(NamedTuple):
 
 
 @lru_cache(maxsize=1)  # several rules read the same response
-def error_rows(answered: Answered) -> tuple[ErrorRow, ...]:
+def error_rows(answered: SampledResponse) -> tuple[ErrorRow, ...]:
     """Returns the first entry for each error code."""
     by_code: dict[int, ErrorRow] = {}
     for code, within in () if answered.response is None else errors_in(answered.response):

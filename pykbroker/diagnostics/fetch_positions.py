@@ -1,19 +1,19 @@
 """Finds the offsets that a Fetch request reads, and the consumer's group."""
 
-from pykbroker.diagnostics.requests import Asked, Peer
+from pykbroker.diagnostics.requests import Peer, SampledRequest
 from pykbroker.diagnostics.view import View
 from pykbroker.ids import TopicPartition
 
-MOST_PARTITIONS = 500  # partitions that a rule examines in one step
+MAX_PARTITIONS = 500  # partitions that a rule examines in one step
 
 
-def positions(asked: Asked, view: View) -> dict[TopicPartition, int] | None:
+def positions(asked: SampledRequest, view: View) -> dict[TopicPartition, int] | None:
     """Returns the fetch offsets, including the fetch session's. Returns None if they are unreadable or too many."""
     if (request := asked.request) is None:
         return None
     session = view.broker.fetch_sessions.get(request.session_id)
     rows = session.rows.values() if session else ()
-    if max(len(rows), sum(len(topic.partitions) for topic in request.topics)) > MOST_PARTITIONS:
+    if max(len(rows), sum(len(topic.partitions) for topic in request.topics)) > MAX_PARTITIONS:
         return None
     found = {TopicPartition(row.name, row.partition): row.fetch_offset for row in rows if row.name}
     for topic in request.topics:

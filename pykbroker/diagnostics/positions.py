@@ -10,17 +10,17 @@ from itertools import islice
 from typing import ClassVar, NamedTuple
 
 from pykbroker.diagnostics.recent import Recent
-from pykbroker.diagnostics.requests import Answered, Asked, Closed, Peer
-from pykbroker.diagnostics.rule import Rule, Said
+from pykbroker.diagnostics.requests import Closed, Peer, SampledRequest, SampledResponse
+from pykbroker.diagnostics.rule import Findings, Rule
 from pykbroker.diagnostics.starts import Identified, Start
 from pykbroker.diagnostics.view import View
 from pykbroker.ids import TopicPartition
 from pykbroker.protocol.apis import ApiKey
 
 LATEST, EARLIEST = -1, -2  # special timestamps in a ListOffsets request
-_MOST_ROWS = 64  # partitions tracked per request
-_MOST_KEPT = 1000
-_LONGEST_START = 10.0  # seconds from OffsetFetch to the first Fetch
+_MAX_PARTITIONS = 64  # partitions tracked per request
+_MAX_ENTRIES = 1000
+_MAX_START_SECONDS = 10.0  # seconds from OffsetFetch to the first Fetch
 
 
 class Fetched(NamedTuple):
@@ -42,20 +42,22 @@ class PositionRule(Rule):
     """The base of rules that need to know a group's position in a partition."""
 
     APIS: ClassVar[tuple[int, ...]] = (ApiKey.OFFSET_FETCH, ApiKey.LIST_OFFSETS, ApiKey.FETCH)
-    HAPPENINGS = (Closed, Identified)
-    HEARS_STRANGERS: ClassVar[bool] = False  # if true, started() and fetched() also get consumers of unknown groups
+    EVENTS = (Closed, Identified)
+    INCLUDES_UNKNOWN_GROUPS: ClassVar[bool] = (
+        False  # if true, started() and fetched() also get consumers of unknown groups
+    )
 
     def __init__(self) -> None:
-        self._lookups: Recent[tuple[str, str, TopicPartition], _Lookup] = Recent(_MOST_KEPT)
-        self._listed: Recent[tuple[Peer, TopicPartition], dict[int, int]] = Recent(_MOST_KEPT)
-        self._fetching: Recent[tuple[Peer, TopicPartition], Start | None] = Recent(_MOST_KEPT)
-        self._connected: Recent[Peer, None] = Recent(_MOST_KEPT)
-        self._suspects: Recent[Start, None] = Recent(_MOST_KEPT)
+        self._lookups: Recent[tuple[str, str, TopicPartition], _Lookup] = Recent(_MAX_ENTRIES)
+        self._listed: Recent[tuple[Peer, TopicPartition], dict[int, int]] = Recent(_MAX_ENTRIES)
+        self._fetching: Recent[tuple[Peer, TopicPartition], Start | None] = Recent(_MAX_ENTRIES)
+        self._connected: Recent[Peer, None] = Recent(_MAX_ENTRIES)
+        self._suspects: Recent[Start, None] = Recent(_MAX_ENTRIES)
 
     def started(self, start: Start, view: View) -> None:
         """Handles a consumer's first Fetch of a partition. Subclasses override it."""
 
-    def fetched(self, start: Start, fetched: Fetched, view: View) -> Said:
+    def fetched(self, start: Start, fetched: Fetched, view: View) -> Findings:
         """Handles a sampled Fetch response to a consumer that was passed to started(). Subclasses override it."""
         return ()
 
@@ -64,21 +66,21 @@ class PositionRule(Rule):
         self._suspects[stranger] = None
         view.suspects.append(stranger)
 
-    def identified(self, start: Start, committed: dict[int, int], view: View) -> Said:
+    def identified(self, start: Start, committed: dict[int, int], view: View) -> Findings:
         """Handles a result of ask_for_group(). `start.group` is now set. Subclasses override it."""
         return ()
 
     def is_connected(self, peer: Peer) -> bool:
         return peer in self._connected
 
-    def happened(self, happening: object, view: View) -> Said:
-        if isinstance(happening, Closed):
-            self._connected.pop(happening.peer, None)
-        elif isinstance(happening, Identified) and (start := happening.start) in self._suspects:
+    def on_event(self, event: object, view: View) -> Findings:
+        if isinstance(event, Closed):
+            self._connected.pop(event.peer, None)
+        elif isinstance(event, Identified) and (start := event.start) in self._suspects:
             del self._suspects[start]
             # Skip a group that this broker coordinates: it saw all of the consumer's requests, and they did not match.
-            if view.group(happening.group) is None and not self._has_namesake(start):
-                return self.identified(start._replace(group=happening.group), happening.committed, view)
+            if view.group(event.group) is None and not self._has_namesake(start):
+                return self.identified(start._replace(group=event.group), event.committed, view)
         return ()
 
     def _has_namesake(self, start: Start) -> bool:
@@ -87,7 +89,7 @@ class PositionRule(Rule):
         others = (one for one in self._connected if (one.client, one.host) == (own.client, own.host) and one != own)
         return any((one, start.partition) in self._fetching for one in others)
 
-    def asked(self, asked: Asked, view: View) -> Said:
+    def on_request(self, asked: SampledRequest, view: View) -> Findings:
         if asked.key != ApiKey.FETCH:
             return ()
         peer = asked.peer
@@ -101,7 +103,7 @@ class PositionRule(Rule):
                 self.started(start, view)
         return ()
 
-    def answered(self, answered: Answered, view: View) -> Said:
+    def on_response(self, answered: SampledResponse, view: View) -> Findings:
         if answered.key == ApiKey.OFFSET_FETCH:
             self._note_lookups(answered, view)
         elif answered.key == ApiKey.LIST_OFFSETS:
@@ -110,25 +112,27 @@ class PositionRule(Rule):
             for start, fetched in self._results(answered, view):
                 yield from self.fetched(start, fetched, view)
 
-    def _note_lookups(self, answered: Answered, view: View) -> None:
+    def _note_lookups(self, answered: SampledResponse, view: View) -> None:
         peer = answered.asked.peer
         self._connected[peer] = None
-        for group, partition, committed in islice(committed_offsets(answered, view), _MOST_ROWS):
+        for group, partition, committed in islice(committed_offsets(answered, view), _MAX_PARTITIONS):
             key = peer.client, peer.host, partition
             other = self._lookups.get(key)
             is_unclear = other is not None and other.group != group and self._is_current(other, view)
             self._lookups[key] = _Lookup(None if is_unclear else group, committed, peer, view.now)
 
     def _is_current(self, lookup: _Lookup, view: View) -> bool:
-        is_fresh = max(view.now - _LONGEST_START, view.incomplete_at) < lookup.at
+        is_fresh = max(view.now - _MAX_START_SECONDS, view.incomplete_at) < lookup.at
         return is_fresh and self.is_connected(lookup.peer)
 
-    def _note_listed(self, answered: Answered) -> None:
+    def _note_listed(self, answered: SampledResponse) -> None:
         request, response = answered.asked.request, answered.response
         if request is None or response is None:
             return
         wanted = {(one.name, row.partition_index): row.timestamp for one in request.topics for row in one.partitions}
-        for topic, row in islice(((one.name, row) for one in response.topics for row in one.partitions), _MOST_ROWS):
+        for topic, row in islice(
+            ((one.name, row) for one in response.topics for row in one.partitions), _MAX_PARTITIONS
+        ):
             timestamp = wanted.get((topic, row.partition_index))
             if not row.error_code and timestamp in (LATEST, EARLIEST):
                 key = answered.asked.peer, TopicPartition(topic, row.partition_index)
@@ -143,7 +147,7 @@ class PositionRule(Rule):
         # A client that lists both the earliest and the latest offset, or fetches at another offset, seeks manually.
         reset = next(iter(listed)) if list(listed.values()) == [offset] else None
         if lookup is None or lookup.group is None or not self._is_current(lookup, view):
-            is_heard = self.HEARS_STRANGERS and len(view.broker.image.brokers) > 1
+            is_heard = self.INCLUDES_UNKNOWN_GROUPS and len(view.broker.image.brokers) > 1
             return Start("", peer, partition, topic.id, offset, reset) if is_heard else None
         del self._lookups[peer.client, peer.host, partition]
         if offset == lookup.committed:
@@ -152,7 +156,7 @@ class PositionRule(Rule):
             return Start(lookup.group, peer, partition, topic.id, offset, reset)
         return None
 
-    def _results(self, answered: Answered, view: View) -> Iterator[tuple[Start, Fetched]]:
+    def _results(self, answered: SampledResponse, view: View) -> Iterator[tuple[Start, Fetched]]:
         asked = answered.asked
         offsets = dict(_fetch_offsets(asked, view))
         starts = {one: start for one in offsets if (start := self._fetching.get((asked.peer, one)))}
@@ -172,7 +176,7 @@ class PositionRule(Rule):
                     yield start, Fetched(offsets[start.partition], row.error_code, bool(row.records))
 
 
-def committed_offsets(answered: Answered, view: View) -> Iterator[tuple[str, TopicPartition, int]]:
+def committed_offsets(answered: SampledResponse, view: View) -> Iterator[tuple[str, TopicPartition, int]]:
     """Yields group, partition and offset from a consumer's OffsetFetch (one group, with explicit partitions)."""
     request, response = answered.asked.request, answered.response
     if request is None or response is None:
@@ -197,8 +201,8 @@ def committed_now(start: Start, view: View) -> int:
     return -1 if found is None else found.offset
 
 
-def _fetch_offsets(asked: Asked, view: View) -> Iterator[tuple[TopicPartition, int]]:
+def _fetch_offsets(asked: SampledRequest, view: View) -> Iterator[tuple[TopicPartition, int]]:
     topics = () if asked.request is None else asked.request.topics
-    for topic, row in islice(((one, row) for one in topics for row in one.partitions), _MOST_ROWS):
+    for topic, row in islice(((one, row) for one in topics for row in one.partitions), _MAX_PARTITIONS):
         if name := view.topic_name(topic.topic, topic.topic_id):
             yield TopicPartition(name, row.partition), row.fetch_offset

@@ -8,14 +8,14 @@ V = TypeVar("V")
 
 
 class Recent(OrderedDict[K, V]):
-    """A dict that keeps only the `most` entries that were set most recently."""
+    """A dict that keeps only the `max_size` entries that were set most recently."""
 
-    def __init__(self, most: int = 500) -> None:
+    def __init__(self, max_size: int = 500) -> None:
         super().__init__()
-        self._most = most
+        self._max_size = max_size
 
     def __setitem__(self, key: K, value: V) -> None:
         super().__setitem__(key, value)
         self.move_to_end(key)
-        if len(self) > self._most:
+        if len(self) > self._max_size:
             self.popitem(last=False)

@@ -4,15 +4,15 @@ from typing import ClassVar, NamedTuple
 
 from pykbroker.diagnostics.events.connections import Caller
 from pykbroker.diagnostics.recent import Recent
-from pykbroker.diagnostics.requests import Asked
-from pykbroker.diagnostics.rule import Over, Rule, Said, Sentence
+from pykbroker.diagnostics.requests import SampledRequest
+from pykbroker.diagnostics.rule import Finding, Findings, Over, Rule
 from pykbroker.diagnostics.view import View
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.text import words
 
 _LASTS = 60.0  # seconds
 # Seconds without a rejection that end an episode. librdkafka retries within 10 s, and clients may share an id.
-_QUIET = 12.0
+_QUIET_SECONDS = 12.0
 
 
 class _Refusals(NamedTuple):
@@ -27,7 +27,7 @@ class RefusalRule(Rule):
     def __init__(self) -> None:
         self._refusals: Recent[tuple[str, str, int], _Refusals] = Recent()
 
-    def refused(self, caller: Caller, predicate: str, view: View) -> Said:
+    def refused(self, caller: Caller, predicate: str, view: View) -> Findings:
         """Counts a rejection, and yields a finding after IN_A_ROW. `predicate` is the text after the client's name."""
         subject = caller.client, caller.host, caller.port
         before = self._refusals.get(subject)
@@ -35,17 +35,17 @@ class RefusalRule(Rule):
         self._refusals[subject] = _Refusals(in_a_row, view.now)
         if in_a_row >= self.IN_A_ROW:
             text = f"{words.client(caller.client, caller.host)} {predicate}"
-            yield Sentence(subject, text, "error", client=caller.client or None, lasts=_LASTS)
+            yield Finding(subject, text, "error", client=caller.client or None, lasts=_LASTS)
 
-    def asked(self, asked: Asked, view: View) -> Said:
+    def on_request(self, asked: SampledRequest, view: View) -> Findings:
         peer = asked.peer
         for client in (peer.client, ""):  # a TLS hello has no client.id
             if before := self._refusals.get(subject := (client, peer.host, peer.local_port)):
                 self._refusals[subject] = before._replace(in_a_row=0)
         return ()
 
-    def sweep(self, view: View) -> Said:
+    def sweep(self, view: View) -> Findings:
         for subject, (in_a_row, latest) in list(self._refusals.items()):
-            if view.now - latest > (_LASTS if in_a_row else _QUIET):
+            if view.now - latest > (_LASTS if in_a_row else _QUIET_SECONDS):
                 del self._refusals[subject]
                 yield Over(subject, is_silent=in_a_row > 0)

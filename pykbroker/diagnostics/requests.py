@@ -33,7 +33,7 @@ def peer_of(session: Session, client_id: str | None) -> Peer:
     return Peer(short_client_id(client_id), *ends, session.listener_name, session.principal)
 
 
-class Asked(Exchange):
+class SampledRequest(Exchange):
     """A sampled request, which arrived `at` this time of the broker's clock. `head` has its first bytes.
 
     `is_busy`: the connection sends so many requests of this API that the next ones are not sampled for a while."""
@@ -60,10 +60,10 @@ class Asked(Exchange):
         return None if len(self.head) < self.request_bytes else super().request
 
 
-class Answered:
+class SampledResponse:
     """The response to a sampled request. `size` is in bytes."""
 
-    def __init__(self, asked: Asked) -> None:
+    def __init__(self, asked: SampledRequest) -> None:
         self.asked, self.key, self.size = asked, asked.key, asked.response_bytes
 
     @cached_property

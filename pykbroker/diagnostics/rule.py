@@ -3,11 +3,11 @@
 from collections.abc import Hashable, Iterable
 from typing import ClassVar, Literal, NamedTuple
 
-from pykbroker.diagnostics.requests import Answered, Asked
+from pykbroker.diagnostics.requests import SampledRequest, SampledResponse
 from pykbroker.diagnostics.view import View
 
 
-class Sentence(NamedTuple):
+class Finding(NamedTuple):
     """A problem that a rule has found. Findings with the same rule and `subject` form one episode.
 
     The episode is reported after `times` findings that span at least `after` seconds. It ends `lasts` seconds after
@@ -32,26 +32,26 @@ class Over(NamedTuple):
     is_silent: bool = False
 
 
-Said = Iterable[Sentence | Over]
+Findings = Iterable[Finding | Over]
 
 
 class Rule:
     """Detects one problem, without I/O and with bounded state. A rule's public name is its file name."""
 
     APIS: ClassVar[tuple[int, ...]] = ()  # the APIs whose sampled requests and responses the rule receives
-    HAPPENINGS: ClassVar[tuple[type, ...]] = ()  # the event types that the rule receives
+    EVENTS: ClassVar[tuple[type, ...]] = ()  # the event types that the rule receives
     # This rule is not reported while one of the named rules has an open episode for the same group or client.
     CAUSED_BY: ClassVar[tuple[str, ...]] = ()
 
-    def asked(self, asked: Asked, view: View) -> Said:
+    def on_request(self, asked: SampledRequest, view: View) -> Findings:
         return ()
 
-    def answered(self, answered: Answered, view: View) -> Said:
+    def on_response(self, answered: SampledResponse, view: View) -> Findings:
         return ()
 
-    def happened(self, happening: object, view: View) -> Said:
+    def on_event(self, event: object, view: View) -> Findings:
         return ()
 
-    def sweep(self, view: View) -> Said:
+    def sweep(self, view: View) -> Findings:
         """Returns findings about the broker's current state. Called once a second."""
         return ()

@@ -8,7 +8,7 @@ from itertools import islice
 from pykbroker.capture.exchange import Arrival
 from pykbroker.capture.tap import Subscriber, resume
 from pykbroker.diagnostics.events.journal import Journal
-from pykbroker.diagnostics.requests import Answered, Asked, Closed, peer_of
+from pykbroker.diagnostics.requests import Closed, SampledRequest, SampledResponse, peer_of
 from pykbroker.dispatch.session import Session
 from pykbroker.protocol.apis import ApiKey
 
@@ -29,7 +29,7 @@ _MAX_FIRST_PRODUCES = 128  # per sweep, for all connections together
 _MAX_RESUMED = 16  # busy connections that are sampled again after a sweep
 
 
-class Sampler(Subscriber[Asked]):
+class Sampler(Subscriber[SampledRequest]):
     def __init__(self, journal: Journal) -> None:
         self._journal = journal
         self._left: dict[Session, dict[int, int]] = {}
@@ -38,17 +38,17 @@ class Sampler(Subscriber[Asked]):
         self._produces: dict[Session, int] = {}  # the number of first Produce requests sampled so far
         self._busy: dict[Session, set[int]] = {}  # the APIs skipped for each busy connection, oldest first
 
-    def capture(self, arrival: Arrival) -> Asked | None:
-        return None if arrival.key in self._busy.get(arrival.session, ()) else Asked(arrival)
+    def capture(self, arrival: Arrival) -> SampledRequest | None:
+        return None if arrival.key in self._busy.get(arrival.session, ()) else SampledRequest(arrival)
 
-    def on_begin(self, exchange: Asked, session: Session) -> None:
+    def on_begin(self, exchange: SampledRequest, session: Session) -> None:
         is_extra = exchange.key == ApiKey.PRODUCE and self._take_first_produce(session, exchange.request_bytes)
         exchange.is_busy = not is_extra and self._count(session, exchange.key) <= 0
         self._journal.note(exchange, exchange.held)
 
-    def on_end(self, exchange: Asked) -> None:
+    def on_end(self, exchange: SampledRequest) -> None:
         if not exchange.is_broken:
-            self._journal.note(Answered(exchange), exchange.held - len(exchange.head))
+            self._journal.note(SampledResponse(exchange), exchange.held - len(exchange.head))
 
     def on_close(self, session: Session) -> None:
         self._left.pop(session, None)

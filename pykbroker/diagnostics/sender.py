@@ -2,11 +2,11 @@
 
 from typing import NamedTuple
 
-from pykbroker.diagnostics.requests import Asked
+from pykbroker.diagnostics.requests import SampledRequest
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.record.batch import HEADER_SIZE, unpack_header
 
-OF_PRODUCERS = (
+PRODUCER_APIS = (
     ApiKey.PRODUCE,
     ApiKey.INIT_PRODUCER_ID,
     ApiKey.ADD_PARTITIONS_TO_TXN,
@@ -22,8 +22,8 @@ class Sender(NamedTuple):
     epoch: int
 
 
-def sender_of(asked: Asked) -> Sender | None:
-    """Returns the producer of a request in OF_PRODUCERS, or None if it has no producer id or is unreadable."""
+def sender_of(asked: SampledRequest) -> Sender | None:
+    """Returns the producer of a request in PRODUCER_APIS, or None if it has no producer id or is unreadable."""
     if (request := asked.request) is None:
         return None
     if asked.key == ApiKey.PRODUCE:

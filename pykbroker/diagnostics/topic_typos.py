@@ -5,7 +5,7 @@ from typing import NamedTuple
 from pykbroker.diagnostics.events.topics import TopicsAutoCreated, TopicsDeleted
 from pykbroker.diagnostics.fetch_positions import positions
 from pykbroker.diagnostics.recent import Recent
-from pykbroker.diagnostics.requests import Asked
+from pykbroker.diagnostics.requests import SampledRequest
 from pykbroker.diagnostics.view import View
 from pykbroker.text.near_names import spellings
 
@@ -24,7 +24,7 @@ class Creator(NamedTuple):
 class TopicTypos:
     """Finds topics with similar names. The cost depends on the length of the name, not on the number of topics."""
 
-    HAPPENINGS = (TopicsAutoCreated, TopicsDeleted)
+    EVENTS = (TopicsAutoCreated, TopicsDeleted)
 
     def __init__(self) -> None:
         self.creators: Recent[str, Creator] = Recent()
@@ -33,17 +33,17 @@ class TopicTypos:
         self._found: Recent[str, tuple[float, list[str]]] = Recent()
         self._searches = 0
 
-    def happened(self, happening: object) -> None:
-        if isinstance(happening, TopicsAutoCreated):
+    def on_event(self, event: object) -> None:
+        if isinstance(event, TopicsAutoCreated):
             self._creations += 1
-            for name in happening.names:
-                self.creators[name] = Creator(happening.client, happening.host, self._creations)
-        elif isinstance(happening, TopicsDeleted):
-            for name in happening.names:
+            for name in event.names:
+                self.creators[name] = Creator(event.client, event.host, self._creations)
+        elif isinstance(event, TopicsDeleted):
+            for name in event.names:
                 self.creators.pop(name, None)
                 self.fetched_at.pop(name, None)
 
-    def fetched(self, asked: Asked, view: View) -> set[str]:
+    def fetched(self, asked: SampledRequest, view: View) -> set[str]:
         """Records and returns the topics of a Fetch request."""
         topics = {partition.topic for partition in positions(asked, view) or ()}
         for topic in topics:

@@ -10,7 +10,7 @@ import trio
 from pykbroker.diagnostics.event import Event
 from pykbroker.diagnostics.events.journal import Journal
 from pykbroker.diagnostics.events.topics import MAX_TOPICS, PartitionsAdded, TopicsDeleted
-from pykbroker.diagnostics.requests import Answered, Asked, Closed
+from pykbroker.diagnostics.requests import Closed, SampledRequest, SampledResponse
 from pykbroker.diagnostics.sampling import Sampler
 from pykbroker.pending import Turn, in_thread
 
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 
 LOG = logging.getLogger("pykbroker.why")
 INTERVAL = 1.0  # seconds
-_MOST_SUSPECTS = 64  # consumers whose group is looked up in one round
+_MAX_SUSPECTS = 64  # consumers whose group is looked up in one round
 
 
 class Why:
@@ -83,19 +83,19 @@ class Why:
                 if not self.journal.entries:
                     return
                 self._diagnosis = await in_thread(_load_rules)
-            happenings, view = self.journal.take(), self.view()
+            events, view = self.journal.take(), self.view()
             self.sampler.resume()
             turn = Turn(self._broker.clock.monotonic)
-            for _ in self._diagnosis.play(happenings, view):
+            for _ in self._diagnosis.play(events, view):
                 if turn.is_over:
                     await turn.pass_on()
-            self._suspects = [*self._suspects, *view.suspects][-_MOST_SUSPECTS:]
+            self._suspects = [*self._suspects, *view.suspects][-_MAX_SUSPECTS:]
             for episode in self._diagnosis.episodes.settle(view.now):
-                self._tell(episode)
+                self._report(episode)
 
     async def conclude(self) -> None:
         """Runs a last sweep at shutdown, so that rejections and failures of the last second are still reported."""
-        if not all(isinstance(one, (Asked, Answered, Closed)) for _, one in self.journal.entries):
+        if not all(isinstance(one, (SampledRequest, SampledResponse, Closed)) for _, one in self.journal.entries):
             await self.sweep()
 
     def view(self) -> "View":
@@ -105,20 +105,20 @@ class Why:
 
     def events(self) -> list[Event]:
         """Returns the recently reported problems, the newest last."""
-        return [] if self._diagnosis is None else [self._event(one) for one in self._diagnosis.episodes.told]
+        return [] if self._diagnosis is None else [self._event(one) for one in self._diagnosis.episodes.reported]
 
     def open_events(self) -> list[Event]:
         """Returns the current problems, including those that have not lasted long enough to be reported."""
         episodes = [] if self._diagnosis is None else self._diagnosis.episodes.open()
-        return [self._event(one) for one in episodes if one.id or one.count >= one.sentence.times]
+        return [self._event(one) for one in episodes if one.id or one.count >= one.finding.times]
 
     def _event(self, episode: "Episode") -> Event:
-        clock, said = self._broker.clock, episode.sentence
+        clock, finding = self._broker.clock, episode.finding
         began = round(clock.wall_ms() / 1000 - (clock.monotonic() - episode.first), 3)
-        state = began, said.level, episode.count, episode.has_ended
-        return Event(episode.id, episode.rule, said.text, *state, said.group, said.topic, said.client)
+        state = began, finding.level, episode.count, episode.has_ended
+        return Event(episode.id, episode.rule, finding.text, *state, finding.group, finding.topic, finding.client)
 
-    def _tell(self, episode: "Episode") -> None:
+    def _report(self, episode: "Episode") -> None:
         event = self._event(episode)
         if not event.ended:
             # The log level ERROR is reserved for the broker's own failures.

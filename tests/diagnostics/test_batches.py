@@ -9,7 +9,7 @@ import pytest
 
 from pykbroker.capture.exchange import Arrival
 from pykbroker.diagnostics.batches import stored_batch, stored_batches
-from pykbroker.diagnostics.requests import Answered, Asked
+from pykbroker.diagnostics.requests import SampledRequest, SampledResponse
 from pykbroker.ids import Uuid
 from pykbroker.metadata.topics import TopicImage, TopicsImage
 from pykbroker.protocol.messages.produce import PartitionProduceData, ProduceRequest, TopicProduceData
@@ -28,7 +28,7 @@ def frame(version, codec=0):
 
 
 def answered(head, version):
-    return Answered(Asked(Arrival(Mock(), memoryview(head), 0.0, 0, version, 1, None)))
+    return SampledResponse(SampledRequest(Arrival(Mock(), memoryview(head), 0.0, 0, version, 1, None)))
 
 
 def read(head, version):

@@ -1,13 +1,13 @@
 """Told once, counted when repeated, ended when over."""
 
-from pykbroker.diagnostics.episodes import MOST_KEPT, MOST_OPEN, Episodes
-from pykbroker.diagnostics.rule import Over, Sentence
+from pykbroker.diagnostics.episodes import MAX_OPEN_EPISODES, MAX_REPORTED_EPISODES, Episodes
+from pykbroker.diagnostics.rule import Finding, Over
 
 
 def play(episodes, now, *said, rule="cause", is_state=False):
     for one in said:
         episodes.take(rule, one, now, is_state=is_state)
-    return [(one.sentence.text, one.count, one.has_ended) for one in episodes.settle(now)]
+    return [(one.finding.text, one.count, one.has_ended) for one in episodes.settle(now)]
 
 
 def fresh():
@@ -15,7 +15,7 @@ def fresh():
 
 
 def test_a_repeated_sentence_is_told_once_and_ends_when_it_stops():
-    episodes, said = fresh(), Sentence("a", "text", times=2, lasts=10)
+    episodes, said = fresh(), Finding("a", "text", times=2, lasts=10)
     assert play(episodes, 0, said) == []
     assert play(episodes, 1, said) == [("text", 2, False)]
     assert play(episodes, 2, said) == play(episodes, 12) == []
@@ -23,26 +23,26 @@ def test_a_repeated_sentence_is_told_once_and_ends_when_it_stops():
 
 
 def test_a_state_is_told_when_it_has_held_without_a_break():
-    episodes, said = fresh(), Sentence("a", "text", after=5)
+    episodes, said = fresh(), Finding("a", "text", after=5)
     assert play(episodes, 0, said, is_state=True) == play(episodes, 4) == play(episodes, 6, said, is_state=True) == []
     assert play(episodes, 11, said, is_state=True) == [("text", 1, False)]
     assert play(episodes, 12) == [("text", 1, True)]
 
 
 def test_what_is_over_before_it_is_told_stays_untold():
-    assert play(fresh(), 0, Sentence("a", "text"), Over("a")) == []
+    assert play(fresh(), 0, Finding("a", "text"), Over("a")) == []
 
 
 def test_a_consequence_is_silent_beside_its_cause():
     episodes = fresh()
-    play(episodes, 0, Sentence("a", "died", group="billing"))
-    same, other = Sentence("b", "same", group="billing"), Sentence("c", "other", group="mail")
+    play(episodes, 0, Finding("a", "died", group="billing"))
+    same, other = Finding("b", "same", group="billing"), Finding("c", "other", group="mail")
     assert play(episodes, 1, same, other, rule="consequence") == [("other", 1, False)]
 
 
 def test_endless_subjects_take_bounded_room():
     episodes = fresh()
     for now in range(0, 2000, 100):
-        play(episodes, now, *(Sentence((now, number), "text") for number in range(500)))
-        assert len(episodes.open()) <= MOST_OPEN
-    assert len(episodes.told) == MOST_KEPT
+        play(episodes, now, *(Finding((now, number), "text") for number in range(500)))
+        assert len(episodes.open()) <= MAX_OPEN_EPISODES
+    assert len(episodes.reported) == MAX_REPORTED_EPISODES

@@ -6,7 +6,7 @@ import sys
 import pytest
 
 from pykbroker.diagnostics import why_loop
-from pykbroker.diagnostics.requests import Asked
+from pykbroker.diagnostics.requests import SampledRequest
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.messages.list_offsets import ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic
 from pykbroker.protocol.messages.metadata import MetadataRequest, MetadataRequestTopic
@@ -29,7 +29,9 @@ def kafka(monkeypatch):
 
 
 def noted(why):
-    return [one.is_busy for _, one in why.journal.entries if isinstance(one, Asked) and one.key == ApiKey.PRODUCE]
+    return [
+        one.is_busy for _, one in why.journal.entries if isinstance(one, SampledRequest) and one.key == ApiKey.PRODUCE
+    ]
 
 
 @pytest.mark.slow

@@ -5,8 +5,8 @@ from contextvars import ContextVar
 
 from pykbroker.clock import Clock
 
-MOST_HAPPENINGS = 2000
-MOST_BYTES = 2 * 1024 * 1024
+MAX_EVENTS = 2000
+MAX_BYTES = 2 * 1024 * 1024
 
 
 class Journal:
@@ -21,12 +21,12 @@ class Journal:
         self.entries: deque[tuple[float, object]] = deque()
         self.incomplete_at = float("-inf")
 
-    def note(self, happening: object, size: int = 0) -> None:
+    def note(self, event: object, size: int = 0) -> None:
         """Adds an event, or drops it if the journal is full. `size` is the bytes of client data that it holds."""
         now = self._clock.monotonic()
-        if len(self.entries) < MOST_HAPPENINGS and self._size + size <= MOST_BYTES:
+        if len(self.entries) < MAX_EVENTS and self._size + size <= MAX_BYTES:
             self._size += size
-            self.entries.append((now, happening))
+            self.entries.append((now, event))
         else:
             self.incomplete_at = now
 
@@ -39,7 +39,7 @@ class Journal:
 JOURNAL: ContextVar[Journal | None] = ContextVar("journal", default=None)
 
 
-def note(happening: object) -> None:
+def note(event: object) -> None:
     """Records an event in the current broker's journal, if any. Use it for rare events, not for every request."""
     if (journal := JOURNAL.get()) is not None:
-        journal.note(happening)
+        journal.note(event)

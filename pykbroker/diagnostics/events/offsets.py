@@ -4,11 +4,11 @@ from typing import NamedTuple
 
 from pykbroker.ids import TopicPartition
 
-MOST_PARTITIONS = 32
+MAX_PARTITIONS = 32
 
 
 class OffsetsExpired(NamedTuple):
-    """Offsets of a group expired (offsets.retention.minutes). `partitions` has at most MOST_PARTITIONS entries."""
+    """Offsets of a group expired (offsets.retention.minutes). `partitions` has at most MAX_PARTITIONS entries."""
 
     group: str
     partitions: frozenset[TopicPartition]

@@ -2,7 +2,7 @@
 
 from typing import NamedTuple
 
-from pykbroker.diagnostics.events.journal import JOURNAL, MOST_HAPPENINGS
+from pykbroker.diagnostics.events.journal import JOURNAL, MAX_EVENTS
 from pykbroker.ids import TopicPartition
 
 
@@ -23,5 +23,5 @@ class BatchRefused(NamedTuple):
 def note_refusal(refused: BatchRefused) -> None:
     """Records the event only while the journal is less than half full, because rejections can flood it."""
     journal = JOURNAL.get()
-    if journal is not None and len(journal.entries) < MOST_HAPPENINGS // 2:
+    if journal is not None and len(journal.entries) < MAX_EVENTS // 2:
         journal.note(refused, len(refused.client))

@@ -1,9 +1,9 @@
 """Reports an error that no other rule covers, if it repeats or the client disconnects right after it."""
 
-from pykbroker.diagnostics.error_rows import AFTER_LOGIN, error_rows
+from pykbroker.diagnostics.error_rows import APIS_AFTER_AUTHENTICATION, error_rows
 from pykbroker.diagnostics.recent import Recent
-from pykbroker.diagnostics.requests import Answered, Asked, Closed
-from pykbroker.diagnostics.rule import Rule, Said, Sentence
+from pykbroker.diagnostics.requests import Closed, SampledRequest, SampledResponse
+from pykbroker.diagnostics.rule import Finding, Findings, Rule
 from pykbroker.diagnostics.view import View
 from pykbroker.protocol.error_codes import RETRIABLE, ErrorCode
 from pykbroker.text import words
@@ -11,7 +11,7 @@ from pykbroker.text import words
 _TIMES = 3
 _GIVES_UP_WITHIN = 10.0  # seconds
 
-_MENDED_BY_CLIENTS = """
+_HANDLED_BY_CLIENTS = """
     BROKER_NOT_AVAILABLE ILLEGAL_GENERATION UNKNOWN_MEMBER_ID REBALANCE_IN_PROGRESS MEMBER_ID_REQUIRED
     FENCED_MEMBER_EPOCH STALE_MEMBER_EPOCH TRANSACTION_ABORTABLE OPERATION_NOT_ATTEMPTED
     OUT_OF_ORDER_SEQUENCE_NUMBER DUPLICATE_SEQUENCE_NUMBER UNKNOWN_PRODUCER_ID UNKNOWN_SUBSCRIPTION_ID
@@ -21,7 +21,7 @@ _EXPECTED_BY_TOOLS = """
     TOPIC_ALREADY_EXISTS GROUP_ID_NOT_FOUND TRANSACTIONAL_ID_NOT_FOUND RESOURCE_NOT_FOUND
     NO_REASSIGNMENT_IN_PROGRESS SECURITY_DISABLED DELEGATION_TOKEN_AUTH_DISABLED
 """
-_TOLD_BY_OTHER_RULES = """
+_REPORTED_BY_OTHER_RULES = """
     OFFSET_OUT_OF_RANGE MESSAGE_TOO_LARGE INCONSISTENT_GROUP_PROTOCOL
     FENCED_INSTANCE_ID UNRELEASED_INSTANCE_ID INVALID_PRODUCER_EPOCH PRODUCER_FENCED TOPIC_AUTHORIZATION_FAILED
     GROUP_AUTHORIZATION_FAILED CLUSTER_AUTHORIZATION_FAILED TRANSACTIONAL_ID_AUTHORIZATION_FAILED ILLEGAL_SASL_STATE
@@ -29,7 +29,7 @@ _TOLD_BY_OTHER_RULES = """
 """
 _SILENT = {
     *RETRIABLE,
-    *(ErrorCode[name] for name in (_MENDED_BY_CLIENTS + _EXPECTED_BY_TOOLS + _TOLD_BY_OTHER_RULES).split()),
+    *(ErrorCode[name] for name in (_HANDLED_BY_CLIENTS + _EXPECTED_BY_TOOLS + _REPORTED_BY_OTHER_RULES).split()),
 } - {ErrorCode.CORRUPT_MESSAGE}
 
 # Advice by error name, or by API and error name. `config` in the texts is the broker's config.
@@ -60,8 +60,8 @@ _REMEDIES = {
 
 
 class RepeatedError(Rule):
-    APIS = AFTER_LOGIN
-    HAPPENINGS = (Closed,)
+    APIS = APIS_AFTER_AUTHENTICATION
+    EVENTS = (Closed,)
     CAUSED_BY = (
         "earlier_cluster",
         "shared_transactional_id",
@@ -74,9 +74,9 @@ class RepeatedError(Rule):
 
     def __init__(self) -> None:
         # By connection: the API key, time and finding of its latest error. Removed when that API succeeds.
-        self._latest: Recent[tuple[str, int, int], tuple[int, float, Sentence]] = Recent()
+        self._latest: Recent[tuple[str, int, int], tuple[int, float, Finding]] = Recent()
 
-    def answered(self, answered: Answered, view: View) -> Said:
+    def on_response(self, answered: SampledResponse, view: View) -> Findings:
         asked = answered.asked
         connection = asked.peer.connection
         if connection in self._latest and self._latest[connection][0] == asked.key:
@@ -84,19 +84,19 @@ class RepeatedError(Rule):
         for row in error_rows(answered):
             has_them_already = row.code == ErrorCode.INVALID_PARTITIONS and asked.api == "CreatePartitions"
             if row.code not in _SILENT and not has_them_already:
-                sentence = _sentence(asked, ErrorCode(row.code).name, row.topic(view), view)
-                self._latest[connection] = asked.key, view.now, sentence
-                yield sentence
+                finding = _finding(asked, ErrorCode(row.code).name, row.topic(view), view)
+                self._latest[connection] = asked.key, view.now, finding
+                yield finding
 
-    def happened(self, happening: object, view: View) -> Said:
-        assert isinstance(happening, Closed)
-        if latest := self._latest.pop(happening.peer.connection, None):
-            _, at, sentence = latest
+    def on_event(self, event: object, view: View) -> Findings:
+        assert isinstance(event, Closed)
+        if latest := self._latest.pop(event.peer.connection, None):
+            _, at, finding = latest
             if view.now - at <= _GIVES_UP_WITHIN:
-                yield sentence._replace(times=1)
+                yield finding._replace(times=1)
 
 
-def _sentence(asked: Asked, error: str, topic: str | None, view: View) -> Sentence:
+def _finding(asked: SampledRequest, error: str, topic: str | None, view: View) -> Finding:
     """Builds the finding. Leaves out the response's error message, because it may quote a secret config."""
     peer, group = asked.peer, getattr(asked.request, "group_id", None) or None
     about = (f" for topic {words.name(topic)}" if topic else "") + (f" in group {words.name(group)}" if group else "")
@@ -104,4 +104,4 @@ def _sentence(asked: Asked, error: str, topic: str | None, view: View) -> Senten
     if remedy := _REMEDIES.get(f"{asked.api} {error}") or _REMEDIES.get(error):
         text += " " + remedy.format(config=view.broker.config)
     subject = peer.client, peer.host, asked.key, error, topic, group
-    return Sentence(subject, text, group=group, topic=topic, client=peer.client or None, times=_TIMES)
+    return Finding(subject, text, group=group, topic=topic, client=peer.client or None, times=_TIMES)

@@ -20,7 +20,7 @@ from pykbroker.coordinator.group.offset.plain_commit import PartitionCommit, Pla
 from pykbroker.coordinator.group.offset.records import offset_record, offset_tombstone
 from pykbroker.coordinator.shard import CoordinatorRecord, Outcome, Producer
 from pykbroker.diagnostics.events.journal import note
-from pykbroker.diagnostics.events.offsets import MOST_PARTITIONS, OffsetsExpired
+from pykbroker.diagnostics.events.offsets import MAX_PARTITIONS, OffsetsExpired
 from pykbroker.errors import KafkaError
 from pykbroker.ids import TopicPartition, Uuid
 from pykbroker.protocol.error_codes import ErrorCode
@@ -355,7 +355,7 @@ class OffsetWriter:
             else:
                 nothing_left = False
         if expired:
-            note(OffsetsExpired(group_id, frozenset(expired[:MOST_PARTITIONS]), self._retention_ms))
+            note(OffsetsExpired(group_id, frozenset(expired[:MAX_PARTITIONS]), self._retention_ms))
         return nothing_left
 
     def _is_expired(self, group: "Group", tp: TopicPartition, offset: OffsetAndMetadata, now_ms: int) -> bool:

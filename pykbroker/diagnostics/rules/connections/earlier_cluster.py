@@ -4,46 +4,48 @@ An unknown topic id is no evidence of this, because the topic may have been dele
 """
 
 from pykbroker.diagnostics.recent import Recent
-from pykbroker.diagnostics.requests import Answered, Asked
-from pykbroker.diagnostics.rule import Rule, Said, Sentence
-from pykbroker.diagnostics.sender import OF_PRODUCERS, sender_of
+from pykbroker.diagnostics.requests import SampledRequest, SampledResponse
+from pykbroker.diagnostics.rule import Finding, Findings, Rule
+from pykbroker.diagnostics.sender import PRODUCER_APIS, sender_of
 from pykbroker.diagnostics.view import View
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.text import words
 
-_SOON = 600.0  # seconds after broker startup during which the rule applies
-_FAR = 10**7  # a cluster's producer ids start at a random value, and a new cluster has issued fewer than this
-_MOST_GROUPS = 500
-_OF_MEMBERS = ApiKey.JOIN_GROUP, ApiKey.HEARTBEAT, ApiKey.CONSUMER_GROUP_HEARTBEAT
+_STARTUP_SECONDS = 600.0  # seconds after broker startup during which the rule applies
+_MAX_ID_DISTANCE = (
+    10**7
+)  # a cluster's producer ids start at a random value, and a new cluster has issued fewer than this
+_MAX_GROUPS = 500
+_MEMBER_APIS = ApiKey.JOIN_GROUP, ApiKey.HEARTBEAT, ApiKey.CONSUMER_GROUP_HEARTBEAT
 _UNKNOWN = ErrorCode.UNKNOWN_MEMBER_ID, ErrorCode.GROUP_ID_NOT_FOUND
 
 
 class EarlierCluster(Rule):
-    APIS = (ApiKey.API_VERSIONS, *_OF_MEMBERS, *OF_PRODUCERS)
+    APIS = (ApiKey.API_VERSIONS, *_MEMBER_APIS, *PRODUCER_APIS)
 
     def __init__(self) -> None:
         self._clients: Recent[str, None] = Recent(100)
         self._joined: set[str] | None = set()  # groups that have had a member on this broker; None if incomplete
 
-    def answered(self, answered: Answered, view: View) -> Said:
-        if view.now - view.started_at > _SOON or not view.broker.logs.began_empty:
+    def on_response(self, answered: SampledResponse, view: View) -> Findings:
+        if view.now - view.started_at > _STARTUP_SECONDS or not view.broker.logs.began_empty:
             return
         asked = answered.asked
-        if self._is_earlier_member(answered, view) if asked.key in _OF_MEMBERS else _has_earlier_id(asked, view):
+        if self._is_earlier_member(answered, view) if asked.key in _MEMBER_APIS else _has_earlier_id(asked, view):
             self._clients[asked.peer.client or asked.peer.host] = None
             who, have, them = ("Client", "has", "it") if len(self._clients) == 1 else ("Clients", "have", "them")
             text = (
                 f"{who} {words.names(self._clients)} still {have} ids from an earlier cluster: this broker started "
                 f"with empty data, without the records and offsets from before. Restart {them}."
             )
-            group = asked.request.group_id if asked.key in _OF_MEMBERS else None
-            yield Sentence(None, text, group=group, client=asked.peer.client or None)
+            group = asked.request.group_id if asked.key in _MEMBER_APIS else None
+            yield Finding(None, text, group=group, client=asked.peer.client or None)
 
-    def _is_earlier_member(self, answered: Answered, view: View) -> bool:
+    def _is_earlier_member(self, answered: SampledResponse, view: View) -> bool:
         request, response = answered.asked.request, answered.response
         may_have_missed = view.incomplete_at >= view.started_at or len(view.broker.image.brokers) > 1
-        if self._joined is None or request is None or may_have_missed or len(self._joined) > _MOST_GROUPS:
+        if self._joined is None or request is None or may_have_missed or len(self._joined) > _MAX_GROUPS:
             self._joined = None
             return False
         if response is None or response.error_code in (ErrorCode.NONE, ErrorCode.MEMBER_ID_REQUIRED):
@@ -53,12 +55,12 @@ class EarlierCluster(Rule):
         return epoch > 0 and response.error_code in _UNKNOWN and request.group_id not in self._joined
 
 
-def _has_earlier_id(asked: Asked, view: View) -> bool:
+def _has_earlier_id(asked: SampledRequest, view: View) -> bool:
     if asked.key == ApiKey.API_VERSIONS:
         return asked.request is not None and asked.request.cluster_id not in (None, view.broker.cluster_id)
-    if (sender := sender_of(asked)) is None or sender.producer_id < _FAR:  # tools make up small ids
+    if (sender := sender_of(asked)) is None or sender.producer_id < _MAX_ID_DISTANCE:  # tools make up small ids
         return False
     image = view.broker.image
     if image.producer_ids.next_producer_id < 0:
         return len(image.brokers) == 1  # in a cluster, another broker may see the first producer id block sooner
-    return abs(sender.producer_id - image.producer_ids.next_producer_id) > _FAR
+    return abs(sender.producer_id - image.producer_ids.next_producer_id) > _MAX_ID_DISTANCE

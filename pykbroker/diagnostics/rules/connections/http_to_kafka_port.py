@@ -1,18 +1,18 @@
 """A browser, curl or a health check sends HTTP to a Kafka listener."""
 
 from pykbroker.diagnostics.events.connections import SpokeHttp
-from pykbroker.diagnostics.rule import Rule, Said, Sentence
+from pykbroker.diagnostics.rule import Finding, Findings, Rule
 from pykbroker.diagnostics.view import View
 
 
 class HttpToKafkaPort(Rule):
-    HAPPENINGS = (SpokeHttp,)
+    EVENTS = (SpokeHttp,)
 
-    def happened(self, happening: object, view: View) -> Said:
-        assert isinstance(happening, SpokeHttp)
-        caller = happening.caller
+    def on_event(self, event: object, view: View) -> Findings:
+        assert isinstance(event, SpokeHttp)
+        caller = event.caller
         text = (
             f"A program at {caller.host} speaks HTTP to port {caller.port}, which takes only Kafka's protocol. "
             "Use a Kafka client, or send HTTP to the port that --http-port opens."
         )
-        yield Sentence(caller, text)
+        yield Finding(caller, text)

@@ -1,10 +1,10 @@
 """The authorizer denies a request. Only error codes count: filtering unauthorized entries from a list is normal."""
 
-from pykbroker.diagnostics.error_rows import AFTER_LOGIN, error_rows
+from pykbroker.diagnostics.error_rows import APIS_AFTER_AUTHENTICATION, error_rows
 from pykbroker.diagnostics.events.permissions import Denied
 from pykbroker.diagnostics.recent import Recent
-from pykbroker.diagnostics.requests import Answered, Asked, Peer
-from pykbroker.diagnostics.rule import Rule, Said, Sentence
+from pykbroker.diagnostics.requests import Peer, SampledRequest, SampledResponse
+from pykbroker.diagnostics.rule import Finding, Findings, Rule
 from pykbroker.diagnostics.view import View
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.enums import AclOperation, ResourceType
@@ -26,18 +26,18 @@ _NEEDED: dict[tuple[int, int], str] = {
 
 
 class MissingPermission(Rule):
-    APIS = AFTER_LOGIN
-    HAPPENINGS = (Denied,)
+    APIS = APIS_AFTER_AUTHENTICATION
+    EVENTS = (Denied,)
 
     def __init__(self) -> None:
         self._denied: Recent[tuple[str, int, int, int], Denied] = Recent()
 
-    def happened(self, happening: object, view: View) -> Said:
-        assert isinstance(happening, Denied)
-        self._denied[*happening.connection, happening.api_key, happening.resource_type] = happening
+    def on_event(self, event: object, view: View) -> Findings:
+        assert isinstance(event, Denied)
+        self._denied[*event.connection, event.api_key, event.resource_type] = event
         return ()
 
-    def answered(self, answered: Answered, view: View) -> Said:
+    def on_response(self, answered: SampledResponse, view: View) -> Findings:
         if view.broker.authorizer is None:
             return
         peer = answered.asked.peer
@@ -47,7 +47,7 @@ class MissingPermission(Rule):
                 yield _by_denial(peer, denied) if denied else _by_answer(answered.asked, row.code, row.topic(view))
 
 
-def _by_denial(peer: Peer, denied: Denied) -> Sentence:
+def _by_denial(peer: Peer, denied: Denied) -> Finding:
     kind, operation = ResourceType(denied.resource_type), AclOperation(denied.operation)
     named = f"{kind.name.lower().replace('_', '.')} {words.name(denied.name)}"
     remedy = "Add an ACL that allows it"
@@ -58,7 +58,7 @@ def _by_denial(peer: Peer, denied: Denied) -> Sentence:
     elif operation == AclOperation.DESCRIBE and (needed := _NEEDED.get((denied.api_key, kind))):
         remedy = f"Add an ACL: {needed} includes DESCRIBE"
     resource = "the cluster" if kind == ResourceType.CLUSTER else named
-    return Sentence(
+    return Finding(
         (peer.principal, operation, resource),
         f"{_who(peer)} lacks the permission {operation.name} on {resource}. {remedy}.",
         "error",
@@ -68,7 +68,7 @@ def _by_denial(peer: Peer, denied: Denied) -> Sentence:
     )
 
 
-def _by_answer(asked: Asked, code: int, topic: str | None) -> Sentence:
+def _by_answer(asked: SampledRequest, code: int, topic: str | None) -> Finding:
     """Builds the finding from the error code, if a remote controller denied the request or no resource is known."""
     about = f" for topic {words.name(topic)}" if topic else ""
     is_idempotent = asked.key == ApiKey.INIT_PRODUCER_ID and code == ErrorCode.CLUSTER_AUTHORIZATION_FAILED
@@ -77,7 +77,7 @@ def _by_answer(asked: Asked, code: int, topic: str | None) -> Sentence:
         f"Add an ACL that allows {'WRITE on its topic' if is_idempotent else 'it'}."
     )
     subject = asked.peer.principal, asked.api, topic
-    return Sentence(subject, text, "error", topic=topic, client=asked.peer.client or None)
+    return Finding(subject, text, "error", topic=topic, client=asked.peer.client or None)
 
 
 def _who(peer: Peer) -> str:

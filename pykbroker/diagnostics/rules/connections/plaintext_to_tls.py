@@ -2,15 +2,15 @@
 
 from pykbroker.diagnostics.events.connections import SpokePlaintext
 from pykbroker.diagnostics.refusal_rule import RefusalRule
-from pykbroker.diagnostics.rule import Said
+from pykbroker.diagnostics.rule import Findings
 from pykbroker.diagnostics.view import View
 
 
 class PlaintextToTls(RefusalRule):
-    HAPPENINGS = (SpokePlaintext,)
+    EVENTS = (SpokePlaintext,)
 
-    def happened(self, happening: object, view: View) -> Said:
-        assert isinstance(happening, SpokePlaintext)
-        caller = happening.caller
+    def on_event(self, event: object, view: View) -> Findings:
+        assert isinstance(event, SpokePlaintext)
+        caller = event.caller
         remedy = f"Set its security.protocol={caller.security_protocol}."
         return self.refused(caller, f"speaks plaintext to port {caller.port}, which needs TLS. {remedy}", view)

@@ -5,17 +5,17 @@ With port mapping the advertised and the local address differ too, so the rule r
 
 from pykbroker.config.sources.hosts import is_loopback
 from pykbroker.diagnostics.recent import Recent
-from pykbroker.diagnostics.requests import Answered, Asked, Closed, Peer
-from pykbroker.diagnostics.rule import Over, Rule, Said, Sentence
+from pykbroker.diagnostics.requests import Closed, Peer, SampledRequest, SampledResponse
+from pykbroker.diagnostics.rule import Finding, Findings, Over, Rule
 from pykbroker.diagnostics.view import View
 from pykbroker.protocol.apis import API_TABLE, ApiKey
 from pykbroker.text import words
 
 _CERTAIN = 5.0  # seconds
-_LONGEST_PAUSE = 3.5  # seconds; librdkafka comes back to its bootstrap address within 2 s
+_MAX_PAUSE_SECONDS = 3.5  # seconds; librdkafka comes back to its bootstrap address within 2 s
 _FORGOTTEN = 60.0  # seconds
-_LEAST_VISITS = 4
-_ON_THE_WAY = (
+_MIN_CONNECTIONS = 4
+_BOOTSTRAP_APIS = (
     ApiKey.API_VERSIONS,
     ApiKey.METADATA,
     ApiKey.FIND_COORDINATOR,
@@ -34,8 +34,8 @@ _AT_THE_ADVERTISED_ADDRESS = (
 class _Visits:
     """A quick series of connections on which a client sent only bootstrap requests, such as Metadata."""
 
-    def __init__(self, peer: Peer, told: tuple[str, int], now: float) -> None:
-        self.peer, self.told = peer, told
+    def __init__(self, peer: Peer, advertised: tuple[str, int], now: float) -> None:
+        self.peer, self.advertised = peer, advertised
         self.first = self.latest = now
         self.open: Recent[int, None] = Recent(8)  # by the client's port
         self.closed = 0
@@ -44,7 +44,7 @@ class _Visits:
     @property
     def keeps_returning(self) -> bool:
         """Returns whether the client keeps reconnecting to the bootstrap address, as librdkafka does."""
-        return self.closed >= _LEAST_VISITS and self.latest - self.first >= _CERTAIN and not self.open
+        return self.closed >= _MIN_CONNECTIONS and self.latest - self.first >= _CERTAIN and not self.open
 
     @property
     def has_left_for_another_port(self) -> bool:
@@ -52,31 +52,31 @@ class _Visits:
 
         A remote client does not count, because an idle one behind a port mapping looks the same.
         """
-        is_sent_away = is_loopback(self.peer.host) and self.told[1] != self.peer.local_port
+        is_sent_away = is_loopback(self.peer.host) and self.advertised[1] != self.peer.local_port
         return is_sent_away and self.closed == 1 and not self.open and not self.names_topics
 
 
 class UnreachableAddress(Rule):
     APIS = tuple(API_TABLE)
-    HAPPENINGS = (Closed,)
+    EVENTS = (Closed,)
 
     def __init__(self) -> None:
         self._visits: Recent[tuple[str, str, str], _Visits] = Recent()
         self._arrived: Recent[tuple[str, str], None] = Recent()  # host and listener
         self._served: Recent[tuple[str, int, int], None] = Recent()  # connections that did more than bootstrap
 
-    def asked(self, asked: Asked, view: View) -> Said:
+    def on_request(self, asked: SampledRequest, view: View) -> Findings:
         peer = asked.peer
         if view.broker.config.advertised_listeners is None:
             return
         if asked.key in _AT_THE_ADVERTISED_ADDRESS:
             self._arrived[peer.host, peer.listener] = None
-        if asked.key not in _ON_THE_WAY or (self._is_in_doubt(peer, view) and _lists_topics(asked)):
+        if asked.key not in _BOOTSTRAP_APIS or (self._is_in_doubt(peer, view) and _lists_topics(asked)):
             self._served[peer.connection] = None
             self._visits.pop(_subject(peer), None)
             yield Over(_subject(peer), is_silent=asked.key not in _AT_THE_ADVERTISED_ADDRESS)
 
-    def answered(self, answered: Answered, view: View) -> Said:
+    def on_response(self, answered: SampledResponse, view: View) -> Findings:
         peer = answered.asked.peer
         if answered.key != ApiKey.METADATA or peer.connection in self._served or not self._is_in_doubt(peer, view):
             return ()
@@ -87,55 +87,57 @@ class UnreachableAddress(Rule):
         if port == peer.local_port and (host == peer.local_host or (is_loopback(host) and is_loopback(peer.host))):
             return ()
         visits = self._visits.get(_subject(peer))
-        if visits is None or (view.now - visits.latest > _LONGEST_PAUSE and not visits.open):
+        if visits is None or (view.now - visits.latest > _MAX_PAUSE_SECONDS and not visits.open):
             visits = self._visits[_subject(peer)] = _Visits(peer, (host, port), view.now)
         visits.latest = view.now
         visits.open[peer.port] = None
         visits.names_topics |= bool(response.topics)
         return ()
 
-    def happened(self, happening: object, view: View) -> Said:
-        assert isinstance(happening, Closed)
-        peer = happening.peer
+    def on_event(self, event: object, view: View) -> Findings:
+        assert isinstance(event, Closed)
+        peer = event.peer
         self._served.pop(peer.connection, None)
         visits = self._visits.get(_subject(peer))
         if visits is None or peer.port not in visits.open:
             return
         del visits.open[peer.port]
         visits.closed += 1
-        if visits.closed > 1 and view.now - visits.latest > _LONGEST_PAUSE:  # a reconnection that stayed open succeeded
+        if (
+            visits.closed > 1 and view.now - visits.latest > _MAX_PAUSE_SECONDS
+        ):  # a reconnection that stayed open succeeded
             del self._visits[_subject(peer)]
         elif visits.keeps_returning:
-            yield from self._tell(visits, view)
+            yield from self._report(visits, view)
 
-    def sweep(self, view: View) -> Said:
+    def sweep(self, view: View) -> Findings:
         for subject, visits in list(self._visits.items()):
             silence = view.now - visits.latest
             if silence > _FORGOTTEN or view.incomplete_at >= visits.first:
                 del self._visits[subject]
                 yield Over(subject, is_silent=True)
             elif silence >= _CERTAIN and visits.has_left_for_another_port:
-                yield from self._tell(visits, view)
+                yield from self._report(visits, view)
 
     def _is_in_doubt(self, peer: Peer, view: View) -> bool:
         return view.broker.config.advertised_listeners is not None and (peer.host, peer.listener) not in self._arrived
 
-    def _tell(self, visits: _Visits, view: View) -> Said:
+    def _report(self, visits: _Visits, view: View) -> Findings:
         peer = visits.peer
         if self._is_in_doubt(peer, view) and view.incomplete_at < visits.first:
             text = (
-                f"{words.client(peer.client, peer.host)} probably cannot reach {_address(*visits.told)}: it came to "
-                f"{_address(peer.local_host, peer.local_port)}, was sent on to that address, and has not arrived. "
-                "Set advertised.listeners to an address that the client can reach, or leave it out."
+                f"{words.client(peer.client, peer.host)} probably cannot reach {_address(*visits.advertised)}: "
+                f"it came to {_address(peer.local_host, peer.local_port)}, was sent on to that address, and has not "
+                "arrived. Set advertised.listeners to an address that the client can reach, or leave it out."
             )
-            yield Sentence(_subject(peer), text, client=peer.client or None, lasts=15.0)
+            yield Finding(_subject(peer), text, client=peer.client or None, lasts=15.0)
 
 
 def _subject(peer: Peer) -> tuple[str, str, str]:
     return peer.client, peer.host, peer.listener
 
 
-def _lists_topics(asked: Asked) -> bool:
+def _lists_topics(asked: SampledRequest) -> bool:
     return asked.key == ApiKey.METADATA and (asked.request is None or asked.request.topics is None or not asked.version)
 
 

@@ -5,16 +5,16 @@ import re
 from pykbroker.diagnostics.positions import EARLIEST, Fetched, PositionRule
 from pykbroker.diagnostics.recent import Recent
 from pykbroker.diagnostics.requests import Peer
-from pykbroker.diagnostics.rule import Said, Sentence
+from pykbroker.diagnostics.rule import Finding, Findings
 from pykbroker.diagnostics.starts import Start
 from pykbroker.diagnostics.view import View
 from pykbroker.ids import Uuid
 from pykbroker.text import words
 
 _WINDOW = 600.0  # seconds
-_LEAST_GROUPS = 3
-_MOST_GROUPS = 50
-_LONGEST_NAME = 255
+_MIN_GROUPS = 3
+_MAX_GROUPS = 50
+_MAX_NAME_LENGTH = 255
 _RANDOM = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}|[0-9a-f]{6,}|\d{4,}", re.IGNORECASE)
 _THROWAWAY = re.compile(r"(?<![a-z])(py)?test|Test|console|kcat|kafkacat|pykbroker")
 # The default client.id of a library does not show that two runs are of one program.
@@ -26,24 +26,24 @@ class ChangingGroupId(PositionRule):
         super().__init__()
         self._runs: Recent[tuple[str, str, str, Uuid], Recent[str, tuple[Peer, float]]] = Recent(100)
 
-    def fetched(self, start: Start, fetched: Fetched, view: View) -> Said:
+    def fetched(self, start: Start, fetched: Fetched, view: View) -> Findings:
         if start.reset != EARLIEST or fetched.offset != start.offset or not fetched.has_records:
             return
         client, host, topic = start.peer.client, start.peer.host, start.partition.topic
-        stem, random_parts = _RANDOM.subn("*", start.group[:_LONGEST_NAME])
+        stem, random_parts = _RANDOM.subn("*", start.group[:_MAX_NAME_LENGTH])
         if not random_parts or _DEFAULT_CLIENT.fullmatch(client) or _THROWAWAY.search(f"{client} {stem}"):
             return
         key = client, host, stem, start.topic_id
-        runs = self._runs[key] = self._runs.get(key) or Recent(_MOST_GROUPS)
+        runs = self._runs[key] = self._runs.get(key) or Recent(_MAX_GROUPS)
         if start.group in runs:
             return
         # Count only finished runs: concurrent instances use a group each on purpose, so that each gets all records.
         groups = 1 + sum(view.now - at <= _WINDOW and not self.is_connected(peer) for peer, at in runs.values())
         runs[start.group] = start.peer, view.now
-        if groups >= _LEAST_GROUPS:
+        if groups >= _MIN_GROUPS:
             text = (
                 f"{words.client(client, host)} came with {words.count(groups, 'new group.id')} within "
                 f"{words.duration(_WINDOW)} and got {words.name(topic)} from the start each time. "
                 "Give it a fixed group.id, so that it continues where it stopped."
             )
-            yield Sentence((client, host, stem), text, group=start.group, topic=topic, client=client, lasts=_WINDOW)
+            yield Finding((client, host, stem), text, group=start.group, topic=topic, client=client, lasts=_WINDOW)

@@ -3,8 +3,8 @@
 from pykbroker.diagnostics.events.offsets import OffsetsExpired
 from pykbroker.diagnostics.positions import committed_offsets
 from pykbroker.diagnostics.recent import Recent
-from pykbroker.diagnostics.requests import Answered
-from pykbroker.diagnostics.rule import Rule, Said, Sentence
+from pykbroker.diagnostics.requests import SampledResponse
+from pykbroker.diagnostics.rule import Finding, Findings, Rule
 from pykbroker.diagnostics.view import View
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.text import words
@@ -12,17 +12,17 @@ from pykbroker.text import words
 
 class ExpiredOffsets(Rule):
     APIS = (ApiKey.OFFSET_FETCH,)
-    HAPPENINGS = (OffsetsExpired,)
+    EVENTS = (OffsetsExpired,)
 
     def __init__(self) -> None:
         self._expired: Recent[str, OffsetsExpired] = Recent()
 
-    def happened(self, happening: object, view: View) -> Said:
-        if isinstance(happening, OffsetsExpired):
-            self._expired[happening.group] = happening
+    def on_event(self, event: object, view: View) -> Findings:
+        if isinstance(event, OffsetsExpired):
+            self._expired[event.group] = event
         return ()
 
-    def answered(self, answered: Answered, view: View) -> Said:
+    def on_response(self, answered: SampledResponse, view: View) -> Findings:
         for group, partition, offset in committed_offsets(answered, view) if self._expired else ():
             expired = self._expired.get(group)
             # The group was deleted with its offsets. It exists again only if a consumer joined, not if a tool queried
@@ -36,4 +36,4 @@ class ExpiredOffsets(Rule):
                     f"{words.duration(expired.retention_ms / 1000)} without use (offsets.retention.minutes), and now "
                     "starts where auto.offset.reset says. Raise the broker's setting above the group's longest pause."
                 )
-                yield Sentence(group, text, group=group, topic=partition.topic, client=answered.asked.peer.client)
+                yield Finding(group, text, group=group, topic=partition.topic, client=answered.asked.peer.client)

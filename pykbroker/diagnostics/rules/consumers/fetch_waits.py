@@ -1,23 +1,23 @@
 """Records arrive late, because each Fetch waits in vain for fetch.min.bytes."""
 
 from pykbroker.diagnostics.fetch_positions import group_of
-from pykbroker.diagnostics.requests import Answered
-from pykbroker.diagnostics.rule import Over, Rule, Said, Sentence
+from pykbroker.diagnostics.requests import SampledResponse
+from pykbroker.diagnostics.rule import Finding, Findings, Over, Rule
 from pykbroker.diagnostics.view import View
 from pykbroker.ids import TopicPartition
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.text import words
 
-LEAST_WAIT = 1.0  # seconds; shorter waits are ordinary tuning for throughput
+MIN_WAIT_SECONDS = 1.0  # seconds; shorter waits are ordinary tuning for throughput
 IN_A_ROW = 5
 
 
 class FetchWaits(Rule):
     APIS = (ApiKey.FETCH,)
 
-    def answered(self, answered: Answered, view: View) -> Said:
+    def on_response(self, answered: SampledResponse, view: View) -> Findings:
         peer, request = answered.asked.peer, answered.asked.request
-        if request is None or request.min_bytes <= 1 or (wait := request.max_wait_ms / 1000) < LEAST_WAIT:
+        if request is None or request.min_bytes <= 1 or (wait := request.max_wait_ms / 1000) < MIN_WAIT_SECONDS:
             return
         subject = peer.client, peer.host, request.min_bytes, wait
         if view.now - answered.asked.at < 0.9 * wait:
@@ -37,4 +37,4 @@ class FetchWaits(Rule):
                 f"{words.size(request.min_bytes)} (fetch.min.bytes). Set fetch.min.bytes=1."
             )
             names = group_of(peer, partition, view), partition.topic, peer.client
-            yield Sentence(subject, text, "warning", *names, times=IN_A_ROW, lasts=60 + wait)
+            yield Finding(subject, text, "warning", *names, times=IN_A_ROW, lasts=60 + wait)

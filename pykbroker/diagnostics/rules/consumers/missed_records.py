@@ -5,27 +5,27 @@ from typing import NamedTuple
 from pykbroker.diagnostics.positions import Fetched, PositionRule
 from pykbroker.diagnostics.recent import Recent
 from pykbroker.diagnostics.requests import Peer
-from pykbroker.diagnostics.rule import Over, Said, Sentence
+from pykbroker.diagnostics.rule import Finding, Findings, Over
 from pykbroker.diagnostics.starts import Start
 from pykbroker.diagnostics.view import View
 from pykbroker.ids import TopicPartition
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.text import words
 
-_LEAST_SHOWN = 3.0  # seconds that the finding stays open, so that it is reported even if a new record arrives
+_MIN_OPEN_SECONDS = 3.0  # seconds that the finding stays open, so that it is reported even if a new record arrives
 
 
 class _Starving(NamedTuple):
     """A consumer whose partition is empty because retention has deleted all records."""
 
-    sentence: Sentence
+    finding: Finding
     start: Start
     ends: tuple[int, int]
     since: float
 
 
 class MissedRecords(PositionRule):
-    HEARS_STRANGERS = True
+    INCLUDES_UNKNOWN_GROUPS = True
 
     def __init__(self) -> None:
         super().__init__()
@@ -34,7 +34,7 @@ class MissedRecords(PositionRule):
         self._refused: Recent[tuple[Peer, TopicPartition], int] = Recent(100)
         self._starving: Recent[tuple[str, str], _Starving] = Recent(100)
 
-    def fetched(self, start: Start, fetched: Fetched, view: View) -> Said:
+    def fetched(self, start: Start, fetched: Fetched, view: View) -> Findings:
         key = start.peer, start.partition
         if fetched.offset < self._reached.get(key, start.offset):
             return  # the application seeked back to records that it has already read
@@ -42,37 +42,37 @@ class MissedRecords(PositionRule):
         if fetched.error != ErrorCode.OFFSET_OUT_OF_RANGE:
             return
         if start.group:
-            yield from self._tell(start, fetched.offset, view)
+            yield from self._report(start, fetched.offset, view)
         elif self._refused.get(key) != fetched.offset and _loss(start.partition, fetched.offset, view):
             self._refused[key] = fetched.offset
             self.ask_for_group(start, view)
 
-    def identified(self, start: Start, committed: dict[int, int], view: View) -> Said:
+    def identified(self, start: Start, committed: dict[int, int], view: View) -> Findings:
         offset, own = self._refused.get((start.peer, start.partition)), committed.get(start.partition.partition)
         # Unless the commit or an offset reset explains the old offset, the application may have seeked to it.
         if offset is not None and (start.reset is not None if own is None else own <= offset):
-            yield from self._tell(start, offset, view)
+            yield from self._report(start, offset, view)
 
-    def _tell(self, start: Start, offset: int, view: View) -> Said:
+    def _report(self, start: Start, offset: int, view: View) -> Findings:
         if loss := _loss(start.partition, offset, view):
             group, topic = key = start.group, start.partition.topic
             text = (
                 f"Group {words.name(group)} came too late for {loss}. Raise that setting of the topic, or read sooner."
             )
-            sentence = Sentence(key, text, group=group, topic=topic, client=start.peer.client)
+            finding = Finding(key, text, group=group, topic=topic, client=start.peer.client)
             if (ends := view.offsets(start.partition)) and ends[0] == ends[1]:
-                self._starving[key] = _Starving(sentence, start, ends, view.now)
-            yield sentence
+                self._starving[key] = _Starving(finding, start, ends, view.now)
+            yield finding
 
-    def sweep(self, view: View) -> Said:
+    def sweep(self, view: View) -> Findings:
         """Repeats the finding while the partition stays empty, because it explains why the consumer gets nothing."""
-        for key, (sentence, start, ends, since) in list(self._starving.items()):
-            has_gone = not self.is_connected(start.peer) and view.now - since > sentence.lasts
-            if has_gone or (view.offsets(start.partition) != ends and view.now - since > _LEAST_SHOWN):
+        for key, (finding, start, ends, since) in list(self._starving.items()):
+            has_gone = not self.is_connected(start.peer) and view.now - since > finding.lasts
+            if has_gone or (view.offsets(start.partition) != ends and view.now - since > _MIN_OPEN_SECONDS):
                 del self._starving[key]
                 yield Over(key, is_silent=True)  # no "Over:" line, because the records are still lost
             else:
-                yield sentence
+                yield finding
 
 
 def _loss(partition: TopicPartition, offset: int, view: View) -> str | None:

@@ -2,8 +2,8 @@
 
 from pykbroker.diagnostics.positions import EARLIEST, Fetched, PositionRule
 from pykbroker.diagnostics.recent import Recent
-from pykbroker.diagnostics.requests import Asked
-from pykbroker.diagnostics.rule import Over, Said, Sentence
+from pykbroker.diagnostics.requests import SampledRequest
+from pykbroker.diagnostics.rule import Finding, Findings, Over
 from pykbroker.diagnostics.starts import Start
 from pykbroker.diagnostics.view import View
 from pykbroker.ids import Uuid
@@ -23,13 +23,13 @@ class NoCommits(PositionRule):
         # Groups that have sent a commit. Stored offsets do not show this: offsets can be deleted and commits rejected.
         self._committing: Recent[str, None] = Recent(2000)
 
-    def asked(self, asked: Asked, view: View) -> Said:
+    def on_request(self, asked: SampledRequest, view: View) -> Findings:
         if asked.key in _COMMITS and asked.request is not None:
             self._committing[asked.request.group_id] = None
             return [Over(asked.request.group_id)]
-        return super().asked(asked, view)
+        return super().on_request(asked, view)
 
-    def fetched(self, start: Start, fetched: Fetched, view: View) -> Said:
+    def fetched(self, start: Start, fetched: Fetched, view: View) -> Findings:
         if start.reset != EARLIEST or fetched.offset != start.offset or not fetched.has_records:
             return
         topic, number = start.partition
@@ -45,4 +45,4 @@ class NoCommits(PositionRule):
             f"Group {words.name(start.group)} gets {words.name(topic)} from the start once more, as its last run "
             "committed no offset. Commit after processing, or set enable.auto.commit=true and close the consumer."
         )
-        yield Sentence(start.group, text, group=start.group, topic=topic, client=start.peer.client)
+        yield Finding(start.group, text, group=start.group, topic=topic, client=start.peer.client)

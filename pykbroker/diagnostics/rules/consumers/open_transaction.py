@@ -5,8 +5,8 @@ from typing import TYPE_CHECKING
 
 from pykbroker.diagnostics.fetch_positions import group_of, positions
 from pykbroker.diagnostics.recent import Recent
-from pykbroker.diagnostics.requests import Asked, Closed, Peer
-from pykbroker.diagnostics.rule import Over, Rule, Said, Sentence
+from pykbroker.diagnostics.requests import Closed, Peer, SampledRequest
+from pykbroker.diagnostics.rule import Finding, Findings, Over, Rule
 from pykbroker.diagnostics.view import View
 from pykbroker.ids import TopicPartition
 from pykbroker.protocol.apis import ApiKey
@@ -32,14 +32,14 @@ class _Wait:
 
 class OpenTransaction(Rule):
     APIS = (ApiKey.FETCH,)
-    HAPPENINGS = (Closed,)
+    EVENTS = (Closed,)
 
     def __init__(self) -> None:
         self._waits: Recent[tuple[str, str, str], _Wait] = Recent(100)  # by client id, host and topic
         # The longest wait per topic that did not end in a timeout. Some producers commit only once a minute by design.
         self._usual: Recent[str, float] = Recent()
 
-    def asked(self, asked: Asked, view: View) -> Said:
+    def on_request(self, asked: SampledRequest, view: View) -> Findings:
         if asked.request is None or asked.request.isolation_level != READ_COMMITTED:
             return ()
         peer = asked.peer
@@ -56,13 +56,13 @@ class OpenTransaction(Rule):
                     wait.group, wait.transaction = group_of(peer, partition, view), _transaction(wait, view)
         return ()
 
-    def happened(self, happening: object, view: View) -> Said:
-        assert isinstance(happening, Closed)
-        for key in [key for key, wait in self._waits.items() if wait.peer == happening.peer]:
+    def on_event(self, event: object, view: View) -> Findings:
+        assert isinstance(event, Closed)
+        for key in [key for key, wait in self._waits.items() if wait.peer == event.peer]:
             del self._waits[key]
             yield Over(key, is_silent=True)
 
-    def sweep(self, view: View) -> Said:
+    def sweep(self, view: View) -> Findings:
         for key, wait in list(self._waits.items()):
             topic = wait.partition.topic
             if _first_held(wait.partition, view) != wait.offset:
@@ -71,7 +71,7 @@ class OpenTransaction(Rule):
                 if held is None or view.broker.clock.wall_ms() - held.start_timestamp < held.timeout_ms:
                     self._usual[topic] = max(self._usual.get(topic, 0), view.now - wait.since)
             elif wait.is_certain:
-                yield Sentence(key, _text(wait, view), group=wait.group, topic=topic, client=wait.peer.client)
+                yield Finding(key, _text(wait, view), group=wait.group, topic=topic, client=wait.peer.client)
 
 
 def _first_held(partition: TopicPartition, view: View) -> int | None:

@@ -3,10 +3,10 @@
 from math import inf
 
 from pykbroker.config.validate_node import RACK_AWARE
-from pykbroker.diagnostics.fetch_positions import MOST_PARTITIONS, positions
+from pykbroker.diagnostics.fetch_positions import MAX_PARTITIONS, positions
 from pykbroker.diagnostics.recent import Recent
-from pykbroker.diagnostics.requests import Asked
-from pykbroker.diagnostics.rule import Over, Rule, Said, Sentence
+from pykbroker.diagnostics.requests import SampledRequest
+from pykbroker.diagnostics.rule import Finding, Findings, Over, Rule
 from pykbroker.diagnostics.view import View
 from pykbroker.ids import TopicPartition
 from pykbroker.protocol.apis import ApiKey
@@ -18,8 +18,8 @@ from pykbroker.text import words
 
 CERTAIN_AFTER = 30.0
 CHECK_INTERVAL = 5.0
-LONGEST_STEP = 10.0  # seconds that one check can add at most, so that a clock jump causes no report
-LEAST_COMMITS = 3  # commits needed to know a member's usual commit pattern
+MAX_STEP_SECONDS = 10.0  # seconds that one check can add at most, so that a clock jump causes no report
+MIN_COMMITS = 3  # commits needed to know a member's usual commit pattern
 
 
 class _Progress:
@@ -42,7 +42,7 @@ class _Progress:
             self.commits += 1
 
     @property
-    def patience(self) -> float:
+    def stall_seconds(self) -> float:
         return CERTAIN_AFTER + 3 * self.longest_pause
 
 
@@ -52,11 +52,11 @@ class StalledMember(Rule):
 
     def __init__(self) -> None:
         # By client id and partition: the deadline and the offset of the latest fetch.
-        self._fetched: Recent[tuple[str, TopicPartition], tuple[float, int]] = Recent(2 * MOST_PARTITIONS)
+        self._fetched: Recent[tuple[str, TopicPartition], tuple[float, int]] = Recent(2 * MAX_PARTITIONS)
         self._unreadable_at: Recent[str, float] = Recent()
         self._members: Recent[tuple[str, str], tuple[float, dict[TopicPartition, _Progress]]] = Recent()
 
-    def asked(self, asked: Asked, view: View) -> Said:
+    def on_request(self, asked: SampledRequest, view: View) -> Findings:
         if asked.key == ApiKey.FETCH:
             self._note_fetch(asked, view)
         # With a rack-aware selector the member may fetch from a follower, which this broker cannot see.
@@ -67,7 +67,7 @@ class StalledMember(Rule):
                 return [self._check(group, one, view) for one in group.members if one.id == key[1]]
         return ()
 
-    def _note_fetch(self, asked: Asked, view: View) -> None:
+    def _note_fetch(self, asked: SampledRequest, view: View) -> None:
         client, offsets = asked.peer.client, positions(asked, view)
         if offsets is None:
             self._unreadable_at[client] = view.now
@@ -76,15 +76,15 @@ class StalledMember(Rule):
         for partition, offset in offsets.items():
             self._fetched[client, partition] = until, offset
 
-    def _check(self, group: GroupView, member: Member, view: View) -> Sentence | Over:
+    def _check(self, group: GroupView, member: Member, view: View) -> Finding | Over:
         key = group.name, member.id
         checked_at, before = self._members.get(key, (view.now, {}))
         held: dict[TopicPartition, _Progress] = {}
         self._members[key] = view.now, held
         is_blind = max(view.incomplete_at, self._unreadable_at.get(member.client, -inf)) >= checked_at
-        if is_blind or not group.is_stable or len(member.partitions) > MOST_PARTITIONS:
+        if is_blind or not group.is_stable or len(member.partitions) > MAX_PARTITIONS:
             return Over(key, is_silent=True)
-        step = min(view.now - checked_at, LONGEST_STEP)
+        step = min(view.now - checked_at, MAX_STEP_SECONDS)
         stalled = []
         for partition in member.partitions:
             found, fetched = view.broker.replicas.find(*partition), self._fetched.get((member.client, partition))
@@ -98,10 +98,10 @@ class StalledMember(Rule):
             own.uncommitted = own.uncommitted + step if end > committed + 1 else 0.0
             own.overdue = own.overdue + step if end - committed > 2 * own.largest_commit else 0.0
             own.note_commit(committed)
-            if own.unfetched >= own.patience:
+            if own.unfetched >= own.stall_seconds:
                 sign = f"fetched nothing from it for {words.duration(own.unfetched)}"
             # librdkafka keeps prefetching while the application hangs
-            elif own.commits >= LEAST_COMMITS and own.overdue >= own.patience:
+            elif own.commits >= MIN_COMMITS and own.overdue >= own.stall_seconds:
                 sign = f"committed no progress for {words.duration(own.uncommitted)}"
             else:
                 continue
@@ -116,4 +116,4 @@ class StalledMember(Rule):
             f"{words.name(group.name)} but has {sign}, with {words.count(lag, 'record')} waiting. "
             "It is probably paused or its loop hangs: resume or restart it."
         )
-        return Sentence(key, text, group=group.name, topic=topic, client=member.client, lasts=CERTAIN_AFTER)
+        return Finding(key, text, group=group.name, topic=topic, client=member.client, lasts=CERTAIN_AFTER)

@@ -5,7 +5,7 @@ from typing import NamedTuple
 from pykbroker.diagnostics.positions import LATEST, Fetched, PositionRule
 from pykbroker.diagnostics.recent import Recent
 from pykbroker.diagnostics.requests import Peer
-from pykbroker.diagnostics.rule import Over, Said, Sentence
+from pykbroker.diagnostics.rule import Finding, Findings, Over
 from pykbroker.diagnostics.starts import Start
 from pykbroker.diagnostics.view import View
 from pykbroker.ids import TopicPartition, Uuid
@@ -13,8 +13,8 @@ from pykbroker.text import words
 
 _QUIET = 5.0  # seconds
 # These limits bound a sweep, which reads the end offset of every partition for every waiting group.
-_MOST_WAITING = 20
-_MOST_PARTITIONS = 100
+_MAX_WAITING_GROUPS = 20
+_MAX_PARTITIONS = 100
 
 
 class _Waiting(NamedTuple):
@@ -24,11 +24,11 @@ class _Waiting(NamedTuple):
 
 class StartsAtEnd(PositionRule):
     CAUSED_BY = ("expired_offsets", "earlier_cluster")
-    HEARS_STRANGERS = True
+    INCLUDES_UNKNOWN_GROUPS = True
 
     def __init__(self) -> None:
         super().__init__()
-        self._waiting: Recent[tuple[str, str], _Waiting] = Recent(_MOST_WAITING)
+        self._waiting: Recent[tuple[str, str], _Waiting] = Recent(_MAX_WAITING_GROUPS)
         # by group, or by connection if the group is unknown
         self._served: Recent[tuple[str | Peer, Uuid], None] = Recent()
 
@@ -47,17 +47,17 @@ class StartsAtEnd(PositionRule):
         self._waiting[key].ends[number] = start.offset
         self._waiting[key].starts[number] = start
 
-    def identified(self, start: Start, committed: dict[int, int], view: View) -> Said:
+    def identified(self, start: Start, committed: dict[int, int], view: View) -> Findings:
         if not committed:  # a group with offsets may have resumed at the end
             self.started(start, view)
         return ()
 
-    def fetched(self, start: Start, fetched: Fetched, view: View) -> Said:
+    def fetched(self, start: Start, fetched: Fetched, view: View) -> Findings:
         if fetched.has_records or fetched.offset != start.offset:
             self._served[start.group or start.peer, start.topic_id] = None
         return ()
 
-    def sweep(self, view: View) -> Said:
+    def sweep(self, view: View) -> Findings:
         for key, (ends, starts) in list(self._waiting.items()):
             group, topic = key
             has_gone = not any(self.is_connected(one.peer) for one in starts.values())
@@ -73,13 +73,13 @@ class StartsAtEnd(PositionRule):
                     "or use a new group.id with auto.offset.reset=earliest."
                 )
                 client = next(iter(starts.values())).peer.client
-                yield Sentence(key, text, group=group, topic=topic, client=client, after=_QUIET)
+                yield Finding(key, text, group=group, topic=topic, client=client, after=_QUIET)
 
 
 def _ends(name: str, view: View) -> dict[int, int]:
     """Returns the high watermarks by partition, or an empty dict unless this broker hosts all partitions."""
     topic = view.broker.image.topics.get(name)
-    if topic is None or len(topic.partitions) > _MOST_PARTITIONS:
+    if topic is None or len(topic.partitions) > _MAX_PARTITIONS:
         return {}
     ends = {number: now[1] for number in topic.partitions if (now := view.offsets(TopicPartition(name, number)))}
     return ends if len(ends) == len(topic.partitions) else {}

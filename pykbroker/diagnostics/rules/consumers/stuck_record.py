@@ -4,15 +4,15 @@ from dataclasses import dataclass
 
 from pykbroker.diagnostics.positions import Fetched, PositionRule, committed_now
 from pykbroker.diagnostics.recent import Recent
-from pykbroker.diagnostics.rule import Over, Said, Sentence
+from pykbroker.diagnostics.rule import Finding, Findings, Over
 from pykbroker.diagnostics.starts import Start
 from pykbroker.diagnostics.view import View
 from pykbroker.ids import Uuid
 from pykbroker.text import words
 
-_LEAST_DELIVERIES = 5
-_LONGEST_RETRIES = 5.0  # seconds; error handlers retry in a burst and then set the record aside
-_LONGEST_PAUSE = 600.0
+_MIN_DELIVERIES = 5
+_MAX_RETRY_SECONDS = 5.0  # seconds; error handlers retry in a burst and then set the record aside
+_MAX_PAUSE_SECONDS = 600.0
 _Key = tuple[str, Uuid, int]
 
 
@@ -31,9 +31,9 @@ class StuckRecord(PositionRule):
     def __init__(self) -> None:
         super().__init__()
         self._loops: Recent[_Key, _Loop] = Recent()
-        self._told: Recent[_Key, tuple[Start, int]] = Recent(100)
+        self._reported: Recent[_Key, tuple[Start, int]] = Recent(100)
 
-    def fetched(self, start: Start, fetched: Fetched, view: View) -> Said:
+    def fetched(self, start: Start, fetched: Fetched, view: View) -> Findings:
         if not fetched.has_records:
             return
         (topic, number), offset = start.partition, fetched.offset
@@ -42,24 +42,24 @@ class StuckRecord(PositionRule):
         if loop is not None and offset > loop.latest and offset != start.offset:
             loop.latest = offset  # clients read ahead, so this is no progress yet
             return
-        is_again = loop is not None and offset == loop.offset and view.now - loop.returned_at <= _LONGEST_PAUSE
+        is_again = loop is not None and offset == loop.offset and view.now - loop.returned_at <= _MAX_PAUSE_SECONDS
         if loop is None or not is_again or committed_now(start, view) > offset:
             self._loops[key] = _Loop(offset, offset, view.now, view.now)
             return
         self._loops.move_to_end(key)
         loop.latest, loop.returned_at = offset, view.now
         loop.deliveries += 1
-        if loop.deliveries >= _LEAST_DELIVERIES and view.now - loop.began_at >= _LONGEST_RETRIES:
-            self._told[key] = start, offset
+        if loop.deliveries >= _MIN_DELIVERIES and view.now - loop.began_at >= _MAX_RETRY_SECONDS:
+            self._reported[key] = start, offset
             text = (
                 f"Group {words.name(start.group)} got offset {offset} of {words.name(topic)}-{number} at least "
                 f"{words.count(loop.deliveries, 'time')} and has not committed past it. The program probably fails on "
                 "that record or one soon after: catch the error, and skip the record or move it to another topic."
             )
-            yield Sentence(key, text, group=start.group, topic=topic, client=start.peer.client)
+            yield Finding(key, text, group=start.group, topic=topic, client=start.peer.client)
 
-    def sweep(self, view: View) -> Said:
-        for key, (start, offset) in list(self._told.items()):
+    def sweep(self, view: View) -> Findings:
+        for key, (start, offset) in list(self._reported.items()):
             if committed_now(start, view) > offset:
-                del self._told[key]
+                del self._reported[key]
                 yield Over(key)

@@ -3,10 +3,10 @@
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from pykbroker.diagnostics.fetch_positions import MOST_PARTITIONS, group_of
+from pykbroker.diagnostics.fetch_positions import MAX_PARTITIONS, group_of
 from pykbroker.diagnostics.recent import Recent
-from pykbroker.diagnostics.requests import Answered, Asked, Closed, Peer
-from pykbroker.diagnostics.rule import Over, Rule, Said, Sentence
+from pykbroker.diagnostics.requests import Closed, Peer, SampledRequest, SampledResponse
+from pykbroker.diagnostics.rule import Finding, Findings, Over, Rule
 from pykbroker.diagnostics.topic_typos import TopicTypos
 from pykbroker.diagnostics.view import View
 from pykbroker.ids import TopicPartition
@@ -16,8 +16,8 @@ from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.text import words
 
 CERTAIN_AFTER = 5.0
-LEAST_REQUESTS = 3
-LONGEST_GAP = 15.0  # rarer requests are routine refreshes, which also name topics that were deleted on purpose
+MIN_REQUESTS = 3
+MAX_GAP_SECONDS = 15.0  # rarer requests are routine refreshes, which also name topics that were deleted on purpose
 
 
 @dataclass
@@ -32,14 +32,14 @@ class _Wanted:
 
 class UnknownTopic(Rule):
     APIS = (ApiKey.METADATA, ApiKey.FETCH)
-    HAPPENINGS = (Closed, *TopicTypos.HAPPENINGS)
+    EVENTS = (Closed, *TopicTypos.EVENTS)
     CAUSED_BY = ("earlier_cluster", "unreachable_address")
 
     def __init__(self) -> None:
         self._wanted: Recent[tuple[str, str, str], _Wanted] = Recent(100)  # by client id, host and topic
         self._typos = TopicTypos()
 
-    def answered(self, answered: Answered, view: View) -> Said:
+    def on_response(self, answered: SampledResponse, view: View) -> Findings:
         if answered.key != ApiKey.METADATA:
             return ()
         peer, request = answered.asked.peer, answered.asked.request
@@ -49,14 +49,14 @@ class UnknownTopic(Rule):
             if row.error_code == ErrorCode.UNKNOWN_TOPIC_OR_PARTITION and row.name and not is_internal(row.name):
                 key = peer.client, peer.host, row.name
                 wanted = self._wanted.get(key)
-                if wanted is None or view.now - wanted.latest > LONGEST_GAP:
+                if wanted is None or view.now - wanted.latest > MAX_GAP_SECONDS:
                     wanted = self._wanted[key] = _Wanted(peer, view.now, view.now)
                 wanted.peer, wanted.latest = peer, view.now
                 wanted.requests += 1
                 wanted.is_created = request.allow_auto_topic_creation and view.broker.config.auto_create_topics_enable
         return ()
 
-    def asked(self, asked: Asked, view: View) -> Said:
+    def on_request(self, asked: SampledRequest, view: View) -> Findings:
         if asked.key == ApiKey.FETCH and (self._wanted or self._typos.creators):
             for topic in self._typos.fetched(asked, view):
                 key = asked.peer.client, asked.peer.host, topic
@@ -68,38 +68,38 @@ class UnknownTopic(Rule):
                     wanted.peer, wanted.latest, wanted.is_fetched = asked.peer, view.now, True
         return ()
 
-    def happened(self, happening: object, view: View) -> Said:
-        if not isinstance(happening, Closed):
-            self._typos.happened(happening)
+    def on_event(self, event: object, view: View) -> Findings:
+        if not isinstance(event, Closed):
+            self._typos.on_event(event)
             return
         for key, wanted in list(self._wanted.items()):
             # A topic may be created through the bootstrap connection, which the client closes before it fetches.
-            if wanted.peer == happening.peer and (wanted.is_fetched or key[2] not in view.broker.image.topics):
+            if wanted.peer == event.peer and (wanted.is_fetched or key[2] not in view.broker.image.topics):
                 del self._wanted[key]
                 yield Over(key, is_silent=True)
 
-    def sweep(self, view: View) -> Said:
+    def sweep(self, view: View) -> Findings:
         self._typos.begin_sweep()
         for key, wanted in list(self._wanted.items()):
             topic = key[2]
             exists = topic in view.broker.image.topics
             if not (wanted.is_created and _is_empty(topic, view)) if exists else wanted.is_fetched:
                 del self._wanted[key]
-            elif view.now - wanted.latest > LONGEST_GAP:
+            elif view.now - wanted.latest > MAX_GAP_SECONDS:
                 del self._wanted[key]
                 yield Over(key, is_silent=True)
             elif wanted.latest - wanted.first >= CERTAIN_AFTER and (near := self._typos.near(topic, view)) is not None:
                 yield from (self._misspelt if exists else self._missing)(key, wanted, near, view)
 
-    def _missing(self, key: tuple[str, str, str], wanted: _Wanted, near: list[str], view: View) -> Said:
+    def _missing(self, key: tuple[str, str, str], wanted: _Wanted, near: list[str], view: View) -> Findings:
         client, host, topic = key
-        if wanted.requests >= LEAST_REQUESTS:
+        if wanted.requests >= MIN_REQUESTS:
             text = f"{words.client(client, host)} keeps asking for topic {words.name(topic)}, which does not exist."
-            yield Sentence(
+            yield Finding(
                 key, f"{text} {self._remedy(near[0]) if near else 'Create the topic.'}", topic=topic, client=client
             )
 
-    def _misspelt(self, key: tuple[str, str, str], wanted: _Wanted, near: list[str], view: View) -> Said:
+    def _misspelt(self, key: tuple[str, str, str], wanted: _Wanted, near: list[str], view: View) -> Findings:
         client, host, topic = key
         # The rule misspelt_topic handles a similar topic that is newer and has no consumer.
         likely = (one for one in near if one in self._typos.fetched_at or not self._typos.is_younger(one, topic))
@@ -112,7 +112,7 @@ class UnknownTopic(Rule):
                 f"(auto.create.topics.enable=true). {self._remedy(meant)}"
             )
             group = group_of(wanted.peer, TopicPartition(topic, 0), view)
-            yield Sentence(key, text, group=group, topic=topic, client=client)
+            yield Finding(key, text, group=group, topic=topic, client=client)
 
     def _remedy(self, meant: str) -> str:
         text = f"It probably means {words.name(meant)}: correct the name."
@@ -129,6 +129,6 @@ def _is_empty(name: str, view: View) -> bool:
 def _ends(name: str, view: View) -> Iterator[int | None]:
     """Yields the high watermark of each partition, or None if this broker has no replica of it."""
     topic = view.broker.image.topics.get(name)
-    for number in range(min(len(topic.partitions), MOST_PARTITIONS) if topic else 0):
+    for number in range(min(len(topic.partitions), MAX_PARTITIONS) if topic else 0):
         offsets = view.offsets(TopicPartition(name, number))
         yield offsets[1] if offsets else None

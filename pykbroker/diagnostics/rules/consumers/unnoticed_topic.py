@@ -7,7 +7,7 @@ newer protocols the broker computes the assignment, and sees changes immediately
 from typing import TYPE_CHECKING
 
 from pykbroker.diagnostics.recent import Recent
-from pykbroker.diagnostics.rule import Over, Rule, Said, Sentence
+from pykbroker.diagnostics.rule import Finding, Findings, Over, Rule
 from pykbroker.diagnostics.view import View
 from pykbroker.errors import MalformedFrame
 from pykbroker.ids import TopicPartition
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from pykbroker.coordinator.group.classic.group import ClassicGroup
 
 CERTAIN_AFTER = 5.0
-MOST_READ = 10  # groups whose assignments one sweep decodes
+MAX_GROUPS_PER_SWEEP = 10  # groups whose assignments one sweep decodes
 # Other assignors may leave partitions out on purpose.
 ASSIGNING_ALL = frozenset(("range", "roundrobin", "sticky", "cooperative-sticky", "RoundRobinAssigner"))
 
@@ -28,11 +28,11 @@ class UnnoticedTopic(Rule):
 
     def __init__(self) -> None:
         self._known: Recent[tuple[str, int, str], dict[str, int]] = Recent()  # by group, generation and a member
-        self._said: list[tuple[str, str]] = []
+        self._open_subjects: list[tuple[str, str]] = []
 
-    def sweep(self, view: View) -> Said:
-        yield from (Over(subject, is_silent=True) for subject in self._said if subject[0] not in view.groups)
-        self._said = []
+    def sweep(self, view: View) -> Findings:
+        yield from (Over(subject, is_silent=True) for subject in self._open_subjects if subject[0] not in view.groups)
+        self._open_subjects = []
         if not view.groups:
             return
         from pykbroker.coordinator.group.classic.group import ClassicGroup
@@ -43,7 +43,7 @@ class UnnoticedTopic(Rule):
             if not (isinstance(group, ClassicGroup) and group.state == "Stable" and group.members):
                 continue
             key = one.name, group.generation_id, next(iter(group.members))
-            if key not in self._known and group.protocol_name in ASSIGNING_ALL and read < MOST_READ:
+            if key not in self._known and group.protocol_name in ASSIGNING_ALL and read < MAX_GROUPS_PER_SWEEP:
                 # Read the group again: another rule may have cached its members during a rebalance earlier in this
                 # sweep.
                 self._known[key] = _known_partitions(view.group(one.name) or one, group)
@@ -51,7 +51,7 @@ class UnnoticedTopic(Rule):
             for topic, known in self._known.get(key, {}).items():
                 yield from self._unnoticed(one.name, topic, known, view)
 
-    def _unnoticed(self, group: str, name: str, known: int, view: View) -> Said:
+    def _unnoticed(self, group: str, name: str, known: int, view: View) -> Findings:
         topic = view.broker.image.topics.get(name)
         if topic is None or len(topic.partitions) <= known:
             return
@@ -63,8 +63,8 @@ class UnnoticedTopic(Rule):
                 f"Group {words.name(group)} has not noticed {what} {words.name(name)}, where records wait. "
                 "Clients look for changes every 5 min by default (metadata.max.age.ms): lower it or restart them."
             )
-            self._said.append((group, name))
-            yield Sentence((group, name), text, group=group, topic=name, after=CERTAIN_AFTER)
+            self._open_subjects.append((group, name))
+            yield Finding((group, name), text, group=group, topic=name, after=CERTAIN_AFTER)
 
 
 def _known_partitions(seen: GroupView, group: "ClassicGroup") -> dict[str, int]:

@@ -4,15 +4,15 @@ from pykbroker.coordinator.group.classic.group import ClassicGroup
 from pykbroker.coordinator.group.consumer.group import ConsumerGroup
 from pykbroker.diagnostics.events.group_members import MemberJoined, MemberLeft, SessionExpired
 from pykbroker.diagnostics.recent import Recent
-from pykbroker.diagnostics.requests import Asked, Closed
-from pykbroker.diagnostics.rule import Rule, Said, Sentence
+from pykbroker.diagnostics.requests import Closed, SampledRequest
+from pykbroker.diagnostics.rule import Finding, Findings, Rule
 from pykbroker.diagnostics.view import View
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.state.groups import GroupView
 from pykbroker.text import words
 
 _RECONNECT = 5.0  # seconds within which a live client reconnects
-_MOST_MEMBERS = 1000
+_MAX_MEMBERS = 1000
 _CLOSE = "Close consumers when the program ends, so that the others take over at once."
 
 
@@ -24,33 +24,33 @@ class DeadMember(Rule):
         ApiKey.SHARE_GROUP_HEARTBEAT,
         ApiKey.STREAMS_GROUP_HEARTBEAT,
     )
-    HAPPENINGS = (Closed, MemberJoined, MemberLeft, SessionExpired)
+    EVENTS = (Closed, MemberJoined, MemberLeft, SessionExpired)
 
     def __init__(self) -> None:
         # By group and member id: the address and the time of the member's latest request.
-        self._heard: Recent[tuple[str, str], tuple[tuple[str, int], float]] = Recent(_MOST_MEMBERS)
-        self._connected: Recent[tuple[str, int], tuple[str, str]] = Recent(_MOST_MEMBERS)
+        self._heard: Recent[tuple[str, str], tuple[tuple[str, int], float]] = Recent(_MAX_MEMBERS)
+        self._connected: Recent[tuple[str, int], tuple[str, str]] = Recent(_MAX_MEMBERS)
         self._lost_at: Recent[tuple[str, str], float] = Recent(100)
 
-    def asked(self, asked: Asked, view: View) -> Said:
+    def on_request(self, asked: SampledRequest, view: View) -> Findings:
         if (request := asked.request) is not None:
             self._hear((request.group_id, request.member_id), (asked.peer.host, asked.peer.port), view.now)
         return ()
 
-    def happened(self, happening: object, view: View) -> Said:
-        if isinstance(happening, MemberJoined):
-            self._hear((happening.group, happening.member_id), happening.address, view.now)
-        elif isinstance(happening, MemberLeft):
-            self._heard.pop((happening.group, happening.member_id), None)
-        elif isinstance(happening, SessionExpired):
-            yield from self._expired(happening, view)
-        elif isinstance(happening, Closed):
-            address = happening.peer.host, happening.peer.port
+    def on_event(self, event: object, view: View) -> Findings:
+        if isinstance(event, MemberJoined):
+            self._hear((event.group, event.member_id), event.address, view.now)
+        elif isinstance(event, MemberLeft):
+            self._heard.pop((event.group, event.member_id), None)
+        elif isinstance(event, SessionExpired):
+            yield from self._expired(event, view)
+        elif isinstance(event, Closed):
+            address = event.peer.host, event.peer.port
             key = self._connected.pop(address, None)
             if key is not None and key in self._heard and self._heard[key][0] == address:
                 self._lost_at[key] = view.now
 
-    def sweep(self, view: View) -> Said:
+    def sweep(self, view: View) -> Findings:
         is_in_use = {name: self._is_in_use(name, view) for name in {name for name, _ in self._lost_at}}
         for key, lost_at in list(self._lost_at.items()):
             name, member_id = key
@@ -63,7 +63,7 @@ class DeadMember(Rule):
                     f"{words.client(member.client_id, member.client_host.lstrip('/'))} has probably ended without "
                     f"leaving group {words.name(name)}, so its partitions stay unread {timeout}. {_CLOSE}"
                 )
-                yield Sentence(key, text, group=name, client=member.client_id or None, after=_RECONNECT)
+                yield Finding(key, text, group=name, client=member.client_id or None, after=_RECONNECT)
 
     def _hear(self, key: tuple[str, str], address: tuple[str, int], now: float) -> None:
         self._heard[key] = address, now
@@ -76,7 +76,7 @@ class DeadMember(Rule):
         heard = (self._heard.get((name, member_id)) for member_id in (found.group.members if found else ()))
         return any(one is not None and one[0] in self._connected for one in heard)
 
-    def _expired(self, expired: SessionExpired, view: View) -> Said:
+    def _expired(self, expired: SessionExpired, view: View) -> Findings:
         key = expired.group, expired.member_id
         address, heard_at = self._heard.pop(key, (None, float("-inf")))
         is_connected = address in self._connected
@@ -96,7 +96,7 @@ class DeadMember(Rule):
             f"{words.name(expired.group)}: no heartbeat for {words.duration(expired.timeout)} ({expired.setting}). "
         )
         is_orderly = expired.is_awaited and not is_connected
-        yield Sentence(
+        yield Finding(
             key,
             text + remedy,
             "info" if is_orderly else "warning",

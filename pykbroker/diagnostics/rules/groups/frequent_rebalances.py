@@ -4,7 +4,7 @@ from typing import NamedTuple
 
 from pykbroker.diagnostics.events.group_members import MemberJoined, MemberLeft
 from pykbroker.diagnostics.recent import Recent
-from pykbroker.diagnostics.rule import Rule, Said, Sentence
+from pykbroker.diagnostics.rule import Finding, Findings, Rule
 from pykbroker.diagnostics.view import View
 from pykbroker.text import words
 
@@ -21,22 +21,22 @@ class _Visit(NamedTuple):
 class FrequentRebalances(Rule):
     """Counts consecutive short memberships. Overlapping ones, as in a rolling restart or scaling, count as one."""
 
-    HAPPENINGS = (MemberJoined, MemberLeft)
+    EVENTS = (MemberJoined, MemberLeft)
     CAUSED_BY = ("dead_member", "slow_poll", "stuck_record", "shared_instance_id")
 
     def __init__(self) -> None:
         self._joined: Recent[tuple[str, str], tuple[str, float]] = Recent(1000)
         self._visits: Recent[tuple[str, str], list[_Visit]] = Recent()  # by group and long-lived member id
 
-    def happened(self, happening: object, view: View) -> Said:
-        if isinstance(happening, MemberJoined):
-            self._joined[happening.group, happening.member_id] = happening.client or happening.address[0], view.now
-        elif isinstance(happening, MemberLeft):
-            joined = self._joined.pop((happening.group, happening.member_id), None)
-            if joined is not None and happening.senior != happening.member_id:
-                yield from self._visited(happening, _Visit(*joined, view.now))
+    def on_event(self, event: object, view: View) -> Findings:
+        if isinstance(event, MemberJoined):
+            self._joined[event.group, event.member_id] = event.client or event.address[0], view.now
+        elif isinstance(event, MemberLeft):
+            joined = self._joined.pop((event.group, event.member_id), None)
+            if joined is not None and event.senior != event.member_id:
+                yield from self._visited(event, _Visit(*joined, view.now))
 
-    def _visited(self, left: MemberLeft, visit: _Visit) -> Said:
+    def _visited(self, left: MemberLeft, visit: _Visit) -> Findings:
         visits = self._visits.get((left.group, left.senior), [])
         if visits and visit.began < visits[-1].ended:
             return
@@ -48,4 +48,4 @@ class FrequentRebalances(Rule):
                 f"and left {_VISITS} times in {words.duration(took)}. Keep one consumer open, or look in the "
                 "program's log for why it ends."
             )
-            yield Sentence(left.group, text, group=left.group, client=visit.client)
+            yield Finding(left.group, text, group=left.group, client=visit.client)

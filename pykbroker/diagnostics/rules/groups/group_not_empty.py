@@ -5,8 +5,8 @@ from typing import NamedTuple
 
 from pykbroker.diagnostics.error_rows import error_rows
 from pykbroker.diagnostics.recent import Recent
-from pykbroker.diagnostics.requests import Answered, Asked, Closed, Peer
-from pykbroker.diagnostics.rule import Over, Rule, Said, Sentence
+from pykbroker.diagnostics.requests import Closed, Peer, SampledRequest, SampledResponse
+from pykbroker.diagnostics.rule import Finding, Findings, Over, Rule
 from pykbroker.diagnostics.view import View
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.error_codes import ErrorCode
@@ -35,23 +35,23 @@ class _Rejection(NamedTuple):
 
 class GroupNotEmpty(Rule):
     APIS = (*_ACTIONS, *_MEMBER_APIS)
-    HAPPENINGS = (Closed,)
+    EVENTS = (Closed,)
 
     def __init__(self) -> None:
         self._member_connections: Recent[tuple[str, int, int], None] = Recent(2000)
         self._open: Recent[tuple[str, str, int, _Rejection], float] = Recent(100)  # with the latest attempt's time
 
-    def asked(self, asked: Asked, view: View) -> Said:
+    def on_request(self, asked: SampledRequest, view: View) -> Findings:
         if asked.key in _MEMBER_APIS:
             self._member_connections[asked.peer.connection] = None
         return ()
 
-    def happened(self, happening: object, view: View) -> Said:
-        assert isinstance(happening, Closed)
-        self._member_connections.pop(happening.peer.connection, None)
+    def on_event(self, event: object, view: View) -> Findings:
+        assert isinstance(event, Closed)
+        self._member_connections.pop(event.peer.connection, None)
         return ()
 
-    def answered(self, answered: Answered, view: View) -> Said:
+    def on_response(self, answered: SampledResponse, view: View) -> Findings:
         peer = answered.asked.peer
         # A member that has dropped out of its group may commit without a member id too.
         is_member = answered.key == ApiKey.OFFSET_COMMIT and peer.connection in self._member_connections
@@ -60,9 +60,9 @@ class GroupNotEmpty(Rule):
                 subject = peer.client, peer.host, answered.key, rejection
                 text = _text(peer, answered.key, rejection, view)
                 self._open[subject] = view.now
-                yield Sentence(subject, text, group=rejection.group, client=peer.client or None, lasts=_LASTS)
+                yield Finding(subject, text, group=rejection.group, client=peer.client or None, lasts=_LASTS)
 
-    def sweep(self, view: View) -> Said:
+    def sweep(self, view: View) -> Findings:
         for subject, attempted_at in list(self._open.items()):
             if view.now - attempted_at > _LASTS:
                 del self._open[subject]
@@ -71,7 +71,7 @@ class GroupNotEmpty(Rule):
                 yield Over(subject)
 
 
-def _rejections(answered: Answered, view: View) -> Iterator[_Rejection]:
+def _rejections(answered: SampledResponse, view: View) -> Iterator[_Rejection]:
     if not (errors := error_rows(answered)):
         return
     if answered.key == ApiKey.DELETE_GROUPS:

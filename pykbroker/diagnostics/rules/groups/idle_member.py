@@ -4,7 +4,7 @@ from collections import Counter
 from typing import NamedTuple
 
 from pykbroker.coordinator.group.classic.group import ClassicGroup
-from pykbroker.diagnostics.rule import Rule, Said, Sentence
+from pykbroker.diagnostics.rule import Finding, Findings, Rule
 from pykbroker.diagnostics.rules.groups.stable_groups import StableGroups
 from pykbroker.diagnostics.view import View
 from pykbroker.ids import TopicPartition
@@ -13,11 +13,11 @@ from pykbroker.text import words
 
 _AFTER = 5.0
 _AFTER_IF_QUIET = 30.0
-_MOST_WATCHED = 16  # partitions watched per group
+_MAX_WATCHED_PARTITIONS = 16  # partitions watched per group
 
 
 class _Idle(NamedTuple):
-    sentence: Sentence
+    finding: Finding
     partitions: list[TopicPartition]
     progress: int
 
@@ -28,10 +28,10 @@ class IdleMember(Rule):
     def __init__(self) -> None:
         self._groups = StableGroups(_idle)
 
-    def sweep(self, view: View) -> Said:
+    def sweep(self, view: View) -> Findings:
         for group, idle in self._groups.findings(view):
             if progress := _progress(group, idle.partitions, view):
-                yield idle.sentence._replace(after=_AFTER if progress > idle.progress else _AFTER_IF_QUIET)
+                yield idle.finding._replace(after=_AFTER if progress > idle.progress else _AFTER_IF_QUIET)
 
 
 def _idle(group: GroupView, view: View) -> _Idle | None:
@@ -53,9 +53,9 @@ def _idle(group: GroupView, view: View) -> _Idle | None:
         f"Group {words.name(group.name)} has {len(members)} members for {words.count(len(partitions), 'partition')} "
         f"of {words.names(counts)}, which leaves {len(idle)} without records: {words.names(idle)}. {remedy}"
     )
-    sentence = Sentence(group.name, text, group=group.name, topic=min(counts), client=first.client or None)
-    watched = partitions[:_MOST_WATCHED]
-    return _Idle(sentence, watched, _progress(group, watched, view))
+    finding = Finding(group.name, text, group=group.name, topic=min(counts), client=first.client or None)
+    watched = partitions[:_MAX_WATCHED_PARTITIONS]
+    return _Idle(finding, watched, _progress(group, watched, view))
 
 
 def _progress(group: GroupView, partitions: list[TopicPartition], view: View) -> int:

@@ -4,8 +4,8 @@ from typing import TYPE_CHECKING
 
 from pykbroker.coordinator.group.classic.group import ClassicGroup
 from pykbroker.coordinator.group.consumer.group import ConsumerGroup
-from pykbroker.diagnostics.requests import Answered
-from pykbroker.diagnostics.rule import Rule, Said, Sentence
+from pykbroker.diagnostics.requests import SampledResponse
+from pykbroker.diagnostics.rule import Finding, Findings, Rule
 from pykbroker.diagnostics.view import View
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.error_codes import ErrorCode
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 class NoCommonAssignor(Rule):
     APIS = (ApiKey.JOIN_GROUP,)
 
-    def answered(self, answered: Answered, view: View) -> Said:
+    def on_response(self, answered: SampledResponse, view: View) -> Findings:
         response, peer = answered.response, answered.asked.peer
         if response is None or response.error_code != ErrorCode.INCONSISTENT_GROUP_PROTOCOL:
             return
@@ -27,7 +27,7 @@ class NoCommonAssignor(Rule):
         found = None if request is None else view.group(request.group_id)
         if found is not None and (cause := _cause(request, found.group)):
             text = f"{words.client(peer.client, peer.host)} cannot join group {words.name(found.name)}: {cause}"
-            yield Sentence((found.name, peer.client), text, "error", found.name, client=peer.client or None, lasts=30)
+            yield Finding((found.name, peer.client), text, "error", found.name, client=peer.client or None, lasts=30)
 
 
 def _cause(request: "JoinGroupRequest", group: "Group") -> str | None:

@@ -3,7 +3,7 @@
 import re
 from itertools import combinations, islice
 
-from pykbroker.diagnostics.rule import Rule, Said, Sentence
+from pykbroker.diagnostics.rule import Finding, Findings, Rule
 from pykbroker.diagnostics.rules.groups.stable_groups import StableGroups
 from pykbroker.diagnostics.view import View
 from pykbroker.state.groups import GroupView
@@ -11,8 +11,8 @@ from pykbroker.text import words
 
 _AFTER = 10.0
 _ROLLING_UPDATE = 60.0  # seconds for which old and new subscriptions may coexist
-_MOST_COMPARED = 12
-_LONGEST_ID = 100
+_MAX_COMPARED_MEMBERS = 12
+_MAX_ID_LENGTH = 100
 
 
 class SharedGroupId(Rule):
@@ -21,13 +21,15 @@ class SharedGroupId(Rule):
     def __init__(self) -> None:
         self._groups = StableGroups(_strangers)
 
-    def sweep(self, view: View) -> Said:
-        return [sentence for _, sentence in self._groups.findings(view)]
+    def sweep(self, view: View) -> Findings:
+        return [finding for _, finding in self._groups.findings(view)]
 
 
-def _strangers(group: GroupView, view: View) -> Sentence | None:
+def _strangers(group: GroupView, view: View) -> Finding | None:
     kinds = {(_words_of(one.client), one.topics): one for one in group.members if one.partitions}
-    rows = [(key[0], one, {tp.topic for tp in one.partitions}) for key, one in islice(kinds.items(), _MOST_COMPARED)]
+    rows = [
+        (key[0], one, {tp.topic for tp in one.partitions}) for key, one in islice(kinds.items(), _MAX_COMPARED_MEMBERS)
+    ]
     for (own_words, one, own_topics), (other_words, other, other_topics) in combinations(rows, 2):
         split = own_topics & other_topics
         if not split:
@@ -42,12 +44,12 @@ def _strangers(group: GroupView, view: View) -> Sentence | None:
             f"Group {words.name(group.name)} is probably used by two applications ({sign}), so each gets only a part "
             f"of {words.names(split)}. Give each application its own group.id."
         )
-        return Sentence(group.name, text, group=group.name, topic=min(split), after=after)
+        return Finding(group.name, text, group=group.name, topic=min(split), after=after)
     return None
 
 
 def _words_of(client_id: str) -> frozenset[str]:
     """Returns the words of a client.id, without counters, very short words and random hexadecimal parts."""
-    spaced = re.sub(r"(?<=[a-z])(?=[A-Z])", " ", client_id[:_LONGEST_ID]).lower()
+    spaced = re.sub(r"(?<=[a-z])(?=[A-Z])", " ", client_id[:_MAX_ID_LENGTH]).lower()
     parts = (part.rstrip("0123456789") for part in re.split(r"[\W_]+", spaced))
     return frozenset(part for part in parts if len(part) > 2 and part.isalpha() and part.strip("abcdef"))

@@ -1,8 +1,8 @@
 """Two clients share a group.instance.id. The classic protocol fences the first; newer ones reject the second."""
 
 from pykbroker.diagnostics.events.group_members import InstanceFenced
-from pykbroker.diagnostics.requests import Answered
-from pykbroker.diagnostics.rule import Over, Rule, Said, Sentence
+from pykbroker.diagnostics.requests import SampledResponse
+from pykbroker.diagnostics.rule import Finding, Findings, Over, Rule
 from pykbroker.diagnostics.view import View
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.error_codes import ErrorCode
@@ -11,17 +11,17 @@ from pykbroker.text import words
 
 class SharedInstanceId(Rule):
     APIS = (ApiKey.CONSUMER_GROUP_HEARTBEAT, ApiKey.STREAMS_GROUP_HEARTBEAT)
-    HAPPENINGS = (InstanceFenced,)
+    EVENTS = (InstanceFenced,)
 
-    def happened(self, happening: object, view: View) -> Said:
-        if isinstance(happening, InstanceFenced):
+    def on_event(self, event: object, view: View) -> Findings:
+        if isinstance(event, InstanceFenced):
             text = (
-                f"Group {words.name(happening.group)} has two clients with group.instance.id="
-                f"{words.name(happening.instance_id)}, and the newer one has fenced the older. Give each its own id."
+                f"Group {words.name(event.group)} has two clients with group.instance.id="
+                f"{words.name(event.instance_id)}, and the newer one has fenced the older. Give each its own id."
             )
-            yield Sentence(happening, text, "error", happening.group)
+            yield Finding(event, text, "error", event.group)
 
-    def answered(self, answered: Answered, view: View) -> Said:
+    def on_response(self, answered: SampledResponse, view: View) -> Findings:
         request, peer = answered.asked.request, answered.asked.peer
         if request is None or request.instance_id is None or request.member_epoch != 0 or answered.response is None:
             return
@@ -34,4 +34,4 @@ class SharedInstanceId(Rule):
                 f"member holds group.instance.id={words.name(request.instance_id)}. Give each its own id, or after a "
                 "crash wait until the old session has expired."
             )
-            yield Sentence(subject, text, "error", request.group_id, client=peer.client or None)
+            yield Finding(subject, text, "error", request.group_id, client=peer.client or None)

@@ -6,13 +6,13 @@ from pykbroker.coordinator.group.classic.subscription import parse_subscription
 from pykbroker.diagnostics.events.group_members import MemberJoined, MemberLeft
 from pykbroker.diagnostics.recent import Recent
 from pykbroker.diagnostics.requests import Closed
-from pykbroker.diagnostics.rule import Rule, Said, Sentence
+from pykbroker.diagnostics.rule import Finding, Findings, Rule
 from pykbroker.diagnostics.view import View
 from pykbroker.errors import MalformedFrame
 from pykbroker.text import words
 
 _JAVA_REASON = "poll timeout has expired"
-_LARGEST_SUBSCRIPTION = 16 * 1024
+_MAX_SUBSCRIPTION_BYTES = 16 * 1024
 _HEAD_START = 0.9  # the client's timer starts with its poll, a little before the broker sees the join
 
 
@@ -27,38 +27,38 @@ class _Stay(NamedTuple):
 class SlowPoll(Rule):
     """Only the Java client sends a leave reason. Others are detected when they rejoin on the same connection."""
 
-    HAPPENINGS = (Closed, MemberJoined, MemberLeft)
+    EVENTS = (Closed, MemberJoined, MemberLeft)
 
     def __init__(self) -> None:
         self._members: Recent[tuple[str, str], _Stay] = Recent(1000)
         self._left: Recent[tuple[str, int], tuple[str, int]] = Recent()
 
-    def happened(self, happening: object, view: View) -> Said:
-        if isinstance(happening, MemberJoined):
-            yield from self._joined(happening, view.now)
-        elif isinstance(happening, Closed):
-            self._left.pop((happening.peer.host, happening.peer.port), None)
-        elif isinstance(happening, MemberLeft):
-            stay = self._members.pop((happening.group, happening.member_id), None)
+    def on_event(self, event: object, view: View) -> Findings:
+        if isinstance(event, MemberJoined):
+            yield from self._joined(event, view.now)
+        elif isinstance(event, Closed):
+            self._left.pop((event.peer.host, event.peer.port), None)
+        elif isinstance(event, MemberLeft):
+            stay = self._members.pop((event.group, event.member_id), None)
             if stay is None:
                 return
-            if happening.reason:
-                if _JAVA_REASON in happening.reason:
-                    yield _sentence(happening.group, stay, "took")
+            if event.reason:
+                if _JAVA_REASON in event.reason:
+                    yield _finding(event.group, stay, "took")
             elif stay.topics is not None and view.now - stay.since >= stay.poll_interval * _HEAD_START > 0:
-                self._left[stay.address] = happening.group, stay.topics
+                self._left[stay.address] = event.group, stay.topics
 
-    def _joined(self, joined: MemberJoined, now: float) -> Said:
+    def _joined(self, joined: MemberJoined, now: float) -> Findings:
         stay = _Stay(joined.client, joined.address, joined.poll_interval, _hash_of_topics(joined.subscription), now)
         self._members[joined.group, joined.member_id] = stay
         if self._left.pop(joined.address, None) == (joined.group, stay.topics):
-            yield _sentence(joined.group, stay, "probably took")
+            yield _finding(joined.group, stay, "probably took")
 
 
 def _hash_of_topics(subscription: frozenset[str] | bytes) -> int | None:
     if not isinstance(subscription, bytes):
         return hash(subscription) if subscription else None
-    if len(subscription) > _LARGEST_SUBSCRIPTION:
+    if len(subscription) > _MAX_SUBSCRIPTION_BYTES:
         return None
     try:
         return hash(frozenset(parse_subscription(subscription).topics))
@@ -66,10 +66,10 @@ def _hash_of_topics(subscription: frozenset[str] | bytes) -> int | None:
         return None
 
 
-def _sentence(group: str, stay: _Stay, took: str) -> Sentence:
+def _finding(group: str, stay: _Stay, took: str) -> Finding:
     text = (
         f"{words.client(stay.client, stay.address[0])} dropped out of group {words.name(group)}: it {took} more than "
         f"{words.duration(stay.poll_interval)} between two polls (max.poll.interval.ms), so uncommitted records come "
         "again. Raise that setting, or take fewer records per poll."
     )
-    return Sentence((group, stay.client), text, group=group, client=stay.client or None)
+    return Finding((group, stay.client), text, group=group, client=stay.client or None)

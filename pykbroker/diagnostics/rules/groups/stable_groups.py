@@ -9,7 +9,7 @@ from pykbroker.diagnostics.view import View
 from pykbroker.state.groups import GroupView
 
 T = TypeVar("T")
-_MOST_BYTES = 32 * 1024  # subscription and assignment bytes read per sweep; a larger group is skipped
+_MAX_BYTES = 32 * 1024  # subscription and assignment bytes read per sweep; a larger group is skipped
 _BYTES_PER_GROUP = 300
 _BYTES_PER_ROW = 16
 
@@ -21,7 +21,7 @@ class StableGroups(Generic[T]):
 
     def findings(self, view: View) -> Iterator[tuple[GroupView, T]]:
         """Yields each group with its result. Skips a generation's first sweep, so a rebalance restarts the episode."""
-        before, self._found, room = self._found, {}, _MOST_BYTES
+        before, self._found, room = self._found, {}, _MAX_BYTES
         for one in view.groups.values():
             group = one.group
             if not one.is_stable or len(group.members) < 2:
@@ -40,7 +40,7 @@ class StableGroups(Generic[T]):
             elif room > 0:
                 size = _size(group)
                 room -= size + _BYTES_PER_GROUP
-                self._found[key] = self._judge(one, view) if size <= _MOST_BYTES else None
+                self._found[key] = self._judge(one, view) if size <= _MAX_BYTES else None
 
 
 def _size(group: ClassicGroup | ConsumerGroup) -> int:

@@ -4,7 +4,7 @@ from typing import TYPE_CHECKING
 
 from pykbroker.diagnostics.events.produced import BatchRefused
 from pykbroker.diagnostics.recent import Recent
-from pykbroker.diagnostics.rule import Over, Rule, Said, Sentence
+from pykbroker.diagnostics.rule import Finding, Findings, Over, Rule
 from pykbroker.diagnostics.view import View
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.text import words
@@ -18,22 +18,22 @@ _TIME_TO_RESTART = 10.0  # seconds
 class BelowMinIsr(Rule):
     """Tracks only one partition per topic."""
 
-    HAPPENINGS = (BatchRefused,)
+    EVENTS = (BatchRefused,)
 
     def __init__(self) -> None:
         self._refusing: Recent[str, int] = Recent(100)
 
-    def happened(self, happening: object, view: View) -> Said:
-        assert isinstance(happening, BatchRefused)
-        if happening.code == ErrorCode.NOT_ENOUGH_REPLICAS:
-            self._refusing[happening.partition.topic] = happening.partition.partition
+    def on_event(self, event: object, view: View) -> Findings:
+        assert isinstance(event, BatchRefused)
+        if event.code == ErrorCode.NOT_ENOUGH_REPLICAS:
+            self._refusing[event.partition.topic] = event.partition.partition
         return ()
 
-    def sweep(self, view: View) -> Said:
+    def sweep(self, view: View) -> Findings:
         for topic, number in list(self._refusing.items()):
             partition = view.broker.replicas.find(topic, number)
             if partition is not None and partition.is_under_min_isr:
-                yield Sentence(topic, _text(partition, view), "error", topic=topic, after=_TIME_TO_RESTART)
+                yield Finding(topic, _text(partition, view), "error", topic=topic, after=_TIME_TO_RESTART)
             else:
                 del self._refusing[topic]
                 yield Over(topic, is_silent=partition is None or not partition.is_leader)

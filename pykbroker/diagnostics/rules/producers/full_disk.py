@@ -1,29 +1,29 @@
 """The disk of a data directory is full, or will be within an hour."""
 
 from pykbroker.diagnostics.events.disks import DiskFilling, DiskFull, StoredTopic
-from pykbroker.diagnostics.rule import Over, Rule, Said, Sentence
+from pykbroker.diagnostics.rule import Finding, Findings, Over, Rule
 from pykbroker.diagnostics.view import View
 from pykbroker.text import words
 
 
 class FullDisk(Rule):
-    HAPPENINGS = DiskFilling, DiskFull
+    EVENTS = DiskFilling, DiskFull
 
-    def happened(self, happening: object, view: View) -> Said:
-        assert isinstance(happening, DiskFilling | DiskFull)
-        directory, largest = happening.directory, happening.largest
+    def on_event(self, event: object, view: View) -> Findings:
+        assert isinstance(event, DiskFilling | DiskFull)
+        directory, largest = event.directory, event.largest
         disk, topic = f"The disk of the data directory {directory}", largest.name if largest else None
-        if isinstance(happening, DiskFull):
+        if isinstance(event, DiskFull):
             yield Over((DiskFilling, directory), is_silent=True)
             text = f"{disk} is full{_about(largest)}. Make room on the disk and start the broker again."
-            yield Sentence((DiskFull, directory), text, "error", topic=topic, lasts=float("inf"))
+            yield Finding((DiskFull, directory), text, "error", topic=topic, lasts=float("inf"))
         else:
             shorter = ", or keep that topic's records for less time" if largest and largest.retention_ms else ""
             text = (
-                f"{disk} has {words.size(happening.free)} left, and topics grew by {words.size(happening.grown)} "
+                f"{disk} has {words.size(event.free)} left, and topics grew by {words.size(event.grown)} "
                 f"within an hour{_about(largest)}. Make room on the disk{shorter}."
             )
-            yield Sentence((DiskFilling, directory), text, topic=topic, lasts=120)
+            yield Finding((DiskFilling, directory), text, topic=topic, lasts=120)
 
 
 def _about(largest: StoredTopic | None) -> str:

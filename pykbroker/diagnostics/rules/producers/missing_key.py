@@ -1,21 +1,21 @@
 """A compacted topic rejects records without a key."""
 
 from pykbroker.diagnostics.events.produced import BatchRefused
-from pykbroker.diagnostics.rule import Rule, Said, Sentence
+from pykbroker.diagnostics.rule import Finding, Findings, Rule
 from pykbroker.diagnostics.view import View
 from pykbroker.text import words
 
 
 class MissingKey(Rule):
-    HAPPENINGS = (BatchRefused,)
+    EVENTS = (BatchRefused,)
 
-    def happened(self, happening: object, view: View) -> Said:
-        assert isinstance(happening, BatchRefused)
+    def on_event(self, event: object, view: View) -> Findings:
+        assert isinstance(event, BatchRefused)
         # INVALID_RECORD has many causes, and only the record's error message identifies this one.
-        if "without key" in happening.reason:
-            client, topic = happening.client, happening.partition.topic
+        if "without key" in event.reason:
+            client, topic = event.client, event.partition.topic
             text = (
-                f"{words.client(client, happening.host)} sends records without a key to {words.name(topic)}, which "
+                f"{words.client(client, event.host)} sends records without a key to {words.name(topic)}, which "
                 "refuses them because it is compacted by key (cleanup.policy=compact). Give each record a key."
             )
-            yield Sentence((client, topic), text, "error", topic=topic, client=client or None)
+            yield Finding((client, topic), text, "error", topic=topic, client=client or None)

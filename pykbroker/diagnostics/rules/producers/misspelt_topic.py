@@ -2,8 +2,8 @@
 
 from pykbroker.diagnostics.batches import stored_batches
 from pykbroker.diagnostics.recent import Recent
-from pykbroker.diagnostics.requests import Answered, Asked, Peer
-from pykbroker.diagnostics.rule import Over, Rule, Said, Sentence
+from pykbroker.diagnostics.requests import Peer, SampledRequest, SampledResponse
+from pykbroker.diagnostics.rule import Finding, Findings, Over, Rule
 from pykbroker.diagnostics.topic_typos import TopicTypos
 from pykbroker.diagnostics.view import View
 from pykbroker.protocol.apis import ApiKey
@@ -18,29 +18,29 @@ class MisspeltTopic(Rule):
     """If the consumer's topic was created later than the producer's, unknown_topic reports the problem instead."""
 
     APIS = (ApiKey.PRODUCE, ApiKey.FETCH)
-    HAPPENINGS = TopicTypos.HAPPENINGS
+    EVENTS = TopicTypos.EVENTS
 
     def __init__(self) -> None:
         self._typos = TopicTypos()
         self._written: Recent[str, tuple[float, Peer]] = Recent(100)
 
-    def happened(self, happening: object, view: View) -> Said:
-        self._typos.happened(happening)
+    def on_event(self, event: object, view: View) -> Findings:
+        self._typos.on_event(event)
         return ()
 
-    def asked(self, asked: Asked, view: View) -> Said:
+    def on_request(self, asked: SampledRequest, view: View) -> Findings:
         if asked.key == ApiKey.FETCH and self._typos.creators:
             self._typos.fetched(asked, view)
         return ()
 
-    def answered(self, answered: Answered, view: View) -> Said:
+    def on_response(self, answered: SampledResponse, view: View) -> Findings:
         if answered.key == ApiKey.PRODUCE and self._typos.creators:
             for batch in stored_batches(answered, view):
                 if (topic := batch.partition.topic) in self._typos.creators and topic not in self._typos.fetched_at:
                     self._written[topic] = view.now, answered.asked.peer
         return ()
 
-    def sweep(self, view: View) -> Said:
+    def sweep(self, view: View) -> Findings:
         self._typos.begin_sweep()
         subscribers: dict[str, str] | None = None
         for topic, (written_at, peer) in reversed(list(self._written.items())):
@@ -58,7 +58,7 @@ class MisspeltTopic(Rule):
     def _is_fetched(self, topic: str, view: View) -> bool:
         return view.now - self._typos.fetched_at.get(topic, float("-inf")) <= _FETCH_TIMEOUT
 
-    def _diagnosis(self, topic: str, peer: Peer, meant: str, group: str | None) -> Sentence:
+    def _diagnosis(self, topic: str, peer: Peer, meant: str, group: str | None) -> Finding:
         reader = "A consumer" if group is None else f"Group {words.name(group)}"
         remedy = "so the producer probably means that topic: correct the name"
         if meant in self._typos.creators:
@@ -67,7 +67,7 @@ class MisspeltTopic(Rule):
             f"{words.client(peer.client, peer.host)} writes to the auto-created topic {words.name(topic)} "
             f"(auto.create.topics.enable=true), which has no consumer. {reader} reads {words.name(meant)}, {remedy}."
         )
-        return Sentence(topic, text, topic=topic, client=peer.client or None, after=_CERTAIN_AFTER)
+        return Finding(topic, text, topic=topic, client=peer.client or None, after=_CERTAIN_AFTER)
 
 
 def _subscribers(view: View) -> dict[str, str]:

@@ -4,8 +4,8 @@ import re
 
 from pykbroker.diagnostics.batches import stored_batch
 from pykbroker.diagnostics.recent import Recent
-from pykbroker.diagnostics.requests import Answered
-from pykbroker.diagnostics.rule import Rule, Said, Sentence
+from pykbroker.diagnostics.requests import SampledResponse
+from pykbroker.diagnostics.rule import Finding, Findings, Rule
 from pykbroker.diagnostics.view import View
 from pykbroker.ids import Uuid
 from pykbroker.protocol.apis import ApiKey
@@ -28,7 +28,7 @@ class MixedFormats(Rule):
         # By topic: when a schema id was last seen, and the sampled values with a schema id minus those without.
         self._topics: Recent[Uuid, tuple[float, int]] = Recent()
 
-    def answered(self, answered: Answered, view: View) -> Said:
+    def on_response(self, answered: SampledResponse, view: View) -> Findings:
         if (batch := stored_batch(answered, view)) is None:
             return
         values = [record for record in batch.records if record.value_start]
@@ -46,7 +46,7 @@ class MixedFormats(Rule):
                 "values begin with a schema id, so consumers will probably fail with an unknown magic byte. "
                 "Use the schema registry's serializer in this producer too."
             )
-            yield Sentence((peer.client, topic), text, topic=topic, client=peer.client or None)
+            yield Finding((peer.client, topic), text, topic=topic, client=peer.client or None)
 
 
 def _has_schema_id(value: bytes) -> bool:

@@ -4,18 +4,18 @@ from dataclasses import dataclass
 
 from pykbroker.diagnostics.batches import Batch, stored_batch
 from pykbroker.diagnostics.recent import Recent
-from pykbroker.diagnostics.requests import Answered
-from pykbroker.diagnostics.rule import Rule, Said, Sentence
+from pykbroker.diagnostics.requests import SampledResponse
+from pykbroker.diagnostics.rule import Finding, Findings, Rule
 from pykbroker.diagnostics.view import View
 from pykbroker.ids import Uuid
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.text import words
 
-_LEAST_SECONDS = 60.0
-_LEAST_RECORDS = 1000
-_LEAST_BATCHES = 5
+_MIN_SECONDS = 60.0
+_MIN_RECORDS = 1000
+_MIN_BATCHES = 5
 _SHARE = 0.9
-_MOST_PARTITIONS = 256
+_MAX_PARTITIONS = 256
 
 
 @dataclass
@@ -37,7 +37,7 @@ class OnePartition(Rule):
     def __init__(self) -> None:
         self._periods: Recent[Uuid, _Period] = Recent(200)
 
-    def answered(self, answered: Answered, view: View) -> Said:
+    def on_response(self, answered: SampledResponse, view: View) -> Findings:
         batch = stored_batch(answered, view)
         if batch is None or not batch.records:
             return
@@ -50,13 +50,13 @@ class OnePartition(Rule):
         period.batches += 1
         period.alike += is_alike
         seconds = view.now - period.since
-        if seconds < _LEAST_SECONDS or period.batches < _LEAST_BATCHES:
+        if seconds < _MIN_SECONDS or period.batches < _MIN_BATCHES:
             return
         if len(ends := _ends(batch, view)) != len(period.ends) or period.alike <= _SHARE * period.batches:
             del self._periods[batch.topic_id]
             return
         total = sum(ends) - sum(period.ends)
-        if total < _LEAST_RECORDS or not is_alike:
+        if total < _MIN_RECORDS or not is_alike:
             return
         del self._periods[batch.topic_id]
         (topic, number), peer = batch.partition, answered.asked.peer
@@ -67,13 +67,13 @@ class OnePartition(Rule):
                 f"{words.duration(seconds)}, so one member of a group does the work. "
                 f"Use keys that differ, or none, to fill all {len(ends)} partitions."
             )
-            yield Sentence(topic, text, "info", topic=topic, client=peer.client or None, lasts=3 * seconds)
+            yield Finding(topic, text, "info", topic=topic, client=peer.client or None, lasts=3 * seconds)
 
 
 def _ends(batch: Batch, view: View) -> list[int]:
     """Returns the high watermarks of the batch's topic, or [] unless this broker is in the ISR of all partitions."""
     topic = view.broker.image.topics.by_id(batch.topic_id)
-    if topic is None or len(topic.partitions) > _MOST_PARTITIONS:
+    if topic is None or len(topic.partitions) > _MAX_PARTITIONS:
         return []
     ends = []
     for number in range(len(topic.partitions)):

@@ -6,8 +6,8 @@ from typing import NamedTuple
 
 from pykbroker.diagnostics.batches import stored_batch
 from pykbroker.diagnostics.recent import Recent
-from pykbroker.diagnostics.requests import Answered, Closed
-from pykbroker.diagnostics.rule import Rule, Said, Sentence
+from pykbroker.diagnostics.requests import Closed, SampledResponse
+from pykbroker.diagnostics.rule import Finding, Findings, Rule
 from pykbroker.diagnostics.view import View
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.text import words
@@ -27,7 +27,7 @@ class ProducerPerRecord(Rule):
     """Counts consecutive one-record connections. Ignores test suites, which set up topics or consumers in between."""
 
     APIS = (ApiKey.PRODUCE, ApiKey.CREATE_TOPICS, ApiKey.LIST_OFFSETS)
-    HAPPENINGS = (Closed,)
+    EVENTS = (Closed,)
 
     def __init__(self) -> None:
         # None: the connection sent more than one record
@@ -35,7 +35,7 @@ class ProducerPerRecord(Rule):
         self._closed: Recent[tuple[str, str, str], deque[tuple[float, _Sent]]] = Recent(200)
         self._set_up_at: Recent[str, float] = Recent()
 
-    def answered(self, answered: Answered, view: View) -> Said:
+    def on_response(self, answered: SampledResponse, view: View) -> Findings:
         peer = answered.asked.peer
         if answered.key != ApiKey.PRODUCE:
             self._set_up_at[peer.host] = view.now
@@ -48,9 +48,9 @@ class ProducerPerRecord(Rule):
         self._only_record[peer.connection] = sent
         return ()
 
-    def happened(self, happening: object, view: View) -> Said:
-        assert isinstance(happening, Closed)
-        peer = happening.peer
+    def on_event(self, event: object, view: View) -> Findings:
+        assert isinstance(event, Closed)
+        peer = event.peer
         sent = self._only_record.pop(peer.connection, None)
         if sent is None or sent.at <= view.incomplete_at:
             return
@@ -73,4 +73,4 @@ class ProducerPerRecord(Rule):
                 f"{words.duration(view.now - since)}, each to send one record to {words.name(sent.topic)}. "
                 "It probably creates a producer for each record, which is slow: create one and reuse it."
             )
-            yield Sentence(subject, text, topic=sent.topic, client=peer.client or None)
+            yield Finding(subject, text, topic=sent.topic, client=peer.client or None)

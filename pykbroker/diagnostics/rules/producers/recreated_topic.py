@@ -2,8 +2,8 @@
 
 from pykbroker.diagnostics.events.topics import TopicsAutoCreated, TopicsDeleted
 from pykbroker.diagnostics.recent import Recent
-from pykbroker.diagnostics.requests import Asked, Closed
-from pykbroker.diagnostics.rule import Over, Rule, Said, Sentence
+from pykbroker.diagnostics.requests import Closed, SampledRequest
+from pykbroker.diagnostics.rule import Finding, Findings, Over, Rule
 from pykbroker.diagnostics.view import View
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.text import words
@@ -18,30 +18,30 @@ class RecreatedTopic(Rule):
     """A client that connects after the deletion may want a fresh topic, so its diagnosis has the level info."""
 
     APIS = (ApiKey.API_VERSIONS, ApiKey.METADATA)
-    HAPPENINGS = (TopicsDeleted, TopicsAutoCreated, Closed)
+    EVENTS = (TopicsDeleted, TopicsAutoCreated, Closed)
 
     def __init__(self) -> None:
         self._deleted_at: Recent[str, float] = Recent(1000)
         self._connected_at: Recent[tuple[str, int, int], float] = Recent(2000)
 
-    def asked(self, asked: Asked, view: View) -> Said:
+    def on_request(self, asked: SampledRequest, view: View) -> Findings:
         connection = asked.peer.connection
         self._connected_at[connection] = self._connected_at.get(connection, view.now)
         return ()
 
-    def happened(self, happening: object, view: View) -> Said:
-        if isinstance(happening, Closed):
-            self._connected_at.pop(happening.peer.connection, None)
-        elif isinstance(happening, TopicsDeleted):
-            for topic in happening.names:
+    def on_event(self, event: object, view: View) -> Findings:
+        if isinstance(event, Closed):
+            self._connected_at.pop(event.peer.connection, None)
+        elif isinstance(event, TopicsDeleted):
+            for topic in event.names:
                 self._deleted_at[topic] = view.now
                 yield Over(topic, is_silent=True)
-        elif isinstance(happening, TopicsAutoCreated):
-            for topic in happening.names:
+        elif isinstance(event, TopicsAutoCreated):
+            for topic in event.names:
                 if (deleted_at := self._deleted_at.pop(topic, None)) is not None:
-                    yield from self._recreated(topic, deleted_at, happening, view)
+                    yield from self._recreated(topic, deleted_at, event, view)
 
-    def _recreated(self, topic: str, deleted_at: float, created: TopicsAutoCreated, view: View) -> Said:
+    def _recreated(self, topic: str, deleted_at: float, created: TopicsAutoCreated, view: View) -> Findings:
         was_connected = self._connected_at.get(created.connection, view.now) < deleted_at
         seconds = view.now - deleted_at
         if seconds <= (_WINDOW if was_connected else _WINDOW_FOR_NEW_CLIENT):
@@ -52,6 +52,4 @@ class RecreatedTopic(Rule):
                 "or set auto.create.topics.enable=false on the broker."
             )
             client = created.client or None
-            yield Sentence(
-                topic, text, "warning" if was_connected else "info", topic=topic, client=client, lasts=_LASTS
-            )
+            yield Finding(topic, text, "warning" if was_connected else "info", topic=topic, client=client, lasts=_LASTS)

@@ -3,9 +3,9 @@
 from pykbroker.diagnostics.error_rows import error_rows
 from pykbroker.diagnostics.events.transactions import ProducerFenced, ProducerReplaced, TransactionTimedOut
 from pykbroker.diagnostics.recent import Recent
-from pykbroker.diagnostics.requests import Answered
-from pykbroker.diagnostics.rule import Rule, Said, Sentence
-from pykbroker.diagnostics.sender import OF_PRODUCERS, sender_of
+from pykbroker.diagnostics.requests import SampledResponse
+from pykbroker.diagnostics.rule import Finding, Findings, Rule
+from pykbroker.diagnostics.sender import PRODUCER_APIS, sender_of
 from pykbroker.diagnostics.view import View
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.text import words
@@ -14,33 +14,33 @@ _FENCED = ErrorCode.INVALID_PRODUCER_EPOCH, ErrorCode.PRODUCER_FENCED
 
 
 class SharedTransactionalId(Rule):
-    APIS = OF_PRODUCERS
+    APIS = PRODUCER_APIS
     # ProducerFenced is recorded even if another broker sends the error to the producer.
-    HAPPENINGS = ProducerReplaced, ProducerFenced, TransactionTimedOut
+    EVENTS = ProducerReplaced, ProducerFenced, TransactionTimedOut
 
     def __init__(self) -> None:
         # By producer id: the latest epoch that was replaced, and the latest that timed out.
         self._replaced: Recent[int, int] = Recent()
         self._timed_out: Recent[int, int] = Recent()
 
-    def happened(self, happening: object, view: View) -> Said:
-        if isinstance(happening, ProducerFenced):
-            yield from self._fenced(happening.transactional_id, *happening.producer, None)
-        elif isinstance(happening, ProducerReplaced):
-            self._replaced.update([happening.producer])
-        elif isinstance(happening, TransactionTimedOut):
-            self._timed_out.update([happening.producer])
+    def on_event(self, event: object, view: View) -> Findings:
+        if isinstance(event, ProducerFenced):
+            yield from self._fenced(event.transactional_id, *event.producer, None)
+        elif isinstance(event, ProducerReplaced):
+            self._replaced.update([event.producer])
+        elif isinstance(event, TransactionTimedOut):
+            self._timed_out.update([event.producer])
 
-    def answered(self, answered: Answered, view: View) -> Said:
+    def on_response(self, answered: SampledResponse, view: View) -> Findings:
         if self._replaced and any(row.code in _FENCED for row in error_rows(answered)):
             sender, client = sender_of(answered.asked), answered.asked.peer.client or None
             if sender is not None and sender.transactional_id:
                 yield from self._fenced(sender.transactional_id, sender.producer_id, sender.epoch, client)
 
-    def _fenced(self, transactional_id: str, producer_id: int, epoch: int, client: str | None) -> Said:
+    def _fenced(self, transactional_id: str, producer_id: int, epoch: int, client: str | None) -> Findings:
         if self._timed_out.get(producer_id, -1) < epoch <= self._replaced.get(producer_id, -1):
             text = (
                 f"Two running producers have transactional.id={words.name(transactional_id)}, so the one that started "
                 "first is fenced and cannot write. Give each producer a transactional.id of its own."
             )
-            yield Sentence(transactional_id, text, "error", client=client)
+            yield Finding(transactional_id, text, "error", client=client)

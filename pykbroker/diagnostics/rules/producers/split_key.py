@@ -7,8 +7,8 @@ from typing import NamedTuple
 from pykbroker.diagnostics.batches import stored_batches
 from pykbroker.diagnostics.events.topics import PartitionsAdded, TopicsDeleted
 from pykbroker.diagnostics.recent import Recent
-from pykbroker.diagnostics.requests import Answered, Asked, Closed, Peer
-from pykbroker.diagnostics.rule import Over, Rule, Said, Sentence
+from pykbroker.diagnostics.requests import Closed, Peer, SampledRequest, SampledResponse
+from pykbroker.diagnostics.rule import Finding, Findings, Over, Rule
 from pykbroker.diagnostics.view import View
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.serde.partitioners import CRC32, PARTITIONERS, Partitioner, default_of
@@ -75,7 +75,7 @@ class SplitKey(Rule):
     """Reports only if at least one partitioner is recognised, because manual partitioning looks the same."""
 
     APIS = (ApiKey.API_VERSIONS, ApiKey.PRODUCE)
-    HAPPENINGS = (Closed, TopicsDeleted, PartitionsAdded)
+    EVENTS = (Closed, TopicsDeleted, PartitionsAdded)
 
     def __init__(self) -> None:
         self._defaults: Recent[_Connection, Partitioner | None] = Recent(2000)
@@ -83,12 +83,12 @@ class SplitKey(Rule):
         self._splits: Recent[tuple[str, frozenset[_Producer]], _Split] = Recent(50)
         self._reported_at: Recent[str, float] = Recent(_MAX_TOPICS)
 
-    def asked(self, asked: Asked, view: View) -> Said:
+    def on_request(self, asked: SampledRequest, view: View) -> Findings:
         if asked.key == ApiKey.API_VERSIONS and asked.request and asked.request.client_software_name:
             self._defaults[asked.peer.connection] = default_of(asked.request.client_software_name)
         return ()
 
-    def answered(self, answered: Answered, view: View) -> Said:
+    def on_response(self, answered: SampledResponse, view: View) -> Findings:
         batches = stored_batches(answered, view) if answered.key == ApiKey.PRODUCE else []
         for batch in batches:
             topic, partition = batch.partition
@@ -114,22 +114,22 @@ class SplitKey(Rule):
                         (topic, frozenset((other, producer))), _Split(key, partition, other, producer)
                     )
 
-    def happened(self, happening: object, view: View) -> Said:
-        if isinstance(happening, Closed):
-            self._defaults.pop(happening.peer.connection, None)
+    def on_event(self, event: object, view: View) -> Findings:
+        if isinstance(event, Closed):
+            self._defaults.pop(event.peer.connection, None)
             # Forget the closed producer, so that it is not compared with itself when it restarts with the advised
             # config.
             for topic, reported_at in self._reported_at.items():
                 if view.now - reported_at <= _LASTS and topic in self._topics:
-                    self._topics[topic].pop(happening.peer.connection, None)
-        elif isinstance(happening, (TopicsDeleted, PartitionsAdded)):
-            for topic in happening.names:
+                    self._topics[topic].pop(event.peer.connection, None)
+        elif isinstance(event, (TopicsDeleted, PartitionsAdded)):
+            for topic in event.names:
                 self._forget(topic)
-                if isinstance(happening, TopicsDeleted):
+                if isinstance(event, TopicsDeleted):
                     self._reported_at.pop(topic, None)
                     yield Over(topic, is_silent=True)
 
-    def sweep(self, view: View) -> Said:
+    def sweep(self, view: View) -> Findings:
         for _ in range(_MAX_COMPARISONS):
             if not self._splits:
                 return
@@ -197,7 +197,7 @@ def _looks_like_partitioner(side: _Side, other: _Producer) -> bool:
     )
 
 
-def _diagnosis(topic: str, key: bytes, stays: _Side, changes: _Side) -> Sentence:
+def _diagnosis(topic: str, key: bytes, stays: _Side, changes: _Side) -> Finding:
     assert stays.partitioner is not None
     first, second = _label(stays, changes), _label(changes, stays)
     other = (
@@ -211,7 +211,7 @@ def _diagnosis(topic: str, key: bytes, stays: _Side, changes: _Side) -> Sentence
         f"partition {changes.partition} from {second}, so its records have no common order. "
         f"Probably the first uses {stays.partitioner.name} and the second {other}. {remedy}."
     )
-    return Sentence(topic, text, topic=topic, client=changes.producer.peer.client or None, lasts=_LASTS)
+    return Finding(topic, text, topic=topic, client=changes.producer.peer.client or None, lasts=_LASTS)
 
 
 def _label(side: _Side, other: _Side) -> str:

@@ -2,8 +2,8 @@
 
 from pykbroker.diagnostics.batches import stored_batch
 from pykbroker.diagnostics.events.produced import BatchRefused
-from pykbroker.diagnostics.requests import Answered
-from pykbroker.diagnostics.rule import Rule, Said, Sentence
+from pykbroker.diagnostics.requests import SampledResponse
+from pykbroker.diagnostics.rule import Finding, Findings, Rule
 from pykbroker.diagnostics.view import View
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.error_codes import ErrorCode
@@ -15,16 +15,16 @@ _NEAR_MS = 2 * 365 * 86_400_000
 
 class TimestampUnit(Rule):
     APIS = (ApiKey.PRODUCE,)
-    HAPPENINGS = (BatchRefused,)
+    EVENTS = (BatchRefused,)
 
-    def happened(self, happening: object, view: View) -> Said:
-        assert isinstance(happening, BatchRefused)
-        if happening.code == ErrorCode.INVALID_TIMESTAMP and (unit := _wrong_unit(happening.timestamp, view)):
+    def on_event(self, event: object, view: View) -> Findings:
+        assert isinstance(event, BatchRefused)
+        if event.code == ErrorCode.INVALID_TIMESTAMP and (unit := _wrong_unit(event.timestamp, view)):
             effect = f"the topic refuses them (message.timestamp.{'before' if unit == 'seconds' else 'after'}.max.ms)"
-            said = _sentence(happening.client, happening.host, happening.partition.topic, unit, effect)
-            yield said._replace(level="error")
+            finding = _finding(event.client, event.host, event.partition.topic, unit, effect)
+            yield finding._replace(level="error")
 
-    def answered(self, answered: Answered, view: View) -> Said:
+    def on_response(self, answered: SampledResponse, view: View) -> Findings:
         if (batch := stored_batch(answered, view)) is None:
             return
         timestamp = max(batch.header.base_timestamp, batch.header.max_timestamp)
@@ -44,7 +44,7 @@ class TimestampUnit(Rule):
             effect = "they have expired already and can be deleted at any moment (retention.ms)"
         else:
             return
-        yield _sentence(peer.client, peer.host, batch.partition.topic, unit, effect)
+        yield _finding(peer.client, peer.host, batch.partition.topic, unit, effect)
 
 
 def _wrong_unit(timestamp: int, view: View) -> str | None:
@@ -53,10 +53,10 @@ def _wrong_unit(timestamp: int, view: View) -> str | None:
     return next((unit for unit, factor in _MILLISECONDS_IN.items() if abs(timestamp * factor - now) < _NEAR_MS), None)
 
 
-def _sentence(client: str, host: str, topic: str, unit: str, effect: str) -> Sentence:
+def _finding(client: str, host: str, topic: str, unit: str, effect: str) -> Finding:
     date = "1970" if unit == "seconds" else "far in the future"
     text = (
         f"{words.client(client, host)} sends records dated {date} to {words.name(topic)}, so {effect}. "
         f"Its timestamps are probably {unit}: send milliseconds."
     )
-    return Sentence((client, topic), text, topic=topic, client=client or None)
+    return Finding((client, topic), text, topic=topic, client=client or None)

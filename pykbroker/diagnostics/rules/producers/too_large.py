@@ -2,7 +2,7 @@
 
 from pykbroker.diagnostics.events.produced import BatchRefused
 from pykbroker.diagnostics.recent import Recent
-from pykbroker.diagnostics.rule import Over, Rule, Said, Sentence
+from pykbroker.diagnostics.rule import Finding, Findings, Over, Rule
 from pykbroker.diagnostics.view import View
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.text import words
@@ -14,51 +14,51 @@ _REMEMBERED = 60.0
 class TooLarge(Rule):
     """The Java producer splits and retries a batch of small records, so that is reported only if they never arrive."""
 
-    HAPPENINGS = (BatchRefused,)
+    EVENTS = (BatchRefused,)
 
     def __init__(self) -> None:
-        self._splittable: Recent[tuple[str, str], tuple[float, BatchRefused, Sentence]] = Recent(100)
+        self._splittable: Recent[tuple[str, str], tuple[float, BatchRefused, Finding]] = Recent(100)
 
-    def happened(self, happening: object, view: View) -> Said:
-        assert isinstance(happening, BatchRefused)
-        partition = view.broker.replicas.find(*happening.partition)
+    def on_event(self, event: object, view: View) -> Findings:
+        assert isinstance(event, BatchRefused)
+        partition = view.broker.replicas.find(*event.partition)
         if partition is None:
             return
-        if happening.code == ErrorCode.MESSAGE_TOO_LARGE:
+        if event.code == ErrorCode.MESSAGE_TOO_LARGE:
             setting, limit = "max.message.bytes", partition.log.config.max_message_bytes
-        elif happening.code == ErrorCode.RECORD_LIST_TOO_LARGE:
+        elif event.code == ErrorCode.RECORD_LIST_TOO_LARGE:
             setting, limit = "segment.bytes", partition.log.config.segment_bytes
         else:
             return
-        if happening.size <= limit:  # the limit has been raised since, or the batch grew in the broker
+        if event.size <= limit:  # the limit has been raised since, or the batch grew in the broker
             return
-        client, topic = subject = happening.client, happening.partition.topic
+        client, topic = subject = event.client, event.partition.topic
         text = (
-            f"{words.client(client, happening.host)} sent {words.count(happening.records, 'record')} in a batch of "
-            f"{words.count(happening.size, 'byte')} to {words.name(topic)}, "
+            f"{words.client(client, event.host)} sent {words.count(event.records, 'record')} in a batch of "
+            f"{words.count(event.size, 'byte')} to {words.name(topic)}, "
             f"which refuses more than {limit:,} ({setting})."
         )
-        if happening.size > limit * happening.records:
+        if event.size > limit * event.records:
             if waiting := self._splittable.pop(subject, None):
                 yield Over(waiting[2].subject, is_silent=True)
-            yield Sentence(
+            yield Finding(
                 subject, f"{text} Raise that setting of the topic.", "error", topic=topic, client=client or None
             )
         else:
             text += " Lower the producer's batch.size, or raise the topic's limit."
-            said = Sentence(
+            finding = Finding(
                 (*subject, "batch"), text, "error", topic=topic, client=client or None, after=_TIME_TO_SPLIT
             )
-            self._splittable[subject] = view.now, happening, said
+            self._splittable[subject] = view.now, event, finding
 
-    def sweep(self, view: View) -> Said:
-        for subject, (at, refused, said) in list(self._splittable.items()):
+    def sweep(self, view: View) -> Findings:
+        for subject, (at, refused, finding) in list(self._splittable.items()):
             partition = view.broker.replicas.find(*refused.partition)
             is_missing = (
                 partition is not None and partition.log.log_end_offset < refused.log_end_offset + refused.records
             )
             if is_missing and view.now - at < _REMEMBERED:
-                yield said
+                yield finding
             else:
                 del self._splittable[subject]
-                yield Over(said.subject, is_silent=True)
+                yield Over(finding.subject, is_silent=True)

@@ -1,20 +1,20 @@
 """A transaction timed out. Its producer gets a misleading error about a newer producer that does not exist."""
 
 from pykbroker.diagnostics.events.transactions import TransactionTimedOut
-from pykbroker.diagnostics.rule import Rule, Said, Sentence
+from pykbroker.diagnostics.rule import Finding, Findings, Rule
 from pykbroker.diagnostics.view import View
 from pykbroker.text import words
 
 
 class TransactionTimeout(Rule):
-    HAPPENINGS = (TransactionTimedOut,)
+    EVENTS = (TransactionTimedOut,)
 
-    def happened(self, happening: object, view: View) -> Said:
-        assert isinstance(happening, TransactionTimedOut)
-        name, timeout = words.name(happening.transactional_id), happening.timeout_ms / 1000
+    def on_event(self, event: object, view: View) -> Findings:
+        assert isinstance(event, TransactionTimedOut)
+        name, timeout = words.name(event.transactional_id), event.timeout_ms / 1000
         text = (
             f"The transaction of {name} stayed open for more than {words.duration(timeout)} (transaction.timeout.ms), "
             "so the broker aborted it and fenced its producer; no second producer caused that. "
             "Commit sooner, or raise the setting."
         )
-        yield Sentence(name, text, "error", lasts=timeout + 60)  # long enough to cover the next timeout too
+        yield Finding(name, text, "error", lasts=timeout + 60)  # long enough to cover the next timeout too

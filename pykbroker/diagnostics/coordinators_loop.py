@@ -33,7 +33,7 @@ async def identify(starts: list[Start], channels: Iterable[NodeChannel], note: C
         try:
             await _identify(starts, [stack.enter_context(closing(one)) for one in channels], note)
         except (NodeUnreachable, MalformedFrame, KafkaError) as error:
-            LOG.debug("The group of a consumer stays unknown: %s", error)
+            LOG.debug("Could not look up the group of a consumer: %s", error)
 
 
 async def _identify(starts: list[Start], channels: list[NodeChannel], note: Callable[[Identified], None]) -> None:
@@ -53,7 +53,7 @@ async def _identify(starts: list[Start], channels: list[NodeChannel], note: Call
 async def _ask(channel: NodeChannel, key: ApiKey, version: int, request: Any) -> Any:
     response = await channel.send(key, version, request, timeout=_TIMEOUT)
     if code := getattr(response, "error_code", 0):
-        raise KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, f"{key.name} was answered with error {code}")
+        raise KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, f"{key.name} returned error {code}")
     return response
 
 
@@ -61,7 +61,7 @@ async def _described_groups(channel: NodeChannel) -> list[Any]:
     states = ["Stable", "PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling"]
     listed = (await _ask(channel, ApiKey.LIST_GROUPS, 5, ListGroupsRequest(states_filter=states))).groups
     if len(listed) > _MAX_GROUPS:
-        raise KafkaError(ErrorCode.POLICY_VIOLATION, f"{len(listed)} groups are too many to look through")
+        raise KafkaError(ErrorCode.POLICY_VIOLATION, f"{len(listed)} groups are too many to search")
     groups = []
     for at in range(0, len(listed), _GROUPS_PER_REQUEST):
         some = [one for one in listed[at : at + _GROUPS_PER_REQUEST] if one.protocol_type == "consumer"]

@@ -74,7 +74,7 @@ class Why:
             identify = await in_thread(_load_coordinators)
             await identify(suspects, channels, self.journal.note)
         except Exception:  # a bug in diagnostics must not stop the broker
-            LOG.exception("Asking the coordinators has a bug")
+            LOG.exception("The lookup of consumer groups has a bug")
 
     async def sweep(self) -> None:
         """Runs the rules now and reports their findings. Imports the rules once the journal has its first entry."""

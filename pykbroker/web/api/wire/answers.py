@@ -27,16 +27,19 @@ def embedded(kind: type[Message], data: bytes) -> tuple[Any, int] | None:
 
 
 def _amount(rows: list[Any]) -> str:
-    found = [records_of(row.records) for row in rows if row.records]
-    if not (size := sum(one.size for one in found)):
+    all_records = [records_of(row.records) for row in rows if row.records]
+    if not (size := sum(records.size for records in all_records)):
         return NO_RECORDS
-    if not all(one.is_whole for one in found):
+    if not all(records.is_whole for records in all_records):
         return f"{words.size(size)} of records"
-    return words.count(sum(each.record_count for one in found for each in one.batches if not each.is_control), "record")
+    return words.count(
+        sum(batch.record_count for records in all_records for batch in records.batches if not batch.is_control),
+        "record",
+    )
 
 
 def _offsets(offsets: list[int]) -> str:
-    known = [one for one in offsets if one >= 0]
+    known = [offset for offset in offsets if offset >= 0]
     if not known:
         return "no offset"
     return f"offset {known[0]:,}" if len(known) == 1 else words.count(len(known), "offset")
@@ -66,7 +69,7 @@ def _metadata(request: Any, response: Any) -> str:
 
 
 def _coordinator(request: Any, response: Any) -> str:
-    return words.names(f"{one.host}:{one.port}" for one in response.coordinators or [response])
+    return words.names(f"{node.host}:{node.port}" for node in response.coordinators or [response])
 
 
 def _join(request: Any, response: Any) -> str:
@@ -74,8 +77,8 @@ def _join(request: Any, response: Any) -> str:
 
 
 def _sync(request: Any, response: Any) -> str:
-    found = embedded(ConsumerProtocolAssignment, response.assignment)
-    return _assigned(found[0].assigned_partitions) if found and request.protocol_type in (None, "consumer") else OK
+    decoded = embedded(ConsumerProtocolAssignment, response.assignment)
+    return _assigned(decoded[0].assigned_partitions) if decoded and request.protocol_type in (None, "consumer") else OK
 
 
 def _heartbeat(request: Any, response: Any) -> str:
@@ -93,7 +96,9 @@ def _commit(request: Any, response: Any) -> str:
 
 
 def _committed(request: Any, response: Any) -> str:
-    return _offsets([row.committed_offset for one in response.groups or [response] for row in _partitions(one.topics)])
+    return _offsets(
+        [row.committed_offset for group in response.groups or [response] for row in _partitions(group.topics)]
+    )
 
 
 _WORDS: dict[str, Callable[[Any, Any], str]] = {

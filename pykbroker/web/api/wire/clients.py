@@ -43,7 +43,7 @@ class Clients(NamedTuple):
 
 @broker_call
 async def clients_here(local: LocalBroker, match: str) -> list[Client]:
-    recorder, found, turn = local.part(Recorder), [], Turn(monotonic)
+    recorder, matching, turn = local.part(Recorder), [], Turn(monotonic)
     await recorder.check([lane for _, lane in recorder.recording.lanes()], recorder.for_counts)
     conversations = dict(recorder.recording.conversations)
     connected: dict[str, list[Session]] = defaultdict(list)
@@ -52,21 +52,23 @@ async def clients_here(local: LocalBroker, match: str) -> list[Client]:
     for name in connected.keys() | conversations.keys():
         if match in name.casefold():
             lanes = list(conversations[name].lanes.values()) if name in conversations else []
-            found.append(_client(name, connected[name] or [conversations[name].session], len(connected[name]), lanes))
+            matching.append(
+                _client(name, connected[name] or [conversations[name].session], len(connected[name]), lanes)
+            )
         if turn.is_over:
             await turn.pass_on()
-    return found
+    return matching
 
 
 def _client(name: str, sessions: list[Session], connections: int, lanes: list[Lane]) -> Client:
     return Client(
         name,
-        _few({_software(*one.introduction) for one in sessions if one.introduction}),
-        _few({str(one.principal) for one in sessions}),
-        _few({one.client_host for one in sessions}),
+        _few({_software(*session.introduction) for session in sessions if session.introduction}),
+        _few({str(session.principal) for session in sessions}),
+        _few({session.client_host for session in sessions}),
         connections,
-        sum(one.errors for one in lanes),
-        any(one.has_gaps for one in lanes),
+        sum(lane.errors for lane in lanes),
+        any(lane.has_gaps for lane in lanes),
     )
 
 
@@ -84,15 +86,15 @@ def _software(version: int, body: bytes) -> str:
     return f"{request.client_software_name} {request.client_software_version}".strip()
 
 
-def _joined(one: Client, other: Client) -> Client:
+def _joined(client: Client, other: Client) -> Client:
     return Client(
-        one.name,
-        _few({*one.software, *other.software}),
-        _few({*one.users, *other.users}),
-        _few({*one.hosts, *other.hosts}),
-        one.connections + other.connections,
-        one.errors + other.errors,
-        one.has_gaps or other.has_gaps,
+        client.name,
+        _few({*client.software, *other.software}),
+        _few({*client.users, *other.users}),
+        _few({*client.hosts, *other.hosts}),
+        client.connections + other.connections,
+        client.errors + other.errors,
+        client.has_gaps or other.has_gaps,
     )
 
 
@@ -104,8 +106,8 @@ async def clients(cluster: Cluster, match: str = "", skip: int = 0, limit: int =
     """
     page = page_of(skip, limit)
     by_name: dict[str, Client] = {}
-    for found in (await cluster.brokers.call_all(clients_here, match.strip().casefold())).values():
-        for one in found:
-            by_name[one.name] = _joined(by_name[one.name], one) if one.name in by_name else one
-    ordered = sorted(by_name.values(), key=lambda one: (not one.connections, one.name.casefold(), one.name))
+    for of_broker in (await cluster.brokers.call_all(clients_here, match.strip().casefold())).values():
+        for client in of_broker:
+            by_name[client.name] = _joined(by_name[client.name], client) if client.name in by_name else client
+    ordered = sorted(by_name.values(), key=lambda client: (not client.connections, client.name.casefold(), client.name))
     return Clients(len(ordered), ordered[page])

@@ -58,7 +58,7 @@ class _Reader(NamedTuple):
 
     def struct(self, struct: Any) -> dict[str, Tree]:
         fields = schemas()[self.message].structs[type(struct).__name__]
-        tree = {one.json_name: self._field(struct, one) for one in fields if one.is_in(self.version)}
+        tree = {field.json_name: self._field(struct, field) for field in fields if field.is_in(self.version)}
         return tree | {f"unknown tag {tag}": words.size(len(data)) for tag, data in struct.unknown_tags or ()}
 
     def _field(self, struct: Any, field: FieldSchema) -> Tree:
@@ -69,7 +69,7 @@ class _Reader(NamedTuple):
             return HIDDEN
         if not field.array:
             return self._value(field, value)
-        items = [self._value(field, one) for one in value]
+        items = [self._value(field, item) for item in value]
         return items if field.struct and items else f"[{', '.join(map(str, items))}]"
 
     def _value(self, field: FieldSchema, value: Any) -> Tree:
@@ -92,8 +92,8 @@ class _Reader(NamedTuple):
 
     def _bytes(self, field: FieldSchema, data: bytes) -> Tree:
         name = _EMBEDDED.get(field.attribute.removeprefix("member_"))
-        if name and self.is_consumer and (found := embedded(embedded_class(name), data)):
-            message, version = found
+        if name and self.is_consumer and (decoded := embedded(embedded_class(name), data)):
+            message, version = decoded
             return {"version": str(version), **self._replace(message=name, version=version).struct(message)}
         start, is_cut = data[:_MAX_HEX_BYTES], len(data) > _MAX_HEX_BYTES
         return f"{words.size(len(data))} {start.hex(' ', -4)}{' …' * is_cut}".rstrip()
@@ -104,7 +104,7 @@ def _records(data: bytes) -> Tree:
     if not records.batches:
         return words.count(records.size, "byte")
     name = "batches" if records.is_whole else "first batches"
-    return {"bytes": str(records.size), name: [_batch(one) for one in records.batches]}
+    return {"bytes": str(records.size), name: [_batch(header) for header in records.batches]}
 
 
 def _batch(header: BatchHeader) -> Tree:

@@ -91,21 +91,21 @@ class Recorder:
     async def check(self, lanes: list[Lane], budget: CpuBudget) -> int:
         """Looks for errors while the budget lasts, and returns how many requests are left."""
         turn = Turn(monotonic)
-        for lane, entry in _fairly({one: one.unchecked for one in lanes}, budget):
+        for lane, entry in _fairly({lane: lane.unchecked for lane in lanes}, budget):
             entry.has_error = bool(await self._decode(error_code, entry, budget))
             lane.errors += entry.has_error
             if turn.is_over:
                 await turn.pass_on()
-        return sum(len(one.unchecked) for one in lanes)
+        return sum(len(lane.unchecked) for lane in lanes)
 
     async def read(self, lanes: list[Lane], budget: CpuBudget) -> int:
         """Summarizes while the budget lasts, and returns how many requests are left."""
         turn = Turn(monotonic)
-        for _, entry in _fairly({one: one.unread for one in lanes}, budget):
+        for _, entry in _fairly({lane: lane.unread for lane in lanes}, budget):
             await self.summary(entry, budget)
             if turn.is_over:
                 await turn.pass_on()
-        return sum(len(one.unread) for one in lanes)
+        return sum(len(lane.unread) for lane in lanes)
 
     async def _decode(self, read: Callable[[Exchange, MetadataImage], T], entry: Entry, budget: CpuBudget | None) -> T:
         if not schemas.cache_info().currsize:
@@ -136,8 +136,8 @@ class Recorder:
 
 def _fairly(backlogs: dict[Lane, list[Entry]], budget: CpuBudget) -> Iterator[tuple[Lane, Entry]]:
     """Takes the newest entry of each backlog in turn, so that a flood does not hide the requests of a quiet client."""
-    lanes = sorted(backlogs, key=lambda one: (one.has_flooded, len(backlogs[one])))
-    while lanes := [one for one in lanes if backlogs[one]]:
+    lanes = sorted(backlogs, key=lambda lane: (lane.has_flooded, len(backlogs[lane])))
+    while lanes := [lane for lane in lanes if backlogs[lane]]:
         for lane in lanes:
             if not budget.has_more():
                 return

@@ -60,11 +60,11 @@ class Lane:
 
     def forget(self, count: int) -> int:
         """Drops the oldest entries and returns their size."""
-        freed = sum(one.size for one in self.entries[:count])
+        freed = sum(entry.size for entry in self.entries[:count])
         self.entries = self.entries[count:]  # a new list, since a search may be walking the old one
         first = self.entries[0].exchange.id if self.entries else inf
         for backlog in (self.unchecked, self.unread):
-            backlog[:] = [one for one in backlog if one.exchange.id >= first]
+            backlog[:] = [entry for entry in backlog if entry.exchange.id >= first]
         self.size -= freed
         self.forgotten += count
         return freed

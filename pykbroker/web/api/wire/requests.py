@@ -87,15 +87,15 @@ class Wanted(NamedTuple):
     def candidates(self, lane: Lane, skips_unsearched: bool) -> Iterator[Entry]:
         """The newest first."""
         end = None if self.before is None else bisect_left(lane.entries, self.before, key=_ID)
-        for one in reversed(lane.entries[:end]):
-            if one.summary is not None:
-                may_fit = self.fits(one.summary)
+        for entry in reversed(lane.entries[:end]):
+            if entry.summary is not None:
+                may_fit = self.fits(entry.summary)
             elif not skips_unsearched:
                 may_fit = True
             else:
-                may_fit = one.has_error if self.errors_only else one.exchange.took is None
+                may_fit = entry.has_error if self.errors_only else entry.exchange.took is None
             if may_fit:
-                yield one
+                yield entry
 
 
 @broker_call
@@ -106,10 +106,10 @@ async def requests_here(local: LocalBroker, wanted: Wanted, limit: int, decoded:
     unsearched = 0
     if is_search := bool(wanted.topic or wanted.errors_only) and not decoded:
         unsearched = await (recorder.check if wanted.errors_only else recorder.read)(lanes, recorder.for_searches)
-    entries = heapq.merge(*(wanted.candidates(one, is_search) for one in lanes), key=_ID, reverse=True)
+    entries = heapq.merge(*(wanted.candidates(lane, is_search) for lane in lanes), key=_ID, reverse=True)
     rows, older = await _rows(local, entries, wanted, limit, decoded)
-    unsearched += sum(one.answer == _UNREAD.answer for one in rows)
-    losses = sum(one.forgotten for one in lanes), any(one.has_gaps for one in lanes)
+    unsearched += sum(row.answer == _UNREAD.answer for row in rows)
+    losses = sum(lane.forgotten for lane in lanes), any(lane.has_gaps for lane in lanes)
     return WireRequests(rows, older, list({api for api, _ in named}), unsearched, *losses, recorder.is_recording)
 
 
@@ -137,27 +137,27 @@ async def _rows(
 
 
 async def _row(local: LocalBroker, entry: Entry, summary: Summary, decoded: bool) -> WireRequest:
-    one, most = entry.exchange, None if decoded else _MAX_NAMES
+    exchange, most = entry.exchange, None if decoded else _MAX_NAMES
     return WireRequest(
-        id=one.id,
+        id=exchange.id,
         broker=local.broker.node_id,
-        client=one.client,
-        address=f"[{one.host}]:{one.port}" if ":" in one.host else f"{one.host}:{one.port}",
-        api=one.api,
-        version=one.version,
-        correlation_id=one.correlation_id,
+        client=exchange.client,
+        address=f"[{exchange.host}]:{exchange.port}" if ":" in exchange.host else f"{exchange.host}:{exchange.port}",
+        api=exchange.api,
+        version=exchange.version,
+        correlation_id=exchange.correlation_id,
         about=summary.about,
         topics=list(summary.topics[:most]),
         groups=list(summary.groups[:most]),
         answer=summary.answer,
         error=summary.error,
-        took_ms=round(1000 * (perf_counter() - one.began if one.took is None else one.took), 3),
-        request_bytes=one.request_bytes,
-        response_bytes=one.response_bytes,
-        is_waiting=one.took is None,
+        took_ms=round(1000 * (perf_counter() - exchange.began if exchange.took is None else exchange.took), 3),
+        request_bytes=exchange.request_bytes,
+        response_bytes=exchange.response_bytes,
+        is_waiting=exchange.took is None,
         is_routine=summary.is_routine,
         is_before_gap=entry.is_before_gap,
-        messages=await decoding(decode, one, local.broker.image) if decoded else None,
+        messages=await decoding(decode, exchange, local.broker.image) if decoded else None,
     )
 
 
@@ -189,24 +189,24 @@ async def wire_requests(
     if not 1 <= limit <= _MAX_LISTED:
         raise ValueError(f"limit must be between 1 and {_MAX_LISTED}")
     wanted = Wanted(client, api.strip().lower(), topic.strip().lower(), errors_only, hide_routine, before)
-    if wanted.api and not any(one.name.lower() == wanted.api for one in API_TABLE.values()):
+    if wanted.api and not any(info.name.lower() == wanted.api for info in API_TABLE.values()):
         raise ValueError(f"Kafka has no API {api[:100]!r}: `pykbroker wire show` lists them")
     return _merged(list((await cluster.brokers.call_all(requests_here, wanted, limit, decoded)).values()), limit)
 
 
 def _merged(parts: list[WireRequests], limit: int) -> WireRequests:
     """Ends where the first broker's answer does, since that broker's older requests would be missing."""
-    rows = sorted((row for one in parts for row in one.requests), key=lambda row: -row.id)
-    ends = [one.older for one in parts if one.older] + ([rows[limit - 1].id] if len(rows) > limit else [])
+    rows = sorted((row for part in parts for row in part.requests), key=lambda row: -row.id)
+    ends = [part.older for part in parts if part.older] + ([rows[limit - 1].id] if len(rows) > limit else [])
     older = max(ends, default=None)
     return WireRequests(
         [row for row in rows if older is None or row.id >= older],
         older,
-        sorted({api for one in parts for api in one.apis}),
-        sum(one.unsearched for one in parts),
-        sum(one.forgotten for one in parts),
-        any(one.has_gaps for one in parts),
-        any(one.is_recording for one in parts),
+        sorted({api for part in parts for api in part.apis}),
+        sum(part.unsearched for part in parts),
+        sum(part.forgotten for part in parts),
+        any(part.has_gaps for part in parts),
+        any(part.is_recording for part in parts),
     )
 
 

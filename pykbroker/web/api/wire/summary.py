@@ -52,8 +52,8 @@ def summarize(exchange: Exchange, image: "MetadataImage") -> Summary:
         is_routine = answer == answers.NO_RECORDS or (answer == answers.OK and api.endswith("Heartbeat"))
         if throttle := getattr(response, "throttle_time_ms", 0):
             answer, is_routine = f"{answer}, throttled for {words.duration(throttle / 1000)}", False
-    topics = tuple(sorted({one.topic for one in places if one.topic}))
-    groups = tuple(sorted({one.group for one in places if one.group}))
+    topics = tuple(sorted({place.topic for place in places if place.topic}))
+    groups = tuple(sorted({place.group for place in places if place.group}))
     about = _subject(api, request) or _named(asked) or _named(places)
     if not about and api == "Fetch" and request is not None and request.session_epoch > 0:
         about = "the same partitions as before"
@@ -84,8 +84,8 @@ def _subject(api: str, request: Any) -> str | None:
 
 
 def _named(places: list[Place]) -> str:
-    owners = {name for one in places for name in (one.group, one.transactional_id) if name}
-    partitions = {f"{one.topic}-{one.partition}" for one in places if one.topic and one.partition is not None}
-    topics = {one.topic for one in places if one.topic}
+    owners = {name for place in places for name in (place.group, place.transactional_id) if name}
+    partitions = {f"{place.topic}-{place.partition}" for place in places if place.topic and place.partition is not None}
+    topics = {place.topic for place in places if place.topic}
     shown = partitions if len(partitions) == len(topics) == 1 else topics
     return ": ".join(words.names(names) for names in (owners, shown) if names)

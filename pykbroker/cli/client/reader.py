@@ -104,7 +104,7 @@ class Reader:
             if self._idle_polls * _POLL_MS > self._patience * 1000:
                 topic, number = min(assigned - finished)
                 raise Failure(
-                    f"partition {number} of {topic} timed out before its end: its broker is down or the topic is deleted"
+                    f"partition {number} of {topic} timed out before its end: its broker or the topic is gone"
                 )
 
     def commit(self) -> None:

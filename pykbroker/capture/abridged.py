@@ -20,15 +20,15 @@ from pykbroker.record.batch import HEADER_SIZE, BatchHeader, unpack_header
 
 MAX_FRAME_BYTES = 256 * 1024  # not counting its records
 MAX_WHOLE_RECORDS_BYTES = 1024
-_MAX_ENTRIES = 2000  # topics and partitions of one frame
-_MAX_READS = 8  # of segment files, for one response
+_MAX_ENTRIES = 2000  # topic and partition entries per frame
+_MAX_READS = 8  # segment file reads per response
 _ACKS_AND_TIMEOUT = 6  # bytes
 _MARK = b"\xffabridge"  # in the place of a batch's base offset, which is never negative
 _STAND_IN = Struct(">8sI")
 
 
 class AbridgedExchange(Exchange):
-    """`id` is for the subscriber to set."""
+    """An exchange whose records are abridged. The subscriber sets `id`."""
 
     def __init__(self, arrival: Arrival, number: int = 0) -> None:
         super().__init__(arrival)
@@ -44,7 +44,7 @@ class AbridgedExchange(Exchange):
 
 
 class Records(NamedTuple):
-    """`size` in bytes. `batches`: the first ones, whose headers were kept."""
+    """A summary of abridged records: their `size` in bytes, and the batch headers that were kept."""
 
     size: int
     batches: list[BatchHeader]
@@ -134,7 +134,7 @@ def answer_of_parts(parts: list[Any], is_flexible: bool) -> bytes | None:
 
 
 def _first_bytes(region: FileRegion) -> bytes:
-    """Returns no bytes if the event loop would have to wait for the disk."""
+    """Returns the first bytes of a file region, or b"" if reading them would block on the disk."""
     size = region.length if region.length <= MAX_WHOLE_RECORDS_BYTES else HEADER_SIZE
     try:
         file = region.file.fileno()
@@ -144,7 +144,7 @@ def _first_bytes(region: FileRegion) -> bytes:
 
 
 def _put_stand_in(out: bytearray, size: int, head: bytes, is_flexible: bool) -> None:
-    """Appends a stand-in for records, and replaces their length, with which `out` ends."""
+    """Appends a stand-in for records. `out` must end with the records' length field, which is rewritten."""
     stand_in = _STAND_IN.pack(_MARK, size) + head
     length_bytes = ((size + 1).bit_length() + 6) // 7 if is_flexible else 4
     del out[-length_bytes:]

@@ -26,7 +26,7 @@ _WITH_AN_ERROR = {
 
 
 class Place(NamedTuple):
-    """What an entry of a message is about. In a filter, None matches anything."""
+    """The topic, partition, group and transactional id of a message entry. In a filter, None matches anything."""
 
     topic: str | None = None
     partition: int | None = None
@@ -41,9 +41,10 @@ ANYWHERE = Place()
 
 
 def errors_in(entry: Struct, topic_entry: Struct | None = None) -> Iterator[tuple[int, Struct | None]]:
-    """Yields each error code of a response, outermost first, with the enclosing entry of a topic if there is one.
+    """Yields each error code of a response, outermost first, with the enclosing topic entry, if any.
 
-    This does not load the schemas, which are too large for every broker to hold."""
+    This avoids loading the schemas, which would take too much memory in every broker.
+    """
     if topic_entry is None and "Topic" in type(entry).__name__ and not hasattr(entry, "API_KEY"):
         topic_entry = entry
     for field in _error_fields(entry.__slots__):
@@ -170,7 +171,7 @@ class Entries:
                 yield from self.places(entry, here) if field.struct else [self._with(here, struct, field, entry)]
 
     def split(self, struct: Any, is_hit: Callable[[Place], bool], above: Place = ANYWHERE) -> tuple[Any, Any]:
-        """Returns a struct with the entries that are hit and another with the others. An empty half is None."""
+        """Splits `struct` into the entries that match `is_hit` and the others. An empty half is None."""
         here = self.place(struct, above)
         if is_hit(here):
             return struct, None
@@ -238,7 +239,7 @@ class Entries:
         return None
 
     def put_error(self, struct: Any, wanted: Place, error: KafkaError, above: Place) -> None:
-        """Puts the error into the outermost entries at `wanted` that can hold it, and takes their results out."""
+        """Sets the error in the outermost entries that match `wanted` and have an error code. Clears their results."""
         for entry in self.children(struct):
             here, name = self.place(entry, above), self.error_field(entry)
             if name is None or not wanted.covers(here):

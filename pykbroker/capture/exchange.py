@@ -96,7 +96,7 @@ class Exchange:
 
     @property
     def request(self) -> Any:
-        """A newly decoded message, with its secrets. None if it is malformed or was not copied."""
+        """Decodes the request, without redacting secrets. Returns None if it is malformed or was not copied."""
         try:
             position = decode_request_header(self.head).body_position
             return request_class(self.key).decode(self.head, self.version, position)[0]
@@ -105,7 +105,7 @@ class Exchange:
 
     @property
     def response(self) -> Any:
-        """A newly decoded message, with its secrets. None if there is none, it is malformed, or it was not copied."""
+        """Decodes the response, without redacting secrets. Returns None if it is absent, malformed or not copied."""
         try:
             return self.decode_response(b"".join(map(bytes, self._parts)))  # a length becomes that many zeros
         except MalformedFrame:

@@ -40,7 +40,7 @@ class Subscriber(Generic[E]):
 
 
 class Interceptor(Subscriber[E]):
-    """Must capture every request."""
+    """A subscriber that may handle requests in the broker's place. Its capture() must never return None."""
 
     def serve(self, exchange: E, serve: Serve) -> Answer | Later:
         """Calls `serve`, or handles the request in the broker's place."""
@@ -58,7 +58,7 @@ def resume(sessions: Iterable[Session]) -> None:
 
 
 class Tap:
-    """Installs itself in the dispatcher. `sessions` has the open connections of clients."""
+    """Passes requests to subscribers, and installs itself in the dispatcher. `sessions` has the open connections."""
 
     def __init__(self, dispatcher: Dispatcher, sampler: Subscriber[Any]) -> None:
         self.sessions: set[Session] = set()
@@ -75,7 +75,7 @@ class Tap:
         self.watchers = tuple(other for other in self.watchers if other is not watcher)
 
     def set_interceptor(self, interceptor: Interceptor[Any] | None) -> None:
-        """An interceptor slows every request down, so remove it as soon as possible."""
+        """Sets or removes the interceptor. Remove it as soon as possible, because it slows down every request."""
         self._dispatcher.set_intercept(None if interceptor is None else partial(self._intercept, interceptor))
 
     def _intercept(
@@ -93,23 +93,24 @@ class Tap:
         return captured.serve(partial(interceptor.serve, captured.exchanges[interceptor], serve))
 
     def sample(self, session: Session, frame: memoryview, received_at: float, serve: Serve) -> Answer | Later:
-        """Serves a request that is about to reach its handler."""
+        """Offers a request to the sampler and the watchers, and then serves it."""
         arrival = read_arrival(session, frame, received_at)
         if arrival is None or is_broker(session.principal, arrival.client_id):
             session.untapped = _EVERY_API
             return serve()
         self.sessions.add(session)
-        watchers = () if session.is_intercepted else self.watchers  # _intercept has offered it to them
+        # _intercept() has already offered it to the watchers
+        watchers = () if session.is_intercepted else self.watchers
         captured = _Captured((self._sampler, *watchers), arrival)
-        untapped, session.untapped = session.untapped, _EVERY_API  # else serve() would come back here
+        untapped, session.untapped = session.untapped, _EVERY_API  # keeps serve() from calling sample() again
         answer = captured.serve(serve)
-        # The interceptor may be removed at any time, and then the watchers need the next request from here.
+        # Keep tapping this API for the watchers, because the interceptor may be removed at any time.
         is_wanted = captured.exchanges or (session.is_intercepted and self.watchers)
         session.untapped = untapped if is_wanted else untapped | {arrival.key}
         return answer
 
     def watch(self, session: Session, frame: memoryview, received_at: float, serve: Serve) -> Answer | Later:
-        """Serves a request that has no handler: a step of SASL authentication."""
+        """Offers a SASL request, which has no handler, to the watchers, and then serves it."""
         arrival = read_arrival(session, frame, received_at) if self.watchers and not session.is_intercepted else None
         if arrival is None or is_broker(session.principal, arrival.client_id):
             return serve()
@@ -123,7 +124,7 @@ class Tap:
 
 
 class _Captured:
-    """Completes the subscribers' copies of one request. If the response has to wait, this is its Later."""
+    """The subscribers' copies of one request. It also acts as the request's Later if the response is delayed."""
 
     _later: Later
 

@@ -33,7 +33,7 @@ class Dispatcher:
         self._quotas: QuotaManagers | None = None
         self.tap: RequestTap | None = None
         self.intercept: Intercept | None = None  # set it with set_intercept()
-        self.has_detour = False  # quotas or an interceptor: a plain request pays one test for both
+        self.has_detour = False  # true with quotas or an interceptor, so the fast path needs one check
 
     @property
     def quotas(self) -> "QuotaManagers | None":

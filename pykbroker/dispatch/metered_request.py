@@ -125,7 +125,7 @@ def is_for_nodes(api: ServedApi) -> bool:
     info = api.info
     if "broker" not in info.listeners or (info.cluster_action and not info.forwardable):
         return True
-    return info.key == ApiKey.FETCH and api.package == "controller"  # of the metadata log
+    return info.key == ApiKey.FETCH and api.package == "controller"  # a Fetch of the metadata log
 
 
 def _size(answer: Answer) -> int:

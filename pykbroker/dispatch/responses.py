@@ -21,7 +21,7 @@ LOG = logging.getLogger("pykbroker.dispatch")
 LARGE_REQUEST = 32 * 1024  # decoding this many bytes takes about ten milliseconds
 MANY_ROWS = 1000  # encoding this many entries takes a few milliseconds
 PREFIX = struct.Struct(">ii")  # frame length, correlation id
-_IMPORTED: set[tuple[str, str, str]] = set()  # by any broker of this process
+_IMPORTED: set[tuple[str, str, str]] = set()  # the handlers that any broker in this process has imported
 
 # A response frame: its bytes, or its parts (bytes and file regions) with their total size. None for no response.
 Answer = bytearray | tuple[list[Any], int] | None
@@ -38,7 +38,7 @@ class Later(Protocol):
 
 
 class Named(Protocol):
-    """A session, of which log lines need only the name."""
+    """The part of a Session that log lines need."""
 
     name: str
 
@@ -128,7 +128,7 @@ class LargeRequest:
 
 
 class FirstRequest:
-    """The first request of an API. A thread imports the handler, so that only this client waits. `begin` serves it."""
+    """The first request of an API. A thread imports the handler, so other clients are not blocked."""
 
     __slots__ = ("_api", "_begin")
 
@@ -221,7 +221,7 @@ def _encode_or_fail(
 def _encode_and_free(
     session: Named, api: ServedApi, ctx: RequestContext, frame: memoryview, messages: list[Any]
 ) -> Answer:
-    """Runs in a thread, so no other code may change the response. `messages` holds the request and the response."""
+    """Encodes the response and frees `messages` (request, response). Runs in a thread, so they must not change."""
     answer = _encode_or_fail(session, api, ctx, frame, *messages)
     free_gradually(messages)
     return answer

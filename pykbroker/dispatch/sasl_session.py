@@ -24,7 +24,7 @@ _LOGIN: Final = frozenset((ApiKey.SASL_HANDSHAKE, ApiKey.SASL_AUTHENTICATE))
 
 
 class SaslSession(Session):
-    """`_ends` is the time at which the client must authenticate again."""
+    """A connection that authenticates with SASL. `_ends` is the time by which it must reauthenticate."""
 
     __slots__ = ("_ends", "_listener", "_login")
 
@@ -47,7 +47,7 @@ class SaslSession(Session):
         return self._login.identity is not None
 
     def authenticated(self, principal: str) -> None:
-        """Ignores the principal of a certificate, because SASL decides here."""
+        """Ignores the TLS certificate's principal, because SASL determines the principal on this listener."""
 
     def admit(self, start: memoryview, size: int) -> None:
         self.check_size(size)
@@ -60,7 +60,7 @@ class SaslSession(Session):
             raise AuthenticationFailed(f"its login has {size} bytes, more than sasl.server.max.receive.size={limit}")
 
     def begin(self, frame: memoryview, received_at: float, usage: "Usage | None" = None) -> "Answer | Later":
-        # The keys of a login are below 256, where the first byte is 0.
+        # Fast check for a non-SASL request: the SASL API keys are below 256, so their first byte is 0.
         if received_at < self._ends and len(frame) > 1 and (frame[0] or frame[1] not in _LOGIN):
             return super().begin(frame, received_at, usage)
         return self._log_in(frame, received_at)
@@ -85,7 +85,7 @@ class SaslSession(Session):
         elif key == ApiKey.API_VERSIONS and login.step is Step.VERSIONS_OR_HANDSHAKE:
             self.apis[key].load()  # the next step depends on the response
             answer = super().begin(frame, now)
-            if isinstance(answer, bytearray) and answer[8:10] == b"\0\0":  # its error code
+            if isinstance(answer, bytearray) and answer[8:10] == b"\0\0":  # the response's error code is NONE
                 login.step = Step.HANDSHAKE
             return answer
         log_in = partial(self._answer_login, key, version, correlation_id, frame, now)

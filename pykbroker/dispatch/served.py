@@ -92,8 +92,8 @@ SERVED: Final[Mapping[ApiKey, str]] = {
     ApiKey.STREAMS_GROUP_TOPOLOGY_DESCRIPTION_UPDATE: "streams_group_topology_description_update",
     ApiKey.UNREGISTER_CONTROLLER: FORWARDED,
 }
-# Advertised where the cluster has subscriptions to client metrics, as Kafka does where a plugin receives them: clients
-# that find these ask what to push. Who asks all the same is answered.
+# Always served, but advertised only if the cluster has client metrics subscriptions, because clients that see these
+# APIs call them. Kafka advertises them only if it has a plugin that receives the metrics.
 TELEMETRY: Final[Mapping[ApiKey, str]] = {
     ApiKey.GET_TELEMETRY_SUBSCRIPTIONS: "get_telemetry_subscriptions",
     ApiKey.PUSH_TELEMETRY: "push_telemetry",
@@ -149,7 +149,7 @@ class ServedApi:
         self.min_version = info.min_version
         self.max_version = _highest(info, unstable)
         self.request_flexible = info.request_flexible
-        # A client must understand this response before it knows our versions (KIP-511).
+        # The ApiVersions response header is never flexible: clients parse it before they know our versions (KIP-511).
         self.response_flexible = 32767 if info.key == ApiKey.API_VERSIONS else info.response_flexible
         self.requests = [0] * (info.latest_version + 1)
         self.loaded = False
@@ -195,11 +195,11 @@ class ServedApi:
 
 
 def _single_variant(broker: Services, response: Any) -> None:
-    """Caches one response for each distinct request."""
+    """The default `variant` of a handler: each distinct request has a single cached response."""
 
 
 async def _forward(broker: Services, ctx: RequestContext, request: Any) -> Any:
     response = await broker.controller.forward(ctx, request)
     if ctx.usage is not None:
-        ctx.usage.throttle(getattr(response, "throttle_time_ms", 0))  # the controller has the mutation quota
+        ctx.usage.throttle(getattr(response, "throttle_time_ms", 0))  # the controller enforces the mutation quota
     return response

@@ -39,7 +39,7 @@ from pykbroker.services import Services
 if TYPE_CHECKING:
     from pykbroker.quota.quota_managers import QuotaManagers, Usage
 
-LARGEST_CONTROL_REQUEST = 8 * 1024 * 1024  # bytes; only requests that carry records may be as large as sockets allow
+LARGEST_CONTROL_REQUEST = 8 * 1024 * 1024  # bytes; the limit for every request except Produce
 _CARRIES_RECORDS = frozenset((ApiKey.PRODUCE,))
 
 _API_VERSIONS = int(ApiKey.API_VERSIONS)
@@ -238,7 +238,7 @@ class Session:
         except Exception as error:
             return encode_error(self, api, ctx, frame, request, error)
         if request is None and not api.keeps_frame:
-            frame = memoryview(bytes(frame))  # an error may need it after the buffer has gone
+            frame = memoryview(bytes(frame))  # copy it: an error response may need it after the buffer is reused
         return Suspended(self, api, ctx, frame, request, coroutine)
 
     def authenticated(self, principal: str) -> None:
@@ -280,7 +280,7 @@ class Session:
         return self.caller._replace(client=_client_id(frame[10 : 10 + max(length, 0)]))
 
     def _unsupported(self, api: ServedApi, version: int, correlation_id: int, frame: memoryview) -> Answer:
-        """Closes the connection, as Kafka does. Only ApiVersions gets a v0 response with the range (KIP-511)."""
+        """Raises an error that closes the connection, as in Kafka. ApiVersions gets a v0 error response (KIP-511)."""
         if api.info.key != ApiKey.API_VERSIONS:
             reason = f"{api.name} v{version}, supported are {api.min_version} to {api.max_version}"
             if 0 <= version < api.min_version:
@@ -302,4 +302,4 @@ def _client_id(raw: memoryview) -> str:
         return str(raw, "utf-8", "replace")  # as Java's decoder does
 
 
-_UNSUPPORTED_API_VERSIONS = struct.Struct(">hihhh")  # error, one row: key, lowest, highest
+_UNSUPPORTED_API_VERSIONS = struct.Struct(">hihhh")  # error code, entry count (1), API key, min and max version

@@ -41,7 +41,7 @@ class Face:
     @property
     def _running(self) -> Link:
         if self._link is None:
-            raise RuntimeError("this KafkaBroker is not running: start() it, or use it in `with`")
+            raise RuntimeError("this KafkaBroker is not running: call start(), or use it in a `with` block")
         return self._link
 
     def _call(self, operation: Operation[P, T], /, *arguments: P.args, **named: P.kwargs) -> T:
@@ -55,7 +55,7 @@ class Face:
         """Calls an operation that waits for a client. The client may need the event loop of the caller's thread."""
         __tracebackhide__ = True
         if (loop := running_loop()) and not IS_WORKER.get():
-            raise RuntimeError(f"this wait would hold up the {loop} loop of this thread: await the same method of .aio")
+            raise RuntimeError(f"this wait would block this thread's {loop} loop: await the same method of .aio")
         return self._call(operation, *arguments, **named)
 
 

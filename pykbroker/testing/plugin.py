@@ -16,16 +16,17 @@ if TYPE_CHECKING:
     from pykbroker.testing.own_address import OwnAddress
 
 Scope = Literal["session", "package", "module", "class", "function"]
-_ENV = "pykbroker_env"
+ENV_OPTION = "pykbroker_env"
+ENV_HELP = "environment variables to set to the address of the `kafka` fixture before the application is imported"
 _ADDRESS: "pytest.StashKey[OwnAddress]" = pytest.StashKey()
 _RUNNING: "pytest.StashKey[dict[KafkaBroker, str]]" = pytest.StashKey()  # broker -> name of its fixture
-_MARKER = (
-    "kafka(settings=None, users=None, tls=False, topics=None, ...): the broker of the fixture `kafka` is made with "
-    "these arguments of pykbroker.testing.KafkaBroker; without any the marker does nothing"
+MARKER = (
+    "kafka(settings=None, users=None, tls=False, topics=None, ...): Passes these arguments to the "
+    "pykbroker.testing.KafkaBroker of the `kafka` fixture. Without arguments, the marker has no effect."
 )
 
 
-class _AsItIs:
+class _NoAssertRewriting:
     """Finds pykbroker's modules before pytest's import hook does.
 
     The hook would recompile each module to rewrite its asserts, which takes longer than the rest of the start.
@@ -36,18 +37,17 @@ class _AsItIs:
         return PathFinder.find_spec(fullname, path, target) if fullname.startswith("pykbroker.") else None
 
 
-sys.meta_path.insert(0, _AsItIs)
+sys.meta_path.insert(0, _NoAssertRewriting)
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    about = "environment variables that hold the address of the fixture `kafka` before the application is imported"
-    parser.addini(_ENV, about, type="args")
+    parser.addini(ENV_OPTION, ENV_HELP, type="args")
 
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_load_initial_conftests(early_config: pytest.Config) -> None:
     """Sets the `pykbroker_env` variables before the first conftest.py is loaded, which may import the application."""
-    if names := early_config.getini(_ENV):
+    if names := early_config.getini(ENV_OPTION):
         from pykbroker.testing.own_address import OwnAddress
 
         early_config.stash[_ADDRESS] = address = OwnAddress(names)
@@ -55,7 +55,7 @@ def pytest_load_initial_conftests(early_config: pytest.Config) -> None:
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    config.addinivalue_line("markers", _MARKER)
+    config.addinivalue_line("markers", MARKER)
 
 
 @pytest.hookimpl(hookwrapper=True)

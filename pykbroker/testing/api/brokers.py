@@ -20,10 +20,10 @@ class Brokers(Face, ABC):
         """Starts a new kit, and returns when its brokers are serving."""
 
     def start(self, id: int | None = None) -> Self:
-        """Starts all brokers on the first call. Later calls restart stopped or killed brokers with their data and
-        ports.
+        """Starts all brokers on the first call. Later calls restart stopped or killed brokers.
 
-        Returns when the brokers are serving and in sync. Raises ConfigError or StartError.
+        A restarted broker keeps its data and ports. Returns when the brokers are serving and in sync.
+        Raises ConfigError or StartError.
         """
         if self._link is None and id is None:
             self._link = self._open()

@@ -1,4 +1,4 @@
-"""The requests of clients, and faults that break them."""
+"""Methods that list the requests of clients and inject faults into them."""
 
 from typing import Any, Unpack
 
@@ -12,7 +12,10 @@ from pykbroker.testing.link import Face
 
 
 class Breaking(Face):
-    """`api` is a name in any case, a number or an ApiKey; "Produce,Fetch" means both, and "*" all."""
+    """`api` is an API name (case-insensitive), an API key number or an ApiKey.
+
+    `"Produce,Fetch"` selects both APIs and `"*"` selects all. `**rule` takes the keys of RuleOptions.
+    """
 
     def requests(
         self,
@@ -22,7 +25,10 @@ class Breaking(Face):
         topic: str | None = None,
         group: str | None = None,
     ) -> list[Request]:
-        """The requests of clients since the start or clear(), in order of arrival; the latest 10,000 or 32 MiB."""
+        """Returns the matching client requests since the start or clear(), in order of arrival.
+
+        Only the latest 10,000 requests are kept, up to 32 MiB in total.
+        """
         return self._call(requests.requests, None if api is None else spelled(api), client_id, topic, group)
 
     def wait_for_request(
@@ -35,20 +41,23 @@ class Breaking(Face):
         group: str | None = None,
         timeout: float = 10.0,
     ) -> list[Request]:
-        """The matching requests, as soon as so many have arrived since the start or clear(). Raises TimeoutError."""
+        """Waits until `count` matching requests have arrived since the start or clear(), and returns all that match.
+
+        Raises TimeoutError.
+        """
         __tracebackhide__ = True
         return self._wait(requests.wait_for_request, spelled(api), count, client_id, topic, group, timeout)
 
     def fail(self, api: str | int, error: str | int, *, after: bool = False, **rule: Unpack[RuleOptions]) -> Fault:
-        """Answers with the error. The request takes no effect, unless `after` is true."""
+        """Responds with `error`. The request has no effect, unless `after` is true."""
         return Fault(self, self._call(operations.fail, spelled(api), spelled(error), after=after, **rule))
 
     def delay(self, api: str | int, seconds: float, *, after: bool = False, **rule: Unpack[RuleOptions]) -> Fault:
-        """Keeps each request back for so many seconds; with `after`, its answer."""
+        """Delays each request by `seconds`. If `after` is true, handles the request and delays its response."""
         return Fault(self, self._call(operations.delay, spelled(api), seconds, after=after, **rule))
 
     def hold(self, api: str | int, *, after: bool = False, **rule: Unpack[RuleOptions]) -> Fault:
-        """Keeps each request back until the fault is lifted; with `after`, its answer."""
+        """Holds each request until the fault is lifted. If `after` is true, handles it and holds its response."""
         return Fault(self, self._call(operations.hold, spelled(api), after=after, **rule))
 
     def disconnect(self, api: str | int, **rule: Unpack[RuleOptions]) -> Fault:
@@ -56,25 +65,31 @@ class Breaking(Face):
         return Fault(self, self._call(operations.disconnect, spelled(api), **rule))
 
     def lose_answer(self, api: str | int, **rule: Unpack[RuleOptions]) -> Fault:
-        """Closes the connection after the request took effect, without an answer."""
+        """Closes the connection after the request has taken effect, without sending the response."""
         return Fault(self, self._call(operations.lose_answer, spelled(api), **rule))
 
     def throttle(self, api: str | int, seconds: float, **rule: Unpack[RuleOptions]) -> Fault:
-        """Answers with a throttle time and reads nothing from the connection for so long, as a quota does."""
+        """Responds with a throttle time, and reads nothing from the connection for `seconds`, as a quota does."""
         return Fault(self, self._call(operations.throttle, spelled(api), seconds, **rule))
 
     def answer(
         self, api: str | int, body: dict[str, Any], *, after: bool = False, **rule: Unpack[RuleOptions]
     ) -> Fault:
-        """Answers with these fields and serves nothing; with `after`, sets them in the broker's real answer."""
+        """Responds with the fields in `body` instead of handling the request.
+
+        If `after` is true, handles the request and sets these fields in the real response.
+        """
         return Fault(self, self._call(operations.answer, spelled(api), body, after=after, **rule))
 
     def cut_off(self, client_id: str, broker: int | None = None) -> Fault:
-        """Until the fault is lifted, no request of the client reaches a broker and no answer reaches the client."""
+        """Blocks all requests and responses of the client until the fault is lifted.
+
+        Applies to all brokers, or only to `broker`.
+        """
         return Fault(self, self._call(operations.cut_off, client_id, broker=broker))
 
     def faults(self) -> list[Fault]:
-        """The faults made since the start or clear(), lifted ones too."""
+        """Returns the faults created since the start or clear(), including lifted ones."""
         return [Fault(self, state) for state in self._call(registry.faults)]
 
 

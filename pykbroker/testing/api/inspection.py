@@ -69,13 +69,17 @@ class Looking(Face):
         return self._call(write.produce, topic, as_bytes(value), as_bytes(key), raw, partition, timestamp, partitioner)
 
     def copy(self, source: str, target: str) -> int:
-        """Copies the records of topic `source` to topic `target`, and returns their number. Raises KafkaError."""
+        """Copies the records of topic `source` to topic `target`, and returns their number.
+
+        Raises KafkaError, or LookupError if a partition has no leader.
+        """
         return self._call(transfer.copy, source, target)
 
     def save(self, topic: str, file: str | PathLike[str]) -> int:
         """Writes the topic's committed records to a file for load(), and returns their number.
 
-        If writing fails, an existing file is left unchanged. Raises OSError or KafkaError.
+        If writing fails, an existing file is left unchanged.
+        Raises OSError, KafkaError, or LookupError if a partition has no leader.
         """
         text = self._call(transfer.save, topic)
         with saved_topic.replacing(file) as output:
@@ -99,6 +103,7 @@ class Looking(Face):
         """Returns the records of the topic, or of one partition, in order of arrival.
 
         If `committed` is true, records of open and aborted transactions are left out.
+        Partitions without a leader are skipped.
         """
         return self._call(read.records, topic, partition, committed)
 

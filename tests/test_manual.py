@@ -1,9 +1,6 @@
 """README.md and pykbroker/manual/ name what there is. (compat_tests/manual does what they say.)"""
 
 import re
-import subprocess
-import sys
-from functools import cache
 from pathlib import Path
 
 import pytest
@@ -25,12 +22,9 @@ VERSIONS = (
 pages = pytest.mark.parametrize("page", PAGES, ids=lambda page: page.stem)
 
 
-@cache
 def help_of(command: str) -> str:
-    done = subprocess.run(
-        [sys.executable, "-m", "pykbroker", command, "--help"], cwd=ROOT, capture_output=True, text=True, check=True
-    )
-    return done.stdout
+    """Returns the command's section of the generated reference."""
+    return (MANUAL / "reference-commands.md").read_text("utf-8").partition(f"\n## {command}\n")[2].partition("\n## ")[0]
 
 
 @pages

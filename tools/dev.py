@@ -182,7 +182,7 @@ def newest(_: argparse.Namespace) -> int:
 
 
 def generate(_: argparse.Namespace) -> int:
-    """Write the generated modules from protocol_specs/."""
+    """Write the generated modules from protocol_specs/, and the reference pages of the manual from the code."""
     install()
     return python("-m", "tools.generate")
 

@@ -19,7 +19,9 @@ from typing import NamedTuple
 
 from compat_tests.brokers import ROOT
 
-PAGES = (ROOT / "README.md", *sorted((ROOT / "pykbroker" / "manual").glob("*.md")))
+_MANUAL = sorted((ROOT / "pykbroker" / "manual").glob("*.md"))
+# The generated references have nothing to run. tests/tools/generate compares them with the code.
+PAGES = (ROOT / "README.md", *(page for page in _MANUAL if not page.name.startswith("reference-")))
 _BLOCK = re.compile(r"^( *)```(.*?)\n(.*?)^ *```$", re.MULTILINE | re.DOTALL)
 _FILE = re.compile(r"# ([\w.-]+\.(?:properties|py|json|env|yaml))\n")
 _CONTINUED = re.compile(r"\\\n")

@@ -1,4 +1,4 @@
-"""python -m tools.generate [--check]: write the generated modules from protocol_specs/, or say which differ."""
+"""python -m tools.generate [--check]: writes the generated modules and reference pages, or lists stale ones."""
 
 import sys
 from collections.abc import Callable
@@ -13,7 +13,7 @@ FOLDERS = ("messages", "embedded", "persisted")
 
 
 def expected() -> dict[str, str]:
-    """Returns the text of every generated file, by path relative to the project root."""
+    """Returns the text of every generated module, by path relative to the project root."""
     generators: tuple[Callable[[Path], dict[str, str]], ...] = (
         messages.generate,
         apis.generate,
@@ -29,6 +29,13 @@ def expected() -> dict[str, str]:
     return files
 
 
+def reference_pages() -> dict[str, str]:
+    """Returns the generated pages of the manual. This imports pykbroker, so its generated modules must be current."""
+    from tools.generate import command_reference, kit_reference
+
+    return kit_reference.generate() | command_reference.generate()
+
+
 def stale(files: dict[str, str]) -> list[Path]:
     """Returns the generated modules whose spec no longer exists."""
     folders = [ROOT / "pykbroker" / "protocol" / name for name in FOLDERS]
@@ -41,20 +48,34 @@ def main(arguments: list[str]) -> int:
         print(__doc__, file=sys.stderr)
         return 2
     files = expected()
-    differing = [name for name, text in files.items() if not is_current(ROOT / name, text)]
     leftover = stale(files)
     if arguments:
-        for name in [*differing, *(path.relative_to(ROOT).as_posix() for path in leftover)]:
-            print(f"{name} differs from protocol_specs/: run `python tools/dev.py generate`")
-        return 1 if differing or leftover else 0
-    for name in differing:
-        path = ROOT / name
-        path.parent.mkdir(parents=True, exist_ok=True)
-        path.write_text(files[name], encoding="utf-8")
+        outdated = [*differing(files), *(path.relative_to(ROOT).as_posix() for path in leftover)]
+        outdated = outdated or differing(reference_pages())
+        for name in outdated:
+            print(f"{name} differs from its source: run `python3 tools/dev.py generate`")
+        return 1 if outdated else 0
+    written = write(files)
     for path in leftover:
         path.unlink()
-    print(f"{len(differing)} written, {len(leftover)} removed, {len(files)} generated files in all")
+    pages = reference_pages()
+    written += write(pages)
+    print(f"{written} written, {len(leftover)} removed, {len(files) + len(pages)} generated files in all")
     return 0
+
+
+def differing(files: dict[str, str]) -> list[str]:
+    return [name for name, text in files.items() if not is_current(ROOT / name, text)]
+
+
+def write(files: dict[str, str]) -> int:
+    """Writes the files that differ, and returns their number."""
+    names = differing(files)
+    for name in names:
+        path = ROOT / name
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text(files[name], encoding="utf-8", newline="\n")
+    return len(names)
 
 
 def is_current(path: Path, text: str) -> bool:

@@ -34,6 +34,7 @@ def test_the_tree_is_what_the_specs_say(generator: ModuleType) -> None:
 def test_check_and_write(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
     monkeypatch.setattr(command, "ROOT", tmp_path)
     monkeypatch.setattr(command, "expected", lambda: {"pykbroker/protocol/messages/a.py": "A = 1\n"})
+    monkeypatch.setattr(command, "reference_pages", lambda: {"page.md": "# Page\n"})
     generated = tmp_path / "pykbroker/protocol/messages/a.py"
     leftover = generated.with_name("gone.py")
     assert command.main(["--check"]) == 1
@@ -50,6 +51,9 @@ def test_check_and_write(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys
     assert "messages/gone.py differs" in said
     assert command.main([]) == 0
     assert not leftover.exists()
+    (tmp_path / "page.md").write_text("# Edited\n")
+    assert command.main(["--check"]) == 1
+    assert "page.md differs" in capsys.readouterr().out
     assert command.main(["--help"]) == 2
 
 

@@ -1,0 +1,101 @@
+"""Generates the manual's reference of the commands from their argument parsers.
+
+argparse's own formatter is not used, because its output depends on the Python version and the terminal.
+"""
+
+import io
+from argparse import SUPPRESS, Action, ArgumentParser
+from collections.abc import Iterator
+from contextlib import redirect_stdout, suppress
+from unittest.mock import patch
+
+from pykbroker.cli import main as program
+from pykbroker.cli.directories import shown, usual_directory
+from pykbroker.cli.parser import Parser
+
+PAGE = "pykbroker/manual/reference-commands.md"
+_INTRODUCTION = """\
+<!-- Generated from the argument parsers by `python3 tools/dev.py generate`; do not edit. -->
+# Command reference
+
+Every command with its arguments and options, as its `--help` describes them.
+
+For a guide, see [commands](commands.md) and [running](running.md). Default directories are shown as on Linux."""
+
+
+def generate() -> dict[str, str]:
+    paragraphs = [_INTRODUCTION, *(paragraph for name in program.NAMES for paragraph in _command(name))]
+    text = "\n\n".join(filter(None, paragraphs)) + "\n"
+    for name in ("pykbroker-cluster", "pykbroker"):
+        text = text.replace(shown(usual_directory(name)), f"~/.local/share/{name}")
+    return {PAGE: text}
+
+
+def _command(name: str) -> Iterator[str]:
+    yield f"## {name}"
+    printed = io.StringIO()
+    with (
+        patch.object(Parser, "print_help", autospec=True) as print_help,
+        redirect_stdout(printed),
+        suppress(SystemExit),
+    ):
+        program.run([name, "--help"])
+    if not print_help.called:  # the command has no parser, and prints a fixed text
+        yield _block(printed.getvalue())
+        return
+    parser: ArgumentParser = print_help.call_args.args[0]
+    yield f"`{_usage(parser)}`"
+    description = parser.description or ""
+    yield _block(description) if "\n " in description else description
+    for number, group in enumerate(parser._action_groups):
+        if actions := list(filter(_is_listed, group._group_actions)):
+            # The first two groups are argparse's own, and their titles may be translated.
+            title = ("argument", "option")[number] if number < 2 else "option"
+            yield f"**{group.title}**" if number >= 2 else ""
+            yield "\n".join([f"| {title} | description |", "|---|---|", *map(_row, actions)])
+    for exclusive in parser._mutually_exclusive_groups:
+        options = [f"`{action.option_strings[0]}`" for action in exclusive._group_actions]
+        yield f"Only one of {', '.join(options[:-1])} and {options[-1]} may be given."
+    yield _block(parser.epilog or "")
+
+
+def _is_listed(action: Action) -> bool:
+    return action.help != SUPPRESS and "--help" not in action.option_strings
+
+
+def _usage(parser: ArgumentParser) -> str:
+    if parser.usage:
+        return parser.usage % {"prog": parser.prog}
+    actions = list(filter(_is_listed, parser._actions))
+    words = [f"{action.option_strings[0]} {_value(action)}" for action in actions if _is_required_option(action)]
+    for action in actions:
+        if not action.option_strings:
+            form = {"?": "[{}]", "*": "[{} ...]", "+": "{} ..."}.get(str(action.nargs), "{}")
+            words.append(form.format(_value(action)))
+    if any(action.option_strings and not action.required for action in actions):
+        words.append("[options]")
+    return " ".join([parser.prog, *words])
+
+
+def _is_required_option(action: Action) -> bool:
+    return bool(action.option_strings) and action.required
+
+
+def _value(action: Action) -> str:
+    """Returns the placeholder for the action's value."""
+    if action.metavar:
+        return str(action.metavar)
+    return "{" + ",".join(map(str, action.choices)) + "}" if action.choices else action.dest.upper()
+
+
+def _row(action: Action) -> str:
+    value = "" if action.nargs == 0 else _value(action)
+    if action.option_strings and action.nargs == "?":
+        value = f"[{value}]"
+    name = f"{', '.join(action.option_strings)} {value}".strip()
+    description = " ".join(((action.help or "") % vars(action)).split())
+    return "| " + " | ".join(cell.replace("|", "\\|") for cell in (f"`{name}`", description)) + " |"
+
+
+def _block(text: str) -> str:
+    return f"```text\n{text.rstrip()}\n```" if text else ""

@@ -1,0 +1,147 @@
+"""Generates the manual's reference of pykbroker.testing from its signatures and docstrings.
+
+Signatures are copied from the source text, because the repr() of an annotation differs between Python versions.
+"""
+
+import ast
+import inspect
+import re
+import sys
+from collections.abc import Iterator
+from functools import cache
+from typing import Any
+
+from pykbroker import testing
+from pykbroker.admin.client_settings import ClientCertificate
+from pykbroker.admin.faults.match import RuleOptions
+from pykbroker.admin.topics import Topic
+from pykbroker.diagnostics.event import Event
+from pykbroker.testing import Fault, KafkaBroker, KafkaError, Record, Request, plugin
+from pykbroker.testing.api import brokers, faults, filling, inspection, timing, waits
+
+PAGE = "pykbroker/manual/reference-kit.md"
+_INTRODUCTION = """\
+<!-- Generated from the docstrings by `python3 tools/dev.py generate`; do not edit. -->
+# Test kit reference
+
+Every class, method and pytest fixture of `pykbroker.testing`, with its signature.
+
+For examples, see [testing](testing.md), [faults](faults.md) and [time](time.md)."""
+# The titles of the classes from which KafkaBroker inherits its methods.
+_SECTIONS: dict[type, str] = {
+    inspection.Looking: "Topics and records",
+    filling.Filling: "Records from files",
+    waits.Waiting: "Waiting",
+    faults.Breaking: "Requests and request faults",
+    brokers.Brokers: "Brokers and broker faults",
+    timing.Timing: "Time",
+}
+_TYPES = (timing.KafkaClock, Fault, RuleOptions, Record, Request, Topic, Event, ClientCertificate, KafkaError)
+_FIXTURES = ("kafka", "kafka_cluster", "kafka_session")
+_Function = ast.FunctionDef | ast.AsyncFunctionDef
+
+
+def generate() -> dict[str, str]:
+    return {PAGE: "\n\n".join(filter(None, _paragraphs())) + "\n"}
+
+
+def _paragraphs() -> Iterator[str]:
+    exported = [f"`{name}`" for name in testing.__all__]
+    yield _INTRODUCTION
+    yield (
+        f"The package exports {', '.join(exported)}, and the name of each Kafka error, such as "
+        "`NOT_LEADER_OR_FOLLOWER`. The other types on this page describe arguments and results."
+    )
+    yield from ("## KafkaBroker", _docstring(_definition(KafkaBroker)))
+    yield from _function("KafkaBroker", KafkaBroker.__init__, returns=False)
+    yield from _members(KafkaBroker)
+    for base in sorted(KafkaBroker.__bases__, key=list(_SECTIONS).index):
+        yield from (f"## KafkaBroker: {_SECTIONS[base]}", _docstring(_definition(base)), *_members(base))
+    for kind in _TYPES:
+        yield from (f"## {kind.__name__}", _docstring(_definition(kind)), _fields(kind), *_members(kind))
+    yield "## pytest fixtures and marker"
+    for name in _FIXTURES:
+        yield from (f"### {name}", _docstring(_definitions(plugin.__name__)[1][name]))
+    yield from ("### kafka_fixture", *_function("kafka_fixture", plugin.kafka_fixture, is_method=False))
+    call, _, description = plugin.MARKER.partition(": ")
+    yield from ("### pytest.mark.kafka", f"`@pytest.mark.{call}`", description)
+    yield from (f"### {plugin.ENV_OPTION}", f"This pytest ini option lists {plugin.ENV_HELP}.")
+
+
+def _members(kind: type) -> Iterator[str]:
+    """Yields the paragraphs for the public methods and properties that the class itself defines."""
+    for name, member in vars(kind).items():
+        if not name.startswith("_") and (inspect.isfunction(member) or isinstance(member, property)):
+            yield f"### {name}"
+            yield from _function(name, member)
+
+
+def _function(name: str, member: Any, *, is_method: bool = True, returns: bool = True) -> tuple[str, str]:
+    """Returns the signature and the docstring. Raises ValueError if there is no docstring."""
+    function = inspect.unwrap(member.fget if isinstance(member, property) else member)
+    node = _definition(function)
+    assert isinstance(node, _Function)
+    if not (docstring := _docstring(node)):
+        raise ValueError(f"{function.__qualname__} is public, so it needs a docstring")
+    result = _text(function, node.returns)
+    if isinstance(member, property):
+        return f"`{name}: {result}`", docstring
+    parameters = list(_parameters(function, node.args))[is_method:]
+    return f"`{name}({', '.join(parameters)}){f' -> {result}' if returns else ''}`", docstring
+
+
+def _parameters(function: Any, arguments: ast.arguments) -> Iterator[str]:
+    def parameter(argument: ast.arg, default: ast.expr | None = None) -> str:
+        annotation = f": {_text(function, argument.annotation)}" if argument.annotation else ""
+        return argument.arg + annotation + (f" = {_text(function, default)}" if default else "")
+
+    positional = [*arguments.posonlyargs, *arguments.args]
+    padding = [None] * (len(positional) - len(arguments.defaults))
+    for count, (argument, default) in enumerate(zip(positional, [*padding, *arguments.defaults], strict=True), 1):
+        yield parameter(argument, default)
+        if count == len(arguments.posonlyargs) > 1:  # a positional-only `self` is not shown
+            yield "/"
+    if arguments.vararg or arguments.kwonlyargs:
+        yield "*" + (parameter(arguments.vararg) if arguments.vararg else "")
+    yield from map(parameter, arguments.kwonlyargs, arguments.kw_defaults)
+    if arguments.kwarg:
+        yield "**" + parameter(arguments.kwarg)
+
+
+def _fields(kind: type) -> str:
+    """Returns a table of the annotated public fields, or an empty string if there are none."""
+    rows = [
+        f"| `{node.target.id}` | `{_text(kind, node.annotation)}` |".replace(" | None", " \\| None")
+        for node in _definition(kind).body
+        if isinstance(node, ast.AnnAssign) and isinstance(node.target, ast.Name) and node.target.id[0] != "_"
+    ]
+    return "\n".join(["| field | type |", "|---|---|", *rows]) if rows else ""
+
+
+def _docstring(node: ast.ClassDef | _Function) -> str:
+    """Returns the docstring as Markdown, in which a call such as start() is formatted as code."""
+    text = ast.get_docstring(node) or ""
+    return re.sub(r"`[^`]*`|([\w.]+\(\))", lambda match: f"`{match[1]}`" if match[1] else match[0], text)
+
+
+def _text(owner: Any, node: ast.expr | None) -> str:
+    """Returns the source of an expression in the module of `owner`, without the quotes of a forward reference."""
+    assert node is not None
+    lines, _ = _definitions(owner.__module__)
+    assert node.lineno == node.end_lineno, f"{owner.__qualname__}: an annotation or default spans several lines"
+    text = lines[node.lineno - 1].encode()[node.col_offset : node.end_col_offset].decode()
+    return text.strip('"') if re.fullmatch(r'"[A-Z]\w+"', text) else text
+
+
+def _definition(owner: Any) -> ast.ClassDef | _Function:
+    return _definitions(owner.__module__)[1][owner.__qualname__]
+
+
+@cache
+def _definitions(module: str) -> tuple[list[str], dict[str, ast.ClassDef | _Function]]:
+    """Returns the module's source lines, and its classes, functions and methods by qualified name."""
+    source = inspect.getsource(sys.modules[module])
+    nodes = {node.name: node for node in ast.parse(source).body if isinstance(node, ast.ClassDef | _Function)}
+    for name, parent in list(nodes.items()):
+        nodes |= {f"{name}.{node.name}": node for node in parent.body if isinstance(node, _Function)}
+    return source.split("\n"), nodes

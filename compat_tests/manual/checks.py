@@ -33,6 +33,16 @@ def containers(text: str, person: Person) -> None:
     assert {f'CMD ["{command}"]', f"USER {user}", f"EXPOSE {port}"} <= set(dockerfile.splitlines())
 
 
+def contributing(text: str, person: Person) -> None:
+    """Each file, test and identifier that the recipes name exists."""
+    paths = set(re.findall(r"\b(?:pykbroker|protocol_specs|tools|tests|compat_tests)/[\w/.]*[\w/]", text))
+    assert [path for path in paths if not (ROOT / path).exists()] == []
+    code = "\n".join((ROOT / path).read_text("utf-8") for path in paths if (ROOT / path).is_file())
+    names = {*re.findall(r"`@?([A-Za-z_]+)(?:\(\))?`", text), *re.findall(r"::(\w+)", text)}
+    assert len(names) > 10
+    assert [name for name in names if not re.search(rf"\b{name}\b", code)] == []
+
+
 def limits(text: str, person: Person) -> None:
     """The broker does not start with a setting that the page calls rejected."""
     refused = re.findall(r"`([a-z.]+\.class|[a-z.]+=true)`[^|]* rejected", text)
@@ -121,6 +131,7 @@ def _find(pattern: str, text: str) -> str:
 CHECKS: dict[str, Callable[[str, Person], None]] = {
     "containers": containers,
     "environment": environment,
+    "contributing": contributing,
     "limits": limits,
     "platforms": platforms,
     "speed": speed,

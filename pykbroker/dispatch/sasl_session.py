@@ -73,7 +73,7 @@ class SaslSession(Session):
         try:
             key, version, correlation_id, _ = HEADER.unpack_from(frame)
         except struct.error:
-            raise AuthenticationFailed("it sends something else than a login") from None
+            raise AuthenticationFailed("it sends data that is not a SASL request") from None
         intercept = self._dispatcher.intercept
         if intercept is not None and not self.is_intercepted and (key in _LOGIN or key == ApiKey.API_VERSIONS):
             return intercept(self, frame, now)
@@ -111,7 +111,7 @@ class SaslSession(Session):
         if key != expected:
             message = f"Unexpected Kafka request of type {ApiKey(key).name} during SASL authentication."
             answer = encode_error(self, api, ctx, frame, request, KafkaError(ErrorCode.ILLEGAL_SASL_STATE, message))
-            raise self._refused(f"it sends {api.name} within its login", answer)
+            raise self._refused(f"it sends {api.name} during SASL authentication", answer)
         try:
             response = (
                 login.authenticate(request) if key == ApiKey.SASL_AUTHENTICATE else login.handshake(request, version)

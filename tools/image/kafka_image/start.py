@@ -14,7 +14,7 @@ def main(arguments: list[str]) -> int:
     signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
     from pykbroker.cli import main as cli
     from pykbroker.config.errors import ConfigError
-from pykbroker.system.exit_codes import MISUSED
+    from pykbroker.system.exit_codes import MISUSED
 
     from .settings import prepare
 

@@ -78,7 +78,7 @@ def _members(kind: type) -> Iterator[str]:
 
 def _function(name: str, member: Any, *, is_method: bool = True, returns: bool = True) -> tuple[str, str]:
     """Returns the signature and the docstring. Raises ValueError if there is no docstring."""
-    function = inspect.unwrap(member.fget if isinstance(member, property) else member)
+    function = inspect.unwrap(getattr(member, "fget", member))
     node = _definition(function)
     assert isinstance(node, _Function)
     if not (docstring := _docstring(node)):

@@ -4,7 +4,7 @@ from collections.abc import Awaitable, Callable, Collection, Iterable
 from logging import getLogger
 from typing import TYPE_CHECKING, cast
 
-from pykbroker.diagnostics.events.connections import LONGEST_NAME
+from pykbroker.diagnostics.events.connections import MAX_NAME_LENGTH
 from pykbroker.diagnostics.events.journal import note
 from pykbroker.diagnostics.events.topics import MAX_TOPICS, TopicsAutoCreated
 from pykbroker.errors import KafkaError
@@ -107,7 +107,7 @@ def _note_created(ctx: RequestContext, response: "CreateTopicsResponse") -> None
     names = [row.name for row in response.topics if not row.error_code and row.name not in _COORDINATED]
     if names and ctx.principal != NODE:
         connection = ctx.client_host, ctx.client_port, ctx.local_port
-        note(TopicsAutoCreated(tuple(names[:MAX_TOPICS]), (ctx.client_id or "")[:LONGEST_NAME], connection))
+        note(TopicsAutoCreated(tuple(names[:MAX_TOPICS]), (ctx.client_id or "")[:MAX_NAME_LENGTH], connection))
 
 
 def _report(response: "CreateTopicsResponse") -> None:

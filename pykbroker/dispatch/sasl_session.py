@@ -4,7 +4,7 @@ import struct
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, cast
 
-from pykbroker.diagnostics.events.connections import LONGEST_NAME, CredentialsRefused, LoginMismatch
+from pykbroker.diagnostics.events.connections import MAX_NAME_LENGTH, CredentialsRefused, LoginMismatch
 from pykbroker.diagnostics.events.journal import note
 from pykbroker.dispatch.responses import Answer, Later, encode_answer, encode_error
 from pykbroker.dispatch.served import ServedApi
@@ -118,7 +118,7 @@ class SaslSession(Session):
             )
         except LoginRefused as error:
             if key == ApiKey.SASL_HANDSHAKE:
-                note(LoginMismatch(self.caller, request.mechanism[:LONGEST_NAME], tuple(self._listener.mechanisms)))
+                note(LoginMismatch(self.caller, request.mechanism[:MAX_NAME_LENGTH], tuple(self._listener.mechanisms)))
             elif login.step is Step.AUTHENTICATE:
                 note(CredentialsRefused(self.caller, login.mechanism))
             answer = None if error.response is None else encode_answer(api, ctx, error.response)

@@ -12,7 +12,7 @@ from functools import partial
 from types import CoroutineType
 from typing import TYPE_CHECKING, Protocol
 
-from pykbroker.diagnostics.events.connections import LONGEST_NAME, Caller, SentRemovedVersion
+from pykbroker.diagnostics.events.connections import MAX_NAME_LENGTH, Caller, SentRemovedVersion
 from pykbroker.diagnostics.events.journal import note
 from pykbroker.dispatch.responses import (
     LARGE_REQUEST,
@@ -135,7 +135,9 @@ class Session:
 
     @property
     def caller(self) -> Caller:
-        return Caller((self.client_id or "")[:LONGEST_NAME], self.client_host, self.local_port, self.security_protocol)
+        return Caller(
+            (self.client_id or "")[:MAX_NAME_LENGTH], self.client_host, self.local_port, self.security_protocol
+        )
 
     @property
     def last_request(self) -> str:
@@ -276,7 +278,7 @@ class Session:
 
     def _caller_of(self, frame: memoryview) -> Caller:
         """Identifies the client of a request that is rejected before its header is read."""
-        length = min(HEADER.unpack_from(frame)[3], LONGEST_NAME)
+        length = min(HEADER.unpack_from(frame)[3], MAX_NAME_LENGTH)
         return self.caller._replace(client=_client_id(frame[10 : 10 + max(length, 0)]))
 
     def _unsupported(self, api: ServedApi, version: int, correlation_id: int, frame: memoryview) -> Answer:

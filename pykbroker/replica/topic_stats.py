@@ -2,7 +2,7 @@
 
 from collections import OrderedDict
 
-from pykbroker.diagnostics.events.connections import LONGEST_NAME
+from pykbroker.diagnostics.events.connections import MAX_NAME_LENGTH
 from pykbroker.protocol.apis import API_TABLE, ApiKey
 from pykbroker.request import NODE, RequestContext
 
@@ -61,7 +61,7 @@ class Flows(OrderedDict[tuple[str, str], Flow]):
         flow.requests += 1
 
     def _open(self, client_id: str, topic: str) -> Flow:
-        flow = self.setdefault((client_id[:LONGEST_NAME], topic), Flow())
+        flow = self.setdefault((client_id[:MAX_NAME_LENGTH], topic), Flow())
         if len(self) > MAX_FLOWS:
             self.popitem(last=False)
         return flow

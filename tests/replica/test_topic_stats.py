@@ -2,7 +2,7 @@ from contextlib import closing
 
 import pytest
 
-from pykbroker.diagnostics.events.connections import LONGEST_NAME
+from pykbroker.diagnostics.events.connections import MAX_NAME_LENGTH
 from pykbroker.metadata.topics import RECOVERING
 from pykbroker.pending import MANY
 from pykbroker.replica.topic_stats import MAX_FLOWS, Flows
@@ -80,7 +80,7 @@ def test_flows_are_bounded_in_number_and_length():
         flows.count(RequestContext(0, 9, client_id=name), "orders", 1, 10)
     assert len(flows) == MAX_FLOWS
     assert ("0", "orders") not in flows
-    assert flows["x" * LONGEST_NAME, "orders"].records == 2
+    assert flows["x" * MAX_NAME_LENGTH, "orders"].records == 2
 
 
 def test_changes_of_the_isr_and_unclean_elections(tmp_path):

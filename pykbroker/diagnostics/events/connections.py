@@ -2,7 +2,7 @@
 
 from typing import NamedTuple
 
-LONGEST_NAME = 200  # longer names from clients are truncated
+MAX_NAME_LENGTH = 200  # longer names from clients are truncated
 
 
 class Caller(NamedTuple):

@@ -2,7 +2,7 @@
 
 import logging
 
-from pykbroker.diagnostics.events.connections import LONGEST_NAME, Caller, LoginMismatch
+from pykbroker.diagnostics.events.connections import MAX_NAME_LENGTH, Caller, LoginMismatch
 from pykbroker.diagnostics.events.journal import JOURNAL, note
 from pykbroker.errors import KafkaError
 from pykbroker.observability.repeats import once
@@ -18,8 +18,8 @@ def handle(broker: Services, ctx: RequestContext, request: SaslHandshakeRequest)
     if not ctx.security_protocol.startswith("SASL_"):
         reason = f"this listener has no SASL: set the client's security.protocol to {ctx.security_protocol}"
         who = f"connection from {ctx.client_host}:{ctx.client_port} on {ctx.listener_name}"
-        caller = Caller((ctx.client_id or "")[:LONGEST_NAME], ctx.client_host, ctx.local_port, ctx.security_protocol)
-        note(LoginMismatch(caller, request.mechanism[:LONGEST_NAME], ()))
+        caller = Caller((ctx.client_id or "")[:MAX_NAME_LENGTH], ctx.client_host, ctx.local_port, ctx.security_protocol)
+        note(LoginMismatch(caller, request.mechanism[:MAX_NAME_LENGTH], ()))
         level = logging.WARNING if JOURNAL.get() is None else logging.DEBUG  # with a journal, the `why` rules report it
         LOG.log(level, "Rejected SASL authentication of a %s: %s", who, reason, extra=once(ctx.client_host, reason))
     raise KafkaError(ErrorCode.ILLEGAL_SASL_STATE)

@@ -7,7 +7,7 @@ from keyword import iskeyword
 
 from tools.generate.notation import OPEN, Field, Message, Struct, snake
 
-# type: (struct format, bytes, suffix of the array functions)
+# Maps a type to (struct format, size in bytes).
 FIXED = {
     "bool": ("?", 1), "int8": ("b", 1), "int16": ("h", 2), "uint16": ("H", 2), "int32": ("i", 4), "uint32": ("I", 4),
     "int64": ("q", 8), "float64": ("d", 8), "uuid": ("16s", 16),

@@ -65,7 +65,7 @@ async def ensure_topic(
     async def is_served() -> bool | None:
         return all((await cluster.brokers.call_all(serves_topic, name)).values()) or None
 
-    await cluster.wait(is_served, lambda: f"not all brokers know the topic {name}", TIMEOUT)
+    _ = await cluster.wait(is_served, lambda: f"not all brokers know the topic {name}", TIMEOUT)
     return is_new
 
 
@@ -101,7 +101,7 @@ async def delete_topic(cluster: Cluster, topic: str) -> None:
         # The id decides, because a client may have created the topic again.
         return deleted not in (await cluster.brokers.call_all(topic_id, topic)).values() or None
 
-    await cluster.wait(is_gone, lambda: f"a broker still has the topic {topic}", TIMEOUT)
+    _ = await cluster.wait(is_gone, lambda: f"a broker still has the topic {topic}", TIMEOUT)
 
 
 @broker_call

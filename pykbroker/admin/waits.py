@@ -94,6 +94,7 @@ async def wait_until_quiet(cluster: Cluster, seconds: float = 0.2, timeout: floa
         earlier, before = before, now
         return [name for name, state in now.items() if state != earlier.get(name)] or None
 
+    busy: list[str] | None
     while busy := await cluster.within(seconds, moved):
         if MACHINE.monotonic() + seconds > deadline:
             raise TimeoutError(f"not within {timeout:g} s: still moving: {', '.join(shortened(busy))}")

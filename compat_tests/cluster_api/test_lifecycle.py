@@ -86,3 +86,12 @@ def test_a_secured_cluster_gives_out_credentials_and_certificates():
         finally:
             admin.close()
         assert call("client_certificate", name="bob")["subject"] == "CN=bob"
+
+
+def test_all_brokers_stop_and_start_again_with_their_data(api):
+    topic = api.call("create_topic")
+    api.call("produce", topic=topic, value="kept")
+    api.call("stop")
+    assert api.call("leader", topic=topic) is None
+    api.call("start")
+    assert [record["value"] for record in api.call("records", topic=topic)] == ["kept"]

@@ -14,7 +14,6 @@ from pykbroker.controller.result import ControllerResult
 from pykbroker.ids import Endpoint
 from pykbroker.node.secured import Secured
 from pykbroker.node.shared_server import BrokerFailure
-from pykbroker.pending import eventually
 from pykbroker.supervisor.supervisor import State
 
 if TYPE_CHECKING:
@@ -147,7 +146,7 @@ class SupervisedCluster(Cluster):
 
     async def within(self, seconds: float, find: Find[T]) -> T | None:
         deadline, interval = trio.current_time() + seconds, FIRST_POLL_INTERVAL
-        while (result := await eventually(find())) is None and trio.current_time() < deadline:
+        while (result := await find()) is None and trio.current_time() < deadline:
             await trio.sleep_until(min(trio.current_time() + interval, deadline))
             interval = min(interval * 2, MAX_POLL_INTERVAL)
         return result

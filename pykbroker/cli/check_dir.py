@@ -20,15 +20,15 @@ if TYPE_CHECKING:
     from pykbroker.raft.inspection.data_check import DataCheck
 
 DESCRIPTION = """\
-Reads all files of one or more log directories, ours or Apache Kafka's, and changes nothing: every checksum, index,
-epoch, producer state, checkpoint and record of the metadata log and of the coordinators. No broker may run on them.
+Checks log directories of pykbroker or Apache Kafka without changing them: every checksum, index, leader epoch,
+producer state and checkpoint, and every metadata and coordinator record. Stop the broker first.
 
 One line per finding:  SEVERITY: FILE, byte N, offset N: KIND: MESSAGE
-  defect           something is lost or contradicts the rest
-  needs recovery   what a kill or power cut leaves behind; the next start of the broker repairs it
+  defect           data is lost or inconsistent
+  needs recovery   the result of an unclean shutdown; the next start of the broker repairs it
   note             a leftover or unknown file
-Name all directories of log.dirs together: the metadata log in one of them tells what belongs in the others."""
-EPILOG = "exit code: 0 sound, or the next start repairs all there is; 1 defects; 2 in use, or no data directory"
+Give all directories of log.dirs together, because the partitions in each are checked against the metadata log."""
+EPILOG = "exit code: 0 no defects; 1 defects found; 2 the directory is in use or is not a data directory"
 DEFECTS = 1
 
 
@@ -39,9 +39,9 @@ def main(arguments: Sequence[str]) -> int:
 
 def _parser() -> ArgumentParser:
     parser = Parser("pykbroker check-dir", DESCRIPTION, EPILOG)
-    parser.add_argument("directories", metavar="DIR", nargs="+", help="a log directory")
-    parser.add_argument("--deep", action="store_true", help="decompress and read every record of every topic too")
-    parser.add_argument("--json", action="store_true", help="JSON lines; the last one is the summary")
+    parser.add_argument("directories", metavar="DIR", nargs="+", help="check this log directory")
+    parser.add_argument("--deep", action="store_true", help="also decompress and read every record of every topic")
+    parser.add_argument("--json", action="store_true", help="print JSON lines; the last one is the summary")
     return parser
 
 
@@ -69,7 +69,7 @@ def _refuse_other(path: str) -> None:
 
     names = os.listdir(native(path))
     if META_PROPERTIES not in names and not any(parse_partition_directory(name) for name in names):
-        raise LogDirError(f"{path} is no data directory: it has neither {META_PROPERTIES} nor partitions")
+        raise LogDirError(f"{path} is not a data directory: it has neither {META_PROPERTIES} nor partitions")
 
 
 class _Printer:
@@ -139,4 +139,4 @@ def _verdict(check: "DataCheck", report: "Report", total: int) -> str:
     if check.is_clean:
         return f"sound: {what}"
     told = f"repairs the {repairs} findings above{hidden}" if repairs else "finds nothing lost"
-    return f"needs recovery, no defects: {what}, not stopped in order; the next start of the broker {told}"
+    return f"needs recovery, no defects: {what}, unclean shutdown; the next start of the broker {told}"

@@ -12,13 +12,13 @@ from pykbroker.cli.parser import Parser
 from pykbroker.system.exit_codes import BROKEN, MISUSED
 
 DESCRIPTION = """\
-Asks the console of `pykbroker serve --brokers N`, which must run on this machine for the same user.
+Controls the brokers of `pykbroker serve --brokers N`. Its supervisor must run on this machine as the same user.
 
-  status    what each broker leads, which copies it lacks (behind), memory
-  stop N    stops broker N in order: its partitions move to others before
-  kill N    kills it, as a crash would
-  start N   starts it again
-stop, kill and start return when it is done."""
+  status    show each broker's led partitions, out-of-sync replicas (behind) and memory
+  stop N    stop broker N with a controlled shutdown, which first moves its leaderships
+  kill N    kill broker N, as in a crash
+  start N   start broker N again
+stop, kill and start wait until the action is complete."""
 
 
 def default_cluster_directory() -> str:
@@ -34,11 +34,15 @@ def main(arguments: Sequence[str]) -> int:
 def _parser() -> ArgumentParser:
     parser = Parser("pykbroker cluster", DESCRIPTION)
     parser.add_argument("command", nargs="?", choices=("status", "start", "stop", "kill"), default="status")
-    parser.add_argument("broker", metavar="N", type=int, nargs="?", help="the broker's number, from 1")
+    parser.add_argument("broker", metavar="N", type=int, nargs="?", help="act on this broker, counted from 1")
     parser.add_argument(
-        "--data-dir", metavar="DIR", type=at_home, default=default_cluster_directory(), help="of the cluster"
+        "--data-dir",
+        metavar="DIR",
+        type=at_home,
+        default=default_cluster_directory(),
+        help="select the cluster that stores its data in DIR (default: the same as for serve --brokers)",
     )
-    parser.add_argument("--json", action="store_true", help="the console's answer as a JSON object")
+    parser.add_argument("--json", action="store_true", help="print the supervisor's response as JSON")
     return parser
 
 
@@ -50,7 +54,7 @@ def _run(options: Namespace) -> int:
     try:
         answer = ask(options.data_dir, options.command, options.broker)
     except (FileNotFoundError, ConnectionRefusedError):
-        print(f"pykbroker cluster: no console runs on {options.data_dir}: {_way()}", file=sys.stderr)
+        print(f"pykbroker cluster: no supervisor runs on {options.data_dir}: {_way()}", file=sys.stderr)
         return MISUSED
     except OSError as error:
         print(f"pykbroker cluster: {options.data_dir}: {error.strerror or error}", file=sys.stderr)
@@ -65,8 +69,8 @@ def _way() -> str:
 
     others = [f"--data-dir {shown(directory)}" for directory in listening()]
     if others:
-        return f"for the one that runs elsewhere add {' or '.join(others)}"
-    return "start it with pykbroker serve --brokers 3, or name its directory by --data-dir"
+        return f"to select a running cluster, add {' or '.join(others)}"
+    return "start it with pykbroker serve --brokers 3, or give its directory with --data-dir"
 
 
 def _show(answer: dict[str, Any], options: Namespace) -> int:
@@ -92,6 +96,6 @@ def ask(directory: str, command: str, broker: int | None = None) -> dict[str, An
         with connection.makefile("rb") as lines:
             line = lines.readline()
     if not line:
-        raise ConnectionResetError(0, "the console ended before it answered")
+        raise ConnectionResetError(0, "the supervisor exited before it responded")
     answer: dict[str, Any] = json.loads(line)
     return answer

@@ -21,7 +21,7 @@ _SUFFIX = ".md"
 FIRST = ("demo.md", "start.md")
 USAGE = """\
 usage: pykbroker help          list the commands and the pages of the manual
-       pykbroker help PAGE     read a page; the first letters of its name will do
+       pykbroker help PAGE     read a page; a prefix of its name is enough
        pykbroker help COMMAND  the same as pykbroker COMMAND --help"""
 
 

@@ -21,20 +21,20 @@ usage: pykbroker [serve] [options]     run a broker (the default)
        pykbroker consume TOPIC         print records
        pykbroker groups [GROUP]        show groups and their lag; reset and delete them
        pykbroker save TOPIC [FILE]     write a topic to a file
-       pykbroker load FILE [TOPIC]     bring a saved topic back
-       pykbroker why [NAME]            tell what is wrong, or how a group, topic or client is
-       pykbroker watch [-v]            tell what goes wrong as it happens; -v: each request
+       pykbroker load FILE [TOPIC]     restore a saved topic
+       pykbroker why [NAME]            diagnose problems, or one group, topic or client
+       pykbroker watch [-v]            print problems as they happen; -v: each request
        pykbroker cluster COMMAND       show, stop, kill and start brokers of serve --brokers N
        pykbroker format -c FILE -t ID  format the directories of a node, as kafka-storage does
-       pykbroker info -c FILE          show whether and for whom they are formatted
+       pykbroker info -c FILE          show whether they are formatted, and their ids
        pykbroker random-uuid           print an id for a cluster
        pykbroker wire COMMAND          decode, encode and show frames of the Kafka protocol
        pykbroker dump-log FILE...      show what is in the files of a data directory
-       pykbroker check-dir DIR...      read everything in data directories and tell what is wrong
-       pykbroker completion SHELL      set up Tab for bash, zsh or fish
+       pykbroker check-dir DIR...      check data directories for corruption
+       pykbroker completion SHELL      set up tab completion for bash, zsh or fish
        pykbroker help [PAGE]           read the manual
        pykbroker --version
-Each command explains itself: pykbroker serve --help, pykbroker wire --help."""
+Each command has its own help: pykbroker serve --help, pykbroker wire --help."""
 COMMANDS = {
     "serve": "cli.serve:main",
     "demo": "demo.main:main",

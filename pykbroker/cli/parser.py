@@ -49,7 +49,7 @@ class Parser(ArgumentParser):
             options = [option for action in self._actions for option in action.option_strings]
             hint = about_arguments(message.removeprefix(_UNKNOWN), options)
             message = f"{message}; {hint}" if hint else message
-        self.exit(MISUSED, f"{self.prog.removesuffix(' serve')}: {message} ({self.prog} --help tells all options)\n")
+        self.exit(MISUSED, f"{self.prog.removesuffix(' serve')}: {message} ({self.prog} --help lists all options)\n")
 
 
 def _convert_unmarked(convert: Any, word: str) -> Any:

@@ -25,37 +25,39 @@ DEFAULT_PORT = 9092
 DESCRIPTION = """Runs a Kafka broker. Without options: localhost:9092, data in the user's data directory."""
 EPILOG = """\
 examples:
-  pykbroker                               serves localhost:9092 and keeps its data
-  pykbroker --ephemeral --port 0          for a test: a free port, told by the line
-                                          "pykbroker ready: HOST:PORT", and no data stay
-  pykbroker --config server.properties    with the settings of the Kafka that you have
-  pykbroker --set log.retention.hours=1   with one of Kafka's settings
-  pykbroker --host 0.0.0.0                for other machines too, which need no password
-  pykbroker --brokers 3                   three brokers on ports 9092, 9093 and 9094
-  pykbroker --tls --user alice:secret     with a certificate and a login, and files for clients
+  pykbroker                               serve localhost:9092 and keep the data
+  pykbroker --ephemeral --port 0          use temporary data and a free port, printed as
+                                          "pykbroker ready: HOST:PORT"
+  pykbroker --config server.properties    use an existing Kafka configuration
+  pykbroker --set log.retention.hours=1   override one Kafka setting
+  pykbroker --host 0.0.0.0                accept other machines, without authentication
+  pykbroker --brokers 3                   run three brokers on ports 9092, 9093 and 9094
+  pykbroker --tls --user alice:secret     enable TLS and SASL, and write client config files
 
-Settings have Kafka's names. Of one that is given twice, the first of these counts: --set,
-other options, the environment (KAFKA_LOG_RETENTION_HOURS=1), the --config file. A fresh
-data directory is formatted for a new cluster, or for the one that CLUSTER_ID names in the
-environment. Clients are told the address by which they came, or advertised.listeners.
+Settings have Kafka's names. Precedence, highest first: --set, other options, the environment
+(KAFKA_LOG_RETENTION_HOURS=1), the --config file. An empty data directory is formatted with
+a new cluster id, or with the environment variable CLUSTER_ID. Unless advertised.listeners
+is set, the broker advertises the address that the client connected to.
 `pykbroker help` lists the manual."""
 
 
 def parser() -> Parser:
     result = Parser("pykbroker serve", DESCRIPTION, EPILOG)
-    result.add_argument("--port", type=_port, help=f"port to listen on, 0: a free one ({DEFAULT_PORT})")
-    result.add_argument("--host", type=_host, help="address to listen on, 0.0.0.0: all (localhost)")
+    result.add_argument("--port", type=_port, help=f"listen on this port, 0 for a free one (default: {DEFAULT_PORT})")
+    result.add_argument("--host", type=_host, help="listen on this address, 0.0.0.0 for all (default: localhost)")
     usual = shown(default_data_directory()).replace("%", "%%")
     storage = result.add_mutually_exclusive_group()
     storage.add_argument(
         "--data-dir",
         metavar="DIR",
         type=data_dir,
-        help=f"where the data lie, a comma separates two places ({usual})",
+        help=f"store data in DIR; separate several with commas (default: {usual})",
     )
-    storage.add_argument("--ephemeral", action="store_true", help="a temporary directory, removed at the end")
+    storage.add_argument(
+        "--ephemeral", action="store_true", help="store data in a temporary directory, deleted on exit"
+    )
     result.add_argument(
-        "--config", "-c", metavar="FILE", type=at_home, help="settings in a file, e.g. Kafka's server.properties"
+        "--config", "-c", metavar="FILE", type=at_home, help="read settings from FILE, e.g. Kafka's server.properties"
     )
     result.add_argument(
         "--set",
@@ -63,10 +65,10 @@ def parser() -> Parser:
         action="append",
         default=[],
         dest="settings",
-        help="a setting, as often as needed",
+        help="override a broker setting; may be repeated",
     )
     result.add_argument(
-        "--tls", action="store_true", help="encrypted, by a certificate that is made in the data directory"
+        "--tls", action="store_true", help="enable TLS, with a certificate generated in the data directory"
     )
     result.add_argument(
         "--user",
@@ -75,21 +77,28 @@ def parser() -> Parser:
         default=[],
         dest="users",
         type=_user,
-        help="who may log in, as often as needed; NAME:@FILE reads the password from a file",
+        help="require SASL and add this user; may be repeated; NAME:@FILE reads the password from a file",
     )
-    result.add_argument("--brokers", metavar="N", type=int, help="a cluster of N brokers, ports counted up from --port")
     result.add_argument(
-        "--http-port", metavar="PORT", type=_port_or_off, help="for the page and metrics, 0: a free one, off (9080)"
+        "--brokers", metavar="N", type=int, help="run N brokers on consecutive ports, starting at --port"
+    )
+    result.add_argument(
+        "--http-port",
+        metavar="PORT",
+        type=_port_or_off,
+        help="serve the page and metrics on this port, 0 for a free one, or off (default: 9080)",
     )
     result.add_argument(
         "--http-host",
         metavar="HOST",
         type=lambda text: _host(text, "--http-"),
         default="localhost",
-        help="address to listen on for HTTP (localhost)",
+        help="listen for HTTP on this address (default: localhost)",
     )
     result.add_argument(
-        "--http-token", metavar="TOKEN", help="what HTTP callers must send; @FILE reads it (PYKBROKER_HTTP_TOKEN)"
+        "--http-token",
+        metavar="TOKEN",
+        help="require this token for HTTP; @FILE reads it from a file (default: $PYKBROKER_HTTP_TOKEN)",
     )
     result.add_argument("--stop-with-stdin", action="store_true", help="stop when standard input ends")
     result.add_argument(
@@ -97,14 +106,14 @@ def parser() -> Parser:
         choices=("debug", "info", "warning", "error"),
         default="info",
         metavar="LEVEL",
-        help="debug, info, warning or error (info)",
+        help="log at debug, info, warning or error (default: info)",
     )
     result.add_argument(
         "--log-format",
         choices=("text", "json"),
         default="text",
         metavar="FORMAT",
-        help="of the log on standard error, text or json (text)",
+        help="write the log to standard error as text or json (default: text)",
     )
     result.add_argument("--version", action="version", version=f"pykbroker {__version__}")
     return result
@@ -187,10 +196,12 @@ def forget_clients(directory: str) -> None:
     try:
         removed = remove_own(directory)
     except OSError as error:
-        log.error("%s: old settings for clients cannot be removed: %s", error.filename, error.strerror)
+        log.error("%s: cannot remove the outdated client configuration: %s", error.filename, error.strerror)
     else:
         if removed:
-            log.info("Removed from %s, for there is no --tls or --user: %s", directory, ", ".join(removed))
+            log.info(
+                "Removed client files from %s, because there is no --tls or --user: %s", directory, ", ".join(removed)
+            )
 
 
 def _prepare_stdin() -> None:
@@ -278,7 +289,7 @@ def _listener(options: Namespace, environ: Mapping[str, str], protocol: str) -> 
 def _tell_what_counts(written: str, listener: str) -> None:
     from logging import getLogger
 
-    told = "listeners=%s does not count beside --tls and --user, which open %s alone; --host and --port change that"
+    told = "listeners=%s is ignored with --tls and --user, which open only %s; change it with --host and --port"
     getLogger("pykbroker.config").warning(told, written, listener)
 
 

@@ -20,11 +20,11 @@ if TYPE_CHECKING:
 
 DESCRIPTION = """\
 Formats the log directories of a node, as Kafka's kafka-storage format does. `pykbroker serve` formats a fresh directory
-by itself; this command is for what must be decided before the first start: the cluster's id, its release and features,
-the first voters of a dynamic quorum, SCRAM credentials."""
+automatically. Use this command to set the cluster id, the release and feature levels, the initial voters of a dynamic
+quorum or SCRAM credentials before the first start."""
 EPILOG = """\
 Settings are read as serve reads them: --config, then the environment (KAFKA_LOG_DIRS=...), then --set.
-exit code: 0 formatted; 1 the disk refused; 2 refused before anything was written"""
+exit code: 0 formatted; 1 I/O error; 2 rejected before anything was written"""
 
 
 def format_main(arguments: Sequence[str]) -> int:
@@ -33,7 +33,7 @@ def format_main(arguments: Sequence[str]) -> int:
 
 
 def info_main(arguments: Sequence[str]) -> int:
-    parser = Parser("pykbroker info", "Shows the log directories of a node: formatted or not, for whom, by whom.")
+    parser = Parser("pykbroker info", "Shows whether a node's log directories are formatted, and their ids.")
     _add_settings(parser)
     options = parser.parse_args(arguments)
     return run_quietly(lambda: _refusing("info", lambda: _info(_load(options))))
@@ -51,39 +51,63 @@ def random_uuid_main(arguments: Sequence[str]) -> int:
 def _format_parser() -> ArgumentParser:
     parser = Parser("pykbroker format", DESCRIPTION, EPILOG)
     _add_settings(parser)
-    parser.add_argument("--cluster-id", "-t", metavar="ID", required=True, help="of all nodes; random-uuid makes one")
     parser.add_argument(
-        "--release-version", "-r", metavar="RELEASE", help="whose metadata.version and features to begin with (4.4)"
+        "--cluster-id",
+        "-t",
+        metavar="ID",
+        required=True,
+        help="use this cluster id, the same on all nodes; random-uuid generates one",
     )
     parser.add_argument(
-        "--feature", "-f", metavar="NAME=LEVEL", action="append", default=[], help="another level than the release's"
+        "--release-version",
+        "-r",
+        metavar="RELEASE",
+        help="start with the metadata.version and feature levels of this release (default: 4.4)",
+    )
+    parser.add_argument(
+        "--feature",
+        "-f",
+        metavar="NAME=LEVEL",
+        action="append",
+        default=[],
+        help="override the release's level of a feature",
     )
     parser.add_argument(
         "--add-scram", "-S", metavar="CREDENTIAL", action="append", default=[],
-        help="a credential, e.g. 'SCRAM-SHA-256=[name=alice,password=secret]'",
+        help="add a SCRAM credential, e.g. 'SCRAM-SHA-256=[name=alice,password=secret]'",
     )  # fmt: skip
     parser.add_argument(
-        "--ignore-formatted", "-g", action="store_true", help="leave formatted directories, format the others"
+        "--ignore-formatted", "-g", action="store_true", help="skip directories that are already formatted"
     )
     quorum = parser.add_mutually_exclusive_group()
     quorum.add_argument(
-        "--standalone", "-s", action="store_true", help="this controller is the first and only voter of the quorum"
+        "--standalone", "-s", action="store_true", help="make this controller the only initial voter of the quorum"
     )
     quorum.add_argument(
-        "--no-initial-controllers", "-N", action="store_true", help="this controller joins a quorum later"
+        "--no-initial-controllers",
+        "-N",
+        action="store_true",
+        help="format a controller that will join an existing quorum",
     )
     quorum.add_argument(
         "--initial-controllers", "-I", metavar="VOTERS",
-        help="the first voters, ID@HOST:PORT:DIRECTORY_ID with commas between them, the same for all nodes",
+        help="set the initial voters as ID@HOST:PORT:DIRECTORY_ID, separated by commas, the same on all nodes",
     )  # fmt: skip
     return parser
 
 
 def _add_settings(parser: ArgumentParser) -> None:
     parser.add_argument(
-        "--config", "-c", metavar="FILE", type=at_home, required=True, help="the node's server.properties"
+        "--config", "-c", metavar="FILE", type=at_home, required=True, help="read the node's server.properties"
     )
-    parser.add_argument("--set", metavar="NAME=VALUE", action="append", default=[], dest="settings", help="a setting")
+    parser.add_argument(
+        "--set",
+        metavar="NAME=VALUE",
+        action="append",
+        default=[],
+        dest="settings",
+        help="override a setting; may be repeated",
+    )
 
 
 def _load(options: Namespace) -> "BrokerConfig":
@@ -173,7 +197,7 @@ def _credentials(texts: Sequence[str], metadata_version: int) -> "list[Message]"
 
     if texts and not allows_scram(metadata_version):
         name = METADATA_VERSIONS[metadata_version].version
-        raise ConfigError(f"--add-scram: metadata.version {name} has no SCRAM; 3.5-IV2 is the first that has")
+        raise ConfigError(f"--add-scram: metadata.version {name} has no SCRAM; use 3.5-IV2 or later")
     return [parse(text) for text in texts]
 
 
@@ -192,7 +216,7 @@ def _first_voters(options: Namespace, config: "BrokerConfig") -> "list[DynamicVo
             )
         if options.standalone and not is_controller:
             roles = ",".join(config.process_roles)
-            raise ConfigError(f"--standalone is for a controller, which process.roles={roles} is none")
+            raise ConfigError(f"--standalone is for a controller, but process.roles={roles}")
         if options.standalone and _is_alone(config):
             return None
         return [_own_voter(config)] if options.standalone else parse(options.initial_controllers)
@@ -223,7 +247,7 @@ def _own_voter(config: "BrokerConfig") -> "DynamicVoter":
     endpoint = advertised_controller_listener(config)
     if endpoint is None:
         raise ConfigError(
-            f"a voter of a dynamic quorum is known by its listener, and none of listeners={','.join(config.listeners)} "
+            f"a voter of a dynamic quorum needs a listener, but none of listeners={','.join(config.listeners)} "
             f"is named in controller.listener.names={','.join(config.controller_listener_names)}"
         )
     return DynamicVoter(config.node_id, endpoint.host or "localhost", endpoint.port, Uuid.random())

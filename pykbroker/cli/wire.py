@@ -19,8 +19,8 @@ usage: pykbroker wire decode      JSON lines with "hex" on standard input → th
 
 A line names its message by "api" and "kind" (request or response), or by "message"; and by "version":
   {"api":"Heartbeat","kind":"request","version":4,"hex":"..."}
-"hex" is the body alone, without length prefix and header. Tagged fields that the schema does not know stand in
-"unknown_tags". One line comes out for each line in; a bad one comes back with "error", and the filter goes on."""
+"hex" is the body alone, without length prefix and header. Tagged fields that the schema does not know are in
+"unknown_tags". Each input line gives one output line. An invalid line gets "error", and processing continues."""
 Line = dict[str, Any]
 # In a result: this key of the input line no longer holds.
 GONE = object()
@@ -36,10 +36,10 @@ def run(arguments: list[str]) -> int:
         return wire_show.run(rest)
     work = {"decode": decode_line, "encode": encode_line}.get(command)
     if work is None or rest:
-        problem = f"{command} reads standard input alone"
+        problem = f"{command} takes no arguments: it reads standard input"
         if work is None:
             problem = f"{f'no command {command!r}' if command else 'a command is missing'}: decode, encode or show"
-        print(f"pykbroker wire: {problem} (pykbroker wire --help tells more)", file=sys.stderr)
+        print(f"pykbroker wire: {problem} (pykbroker wire --help shows the usage)", file=sys.stderr)
         return MISUSED
     return run_quietly(lambda: run_filter(work))
 
@@ -94,7 +94,7 @@ def decode_line(line: Line) -> Line:
     message, end = schema.message_class().decode(raw, version)
     # Some clients send more than the schema has, and Kafka does not mind.
     if end != len(raw) and schema.kind != "request":
-        raise MalformedFrame(f"{len(raw) - end} bytes left over behind {schema.name} v{version}", end)
+        raise MalformedFrame(f"{len(raw) - end} bytes left over after {schema.name} v{version}", end)
     tags = tags_to_json(message.unknown_tags) if message.unknown_tags else GONE
     return {"json": to_json(message, version), "unknown_tags": tags}
 

@@ -42,7 +42,7 @@ def parse(arguments: list[str]) -> tuple[list[str], int | None]:
         if option == "--version":
             value = value if equals else (rest.pop(0) if rest else "")
             if not value.isdecimal():
-                raise ValueError(f"--version wants a number, not {value!r}")
+                raise ValueError(f"--version needs a number, not {value!r}")
             version = int(value)
         elif word.startswith("-"):
             raise ValueError(f"unknown option {word}")

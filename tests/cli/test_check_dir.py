@@ -120,7 +120,7 @@ def test_refused_while_a_broker_runs(run: Run, tmp_path: Path) -> None:
 def test_other_directories_are_refused(run: Run, tmp_path: Path) -> None:
     code, _, errors = run(tmp_path)
     assert code == 2
-    assert "is no data directory" in errors
+    assert "is not a data directory" in errors
     code, _, errors = run(tmp_path / "gone")
     assert code == 2
     assert errors == f"pykbroker check-dir: {tmp_path}/gone: No such file or directory\n"

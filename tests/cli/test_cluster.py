@@ -79,14 +79,14 @@ def test_what_the_console_refuses(tmp_path: Path, capsys: pytest.CaptureFixture[
 def test_a_console_that_ends_meanwhile(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     with console(tmp_path, None):
         assert run(tmp_path, "stop", "1") == 1
-    assert "the console ended before it answered" in capsys.readouterr().err
+    assert "the supervisor exited before it responded" in capsys.readouterr().err
 
 
 def test_no_console(tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(socket_path, "listening", list)
     for _ in range(2):
         assert run(tmp_path, "status") == 2
-        assert f"no console runs on {tmp_path}: start it with" in capsys.readouterr().err
+        assert f"no supervisor runs on {tmp_path}: start it with" in capsys.readouterr().err
         socket_path.listen(str(tmp_path)).close()
 
 
@@ -115,7 +115,7 @@ def test_a_console_that_runs_elsewhere_is_named(
     assert run(tmp_path / "here", "status") == 2
     listener.close()
     assert capsys.readouterr().err == (
-        f"pykbroker cluster: no console runs on {tmp_path}/here: for the one that runs elsewhere add "
+        f"pykbroker cluster: no supervisor runs on {tmp_path}/here: to select a running cluster, add "
         f"--data-dir {tmp_path}/there\n"
     )
     monkeypatch.undo()

@@ -64,8 +64,8 @@ def test_beside_a_file_there_is_this_listener_alone_with_its_own_stores(
     _, config = configured("--tls", "--user", "a:b", "-c", str(file), "--data-dir", str(tmp_path / "d"))
     assert config.listeners == ["SASL_SSL://localhost:25092"]
     assert caplog.messages[0] == (
-        "listeners=PLAINTEXT://:25092,OTHER://:25093 does not count beside --tls and --user, which open "
-        "SASL_SSL://localhost:25092 alone; --host and --port change that"
+        "listeners=PLAINTEXT://:25092,OTHER://:25093 is ignored with --tls and --user, which open only "
+        "SASL_SSL://localhost:25092; change it with --host and --port"
     )
     listener = ListenerConfig(config, "SASL_SSL")
     assert server_context(listener)

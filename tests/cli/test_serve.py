@@ -103,7 +103,7 @@ def test_the_environment_tells_the_port_too() -> None:
         (["9093"], "unrecognized arguments: 9093; did you mean --port 9093?"),
         (["pyproject.toml"], "unrecognized arguments: pyproject.toml; did you mean --config pyproject.toml?"),
         (["-daemon"], "unrecognized arguments: -daemon; pykbroker runs in the foreground; append &"),
-        (["--xyzzy"], "unrecognized arguments: --xyzzy (pykbroker serve --help tells all options)"),
+        (["--xyzzy"], "unrecognized arguments: --xyzzy (pykbroker serve --help lists all options)"),
     ],
 )
 def test_a_mistake_is_one_line(

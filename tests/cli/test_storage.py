@@ -152,7 +152,7 @@ def test_a_refusal_is_one_line_and_writes_nothing(
 def test_a_broker_is_no_voter(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     file = properties(tmp_path, "listeners=PLAINTEXT://:19092", DYNAMIC, roles="broker")
     assert formatted(file, "-s") == 2
-    assert "which process.roles=broker is none" in capsys.readouterr().err
+    assert "but process.roles=broker" in capsys.readouterr().err
     assert formatted(file) == 0
 
 
@@ -182,7 +182,7 @@ def test_a_node_formats_itself_before_its_first_start(tmp_path: Path) -> None:
 
 def test_a_controller_of_a_dynamic_quorum_formats_itself_as_its_voter(tmp_path: Path) -> None:
     texts = {"log.dirs": str(tmp_path), "controller.quorum.bootstrap.servers": "localhost:19093"}
-    with pytest.raises(ConfigError, match="a voter of a dynamic quorum is known by its listener"):
+    with pytest.raises(ConfigError, match="a voter of a dynamic quorum needs a listener"):
         format_fresh(BrokerConfig(texts), CLUSTER)
     format_fresh(BrokerConfig({**texts, "listeners": "PLAINTEXT://:1,CONTROLLER://:19093"}), CLUSTER)
     voters = snapshot.read(str(tmp_path / BOOTSTRAP)).quorum.voters

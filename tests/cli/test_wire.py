@@ -182,7 +182,7 @@ def test_misuse(capsys: pytest.CaptureFixture[str], arguments: list[str]) -> Non
     assert wire.run(arguments) == 2
     (line,) = capsys.readouterr().err.splitlines()
     assert line.startswith("pykbroker wire: ")
-    assert line.endswith("(pykbroker wire --help tells more)")
+    assert line.endswith("(pykbroker wire --help shows the usage)")
 
 
 @pytest.mark.parametrize("arguments", [["--help"], ["decode", "--help"], ["show", "-h"]])

@@ -71,8 +71,8 @@ def test_all_names(capsys: pytest.CaptureFixture[str]) -> None:
     [
         (["Fech"], "no message is called Fech; perhaps Fetch"),
         (["Fetch", "--version", "3"], "Fetch has no version 3, only 4-18"),
-        (["Fetch", "--version"], "--version wants a number"),
-        (["Fetch", "--version", "x"], "--version wants a number, not 'x'"),
+        (["Fetch", "--version"], "--version needs a number"),
+        (["Fetch", "--version", "x"], "--version needs a number, not 'x'"),
         (["Fetch", "--color"], "unknown option --color"),
         (["Fetch", "Produce"], "one name at a time"),
         (["StopReplica"], "StopReplica (API 5) has no version any more"),

@@ -1,4 +1,4 @@
-"""pykbroker check-dir: reads everything in a data directory and says what is wrong, and where."""
+"""pykbroker check-dir: checks all files of a data directory and reports each defect with its location."""
 
 import os
 import sys
@@ -64,7 +64,7 @@ def _run(options: Namespace) -> int:
 
 
 def _refuse_other(path: str) -> None:
-    """Raises LogDirError, OSError."""
+    """Raises LogDirError if `path` is not a data directory, and OSError if it cannot be listed."""
     from pykbroker.log.directory.log_dir import META_PROPERTIES, LogDirError, parse_partition_directory
 
     names = os.listdir(native(path))
@@ -73,7 +73,7 @@ def _refuse_other(path: str) -> None:
 
 
 class _Printer:
-    """Findings go to standard output as they come, the bar to standard error."""
+    """Prints each finding to standard output immediately, and advances the progress bar."""
 
     def __init__(self, progress: Progress, *, is_json: bool) -> None:
         self._progress = progress

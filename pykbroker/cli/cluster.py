@@ -1,4 +1,4 @@
-"""pykbroker cluster status | start N | stop N | kill N: talks to the console of `pykbroker serve --brokers N`."""
+"""pykbroker cluster status | start N | stop N | kill N: a client of the supervisor of `serve --brokers N`."""
 
 import json
 import sys
@@ -22,7 +22,7 @@ stop, kill and start wait until the action is complete."""
 
 
 def default_cluster_directory() -> str:
-    """Beside the usual directory of a single node."""
+    """Returns the default data directory of a cluster, which is next to that of a single broker."""
     return usual_directory("pykbroker-cluster")
 
 
@@ -63,7 +63,7 @@ def _run(options: Namespace) -> int:
 
 
 def _way() -> str:
-    """What to do where no console runs. Others are named, not asked: they may be somebody else's."""
+    """Returns the advice to print if no supervisor runs. Other running clusters are only listed, not contacted."""
     from pykbroker.cli.directories import shown
     from pykbroker.supervisor.socket_path import listening
 
@@ -87,7 +87,7 @@ def _show(answer: dict[str, Any], options: Namespace) -> int:
 
 
 def ask(directory: str, command: str, broker: int | None = None) -> dict[str, Any]:
-    """The console's answer; "error" tells why it was not done. Raises OSError."""
+    """Sends a command to the supervisor and returns its response, which has "error" on failure. Raises OSError."""
     from pykbroker.supervisor import socket_path
 
     request = {"command": command} if broker is None else {"command": command, "broker": broker}

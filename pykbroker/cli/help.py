@@ -1,4 +1,4 @@
-"""pykbroker help [PAGE]: the manual, whose pages are the files in pykbroker/manual/, and the list of all there is."""
+"""pykbroker help [PAGE]: shows a page of pykbroker/manual/, or lists the commands and pages."""
 
 import os
 import shlex
@@ -15,7 +15,7 @@ from pykbroker.system.exit_codes import MISUSED
 FOLDER = os.path.join(os.path.dirname(os.path.dirname(__file__)), "manual")
 # Longer lines are hard to read, however wide the terminal.
 MAX_WIDTH = 100
-# Of the pages in which a word is, those that have it most.
+# How many pages to suggest when the search word appears only in their text.
 MANY = 3
 _SUFFIX = ".md"
 FIRST = ("demo.md", "start.md")
@@ -31,12 +31,12 @@ class Page(NamedTuple):
 
     @property
     def title(self) -> str:
-        """Its first heading."""
+        """Returns the page's first heading."""
         return next((markdown.plain(line.lstrip("#")) for line in self.text.splitlines() if line.startswith("#")), "")
 
     @property
     def summary(self) -> str:
-        """The first paragraph, on one line."""
+        """Returns the first paragraph as one line."""
         paragraphs = (" ".join(part.split()) for part in self.text.split("\n\n"))
         return next((markdown.plain(part) for part in paragraphs if part and not part.startswith(("#", "<!--"))), "")
 
@@ -66,7 +66,7 @@ def _run(arguments: Sequence[str]) -> int:
 
 
 def read_pages(folder: str = FOLDER) -> list[Page]:
-    """The first steps first, the others by name. Raises OSError."""
+    """Returns the pages: the introductory ones first, then the others by name. Raises OSError."""
     pages = []
     for name in sorted(os.listdir(folder), key=lambda name: (name not in FIRST, name)):
         if name.endswith(_SUFFIX):
@@ -76,7 +76,7 @@ def read_pages(folder: str = FOLDER) -> list[Page]:
 
 
 def overview() -> str:
-    """The commands and the pages."""
+    """Returns the list of commands and manual pages."""
     pages = read_pages()
     column = max(len(page.name) for page in pages)
     room = width() - column - 4 if sys.stdout.isatty() else sys.maxsize
@@ -85,7 +85,7 @@ def overview() -> str:
 
 
 def _shortened(text: str, room: int) -> str:
-    """Whole sentences, or whole words, that fit."""
+    """Shortens `text` to `room` characters, at the end of a sentence if possible, otherwise of a word."""
     if len(text) <= room:
         return text
     begun = text[:room]
@@ -94,7 +94,7 @@ def _shortened(text: str, room: int) -> str:
 
 
 def find(wanted: str, pages: Sequence[Page]) -> Page | None:
-    """By its name or the only one that begins so; `manual/data.md` is `data`."""
+    """Returns the page with this name or unique prefix, or None. A path such as `manual/data.md` is accepted too."""
     name = wanted.lower().rpartition("/")[2].removesuffix(_SUFFIX).replace(" ", "-")
     exact = [page for page in pages if page.name == name]
     begun = [page for page in pages if page.name.startswith(name)] if name and name not in program.NAMES else []
@@ -102,7 +102,7 @@ def find(wanted: str, pages: Sequence[Page]) -> Page | None:
 
 
 def advice(wanted: str, pages: Sequence[Page]) -> str:
-    """What to say where no page is meant for certain."""
+    """Returns the error message, with suggestions, for a name that matches no single page."""
     from difflib import get_close_matches
 
     from pykbroker.cli.hints import about_word
@@ -128,10 +128,10 @@ def width() -> int:
 
 
 def show(page: Page) -> None:
-    """By a pager where a person sits and the page is longer than the screen."""
+    """Prints the page. Uses a pager on a terminal if the page is longer than the screen."""
     is_read_by_eye = sys.stdin.isatty() and sys.stdout.isatty()
     pager = _pager() if is_read_by_eye else []
-    # Other pagers show the codes of colours as garbage.
+    # Pagers other than less show colour codes as garbage.
     takes_colours = not pager or os.path.basename(pager[0]) == "less"
     style = markdown.Style(width(), is_coloured(sys.stdout), _link)
     lines = markdown.render(page.text, style)
@@ -142,19 +142,19 @@ def show(page: Page) -> None:
         lines = markdown.render(page.text, style._replace(is_coloured=False))
     import subprocess
 
-    # -R: colours; more options are the user's by LESS.
+    # -R enables colours. The user can set more options in $LESS.
     command = [*pager, "-R"] if takes_colours else pager
     subprocess.run(command, input="\n".join(lines).encode(), check=False)
 
 
 def _pager() -> list[str]:
-    """PAGER, by default less; empty when there is none."""
+    """Returns the command in $PAGER (default: less), or an empty list if it cannot be used."""
     command = shlex.split(os.environ.get("PAGER", "less"))
     return command if command and shutil.which(command[0]) and os.environ.get("TERM") != "dumb" else []
 
 
 def _link(text: str, target: str) -> str:
-    """Another page is named as one reads it here."""
+    """Renders a Markdown link. A link to another page becomes `pykbroker help PAGE`."""
     page, _, _ = target.partition("#")
     if page.endswith(_SUFFIX) and "://" not in page:
         name = os.path.basename(page).removesuffix(_SUFFIX)

@@ -1,6 +1,6 @@
 """pykbroker [COMMAND] …: picks the command and imports only its code.
 
-Exit codes: 0 well, 1 broken, 2 misused, 130 ended by Ctrl-C before it ran.
+Exit codes: 0 success, 1 failure, 2 usage error, 130 interrupted by Ctrl-C.
 """
 
 import os
@@ -71,7 +71,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
 
             return answer()
         return run(list(sys.argv[1:] if arguments is None else arguments))
-    except KeyboardInterrupt:  # before the broker waits for signals, or where a command has nothing to tidy up
+    except KeyboardInterrupt:  # the broker does not handle signals yet, or the command needs no cleanup
         return INTERRUPTED
 
 

@@ -1,4 +1,4 @@
-"""The parser of every command: a mistake is told in one line, with what was probably meant."""
+"""The argument parser of all commands. It reports an error in one line, with a suggestion."""
 
 import os
 from argparse import ArgumentParser, Namespace, RawDescriptionHelpFormatter
@@ -15,7 +15,7 @@ _POSITIONAL = "\0"
 
 
 class Parser(ArgumentParser):
-    """`prog`: what people type before the arguments."""
+    """An ArgumentParser with one-line errors. `prog` is the command, such as "pykbroker topics"."""
 
     def __init__(self, prog: str, description: str, epilog: str | None = None) -> None:
         super().__init__(prog=prog, description=description, epilog=epilog, formatter_class=RawDescriptionHelpFormatter)
@@ -34,7 +34,7 @@ class Parser(ArgumentParser):
         return self.parse_intermixed_args(arguments)
 
     def print_help(self, file: Any = None) -> None:
-        """Completion reaches a command's parser by --help, which runs nothing."""
+        """Prints the help, or the completions during tab completion, which uses --help to reach a command's parser."""
         if COMPLETING in os.environ:
             from pykbroker.cli.client.completion import complete
 

@@ -120,7 +120,7 @@ def parser() -> Parser:
 
 
 def main(arguments: list[str]) -> int:
-    """Returns the exit code: 0 stopped in order, 1 broken, 2 cannot start as asked."""
+    """Runs the command and returns the exit code: 0 graceful shutdown, 1 failure, 2 could not start."""
     options = parser().parse_args(arguments)
     from pykbroker.config.errors import ConfigError
     from pykbroker.node.shared_server import StartError
@@ -136,7 +136,7 @@ def main(arguments: list[str]) -> int:
 
 
 def _run(options: Namespace) -> int:
-    """Raises ConfigError, StartError."""
+    """Runs a single node and returns the exit code. Raises ConfigError or StartError."""
     from pykbroker.cli.run_broker import run
     from pykbroker.config.environment import cluster_id
 
@@ -157,7 +157,7 @@ def _run(options: Namespace) -> int:
 
 
 def _with_http(options: Namespace, config: "BrokerConfig", secured: "Secured | None") -> "OwnBroker | None":
-    """None for a node that is only a controller. Raises ConfigError, StartError."""
+    """Returns the broker with its HTTP port, or None for a controller-only node. Raises ConfigError or StartError."""
     from pykbroker.cli.http_port import open_port
     from pykbroker.config.errors import ConfigError
 
@@ -171,7 +171,7 @@ def _with_http(options: Namespace, config: "BrokerConfig", secured: "Secured | N
 
 
 def secured_by(options: Namespace) -> "Secured | None":
-    """None without --tls and --user. Raises ConfigError."""
+    """Returns the setup for --tls and --user, or None if neither is given. Raises ConfigError."""
     if not (options.tls or options.users):
         return None
     from pykbroker.cli.users import by_name
@@ -183,7 +183,7 @@ def secured_by(options: Namespace) -> "Secured | None":
 
 
 def forget_clients(directory: str) -> None:
-    """What an earlier start with --tls or --user has written for clients is wrong after one without."""
+    """Removes the client configuration files that an earlier start with --tls or --user wrote."""
     from pykbroker.log.directory.log_dir import CLIENT_FILES
 
     if not os.path.exists(os.path.join(directory, CLIENT_FILES)):
@@ -205,7 +205,7 @@ def forget_clients(directory: str) -> None:
 
 
 def _prepare_stdin() -> None:
-    """Raises ConfigError for a file, whose end says nothing."""
+    """Prepares --stop-with-stdin. Raises ConfigError unless standard input is a pipe, socket or terminal."""
     from pykbroker.config.errors import ConfigError
     from pykbroker.system import CAN_AWAIT_PIPES
 
@@ -217,7 +217,7 @@ def _prepare_stdin() -> None:
 
 
 def move_stdin() -> int:
-    """On Windows a pending read of descriptor 0 can block the loading of a DLL, so the pipe moves to another one."""
+    """Moves standard input to a new descriptor, because on Windows a pending read of 0 can block loading a DLL."""
     pipe = os.dup(0)
     with open(os.devnull, "rb") as nothing:
         os.dup2(nothing.fileno(), 0)
@@ -226,7 +226,7 @@ def move_stdin() -> int:
 
 
 def _refuse_cluster(config: "BrokerConfig") -> None:
-    """The folders of a cluster's brokers have the names of partitions. Raises StartError."""
+    """Raises StartError if a directory was made by --brokers. Its broker-N folders would look like partitions."""
     from pykbroker.node.shared_server import StartError
 
     for directory in config.log_dirs or config.log_dir:
@@ -238,7 +238,7 @@ def _refuse_cluster(config: "BrokerConfig") -> None:
 
 
 def _run_cluster(options: Namespace) -> int:
-    """Raises ConfigError, StartError."""
+    """Runs --brokers N and returns the exit code. Raises ConfigError or StartError."""
     from pykbroker.cli.run_supervisor import run
 
     if options.stop_with_stdin:
@@ -247,7 +247,7 @@ def _run_cluster(options: Namespace) -> int:
 
 
 def load_config(options: Namespace, environ: Mapping[str, str], protocol: str = "PLAINTEXT") -> "BrokerConfig":
-    """The broker's settings from all sources. `protocol`: of the listener that options make. Raises ConfigError."""
+    """Loads the config from all sources. `protocol` is for the listener of --host and --port. Raises ConfigError."""
     from pykbroker.config.parse import load
 
     config = with_home(load(options.config, environ, [*_listener(options, environ, protocol), *_overrides(options)]))
@@ -262,7 +262,7 @@ def _overrides(options: Namespace) -> list[str]:
 
 
 def _listener(options: Namespace, environ: Mapping[str, str], protocol: str) -> list[str]:
-    """--port, --host, --tls and --user as settings: one listener in place of all that are written elsewhere."""
+    """Returns the settings for --port, --host, --tls and --user: one listener that replaces all configured ones."""
     if options.port is None and options.host is None and protocol == "PLAINTEXT":
         return []
     written = _written(options.config, environ, options.settings)
@@ -294,7 +294,7 @@ def _tell_what_counts(written: str, listener: str) -> None:
 
 
 def _written(file: str | None, environ: Mapping[str, str], settings: Sequence[str]) -> "BrokerConfig | None":
-    """What the file and the environment say by themselves; None for nothing, or for what is no node without more."""
+    """Returns the config without --host and --port. None if it is invalid, or if no file or variable has settings."""
     from pykbroker.config.environment import is_setting
     from pykbroker.config.errors import ConfigError
     from pykbroker.config.parse import load
@@ -304,7 +304,7 @@ def _written(file: str | None, environ: Mapping[str, str], settings: Sequence[st
     from logging import getLogger
 
     log = getLogger("pykbroker.config")
-    log.disabled = True  # what there is to say is said when all is put together
+    log.disabled = True  # warnings are logged later, when the full config is loaded
     try:
         return load(file, environ, settings)
     except ConfigError:
@@ -346,7 +346,7 @@ def _announce(
 
 
 def _host(text: str, prefix: str = "--") -> str:
-    """An IPv6 address with or without its brackets."""
+    """Parses a host option. An IPv6 address may have brackets."""
     host, colon, port = text.rpartition(":")
     if colon and port.isdigit() and (":" not in host or (host.startswith("[") and host.endswith("]"))):
         raise ArgumentTypeError(f"the port has an option of its own: {prefix}host {host} {prefix}port {port}")

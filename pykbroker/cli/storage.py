@@ -1,4 +1,4 @@
-"""pykbroker format | info | random-uuid: the directories of a node, as Kafka's kafka-storage makes and shows them."""
+"""pykbroker format | info | random-uuid: the equivalents of Kafka's kafka-storage commands."""
 
 import os
 import sys
@@ -111,12 +111,12 @@ def _add_settings(parser: ArgumentParser) -> None:
 
 
 def _load(options: Namespace) -> "BrokerConfig":
-    """Raises ConfigError."""
+    """Loads the node's config. Raises ConfigError."""
     import logging
 
     from pykbroker.config.parse import load
 
-    # What has no effect on a broker is told when it starts.
+    # Warnings about ignored settings are left for the broker's start.
     logging.getLogger("pykbroker.config").setLevel(logging.ERROR)
     return with_home(load(options.config, os.environ, options.settings, runs_here=False))
 
@@ -136,7 +136,7 @@ def _refusing(command: str, work: Callable[[], int]) -> int:
 
 
 def _format(options: Namespace) -> int:
-    """Raises ConfigError, LogDirError, OSError."""
+    """Formats the directories. Raises ConfigError, LogDirError or OSError."""
     from pykbroker.clock import SystemClock
     from pykbroker.log.files import Files
     from pykbroker.protocol.feature_levels import METADATA_VERSIONS
@@ -153,7 +153,7 @@ def _format(options: Namespace) -> int:
 
 
 def _formatter(options: Namespace, config: "BrokerConfig") -> "Formatter":
-    """Raises ConfigError."""
+    """Validates the options and builds the Formatter. Raises ConfigError."""
     from pykbroker.config.environment import check_cluster_id
     from pykbroker.config.errors import ConfigError
     from pykbroker.metadata.initial_features import initial_levels, metadata_version_of, parse_levels
@@ -189,7 +189,7 @@ def _directories(config: "BrokerConfig") -> list[str]:
 
 
 def _credentials(texts: Sequence[str], metadata_version: int) -> "list[Message]":
-    """Raises ConfigError, InvalidCredential."""
+    """Parses the --add-scram values into metadata records. Raises ConfigError or InvalidCredential."""
     from pykbroker.config.errors import ConfigError
     from pykbroker.metadata.features import allows_scram
     from pykbroker.protocol.feature_levels import METADATA_VERSIONS
@@ -202,7 +202,10 @@ def _credentials(texts: Sequence[str], metadata_version: int) -> "list[Message]"
 
 
 def _first_voters(options: Namespace, config: "BrokerConfig") -> "list[DynamicVoter] | None":
-    """None where the quorum is static, or its voters are elsewhere. Raises ConfigError, InvalidVoters."""
+    """Returns the initial voters of a dynamic quorum, or None if none are given.
+
+    Raises ConfigError or InvalidVoters.
+    """
     from pykbroker.config.errors import ConfigError
     from pykbroker.raft.dynamic_voters import parse
 
@@ -230,7 +233,7 @@ def _first_voters(options: Namespace, config: "BrokerConfig") -> "list[DynamicVo
 
 
 def _is_alone(config: "BrokerConfig") -> bool:
-    """A broker with a controller that no other node can reach, as serve starts it without settings of a quorum."""
+    """Returns whether this is a single node with no quorum settings and no controller listener."""
     from pykbroker.config.listeners import controller_listeners
 
     has_quorum = config.controller_quorum_voters or config.controller_quorum_bootstrap_servers
@@ -238,7 +241,7 @@ def _is_alone(config: "BrokerConfig") -> bool:
 
 
 def _own_voter(config: "BrokerConfig") -> "DynamicVoter":
-    """Raises ConfigError."""
+    """Returns this controller as a voter, with a new directory id. Raises ConfigError."""
     from pykbroker.config.errors import ConfigError
     from pykbroker.config.listeners import advertised_controller_listener
     from pykbroker.ids import Uuid
@@ -254,9 +257,9 @@ def _own_voter(config: "BrokerConfig") -> "DynamicVoter":
 
 
 def format_fresh(config: "BrokerConfig", cluster_id: str) -> None:
-    """What a node does before its first start when the cluster's id is given: a controller is the only voter.
+    """Formats unformatted directories with `cluster_id`. A controller of a dynamic quorum becomes its only voter.
 
-    Raises ConfigError, LogDirError, OSError.
+    Raises ConfigError, LogDirError or OSError.
     """
     from pykbroker.clock import SystemClock
     from pykbroker.log.files import Files
@@ -281,7 +284,7 @@ def format_fresh(config: "BrokerConfig", cluster_id: str) -> None:
 
 
 def _info(config: "BrokerConfig") -> int:
-    """0 when all directories are formatted for one node of one cluster. Raises OSError."""
+    """Prints each directory's ids. Returns 0 if all are formatted for the same node and cluster. Raises OSError."""
     from pykbroker.log.directory.log_dir import LogDirError, read_meta_properties
     from pykbroker.log.files import Files
 

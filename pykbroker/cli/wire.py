@@ -1,4 +1,4 @@
-"""pykbroker wire decode | encode | show: the wire codec as a filter of JSON lines, and the schemas for a person."""
+"""pykbroker wire decode | encode | show: converts Kafka messages between hex and JSON, and prints their schemas."""
 
 import json
 import sys
@@ -22,12 +22,12 @@ A line names its message by "api" and "kind" (request or response), or by "messa
 "hex" is the body alone, without length prefix and header. Tagged fields that the schema does not know are in
 "unknown_tags". Each input line gives one output line. An invalid line gets "error", and processing continues."""
 Line = dict[str, Any]
-# In a result: this key of the input line no longer holds.
+# As a value in a result, removes that key from the output line.
 GONE = object()
 
 
 def run(arguments: list[str]) -> int:
-    """The command line behind `pykbroker wire`; returns the exit code."""
+    """Runs `pykbroker wire` and returns the exit code."""
     command, rest = (arguments[0], arguments[1:]) if arguments else ("", [])
     if command in ("-h", "--help") or "--help" in rest or "-h" in rest:
         print(USAGE)
@@ -48,7 +48,7 @@ main = run
 
 
 def run_filter(work: Callable[[Line], Line]) -> int:
-    """One line out for each line in, in order, each written at once so that the filter can be talked to."""
+    """Writes one output line for each input line. Flushes each, so that another program can use it interactively."""
     reconfigure = getattr(sys.stdin, "reconfigure", None)
     if reconfigure is not None:  # PowerShell begins a pipe with a byte order mark
         reconfigure(encoding="utf-8-sig", errors="surrogateescape", newline="\n")
@@ -60,7 +60,7 @@ def run_filter(work: Callable[[Line], Line]) -> int:
 
 
 def process(text: str, work: Callable[[Line], Line]) -> str:
-    """What comes out for one line."""
+    """Returns the output line for one input line. A failure is reported in its "error" field."""
     line: Line = {}
     try:
         line = parse(text)
@@ -88,11 +88,11 @@ def parse(text: str) -> Line:
 
 
 def decode_line(line: Line) -> Line:
-    """Raises ValueError, MalformedFrame, KafkaError."""
+    """Decodes the line's "hex" field. Raises ValueError, MalformedFrame or KafkaError."""
     schema, version = schema_of(line), version_of(line)
     raw = bytes.fromhex(text_of(line, "hex"))
     message, end = schema.message_class().decode(raw, version)
-    # Some clients send more than the schema has, and Kafka does not mind.
+    # Some clients send extra bytes after a request, and Kafka ignores them.
     if end != len(raw) and schema.kind != "request":
         raise MalformedFrame(f"{len(raw) - end} bytes left over after {schema.name} v{version}", end)
     tags = tags_to_json(message.unknown_tags) if message.unknown_tags else GONE
@@ -100,7 +100,7 @@ def decode_line(line: Line) -> Line:
 
 
 def encode_line(line: Line) -> Line:
-    """Raises ValueError, KafkaError."""
+    """Encodes the line's "json" field. Raises ValueError or KafkaError."""
     schema, version = schema_of(line), version_of(line)
     if "json" not in line:
         raise ValueError("json is missing")
@@ -114,7 +114,7 @@ def encode_line(line: Line) -> Line:
 
 
 def schema_of(line: Line) -> MessageSchema:
-    """The schema that a line names. Raises ValueError."""
+    """Returns the schema that a line names. Raises ValueError."""
     if "message" in line:
         name = text_of(line, "message")
         schema = schemas().get(name)

@@ -1,4 +1,4 @@
-"""pykbroker wire show: the schema of a message, for a person."""
+"""pykbroker wire show: prints the schema of a message."""
 
 import sys
 from collections.abc import Iterator
@@ -16,7 +16,7 @@ KINDS = {
     "coordinator-value": "value of a coordinator's record",
     "data": "data",
 }
-# What a person may leave out: an API shows its request and response, a coordinator's record its key and value.
+# Suffixes that the user may omit from a name. All matches are shown, e.g. both the request and the response.
 SUFFIXES = ("request", "response", "key", "value", "record", "message", "data")
 
 
@@ -32,7 +32,7 @@ def run(arguments: list[str]) -> int:
 
 
 def parse(arguments: list[str]) -> tuple[list[str], int | None]:
-    """(name or nothing, version or None). Raises ValueError."""
+    """Returns a list of at most one name, and the version or None. Raises ValueError."""
     names: list[str] = []
     version: int | None = None
     rest = list(arguments)
@@ -54,7 +54,7 @@ def parse(arguments: list[str]) -> tuple[list[str], int | None]:
 
 
 def all_names() -> Iterator[str]:
-    """Every message, APIs first, by what `show` takes."""
+    """Yields one line for each name that `show` accepts, APIs first."""
     for schema in schemas().values():
         if schema.kind == "request":
             yield f"{schema.name.removesuffix('Request'):<32} API {schema.key}, {versions(schema)}"
@@ -64,7 +64,7 @@ def all_names() -> Iterator[str]:
 
 
 def show(name: str, version: int | None) -> Iterator[str]:
-    """Raises ValueError for a name or version that does not exist."""
+    """Yields the lines of the named schemas. Raises ValueError for an unknown name or version."""
     found = find(name)
     if version is not None:
         known = [schema for schema in found if schema.lowest <= version <= schema.highest]
@@ -112,7 +112,7 @@ def show_message(schema: MessageSchema, version: int | None) -> Iterator[str]:
 def field_rows(
     schema: MessageSchema, fields: list[FieldSchema], version: int | None, depth: int
 ) -> Iterator[tuple[str, str, str]]:
-    """(indented name, type, what else is to be said), nested structs below their field."""
+    """Yields (indented name, type, notes) for each field, followed by the fields of its nested struct."""
     for field in fields:
         if version is not None and not field.is_in(version):
             continue

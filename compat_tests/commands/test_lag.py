@@ -27,3 +27,15 @@ def test_the_lag_is_shown_while_fetches_are_held(capfd):
         with kafka.hold("Fetch"):
             assert cli.json("groups after-retention")["lag"] == 40
         assert "may include transaction markers" in cli.remarks
+
+
+@pytest.mark.own_broker
+def test_the_fetches_for_the_lag_cause_no_diagnosis(capfd):
+    with KafkaBroker() as kafka:
+        create_lagging_groups(kafka.bootstrap_servers)
+        cli, before = Commands(kafka.bootstrap_servers, capfd), kafka.events()
+        for _ in range(12):
+            cli("groups")
+            kafka.clock.advance(seconds=2)
+        assert kafka.requests("Fetch", client_id="pykbroker-cli-lag")
+        assert kafka.events() == before

@@ -17,7 +17,7 @@ from pykbroker.protocol.apis import ApiKey
 from pykbroker.state.model import Group
 
 _HEARTBEATS = (ApiKey.CONSUMER_GROUP_HEARTBEAT, ApiKey.SHARE_GROUP_HEARTBEAT)
-_MAX_CONNECTIONS = 100  # that are remembered for one client id and partition
+_MAX_CONNECTIONS = 100  # connections that are remembered per client id and partition
 
 
 class Activity(NamedTuple):

@@ -18,9 +18,9 @@ from pykbroker.node.advanceable_clock import MACHINE
 from pykbroker.state.lag import Lag, Position, positions
 from pykbroker.state.model import Topic
 
-_MAX_NAMED = 12  # in one sentence
-_MAX_LINES = 50  # of topics, of groups, of clients
-_LAST_REQUESTS = 8  # of each client; as many earlier errors come before them
+_MAX_NAMED = 12  # names in one sentence
+_MAX_LINES = 50  # for each of topics, groups and clients
+_LAST_REQUESTS = 8  # shown per client, after up to as many earlier failed requests
 
 
 class _Run(NamedTuple):
@@ -110,7 +110,7 @@ def _request(exchange: LoggedExchange) -> tuple[str, str]:
 
 
 async def about_members(cluster: Cluster, name: str) -> list[str]:
-    """Says when each member last fetched, or why there is none."""
+    """Returns a line for each member with the time of its last fetch, or the reason why there are no members."""
     if (group := await describe_group(cluster, name, share_offsets=False)) is None:
         others = ", ".join(shortened(list(map(_name, await describe_groups(cluster)))))
         return ["nobody knows it" + (others and f" (the groups are: {others})")]

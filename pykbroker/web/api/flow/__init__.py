@@ -1,9 +1,11 @@
-"""Who writes into which topics and who reads them, from samples of the brokers.
+"""Tracks which clients write to and read from which topics, by sampling the brokers.
 
-sampling     Flow, the part of a Site that takes the samples
-scan         inside a broker: what has changed since the last sample
-picture      the samples of all brokers put together, without I/O; of topic and group
-series       a figure over time
-steps        long work in short steps, and what it costs
-now          GET /api/flow
+sampling  Flow, the part of a Cluster that takes the samples
+scan      runs in a broker, and finds the changes since the last sample
+picture   combines the samples of all brokers. No I/O
+topic     a topic's offsets and rate
+group     a group's lag and health
+series    a time series
+steps     runs long work in short steps, and measures its CPU time
+now       GET /api/flow
 """

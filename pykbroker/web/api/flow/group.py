@@ -1,6 +1,6 @@
-"""How far a group is behind, and whether that is a problem.
+"""Computes a group's lag and health.
 
-A healthy consumer's lag rises between its commits, so a group is judged by where it stood when it last committed.
+A healthy consumer's lag rises between commits, so a group is judged by its lag at its last commit.
 """
 
 from collections.abc import Mapping
@@ -13,9 +13,9 @@ from pykbroker.web.api.flow.series import Series
 from pykbroker.web.api.flow.steps import Steps
 from pykbroker.web.api.flow.topic import Partition, Topic
 
-HISTORY = 900.0  # seconds, as are the next
-_LATE = 10.0  # a commit that leaves older records unread is late
-_MAX_COMMIT_PAUSE = 45.0  # Kafka Streams commits every 30 s
+HISTORY = 900.0  # seconds of lag history
+_LATE = 10.0  # seconds; a commit is late if it leaves records older than this unread
+_MAX_COMMIT_PAUSE = 45.0  # seconds; Kafka Streams commits every 30 s
 _TREND = 10.0
 
 
@@ -38,7 +38,7 @@ _BAD = frozenset((Health.FALLS_BEHIND, Health.STUCK, Health.PAST_END, Health.NO_
 
 @dataclass(slots=True)
 class Position:
-    """A group in one partition. The offset has not changed since the sample after `moved_after`."""
+    """A group's position in one partition. `moved_after` is the time of the last sample before the offset changed."""
 
     partition: Partition
     moved_after: float
@@ -48,7 +48,7 @@ class Position:
     lags: Series = field(default_factory=lambda: Series(HISTORY))
 
     def move(self, offset: int | None, share_lag: int | None, last_sample: float) -> int:
-        """Returns the number of records that were read."""
+        """Updates the offset and the lag. Returns the number of records read since the last update."""
         before, self.offset, offsets = self.offset, offset, self.partition.offsets
         if offset != before:
             self.moved_after = last_sample
@@ -65,7 +65,9 @@ class Position:
 
 
 class Group:
-    """`rates`: records per second by topic. `growth`: of the lag, per second. `rules`: of its open warnings."""
+    """A sampled group. `rates`: records per second by topic. `growth`: change of the lag per second.
+    `rules`: the rules that have open warnings about it.
+    """
 
     def __init__(self, name: str, state: model.Group, now: float) -> None:
         self.name = name
@@ -81,7 +83,7 @@ class Group:
         self.health = Health.UNKNOWN
         self.first_seen = self.seen = self._had_members = self._was_stopped = self._committed = now
         self._commit_pause = 0.0
-        self._lone_commits = 0  # since it last had members
+        self._lone_commits = 0  # commits since the group last had members
         self._lags = Series(2 * _MAX_COMMIT_PAUSE)
         self._read: dict[str, Series] = {}
 
@@ -90,7 +92,10 @@ class Group:
         return self.health in _BAD or bool(self.rules)
 
     def update(self, topics: Mapping[str, Topic], since: float, now: float) -> Steps:
-        """Rates count from `since`."""
+        """Updates positions, lag, health and rates from the latest sample.
+
+        Rates cover the time from `since` to `now`.
+        """
         state, positions, has_read = self.state, {}, False
         self.missing = [name for name in state.subscribed if name not in topics]
         names = [name for name in state.topics if name in topics]
@@ -112,11 +117,11 @@ class Group:
         yield
         self.health = self._judge()
         self.rates = {name: read.rate(since, now) if self._is_active() else 0.0 for name, read in self._read.items()}
-        if self.health is Health.KEEPS_UP:  # the topic's rate is the same, without the jumps of commits
+        if self.health is Health.KEEPS_UP:  # use the topic's rate, which is equal but does not jump at commits
             self.rates |= {one.name: one.rate for one in map(topics.get, state.subscribed) if one and one.records}
 
     def record(self) -> int:
-        """Adds the lags to the history, -1 for none. Returns how many have changed."""
+        """Adds each partition's lag to its history (-1 if unknown). Returns how many lags have changed."""
         return sum(one.lags.add(self.seen, -1 if one.lag is None else one.lag) for one in self.positions.values())
 
     def offsets_were_set(self) -> None:
@@ -137,7 +142,7 @@ class Group:
         self.lag, self.unknown_partitions = Lag.total((at.lag, at.partition.offsets) for at in self.positions.values())
         if self.lag is not None:
             self._lags.add(now, self.lag)
-            # The lows of two periods with a commit each hide the rise between commits.
+            # Compare the minimum lags of two periods, to ignore the normal rise between commits.
             period = min(max(self._commit_pause, _TREND), _MAX_COMMIT_PAUSE)
             start = self._was_stopped if self._is_active() else self.first_seen
             first, middle = max(now - 2 * period, start), max(now - period, start)
@@ -145,7 +150,7 @@ class Group:
                 self.growth = (min(self._lags.between(middle, now)) - min(earlier)) / (now - middle)
 
     def _is_active(self) -> bool:
-        """Consumers that assign partitions themselves are no members, but commit again and again."""
+        """Returns whether the group has members, or keeps committing, as consumers that use assign() do."""
         if self._lone_commits < 2:
             return bool(self.state.members)
         return self.seen - self._committed < min(_LATE + 2 * self._commit_pause, 3 * _MAX_COMMIT_PAUSE)
@@ -154,7 +159,7 @@ class Group:
         now, subscribed = self.seen, set(self.state.subscribed)
         if self.missing and len(self.missing) == len(subscribed):
             return Health.NO_TOPIC
-        # Offsets stay for a topic that the members no longer want.
+        # Ignore leftover offsets of topics that the members no longer subscribe to.
         wanted = [one for (topic, _), one in self.positions.items() if topic in subscribed or not subscribed]
         if any(one.is_past_end for one in wanted):
             return Health.PAST_END
@@ -174,7 +179,7 @@ class Group:
     def _judge_late(self, late: list[Position]) -> Health:
         if self.growth < 0:
             return Health.CATCHES_UP
-        if self.seen - self._was_stopped < 2 * _TREND:  # it has only just begun with its backlog
+        if self.seen - self._was_stopped < 2 * _TREND:  # the group has only just started on its backlog
             return Health.BEHIND
         if all(one.moved_after <= self.seen - _MAX_COMMIT_PAUSE for one in late):
             return Health.STUCK

@@ -13,8 +13,8 @@ from pykbroker.web.api.flow.steps import Steps, run
 from pykbroker.web.api.groups.listing import GroupSummary, summary_of
 
 Rank = tuple[bool, int, bool]  # the smallest is shown first
-_MOST_CARDS = 14
-_MOST_BARS = 24
+_MAX_CARDS = 14
+_MAX_BARS = 24
 
 
 class FlowClient(NamedTuple):
@@ -79,8 +79,8 @@ class _Choice:
             yield from self._choose_clients(kind, rates, names)
 
     def _best(self, kind: str, ranks: Mapping[str, Rank]) -> list[str]:
-        self.result.more[kind] = max(len(ranks) - _MOST_CARDS, 0)
-        return sorted(name for _, name in nsmallest(_MOST_CARDS, zip(ranks.values(), ranks, strict=True)))
+        self.result.more[kind] = max(len(ranks) - _MAX_CARDS, 0)
+        return sorted(name for _, name in nsmallest(_MAX_CARDS, zip(ranks.values(), ranks, strict=True)))
 
     def _asked(self) -> Rates:
         picture, asked = self._picture, Rates()
@@ -103,7 +103,7 @@ class _Choice:
             yield
         for name in self._best("topics", ranks):
             if topic := topics.get(name):
-                bars = tuple(one.last.end - one.last.start for one in topic.partitions[:_MOST_BARS])
+                bars = tuple(one.last.end - one.last.start for one in topic.partitions[:_MAX_BARS])
                 offline = sum(one.leader is None for one in topic.partitions)
                 self.result.topics.append(FlowTopic(name, True, topic.records, topic.rate, bars, offline))
             else:

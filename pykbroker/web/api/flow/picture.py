@@ -1,4 +1,4 @@
-"""The samples of all brokers put together. Without I/O."""
+"""Combines the samples of all brokers. No I/O."""
 
 from collections import defaultdict, deque
 from collections.abc import Iterable
@@ -15,16 +15,16 @@ from pykbroker.web.api.flow.topic import Topic
 T = TypeVar("T")
 Rates = dict[str, dict[str, float]]  # records per second by topic, and then by client id or group
 
-_RATE_OVER = 10.0  # seconds, as are the next
+_RATE_OVER = 10.0  # seconds over which rates are averaged
 _WRITER_STAYS = 300.0
 _READER_STAYS = 10.0
-_ORPHAN_STAYS = 60.0  # a group whose coordinator is down
+_ORPHAN_STAYS = 60.0  # seconds for which a group is kept while its coordinator is down
 _MAX_POINTS = 250_000  # in the histories of all groups, 16 bytes each
 _MAX_LINKS = 20_000
 
 
 class _Reports(Generic[T]):
-    """What each broker has last said of each name."""
+    """The latest report of each broker about each topic or group."""
 
     def __init__(self) -> None:
         self.changed: set[str] = set()
@@ -47,7 +47,7 @@ class _Reports(Generic[T]):
 
 
 class _Links:
-    """What moves between clients and topics."""
+    """Tracks the traffic between clients and topics. An idle link is dropped after `stays` seconds."""
 
     def __init__(self, stays: float) -> None:
         self.rates: Rates = {}
@@ -77,7 +77,10 @@ class _Links:
 
 
 class Picture:
-    """`readers` are groups, `lone_readers` clients without one. The dicts change while a caller awaits."""
+    """The sampled state of the cluster. Its dicts may change whenever the caller awaits.
+
+    `readers` are groups, and `lone_readers` are consumers without a group.
+    """
 
     def __init__(self) -> None:
         self.topics: dict[str, Topic] = {}
@@ -90,13 +93,13 @@ class Picture:
         self._topic_reports: _Reports[TopicState] = _Reports()
         self._group_reports: _Reports[model.Group] = _Reports()
         self._written, self._fetched = _Links(_WRITER_STAYS), _Links(_READER_STAYS)
-        self._samples: deque[float] = deque()  # their times, from the one at which rates begin
+        self._samples: deque[float] = deque()  # times of the samples in the rate window
         self._flowing: set[str] = set()
-        self._members: dict[tuple[str, str], float] = {}  # when a client last read a topic in a group
+        self._members: dict[tuple[str, str], float] = {}  # when each (client id, topic) was last seen in a group
         self._next_record = 0.0
 
     def update(self, answers: dict[int, list[Changes]], now: float) -> Steps:
-        """`answers`: by broker, and empty for one that does not serve."""
+        """Applies a new sample. `answers` has each broker's changes, and is empty for a broker that is not serving."""
         self._samples.append(now)
         while len(self._samples) > 2 and self._samples[1] <= now - _RATE_OVER:
             self._samples.popleft()
@@ -168,7 +171,7 @@ class Picture:
             self._next_record = now + HISTORY * points / _MAX_POINTS
 
     def _attribute_fetches(self, now: float) -> Steps:
-        """A Fetch names no group, so the client id decides. Records are estimated from bytes."""
+        """Attributes fetches to groups by client id, because a Fetch names no group. Estimates records from bytes."""
         lone: Rates = {}
         members = {}
         for name, clients in self._fetched.rates.items():
@@ -178,11 +181,11 @@ class Picture:
             in_groups: set[str] = set()
             for group in map(self.groups.__getitem__, self.readers.get(name, ())):
                 in_groups |= (own := {one.client for one in group.state.members})
-                if group.health is Health.NO_OFFSETS:  # only its fetches show that it reads
+                if group.health is Health.NO_OFFSETS:  # without commits, only its fetches give a rate
                     group.rates[name] = per_byte * sum(clients.get(client, 0) for client in own)
             for client, rate in clients.items():
                 seen = members[client, name] = now if client in in_groups else self._members.get((client, name), -inf)
-                # The last fetches of a member are still counted when it has left.
+                # Wait before listing a former member as a lone reader, because its rate includes old fetches.
                 if now - seen > 2 * _READER_STAYS + now - self.now:
                     lone.setdefault(name, {})[client] = rate * per_byte
             yield

@@ -11,9 +11,9 @@ from pykbroker.web.api.flow.steps import run
 from pykbroker.web.port import LOG
 
 _SHARE_OF_A_CORE = 0.015
-_SHORTEST_PAUSE, _LONGEST_PAUSE = 1.0, 20.0  # seconds
-_PATIENCE = 5.0  # seconds for a broker that hangs
-_FIRST_PATIENCE = 30.0  # a broker loads its probes with the first
+_MIN_PAUSE, _MAX_PAUSE = 1.0, 20.0  # seconds
+_TIMEOUT = 5.0  # seconds for a broker that hangs
+_FIRST_TIMEOUT = 30.0  # a broker loads its probes with the first
 
 
 class Flow:
@@ -54,7 +54,7 @@ class Flow:
                 sampled.set()
                 # One costly sample, as the first is, does not slow the next.
                 pause, before = min(cost, before) / _SHARE_OF_A_CORE, cost
-                with trio.move_on_after(min(max(pause, _SHORTEST_PAUSE), _LONGEST_PAUSE)):
+                with trio.move_on_after(min(max(pause, _MIN_PAUSE), _MAX_PAUSE)):
                     await self._wanted.wait()
         except Exception:  # the page must never stop the broker
             LOG.exception("Sampling the brokers has failed")
@@ -78,7 +78,7 @@ class Flow:
         token = self._tokens.pop(number, "")
         try:
             while not parts or parts[-1].has_more:
-                with trio.fail_after(_PATIENCE if self._has_answers else _FIRST_PATIENCE):
+                with trio.fail_after(_TIMEOUT if self._has_answers else _FIRST_TIMEOUT):
                     part = await self._cluster.brokers.call(number, changes, token)
                 if part.is_first:
                     parts.clear()

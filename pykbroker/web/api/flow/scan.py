@@ -22,8 +22,8 @@ T = TypeVar("T")
 TopicState = tuple[str, int, dict[int, Offsets]]
 Moved = tuple[str, str, int]  # client id, topic, and records written or bytes fetched since the last sample
 
-_MAX_ROWS = 500  # of each kind in an answer, which becomes JSON in one step
-_LEASE = 60.0  # seconds after the last sample for which the broker counts by client
+_MAX_ROWS = 500  # per kind in one response, because encoding it as JSON blocks the event loop
+_LEASE = 60.0  # seconds after the last sample until the broker stops counting traffic per client
 _SHARE_TIMEOUT = 1.0  # seconds for the offsets of all share groups, whose share coordinator may be down
 _SHARE_COST = 0.0005  # estimated CPU seconds for a share group's topic, spent in other tasks
 
@@ -38,7 +38,9 @@ class Trouble(NamedTuple):
 
 
 class Changes(NamedTuple):
-    """None stands for a topic or group that is gone. `is_first`: earlier answers no longer count."""
+    """A broker's changes since the last sample. None marks a deleted topic or group.
+    `is_first`: this starts a full snapshot, which replaces earlier responses.
+    """
 
     token: str
     is_first: bool
@@ -177,7 +179,7 @@ class _Scan:
 
 @broker_call
 async def changes(local: LocalBroker, token: str) -> Changes:
-    """`token`: of the last answer. With any other the broker tells everything again."""
+    """Returns the changes since the response that carried `token`. Any other token gets a full snapshot."""
     scan = local.part(_Scan)
     async with scan.lock:
         return await scan.changes(token)

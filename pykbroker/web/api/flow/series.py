@@ -1,4 +1,4 @@
-"""A figure over time."""
+"""A time series of integers."""
 
 from array import array
 from bisect import bisect_right
@@ -19,7 +19,7 @@ class Series:
         return self._values[-1] if self._values else 0
 
     def add(self, time: float, value: int) -> bool:
-        """Returns whether the value is a change."""
+        """Adds a value, unless it equals the latest one. Returns whether it was added."""
         if self._values and self._values[-1] == value:
             return False
         old = self._index(time - self._seconds)
@@ -29,14 +29,14 @@ class Series:
         return True
 
     def at(self, time: float) -> int | None:
-        """None before the first value."""
+        """Returns the value at `time`, or None if that is before the first value."""
         return self._values[self._index(time)] if self._times and self._times[0] <= time else None
 
     def between(self, first: float, last: float) -> list[int]:
         return self._values[self._index(first) : bisect_right(self._times, last)].tolist()
 
     def rate(self, since: float, now: float) -> float:
-        """The rise per second."""
+        """Returns the increase per second between `since` and `now`."""
         if not self._times or (seconds := now - max(since, self._times[0])) <= 0:
             return 0.0
         return max(self.latest - self._values[self._index(since)], 0) / seconds

@@ -1,4 +1,4 @@
-"""Long work in short steps, and what it costs."""
+"""Runs long work in short steps, and measures its CPU time."""
 
 from collections.abc import Iterator
 from time import monotonic, thread_time
@@ -9,7 +9,7 @@ Steps = Iterator[None]
 
 
 async def run(steps: Steps) -> float:
-    """Returns the CPU seconds of the steps, without what the loop did between them."""
+    """Runs the steps, yielding to the event loop in between. Returns the CPU seconds of the steps alone."""
     turn, cost = Turn(monotonic), -thread_time()
     for _ in steps:
         if turn.is_over:

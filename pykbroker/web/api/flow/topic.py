@@ -9,11 +9,11 @@ from pykbroker.web.api.flow.series import Series
 
 @dataclass(slots=True)
 class Partition:
-    """`leader` is None unless one of this port's brokers leads it. `last` then has the last offsets seen."""
+    """A sampled partition. `leader` is None if no reachable broker leads it. `last` has the last known offsets."""
 
     leader: int | None = None
     last: Offsets = Offsets(0, 0, 0)  # noqa: RUF009
-    ends: Series = field(default_factory=Series)  # of records_end
+    ends: Series = field(default_factory=Series)  # history of records_end
 
     @property
     def offsets(self) -> Offsets | None:
@@ -22,7 +22,7 @@ class Partition:
 
 @dataclass(slots=True)
 class Topic:
-    """`records`: the offsets between start and end. `rate`: records per second."""
+    """A sampled topic. `records`: end minus start offset, summed over partitions. `rate`: records per second."""
 
     name: str
     id: str

@@ -1,6 +1,6 @@
-"""Groups of all kinds, from the samples of ../flow.
+"""The endpoints for groups of all types, based on the samples of ../flow.
 
 listing   GET /api/groups
 detail    one group: members, offsets, lag over time
-changing  sets offsets and deletes groups, by Kafka's own requests
+changing  sets offsets and deletes groups, using Kafka requests
 """

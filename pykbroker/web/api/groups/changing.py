@@ -1,4 +1,4 @@
-"""Sets offsets and deletes groups. The coordinator gets Kafka's own requests, and so has the last word."""
+"""Sets offsets and deletes groups. It sends ordinary Kafka requests, so the coordinator validates each change."""
 
 import time
 from typing import Any, NamedTuple
@@ -30,7 +30,9 @@ _MAX_PARTITIONS = 2000
 
 
 class OffsetMove(NamedTuple):
-    """`again`, `skipped`: numbers of records. A partition without an offset counts from its start."""
+    """A planned offset change. `again` and `skipped` count the records that would be reread or skipped.
+    A partition without a committed offset counts from its start.
+    """
 
     topic: str
     partition: int
@@ -49,7 +51,7 @@ class OffsetPlan(NamedTuple):
 
 @broker_call
 async def offsets_at(local: LocalBroker, partitions: list[tuple[str, int]], timestamp: int) -> list[int]:
-    """-1 where no record is that new."""
+    """Returns each partition's first offset at or after `timestamp`, or -1 if there is none."""
     found = []
     for key in partitions:
         one = local.broker.replicas.partition(TopicPartition(*key))
@@ -91,7 +93,7 @@ def _check(*rows: Any) -> None:
 
 
 async def _stopped(cluster: Cluster, name: str, deed: str) -> tuple[Group, int]:
-    """The group and its coordinator."""
+    """Returns the group and its coordinator's id. Raises LookupError if it has members or no coordinator."""
     group = await find(cluster, name, fresh=True)
     if group.coordinator is None:
         raise LookupError(
@@ -106,7 +108,7 @@ async def _stopped(cluster: Cluster, name: str, deed: str) -> tuple[Group, int]:
 
 
 async def _partitions(cluster: Cluster, wanted: dict[str, list[int] | None]) -> Partitions:
-    """None stands for all partitions of a topic."""
+    """Looks up the wanted partitions, and checks that each has a leader. None means all partitions of a topic."""
     topics, found = (await cluster.part(Flow).picture()).topics, {}
     for name, numbers in wanted.items():
         if name not in topics:
@@ -146,11 +148,12 @@ async def plan_offsets(
     utc_offset: int = 0,
     utc_offset_changes: moments.OffsetChanges = (),
 ) -> OffsetPlan:
-    """What a group would read again or skip if its offsets were set, in one topic or all that it reads.
+    """Previews an offset reset: returns what the group would reread or skip, in one topic or in all of its topics.
 
     `to`: start, end, an offset (1200), the last records of each partition (-10), an age (5m), a time (14:00) or a date.
-    `utc_offset`: of that time, in seconds east of UTC. For a zone with daylight saving time, `utc_offset_changes` lists
-    pairs of a time in seconds since 1970 and the UTC offset from then on."""
+    `utc_offset`: the zone of that time, in seconds east of UTC. For a zone with daylight saving time,
+    `utc_offset_changes` lists pairs of a time in seconds since 1970 and the UTC offset from then on.
+    """
     position = moments.parse(to, time.time(), utc_offset, utc_offset_changes)
     group = await find(cluster, name, fresh=True)
     topics = [topic.strip()] if topic.strip() else list(group.rates)
@@ -166,7 +169,7 @@ async def plan_offsets(
 
 @endpoint("POST", "/api/groups/offsets")
 async def set_offsets(cluster: Cluster, name: str, offsets: Offsets) -> None:
-    """Sets the offsets of a group without members, by topic and partition. GET /api/groups/plan works them out."""
+    """Sets the offsets of a group without members, by topic and partition. GET /api/groups/plan computes them."""
     if any(offset < 0 for rows in offsets.values() for offset in rows.values()):
         raise ValueError("An offset is 0 or more.")
     group, coordinator = await _stopped(cluster, name, "sets a group's offsets")

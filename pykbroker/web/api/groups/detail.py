@@ -17,7 +17,7 @@ from pykbroker.web.api.listing import page_of
 _MAX_LINES = 12
 _MAX_POINTS = 180
 _MAX_MEMBERS = 200
-_MAX_TOPICS = 20  # of a member
+_MAX_TOPICS = 20  # per member
 
 
 class Member(NamedTuple):
@@ -43,7 +43,7 @@ class GroupPartition(NamedTuple):
 
 
 class LagLine(NamedTuple):
-    """`lags`: the highest of each step, the latest last."""
+    """A partition's lag history. `lags` has the highest lag of each time step, oldest first."""
 
     topic: str
     partition: int
@@ -51,10 +51,10 @@ class LagLine(NamedTuple):
 
 
 class GroupDetail(NamedTuple):
-    """`members`: at most 200, the idle first, each with at most 20 topics. `total`: the number of partitions.
-
-    `missing`: subscribed topics that do not exist. `deleted`: records between the offsets and the partitions' starts.
-    `lines`: up to 15 minutes of the 12 listed partitions with most lag, one value every `step` seconds."""
+    """A group. `members`: at most 200, idle ones first, each with at most 20 topics. `total`: number of partitions.
+    `missing`: subscribed topics that do not exist. `deleted`: records that were deleted before the group read them.
+    `lines`: up to 15 minutes of lag for the 12 listed partitions with most lag, one value every `step` seconds.
+    """
 
     summary: GroupSummary
     coordinator: int | None
@@ -95,7 +95,7 @@ def _row(group: Group, topic: str, number: int) -> GroupPartition:
 def _history(group: Group, keys: list[tuple[str, int]]) -> tuple[int, list[LagLine]]:
     first = max(group.first_seen, group.seen - HISTORY)
     step = max(ceil(round(group.seen - first) / _MAX_POINTS), 1)
-    # Steps lie on a fixed grid, so that a line keeps its shape from one answer to the next.
+    # Align the steps to a fixed grid, so that the chart keeps its shape between responses.
     times = range(int(first // step) * step, int(group.seen) + 1, step)
     lines = []
     for key in sorted(nlargest(_MAX_LINES, keys, key=lambda key: group.positions[key].lag or 0)):
@@ -106,7 +106,7 @@ def _history(group: Group, keys: list[tuple[str, int]]) -> tuple[int, list[LagLi
 
 @endpoint("GET", "/api/groups/detail")
 async def group_detail(cluster: Cluster, name: str, skip: int = 0, limit: int = 100) -> GroupDetail:
-    """A group's members, offsets and lag over time. `skip` and `limit` choose among its partitions."""
+    """Returns a group's members, offsets and lag history. `skip` and `limit` page through its partitions."""
     group = await find(cluster, name)
     state, keys = group.state, list(group.positions)[page_of(skip, limit)]
     members = sorted(state.members, key=lambda one: (bool(one.partitions), one.client, one.id))[:_MAX_MEMBERS]

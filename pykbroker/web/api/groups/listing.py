@@ -14,12 +14,13 @@ _MAX_TOPICS = 20
 
 
 class GroupSummary(NamedTuple):
-    """`type`: classic, consumer, share or streams. `state`: as Kafka names it.
+    """A group. `type`: classic, consumer, share or streams. `state`: as Kafka names it.
 
-    `idle_members` have no partition. `topics`: records read per second, for at most 20 of `topic_count`.
+    `idle_members` have no partition. `topics`: records read per second, for at most 20 of `topic_count` topics.
     `lag`: the records that the group still has to read, or null if that is unknown. `growth`: its change per second.
     `unknown_partitions`: partitions that `lag` leaves out, because they have no leader, or records but no offset.
-    `rules`: of the open warnings and errors that name the group. `is_troubled`: by these, or by its `health`."""
+    `rules`: the rules with open warnings or errors about the group. `is_troubled`: it has some, or its `health` is bad.
+    """
 
     name: str
     type: str
@@ -54,7 +55,7 @@ def summary_of(group: Group, only: Container[str] | None = None) -> GroupSummary
 
 @endpoint("GET", "/api/groups")
 async def groups(cluster: Cluster, match: str = "", kind: str = "", skip: int = 0, limit: int = 100) -> GroupList:
-    """The groups whose name contains `match`, by name. `kind`: only classic, consumer, share or streams groups."""
+    """Lists the groups whose name contains `match`, sorted by name. `kind`: classic, consumer, share or streams."""
     rows, word = page_of(skip, limit), match.strip().lower()
     known = (await cluster.part(Flow).picture()).groups
     names = sorted(name for name, one in known.items() if word in name.lower() and kind in ("", one.state.type))

@@ -1,4 +1,4 @@
-"""Prometheus' text format, version 0.0.4, written in pieces between which the broker goes on."""
+"""Writes Prometheus' text format, version 0.0.4, in chunks so that the event loop is not blocked."""
 
 from collections.abc import AsyncGenerator, Iterable
 from typing import Any
@@ -26,7 +26,7 @@ class Exposition:
             for at, (name, text) in enumerate(table.helps.items()):
                 head = f"# HELP {name} {text}\n# TYPE {name} {'counter' if name.endswith('_total') else 'gauge'}\n"
                 for piece in slices(rows.items(), MANY):
-                    # The plus sign makes 1 of True.
+                    # Unary plus turns True into 1.
                     lines = [f"{name}{labels} {+row[at]}\n" for labels, row in piece if row[at] is not None]
                     yield (head + "".join(lines)).encode(errors="replace")
                     head = ""

@@ -1,4 +1,4 @@
-"""What the JMX exporter tells of one broker."""
+"""The metrics of one broker, named as the JMX exporter names them."""
 
 from collections import Counter
 from collections.abc import Iterable, Iterator
@@ -18,7 +18,7 @@ from pykbroker.system.usage import Usage, usage
 from pykbroker.web.api.metrics.of_replicas import REPLICA, REPLICAS, count_replicas
 from pykbroker.web.api.metrics.table import Packed, Row, Table, pack
 
-_RUNNING = 3  # of Kafka's BrokerState
+_RUNNING = 3  # Kafka's BrokerState.RUNNING
 
 TRAFFIC = Table[TopicStats](
     "kafka_server_brokertopicmetrics_",
@@ -99,7 +99,7 @@ TABLES: list[Table[Any]] = [
 
 @broker_call
 async def broker_rows(local: LocalBroker) -> dict[str, Packed]:
-    """The rows of TABLES, by their keys."""
+    """Returns the rows of each of TABLES, by table key."""
     broker, server = local.broker, local.broker.socket_server
     total, topics = await _total(broker.replicas.stats), broker.replicas.stats.topics.copy()
     groups = (view.group for view in coordinated_groups(broker))
@@ -121,7 +121,7 @@ async def broker_rows(local: LocalBroker) -> dict[str, Packed]:
 
 async def _total(stats: BrokerTopicStats) -> TopicStats:
     total = TopicStats()
-    # `gone` comes before the first pause, or a topic that is deleted meanwhile would count twice.
+    # Add `gone` (deleted topics) before the first pause, or a topic deleted meanwhile would count twice.
     for count, one in enumerate([stats.gone, *stats.topics.values()], 1):
         total.add(one)
         await pause_after(count)

@@ -1,4 +1,4 @@
-"""What kafka_exporter and the controller's JMX exporter tell of the metadata."""
+"""Metrics from the cluster metadata, named as kafka_exporter and the controller's JMX exporter name them."""
 
 from collections import Counter
 from collections.abc import Iterable, Iterator
@@ -39,10 +39,13 @@ TABLES: list[Table[Any]] = [CONTROLLER, BROKERS, BROKER, TOPIC, PARTITION]
 
 @broker_call
 async def cluster_rows(local: LocalBroker, own: list[int], has_console: bool) -> dict[str, Packed]:
-    """The rows of TABLES, by their keys. `own`: the brokers behind the port. A console runs the controller."""
+    """Returns the rows of each of TABLES, by table key.
+
+    `own`: the brokers that this HTTP port serves. `has_console`: a supervisor runs the controller.
+    """
 
     def is_own(partition: PartitionImage) -> bool:
-        """Where a cluster has several ports, one of them tells of a partition, so that sums over all are right."""
+        """Returns whether this HTTP port reports the partition. Only one port does, so sums across ports are right."""
         return (partition.replicas[0] if partition.leader == NO_LEADER else partition.leader) in own
 
     image, brokers = local.broker.image, list(_brokers(local))

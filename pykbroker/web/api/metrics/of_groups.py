@@ -16,7 +16,7 @@ from pykbroker.web.api.metrics.table import Packed, Row, Table, pack, unpack
 
 
 class Progress(NamedTuple):
-    """`lag` is None where no leader has reported the end."""
+    """A committed offset and its lag. `lag` is None if no leader has reported the high watermark."""
 
     offset: int
     lag: int | None
@@ -73,7 +73,7 @@ async def offset_rows(local: LocalBroker) -> Packed:
 
 
 async def add_groups(out: Exposition, groups: Iterable[GroupRows], offsets: Iterable[Packed]) -> None:
-    """Joins what the coordinators and the leaders have reported."""
+    """Adds the group metrics, joining the coordinators' commits with the leaders' high watermarks."""
     ends: dict[tuple[str, int], int] = {}
     for packed in offsets:
         await out.add(OFFSETS, unpack(packed))
@@ -90,7 +90,7 @@ async def add_groups(out: Exposition, groups: Iterable[GroupRows], offsets: Iter
 def _progress(
     commits: Iterable[Row], ends: Mapping[tuple[str, int], int], sums: dict[tuple[str, str], Progress]
 ) -> Iterator[Row]:
-    """Fills `sums` on the way. A sum of lags with an unknown part is unknown."""
+    """Yields a PROGRESS row for each commit, and fills `sums`. A lag sum is unknown if any of its parts is."""
     for group, topic, index, offset in commits:
         offset_sum, lag_sum = sums.get((group, topic), (0, 0))
         lag = exporter_lag(offset, ends.get((topic, index)))

@@ -1,4 +1,4 @@
-"""A broker's partitions and logs, as the JMX exporter names them. Only a leader tells of its ISR, as in Kafka."""
+"""Partition and log metrics, named as the JMX exporter names them. As in Kafka, only the leader reports the ISR."""
 
 from collections import Counter
 

@@ -22,15 +22,15 @@ UP = Table[bool]("pykbroker_", (), ("broker_up", "1 if the broker has answered t
 
 @endpoint("GET", "/metrics")
 async def metrics(cluster: Cluster, broker: str = "") -> Response:
-    """Prometheus' text format, with the names of the JMX exporter and of kafka_exporter.
+    """Returns metrics in Prometheus' text format, with the names of the JMX exporter and of kafka_exporter.
 
-    With an id as `broker`, only that broker's series (503 while it is down); with `none`, only the cluster's.
+    If `broker` is an id, returns only that broker's series (503 while it is down). If it is `none`, only the cluster's.
     """
     ids, broker = cluster.brokers.ids, broker.strip().lower()
     wanted = [number for number in ids if broker in ("", NO_BROKER, str(number))]
     if not wanted:
         raise ValueError(f"there is no broker {broker!r:.40} here: give {', '.join(map(str, ids))} or {NO_BROKER}")
-    # A frozen broker is waited for once, and not by every probe.
+    # Check the brokers first, so that a frozen broker costs one timeout instead of one per call.
     states = await _of_each(wanted, cluster.part(ReadinessChecks).is_ready)
     living = [number for number, state in states.items() if state is not None]
     out = Exposition()
@@ -60,14 +60,14 @@ async def _add_cluster(cluster: Cluster, out: Exposition, living: list[int]) -> 
             for table in of_cluster.TABLES:
                 await out.add(table, unpack(rows[table.key]))
             break
-    # The commits are read before the ends, or a group that keeps up would get a negative lag.
+    # Read commits before high watermarks, or a group that keeps up could get a negative lag.
     groups = await _of_each(living, lambda number: ask(number, of_groups.group_rows))
     offsets = await _of_each(living, lambda number: ask(number, of_groups.offset_rows))
     await of_groups.add_groups(out, groups.values(), offsets.values())
 
 
 async def _of_each(numbers: list[int], ask: Callable[[int], Awaitable[T]]) -> dict[int, T]:
-    """Asks all at once, and leaves out a broker that has stopped."""
+    """Calls `ask` for all brokers concurrently. Returns the results by id, without unavailable brokers."""
     results: dict[int, T] = {}
 
     async def ask_one(number: int) -> None:

@@ -1,4 +1,4 @@
-"""Metrics with the same labels, and how their rows travel from a broker to the port."""
+"""Metrics that share labels, and the encoding of their rows for broker calls."""
 
 import json
 from collections.abc import Callable, Iterable, Iterator
@@ -13,7 +13,7 @@ Packed = list[str]
 
 
 class Table(Generic[T]):
-    """Each metric is its name after `prefix`, its help text, and how it is read from a T."""
+    """Metrics that share labels. Each is given as (name after `prefix`, help text, function that reads it from a T)."""
 
     def __init__(
         self, prefix: str, labels: tuple[str, ...], *metrics: tuple[str, str, Callable[[T], float | None]]
@@ -34,7 +34,7 @@ def slices(rows: Iterable[T], size: int = SLICE) -> Iterator[list[T]]:
 
 
 async def pack(rows: Iterable[Row]) -> Packed:
-    """Encodes in slices: a probe's result is encoded in one step, which is quick only for strings."""
+    """Encodes rows as JSON in slices, so that encoding a broker call's large result does not block the event loop."""
     packed = []
     for piece in slices(rows):
         packed.append(json.dumps(piece))

@@ -1,1 +1,1 @@
-"""Topics: listed (listing), described (describing), created and deleted (changing)."""
+"""The endpoints that list (listing), describe (describing), and create and delete (changing) topics."""

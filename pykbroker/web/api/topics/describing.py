@@ -1,4 +1,4 @@
-"""One topic: its partitions, its configs, and where the groups stand in it."""
+"""Describes one topic: its partitions, its configs, and the groups' offsets in it."""
 
 from functools import partial
 from typing import NamedTuple
@@ -29,7 +29,7 @@ class TopicConfig(NamedTuple):
 
 
 class ListedPartition(NamedTuple):
-    """`end`: the high watermark. Offsets and size are null where the leader could not be asked."""
+    """A partition. `end` is the high watermark. Offsets and size are null if the leader is unreachable."""
 
     partition: int
     leader: int | None
@@ -41,9 +41,10 @@ class ListedPartition(NamedTuple):
 
 
 class TopicDescription(NamedTuple):
-    """`listed`: one page of the partitions. `configs`: those that are not Kafka's defaults. -1 means no limit.
+    """A topic. `listed`: one page of its partitions. `configs`: those that differ from Kafka's defaults.
 
-    `deleted`: the offsets before the partitions' starts. `writers`: up to 20 client ids. The rest is as in the list.
+    A retention of -1 means no limit. `deleted`: the sum of the log start offsets. `writers`: up to 20 client ids. The
+    other fields are as in GET /api/topics.
     """
 
     name: str
@@ -65,14 +66,14 @@ class TopicDescription(NamedTuple):
 
 
 class TopicAnswer(NamedTuple):
-    """`topic` is null if it does not exist. `near` then has the names that may have been meant."""
+    """`topic` is null if it does not exist. `near` then lists topics with similar names."""
 
     topic: TopicDescription | None
     near: list[str]
 
 
 class GroupPosition(NamedTuple):
-    """`offset`: the next that the group will read."""
+    """A group's committed offset, which is the next that it will read."""
 
     group: str
     offset: int
@@ -80,7 +81,7 @@ class GroupPosition(NamedTuple):
 
 @endpoint("GET", "/api/topics/describe")
 async def one_topic(cluster: Cluster, name: str, skip: int = 0, limit: int = 100) -> TopicAnswer:
-    """One topic. `skip` and `limit` choose among its partitions."""
+    """Describes one topic. `skip` and `limit` page through its partitions."""
     topic = await cluster.brokers.call_any(metadata_of, name, skip, limit)
     picture = await cluster.part(Flow).picture()
     if topic is None:
@@ -105,7 +106,7 @@ async def one_topic(cluster: Cluster, name: str, skip: int = 0, limit: int = 100
 
 @endpoint("GET", "/api/topics/positions")
 async def group_positions(cluster: Cluster, topic: str, partition: int) -> list[GroupPosition]:
-    """The offsets that groups have committed in a partition, as of the latest sample."""
+    """Returns the offsets that groups have committed in a partition, as of the latest sample."""
     groups = (await cluster.part(Flow).picture()).groups
     offsets = ((name, group.state.offset(topic, partition)) for name, group in groups.items())
     return sorted(GroupPosition(name, offset) for name, offset in offsets if offset is not None)

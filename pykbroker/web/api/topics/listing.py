@@ -13,7 +13,7 @@ from pykbroker.web.api.flow.sampling import Flow
 from pykbroker.web.api.flow.topic import Topic
 from pykbroker.web.api.listing import page_of
 
-_MOST_NAMES = 20
+_MAX_NAMES = 20
 
 
 class Order(StrEnum):
@@ -71,4 +71,4 @@ async def list_topics(
 
 
 def names_at(rates: Rates, topic: str) -> list[str]:
-    return sorted(rates.get(topic, ()))[:_MOST_NAMES]
+    return sorted(rates.get(topic, ()))[:_MAX_NAMES]

@@ -14,7 +14,7 @@ const COLUMNS = [
   ["Kind", (group) => group.type, "dim hide"],
   ["State", (group) => group.state, "dim hide"],
   ["Rate", (group) => rate(group.rate), "n hide"],
-  ["Lag", (group) => number(group.lag), "n"],
+  ["Lag", (group) => (group.lag == null ? "unknown" : number(group.lag) + (group.unknown_partitions ? "+" : "")), "n"],
 ];
 
 export function topicsOf({ topics, topic_count: all }) {

@@ -51,6 +51,8 @@ export function sentence(detail) {
     partitions.every((row) => row.end != null && row.start === row.end);
   return [
     isEmptied && !isFailing(group) ? "There is nothing to read: all records have been deleted." : progress(group),
+    group.lag != null && group.unknown_partitions && group.health !== "unknown" &&
+      `Its lag is unknown in ${count(group.unknown_partitions, "partition")} without an offset or a leader.`,
     missing.length && `Create ${missing.slice(0, 3).join(", ")}, which it asks for, or correct the name.`,
     group.idle_members && !missing.length && group.type !== "share" &&
       `There is no partition for ${count(group.idle_members, "member")}: ` +

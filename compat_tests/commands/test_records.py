@@ -51,7 +51,7 @@ def test_what_the_broker_refuses_is_told(cli):
     Path("a").write_text("small\n" * 500 + "x" * 2000)
     assert "larger than max.message.bytes of t allows; 500 records written" in cli("produce t a", 1)
     assert "t has no partition 1" in cli("produce t a -p 1", 1)
-    assert "'a b' cannot be a topic" in cli("produce 'a b' a", 1)
+    assert "'a b' is not a valid topic name" in cli("produce 'a b' a", 1)
 
 
 def test_a_batch_over_a_limit_that_the_user_may_not_see(cli, monkeypatch):

@@ -37,7 +37,7 @@ def _list(kafka: Kafka, options: Namespace) -> None:
     elif reports:
         table(map(_summary, reports))
     else:
-        remark("There are no groups yet. `pykbroker consume TOPIC -g NAME` reads as one.")
+        remark("There are no groups yet. `pykbroker consume TOPIC -g NAME` creates one.")
 
 
 def _add_trend(kafka: Kafka, reports: list[Report], seconds: float) -> None:
@@ -164,9 +164,9 @@ def _plan(kafka: Kafka, options: Namespace) -> tuple[Group, Offsets]:
     else:
         [group] = group_facts.require(kafka, [name])
     if group.type == "share":
-        raise Failure(f"{words.name(name)} is a share group: kafka-share-groups.sh moves its offsets")
+        raise Failure(f"{words.name(name)} is a share group: reset its offsets with kafka-share-groups.sh")
     if not (topics or group.topics):
-        raise Failure(f"{words.name(name)} has read nothing yet: name a topic after the group")
+        raise Failure(f"{words.name(name)} has no offsets. Give a topic: `pykbroker groups reset GROUP TOPIC`")
     partitions = topic_facts.chosen(topic_facts.require(kafka, topics or group.topics), options.partition)
     return group, topic_facts.offsets_at(kafka, options.to, topic_facts.offsets(kafka, partitions, END))
 

@@ -23,7 +23,7 @@ def find(kafka: Kafka, names: Iterable[str] | None = None) -> dict[str, Topic]:
     found = {}
     for row in kafka.ask(kafka.admin.describe_topics, None if names is None else list(names)):
         if row["error_code"] == errors.InvalidTopicError.errno:
-            raise Failure(f"{words.name(row['name'])} cannot be a topic: use up to 249 of a-z A-Z 0-9 . _ -")
+            raise Failure(f"{words.name(row['name'])} is not a valid topic name: use up to 249 of a-z A-Z 0-9 . _ -")
         if row["error_code"] != errors.UnknownTopicOrPartitionError.errno:
             check(row["name"], row["error_code"])
             found[row["name"]] = _topic(row)

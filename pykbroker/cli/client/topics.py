@@ -33,7 +33,7 @@ def _list(kafka: Kafka, options: Namespace) -> None:
     elif reports:
         table(map(_summary, reports), figures=(1, 2, 3))
     else:
-        remark("There are no topics yet. `pykbroker topics create orders` makes one.")
+        remark("There are no topics yet. `pykbroker topics create orders` creates one.")
 
 
 def _reports(kafka: Kafka, topics: list[Topic]) -> list[Report]:
@@ -93,7 +93,7 @@ def _describe(kafka: Kafka, options: Namespace) -> None:
         rows = [["config", _config(name, value)] for name, value in configs.items()]
         if not rows:
             is_told = topic_facts.configs(kafka, topic.name, with_defaults=True)
-            rows = [["config", "the defaults" if is_told else "the broker does not tell"]]
+            rows = [["config", "the defaults" if is_told else "not reported by the broker"]]
         readers = ", ".join(map(words.name, report["groups"])) or "no group"
         table([*rows, ["written by", _writers(producers)], ["read by", readers]])
 
@@ -117,7 +117,7 @@ def _config(name: str, value: str) -> str:
 
 def _writers(producers: dict[int, int] | None) -> str:
     if not producers:
-        return "the broker does not tell" if producers is None else "no idempotent producer of late"
+        return "not reported by the broker" if producers is None else "no recent idempotent producer"
     age = words.duration(max(0, time.time() - max(producers.values()) / 1000))
     return f"{words.count(len(producers), 'idempotent producer')}; the last record is {age} old"
 

@@ -21,8 +21,8 @@ _DESCRIBE: dict[str, tuple[Any, int, Any]] = {
     "consumer": (consumer.ConsumerGroupDescribeRequest, 0, consumer.ConsumerGroupDescribeResponse),
     "share": (share.ShareGroupDescribeRequest, 1, share.ShareGroupDescribeResponse),
 }
-_SHARE_LAG_VERSION = 1  # of DescribeShareGroupOffsets
-_NOT_DESCRIBED = ""  # as the protocol of a group
+_SHARE_LAG_VERSION = 1  # the first version of DescribeShareGroupOffsets that has the lag
+_NOT_DESCRIBED = ""  # the value of Group.protocol if the group could not be described
 
 
 def is_described(group: Group) -> bool:
@@ -39,7 +39,7 @@ def listed(kafka: Kafka) -> dict[str, Any]:
 
 
 def find(kafka: Kafka, names: list[str] | None = None) -> dict[str, Group]:
-    """Returns those of `names` that exist, or all groups that the user may see."""
+    """Returns the existing groups among `names`, or all groups that the user may see if `names` is None."""
     rows = {name: row for name, row in sorted(listed(kafka).items()) if names is None or name in names}
     try:
         return _described(kafka, rows)

@@ -1,4 +1,4 @@
-"""pykbroker groups: in place of kafka-consumer-groups."""
+"""pykbroker groups: a replacement for kafka-consumer-groups."""
 
 import sys
 import time
@@ -30,7 +30,7 @@ def _list(kafka: Kafka, options: Namespace) -> None:
     if options.trend:
         _add_trend(kafka, reports, options.trend)
     elif sys.stdout.isatty() and not options.json:
-        # Between two commits every lag grows, so a glance tells the truth only about groups without members.
+        # Lag always grows between two commits, so a short sample is only reliable for groups without members.
         _add_trend(kafka, [one for one in reports if one["lag"] and one["members"] == []], _GLANCE_SECONDS)
     if options.json:
         print(as_json(reports))
@@ -55,7 +55,7 @@ def _reports(kafka: Kafka, groups: Collection[Group]) -> list[Report]:
     wanted = {name for group in groups for name in group.topics}
     existing = [topic for topic in topic_facts.find(kafka).values() if topic.name in wanted]
     topics = {topic.name: topic for topic in topic_facts.with_offsets(kafka, existing)}
-    # Only a partition in which a group seems to lag is worth a fetch.
+    # Finding the last record costs a fetch, so it is done only for partitions that appear to lag.
     lagging = {
         at.partition: at.offsets for group in groups for at in positions(group, topics) if at.offsets and at.lag != 0
     }

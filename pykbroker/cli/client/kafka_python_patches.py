@@ -1,4 +1,4 @@
-"""What kafka-python 3.0 lacks, added on its own connections so that TLS and logins still apply."""
+"""Adds features that kafka-python 3.0 lacks. Requests use its own connections, so TLS and SASL still apply."""
 
 import sys
 from contextlib import suppress
@@ -19,7 +19,7 @@ from pykbroker.serde.record import NewRecord
 
 
 def add_snappy() -> None:
-    """kafka-python wants python-snappy, a wrapper around the cramjam that pykbroker has anyway."""
+    """Gives kafka-python a Snappy codec based on cramjam if python-snappy is not installed."""
     if not codec.has_snappy():
         import cramjam
 
@@ -36,7 +36,8 @@ def add_lz4() -> None:
             compress=lambda data: compress(Codec.LZ4, data),
             decompress=lambda data: decompress(Codec.LZ4, data, sys.maxsize),
         )
-        for module in (codec, default_records, legacy_records):  # each has bound these names at its import
+        # each module copied these functions when it was imported
+        for module in (codec, default_records, legacy_records):
             module.lz4_encode, module.lz4_decode = codec.lz4.compress, codec.lz4.decompress
 
 
@@ -56,7 +57,7 @@ def accept_binary_header_names() -> None:
 
 
 class _LenientBuffer(bytearray):
-    """The bytes of a batch. Header names are the only slices that kafka-python decodes."""
+    """A batch buffer whose decode() accepts invalid UTF-8. kafka-python decodes only header names from it."""
 
     def __getitem__(self, index: Any) -> Any:
         part = super().__getitem__(index)
@@ -67,13 +68,13 @@ class _LenientBuffer(bytearray):
 
 
 def network_client(**config: Any) -> Any:
-    """For the argument `kafka_client`. It raises where the first connection fails, as after a wrong password."""
+    """Returns a `kafka_client` that raises as soon as the bootstrap connection fails, e.g. on a wrong password."""
     client = KafkaNetClient(**config)
     manager, connect = client._manager, client._manager.get_connection
     failures: list[Exception] = []
 
     def watched(node_id: Any, *arguments: Any, **keywords: Any) -> Any:
-        if failures:  # kafka-python would try until its time is up
+        if failures:  # kafka-python would retry until its timeout
             raise failures.pop()
         connection = connect(node_id, *arguments, **keywords)
         if manager.cluster.is_bootstrap(node_id):
@@ -85,22 +86,22 @@ def network_client(**config: Any) -> Any:
 
 
 def join(reader: Any, timeout_ms: int) -> bool:
-    """Waits until a KafkaConsumer is in its group. Its poll() drops an assignment that comes between two calls."""
+    """Waits until a KafkaConsumer has joined its group. Its poll() drops an assignment that arrives between calls."""
     return bool(reader._coordinator.poll(timeout_ms=timeout_ms))
 
 
 def advertised(admin: Any) -> dict[int, str]:
-    """The address of each broker, without a request."""
+    """Returns the advertised address of each broker, from cached metadata."""
     return {broker.node_id: f"{broker.host}:{broker.port}" for broker in admin._manager.cluster.brokers()}
 
 
 def positions(reader: Any) -> dict[Any, int]:
-    """Of a KafkaConsumer, whose position() goes through all partitions for each one."""
+    """Returns all positions of a KafkaConsumer in one pass. Its position() scans all partitions on every call."""
     return {partition: one.offset for partition, one in reader._subscription.all_consumed_offsets().items()}
 
 
 def auto_create(admin: Any, topic: str) -> int:
-    """Asks for the topic as a producer does. The error code, unless it only says that the topic is not there yet."""
+    """Requests auto-creation of the topic, as a producer does. Returns the error code, or 0 if it is retriable."""
     request = MetadataRequest(topics=[MetadataRequest.MetadataRequestTopic(name=topic)], allow_auto_topic_creation=True)
     code: int = send(admin, request, None).topics[0].error_code
     return 0 if errors.for_code(code).retriable else code
@@ -117,21 +118,21 @@ def send_to_coordinator(admin: Any, request: Any, group: str) -> Any:
 
 
 def flush(producer: Any, timeout: float) -> None:
-    """KafkaProducer.flush() gives up on a batch that is split because the broker found it too large."""
+    """Flushes the producer. KafkaProducer.flush() alone raises when a batch that was too large is split and resent."""
     while producer._accumulator._incomplete.all():
         with suppress(errors.UnknownError):
             producer.flush(timeout)
 
 
 def is_refused(record: NewRecord) -> bool:
-    """Whether KafkaProducer refuses this record, which Kafka allows."""
+    """Returns whether KafkaProducer would reject this record although Kafka allows it."""
     if record.value is None and record.key is None:
         return True
     return any(value is None or isinstance(name, bytes) for name, value in record.headers or ())
 
 
 def produce_batch(admin: Any, topic: str, partition: int, leader: int, batch: bytes) -> None:
-    """Raises KafkaError."""
+    """Sends an encoded batch to the partition's leader with acks=all. Raises KafkaError."""
     data = [(topic, [(partition, batch)])]
     request = ProduceRequest(transactional_id=None, acks=-1, timeout_ms=30_000, topic_data=data, max_version=9)
     if code := send(admin, request, leader).responses[0].partition_responses[0].error_code:

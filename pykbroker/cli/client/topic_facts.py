@@ -14,12 +14,12 @@ from pykbroker.state import model
 from pykbroker.state.model import Partition, Topic
 from pykbroker.text import words
 
-START, END = -2, -1  # as timestamps of ListOffsets
+START, END = -2, -1  # the ListOffsets timestamps for the earliest and latest offset
 Offsets = dict[TopicPartition, int]
 
 
 def find(kafka: Kafka, names: Iterable[str] | None = None) -> dict[str, Topic]:
-    """Returns those of `names` that exist, or all topics, without offsets."""
+    """Returns the existing topics among `names`, or all topics if `names` is None. Offsets are not filled in."""
     found = {}
     for row in kafka.ask(kafka.admin.describe_topics, None if names is None else list(names)):
         if row["error_code"] == errors.InvalidTopicError.errno:
@@ -54,7 +54,7 @@ def with_leader(topics: Iterable[Topic]) -> list[TopicPartition]:
 
 
 def chosen(topics: Iterable[Topic], numbers: list[int] | None = None) -> list[TopicPartition]:
-    """These partitions of each topic, or all. Raises Failure if one is missing or has no leader."""
+    """Returns partitions `numbers` (default: all) of each topic. Raises Failure if one is missing or has no leader."""
     found = []
     for topic in topics:
         for number in sorted(set(numbers or range(len(topic.partitions)))):
@@ -92,7 +92,7 @@ def offsets_at(kafka: Kafka, position: Position, ends: Offsets) -> Offsets:
 
 
 def sizes(kafka: Kafka, topics: list[Topic]) -> dict[TopicPartition, int]:
-    """Bytes of the largest replica; none where the broker does not tell them to this user."""
+    """Returns the size in bytes of each partition's largest replica, where the broker reports it to this user."""
     wanted = {topic.name: list(range(len(topic.partitions))) for topic in topics}
     try:
         brokers = kafka.ask(kafka.admin.describe_log_dirs, wanted)
@@ -107,7 +107,7 @@ def sizes(kafka: Kafka, topics: list[Topic]) -> dict[TopicPartition, int]:
 
 
 def configs(kafka: Kafka, name: str, *, with_defaults: bool = False) -> dict[str, str]:
-    """Empty where the user may not see them."""
+    """Returns the topic's config overrides, or all its configs `with_defaults`. Empty if ACLs hide them."""
     rows = kafka.ask(kafka.admin.describe_configs, [ConfigResource("topic", name)], False, "all")["topic"][name]
     return {
         key: row["value"]
@@ -117,7 +117,7 @@ def configs(kafka: Kafka, name: str, *, with_defaults: bool = False) -> dict[str
 
 
 def broker_config(kafka: Kafka, name: str) -> str | None:
-    """Of any one broker; None where the user may not see it."""
+    """Returns a config of the broker with the lowest id, or None if ACLs hide it."""
     broker = str(min(kafka_python_patches.advertised(kafka.admin)))
     rows = kafka.ask(kafka.admin.describe_configs, [ConfigResource("broker", broker, [name])], False, "all")
     value: str | None = rows["broker"][broker].get(name, {}).get("value")
@@ -125,7 +125,7 @@ def broker_config(kafka: Kafka, name: str) -> str | None:
 
 
 def producers(kafka: Kafka, topic: Topic) -> dict[int, int] | None:
-    """The time of the last record by producer id. Brokers know idempotent producers only; None if they don't tell."""
+    """Returns the last timestamp of each idempotent producer, by id. None if DescribeProducers is unavailable."""
     try:
         found = kafka.ask(kafka.admin.describe_producers, with_leader([topic]))
     except (errors.IncompatibleBrokerVersion, errors.AuthorizationError):
@@ -134,7 +134,7 @@ def producers(kafka: Kafka, topic: Topic) -> dict[int, int] | None:
 
 
 def remark_on_open_transactions(kafka: Kafka, partitions: list[TopicPartition]) -> None:
-    """Such a transaction hides all later records of its partition from readers of committed ones."""
+    """Prints a notice if open transactions hide records from read_committed consumers."""
     ends, stable = offsets(kafka, partitions, END), offsets(kafka, partitions, END, "read_committed")
     if hidden := sum(max(0, ends[partition] - stable[partition]) for partition in partitions):
         remark(f"An open transaction holds back the last {words.count(hidden, 'record')}.")

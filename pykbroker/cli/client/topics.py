@@ -1,4 +1,4 @@
-"""pykbroker topics: in place of kafka-topics, and of kafka-configs for topics."""
+"""pykbroker topics: a replacement for kafka-topics, and for kafka-configs on topics."""
 
 import time
 from argparse import Namespace
@@ -18,7 +18,7 @@ from pykbroker.state.model import Partition, Topic
 from pykbroker.text import words
 
 Report = dict[str, Any]  # a topic as --json prints it
-_DEFAULT = -1  # leaves the number of partitions or replicas to the broker
+_DEFAULT = -1  # selects the broker's default partition count or replication factor
 
 
 def run(kafka: Kafka, options: Namespace) -> None:
@@ -123,7 +123,7 @@ def _writers(producers: dict[int, int] | None) -> str:
 
 
 def create(kafka: Kafka, name: str, partitions: int, configs: dict[str, str], replicas: int = _DEFAULT) -> Topic:
-    """Returns when each partition has a leader. Raises Failure."""
+    """Creates the topic and waits until each partition has a leader. Raises Failure."""
     wish = {"num_partitions": partitions, "replication_factor": replicas, "configs": configs}
     [row] = kafka.admin.create_topics({name: wish}, raise_errors=False)["topics"]
     check(name, row["error_code"], row.get("error_message"))
@@ -131,7 +131,7 @@ def create(kafka: Kafka, name: str, partitions: int, configs: dict[str, str], re
 
 
 def when_ready(kafka: Kafka, name: str, partitions: int = 1) -> Topic:
-    """Brokers learn of new partitions a moment after the controller has answered."""
+    """Waits until the brokers serve the new partitions, which is shortly after the controller has responded."""
 
     def look() -> Topic:
         found = topic_facts.find(kafka, [name])
@@ -162,7 +162,7 @@ def _alter(kafka: Kafka, options: Namespace) -> None:
     changes = configs | dict.fromkeys(unset, (AlterConfigOp.DELETE, None))
     for name, _, partitions, *_ in topic_facts.require(kafka, options.names):
         count = options.partitions or len(partitions)
-        # A first pass only validates, so that a mistake in one half leaves the other undone.
+        # The first pass only validates, so that an invalid config or partition count changes nothing.
         for is_trial in (True, False):
             if changes:
                 resources = [ConfigResource("topic", name, changes)]

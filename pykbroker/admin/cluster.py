@@ -86,7 +86,7 @@ class Brokers(ABC):
 
 
 class Cluster(HasParts, ABC):
-    """Its parts and the tasks of `nursery` outlive restarts of the brokers.
+    """The brokers that an operation acts on. Its parts and the tasks of `nursery` outlive restarts of the brokers.
 
     `on_broker_start`: callbacks that get the id of a broker that has started, before start() returns.
     `has_test`: False until the first operation. Until then, the brokers record neither requests nor appends.

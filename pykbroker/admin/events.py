@@ -20,7 +20,7 @@ class BrokerEvents(NamedTuple):
 
 
 class _Incarnation:
-    """Also wakes the waits at each new event."""
+    """Identifies one run of a broker, and wakes the waits at each new event."""
 
     def __init__(self, local: LocalBroker) -> None:
         self.id = os.urandom(8).hex()

@@ -18,7 +18,7 @@ _BYTES = {"description": 'Bytes: a string for UTF-8, else {"base64": "..."}. Oth
 
 
 class Shape(NamedTuple):
-    """`read(value, name)` gives the Python value, or raises ValueError with that name."""
+    """The JSON form of a type. `read(value, name)` returns the Python value, or raises ValueError naming `name`."""
 
     schema: Schema
     read: Callable[[Any, str], Any]
@@ -40,7 +40,7 @@ def to_json(value: Any) -> Any:
 
 @cache
 def shape_of(kind: Any) -> Shape:
-    """Raises TypeError for an annotation that JSON cannot carry."""
+    """Returns the JSON schema and parser for a type annotation. Raises TypeError if it has no JSON form."""
     origin, inner = get_origin(kind), get_args(kind)
     if kind is Any:
         return Shape({}, lambda value, _: value)
@@ -70,7 +70,7 @@ def shape_of(kind: Any) -> Shape:
 
 
 def parameters_of(function: Callable[..., Any], skip: int = 0) -> Shape:
-    """An object with the arguments of `function`, without the first `skip`."""
+    """Returns the shape of a JSON object that holds the arguments of `function`, except the first `skip`."""
     hints = get_type_hints(function)
     parameters = list(inspect.signature(function).parameters.values())[skip:]
     shapes = {one.name: shape_of(hints[one.name]) for one in parameters}
@@ -157,7 +157,7 @@ def _union(kinds: Sequence[Any]) -> Shape:
 
 def _list(item: Shape, make: Callable[[Any], Any]) -> Shape:
     def read(value: Any, name: str) -> Any:
-        if isinstance(value, dict) and item.schema.get("maxItems") == 2:  # headers, as people write them
+        if isinstance(value, dict) and item.schema.get("maxItems") == 2:  # headers may be given as an object
             value = [list(pair) for pair in json_text.pairs_of(value)]
         if not isinstance(value, list):
             raise _wrong(name, "array", value)

@@ -20,4 +20,4 @@ class HasParts:
         return cast("T", self.parts[kind])
 
     def _on_part(self, part: object) -> None:
-        """Is called once with each new part."""
+        """Called once with each new part."""

@@ -1,4 +1,4 @@
-"""What the controller and the brokers of a console are started with. Pure."""
+"""The settings with which a supervisor starts its controller and brokers. No I/O."""
 
 import os
 from collections.abc import Container, Mapping
@@ -8,9 +8,9 @@ from typing import NamedTuple
 CONTROLLER = "CONTROLLER"
 CONTROLLER_ID = 100
 MAX_BROKERS = CONTROLLER_ID - 1
-# Copies of a partition, unless the user says otherwise: as many as Kafka's own defaults for internal topics.
+# The default replication factor, as for Kafka's internal topics.
 MAX_REPLICAS = 3
-# What the console decides for each node; a user who sets one of them means something else.
+# Settings that the supervisor sets for each node, and that the user must not set.
 OWN_SETTINGS = frozenset(
     {
         "advertised.listeners",
@@ -35,15 +35,18 @@ _REPLICATION_FACTORS = (
     "share.coordinator.state.topic.replication.factor",
     "transaction.state.log.replication.factor",
 )
-# What a file or the environment says of other nodes, and of how they speak with each other.
+# Overrides any controller quorum that a config file or the environment names.
 _NO_OTHERS = {"controller.quorum.bootstrap.servers": "", "controller.quorum.voters": ""}
 _WILDCARDS = ("", "0.0.0.0", "::")
 _MIN_ISR = ("share.coordinator.state.topic.min.isr", "transaction.state.log.min.isr")
 
 
 class Plan(NamedTuple):
-    """A cluster as the command line asks for it. `port`: of broker 1, 0 for free ones; `settings`: name=value;
-    `protocol`: of all listeners, which is also the name of those for clients; `security`: more settings for it."""
+    """The cluster that the command line requests.
+
+    `port` is that of broker 1, or 0 for free ports. `settings` are name=value texts. `protocol` applies to all
+    listeners, and is also the client listener's name. `security` has the settings for that protocol.
+    """
 
     directory: str
     brokers: int
@@ -57,14 +60,14 @@ class Plan(NamedTuple):
     security: Mapping[str, str] = MappingProxyType({})
 
     def own_setting(self) -> str | None:
-        """The first of `settings` that is not the user's to choose."""
+        """Returns the first of `settings` that the user must not set, or None."""
         return next((text for text in self.settings if text.partition("=")[0].strip() in OWN_SETTINGS), None)
 
     def folder(self, name: str) -> str:
         return os.path.join(self.directory, name)
 
     def controller(self) -> list[str]:
-        """Settings of the controller, on a free port of this machine alone."""
+        """Returns the settings of the controller, which listens on a free loopback port."""
         return [
             *self.settings,
             *_as_texts(
@@ -80,7 +83,7 @@ class Plan(NamedTuple):
         ]
 
     def broker(self, number: int, port: int, controller_port: int, chosen: Container[str]) -> list[str]:
-        """Arguments behind `pykbroker`. `chosen`: names of all that the user has set, by whatever means."""
+        """Returns a broker's command-line arguments. `chosen` has the names of all settings that the user has set."""
         defaults = {name: value for name, value in self.defaults().items() if name not in chosen}
         own = self.own_of_broker(number, port, controller_port)
         arguments = ["serve", "--stop-with-stdin", "--log-level", self.log_level, "--log-format", self.log_format]
@@ -92,7 +95,7 @@ class Plan(NamedTuple):
         return arguments
 
     def own_of_broker(self, number: int, port: int, controller_port: int) -> dict[str, str]:
-        """The settings that make a broker a node of this cluster."""
+        """Returns the settings that make a broker a node of this cluster."""
         host = f"[{self.host}]" if ":" in self.host else self.host
         own = {
             **self._between_nodes(),
@@ -104,7 +107,7 @@ class Plan(NamedTuple):
             "log.dirs": self.folder(f"broker-{number}"),
         }
         if self.host not in _WILDCARDS:
-            # All brokers tell all addresses alike: some clients take another name for another broker.
+            # Advertise the host as given, because some clients treat another host name as another broker.
             own["advertised.listeners"] = own["listeners"]
         return own
 
@@ -117,8 +120,7 @@ class Plan(NamedTuple):
         }
 
     def defaults(self) -> dict[str, str]:
-        """Every topic has as many copies as there are brokers, at most three; with three, what coordinators write is
-        acknowledged by two."""
+        """Returns the default replication factors (one per broker, at most 3) and the internal topics' minimum ISR."""
         copies = min(MAX_REPLICAS, self.brokers)
         return {
             **dict.fromkeys(_REPLICATION_FACTORS, str(copies)),

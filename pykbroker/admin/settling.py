@@ -16,7 +16,7 @@ _LOADING_POLL_INTERVAL = 0.001
 
 
 async def settle(cluster: Cluster) -> None:
-    """Returns when all brokers know the leaders, replicas that can be in sync are, and coordinators have loaded."""
+    """Waits until all brokers know the leaders, running followers are in sync, and coordinators have loaded."""
 
     async def are_in_sync() -> bool | None:
         return all((await cluster.brokers.call_all(is_in_sync)).values()) or None

@@ -1,4 +1,4 @@
-"""The brokers of `--brokers N`, each a process of its own, as a Cluster."""
+"""The Cluster of `--brokers N`, where each broker is a separate process."""
 
 from collections.abc import Awaitable, Callable, Sequence
 from typing import TYPE_CHECKING, Any, TypeVar

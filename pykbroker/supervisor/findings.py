@@ -1,4 +1,4 @@
-"""A console's brokers pass their sentences and private ports to it, as lines on their standard output."""
+"""Brokers send their diagnoses and private RPC ports to the supervisor, as lines on their standard output."""
 
 import json
 import logging
@@ -18,7 +18,7 @@ _PREFIX = "pykbroker to console: "
 
 
 class ToSupervisor(logging.Filter):
-    """In a broker: holds back the log line of an event, which comes just before the event, and sends both."""
+    """Runs in a broker. Intercepts an event's log line, and sends it to the supervisor together with the event."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -33,7 +33,7 @@ class ToSupervisor(logging.Filter):
 
     def tell(self, event: "Event") -> None:
         line, self._line = self._line, None
-        # A client chooses its names, and the console cuts very long lines in pieces.
+        # Truncated, because clients can choose long names and the supervisor splits very long lines.
         fields = {key: value[:250] if isinstance(value, str) else value for key, value in event._asdict().items()}
         say(_PREFIX + json.dumps({"event": fields, "line": line}), sys.stdout)
 
@@ -43,14 +43,17 @@ class ToSupervisor(logging.Filter):
 
 
 class Findings:
-    """In the console: logs each sentence once. `ports`: URL and token by broker, None after its process has ended."""
+    """Runs in the supervisor, and logs each diagnosis once for all brokers.
+
+    `ports` has each broker's RPC URL and token, or None after its process has exited.
+    """
 
     def __init__(self) -> None:
         self.ports: dict[int, tuple[str, str] | None] = {}
         self._merger = Merger()
 
     def take(self, number: int, line: str) -> bool:
-        """False for any other line than those of ToSupervisor."""
+        """Handles a line of a broker's output. Returns False if ToSupervisor did not write it."""
         if not line.startswith(_PREFIX):
             return False
         try:

@@ -1,16 +1,16 @@
-"""What the console needs of its brokers' processes, be they forked or spawned."""
+"""The interface through which the supervisor starts and stops broker processes, whether forked or spawned."""
 
 from collections.abc import Callable, Mapping, Sequence
 from typing import Protocol
 
 
 class Launched(Protocol):
-    """A broker's process. Nothing happens to a process that has ended."""
+    """A broker's process. Its methods do nothing after the process has exited."""
 
     pid: int
 
     def stop(self) -> None:
-        """Asks for a controlled shutdown."""
+        """Requests a controlled shutdown."""
 
     def kill(self) -> None:
         """Ends the process as a crash would."""
@@ -18,7 +18,7 @@ class Launched(Protocol):
 
 class Launcher(Protocol):
     async def run(self) -> None:
-        """The launcher's own task, to be started before work()."""
+        """Runs the launcher's background task. Start it before calling work()."""
 
     async def work(
         self,
@@ -30,7 +30,8 @@ class Launcher(Protocol):
         on_output: Callable[[str], None],
         on_errors: Callable[[str], None],
     ) -> int:
-        """Runs a process; its exit code. Its standard input ends with this process, or when this is cancelled.
+        """Runs a process and returns its exit code. Raises OSError if it cannot be started.
 
-        `on_output`, `on_errors`: a line of its standard output or error. Raises OSError when it cannot be started.
+        Its standard input is closed when this process exits or this call is cancelled. `on_output` and `on_errors` get
+        each line of its standard output and standard error.
         """

@@ -1,15 +1,15 @@
-"""Lines of a broker's process, marked with its number. Pure."""
+"""Splits a broker's output into lines, and marks them with the broker's id."""
 
 from collections.abc import AsyncIterable, Callable
 
 READY = "pykbroker ready: "
-HAS_SUPERVISOR = "PYKBROKER_HAS_CONSOLE"  # in the environment of a broker whose lines a console reads
-# A longer line is cut in pieces: nobody holds an endless one in memory.
+HAS_SUPERVISOR = "PYKBROKER_HAS_CONSOLE"  # environment variable of a broker that a supervisor has started
+# Longer lines are split, to limit memory use.
 MAX_LINE = 64 * 1024
 
 
 class Lines:
-    """Bytes in, whole lines out."""
+    """Splits a stream of bytes into lines."""
 
     def __init__(self) -> None:
         self._rest = b""
@@ -22,7 +22,7 @@ class Lines:
         return [_text(line) for line in whole]
 
     def end(self) -> list[str]:
-        """What came without an end of line, when nothing more comes."""
+        """Returns the unterminated last line, if any. Call it at the end of the stream."""
         rest, self._rest = self._rest, b""
         return [_text(rest)] if rest else []
 
@@ -41,12 +41,12 @@ def _text(line: bytes) -> str:
 
 
 def marked(line: str, number: int, *, as_json: bool) -> str:
-    """A JSON object gets the number as a field, any other line in front."""
+    """Adds the broker id to the line: as a field of a JSON object, otherwise as a prefix."""
     if as_json and line.startswith("{"):
         return f'{{"broker": {number}, {line[1:]}'
     return f"[{number}] {line}"
 
 
 def ready_address(line: str) -> str | None:
-    """HOST:PORT of the line by which a broker says that it serves; None for any other line."""
+    """Returns HOST:PORT from a broker's "pykbroker ready:" line, or None for any other line."""
     return line.removeprefix(READY).strip() if line.startswith(READY) else None

@@ -1,12 +1,12 @@
-"""Makes one event of those that several brokers tell by the same rule about the same names. Without I/O."""
+"""Merges the events that several brokers report for the same rule, group, topic and client. No I/O."""
 
 from collections import defaultdict
 from collections.abc import Hashable, Sequence
 from typing import Any
 
-EventFields = dict[str, Any]  # the fields of why.event.Event
-_Parts = dict[Hashable, EventFields]  # by teller, the first one first
-_SAME_TIME = 60.0  # seconds between the beginnings of ended events that count as one
+EventFields = dict[str, Any]  # the fields of diagnostics.event.Event
+_Parts = dict[Hashable, EventFields]  # by reporting broker, in order of arrival
+_SAME_TIME = 60.0  # ended events are merged if they began within this many seconds
 
 
 def _has_ended(parts: _Parts) -> bool:
@@ -24,7 +24,7 @@ def _subject(event: EventFields) -> Hashable:
 
 
 class Merger:
-    """A teller is one run of one broker. Two events of the same teller always stay two."""
+    """Merges equal events of different tellers. A `teller` is the broker incarnation that reported the event."""
 
     def __init__(self) -> None:
         self._known: dict[tuple[Hashable, int], _Parts] = {}
@@ -34,7 +34,7 @@ class Merger:
         return sorted((_whole(one) for alike in self._alike.values() for one in alike), key=lambda one: one["time"])
 
     def take(self, teller: Hashable, event: EventFields) -> EventFields | None:
-        """The merged event, if it is new or has just ended."""
+        """Adds or updates an event. Returns the merged event if it is new or has just ended."""
         parts = self._known.get((teller, event["id"]))
         if parts is None:
             parts = self._known[teller, event["id"]] = self._place(teller, event)
@@ -43,13 +43,13 @@ class Merger:
         return None if _has_ended(parts) == before else _whole(parts)
 
     def take_all(self, rows: Sequence[tuple[Hashable, EventFields]]) -> list[EventFields]:
-        """As take() for each; an event that is missing from `rows` has ended."""
+        """Calls take() for each row, and ends the known events that are missing from `rows`."""
         news = [self.take(*row) for row in rows]
         news += [self.forget(*key) for key in self._known.keys() - {(teller, one["id"]) for teller, one in rows}]
         return list(filter(None, news))
 
     def forget(self, teller: Hashable, number: int) -> EventFields | None:
-        """Ends the teller's event; the merged event, if that has ended with it."""
+        """Ends and removes one broker's event. Returns the merged event if that has now ended too."""
         parts = self._known[teller, number]
         news = self.take(teller, parts[teller] | {"ended": True})
         del self._known[teller, number]

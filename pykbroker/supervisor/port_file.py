@@ -1,6 +1,6 @@
-"""In place of a unix socket: a loopback port, and a file with the port and a secret that only its owner can read.
+"""Replaces a Unix socket with a loopback port. The port and a secret are in a file that only its owner can read.
 
-The console speaks first, a greeting that is in the file too: another program may have got a killed console's port.
+The supervisor first sends a greeting from that file, because another program may reuse a killed supervisor's port.
 """
 
 import errno
@@ -11,20 +11,20 @@ from typing import NamedTuple
 
 from pykbroker.system.processes import create_private
 
-# Seconds that each side waits for the first word of the other.
+# Seconds that each side waits for the other's first message.
 HANDSHAKE_TIMEOUT = 10.0
 _HOST = "127.0.0.1"
 
 
 class Handshake(NamedTuple):
-    """The console sends `greeting`; the client answers with `secret`, and then its request."""
+    """The supervisor sends `greeting`. The client responds with `secret`, followed by its request."""
 
     greeting: bytes
     secret: bytes
 
 
 def listen(path: str) -> tuple[socket.socket, Handshake]:
-    """Makes the file, which must not exist. Raises OSError."""
+    """Listens on a free port and creates the port file, which must not exist yet. Raises OSError."""
     handshake = Handshake(os.urandom(16).hex().encode(), os.urandom(16).hex().encode())
     made = socket.create_server((_HOST, 0))
     try:
@@ -37,7 +37,10 @@ def listen(path: str) -> tuple[socket.socket, Handshake]:
 
 
 def connect(path: str) -> socket.socket:
-    """Ready for a request. Raises OSError: FileNotFoundError or ConnectionRefusedError when no console runs."""
+    """Connects to the supervisor and completes the handshake.
+
+    Raises OSError: FileNotFoundError or ConnectionRefusedError if no supervisor is running.
+    """
     with open(path, "rb") as file:
         found = re.fullmatch(rb"(\d{1,5}) (\w+) (\w+)\n", file.read())
     if found is None:

@@ -1,4 +1,4 @@
-"""Brokers that outlive their console. They stop by themselves, and only then can others take their places."""
+"""Waits for the brokers of an earlier supervisor to stop, so that new brokers can use their directories."""
 
 from collections.abc import Callable
 
@@ -7,24 +7,24 @@ import trio
 from pykbroker.log.directory.log_dir import LogDirError
 from pykbroker.log.inspection.lock import ReadLock
 
-# Seconds: brokers without a console end sooner, and whoever is there still was started by somebody else.
+# In seconds. Orphaned brokers exit sooner, so a broker that is still running was not started by a supervisor.
 PREDECESSOR_TIMEOUT = 15.0
 _INTERVAL = 0.1
 
 
 def is_served(directory: str) -> bool:
-    """By a process that lives: its lock ends with it, however it ends."""
+    """Returns whether a running process holds the directory's lock."""
     try:
         with ReadLock(directory):
             return False
     except LogDirError:
         return True
-    except OSError:  # the broker that is started there says what is wrong
+    except OSError:  # the broker that starts in this directory will report the error
         return False
 
 
 async def wait_for_end(directory: str, is_needed: Callable[[], bool], on_wait: Callable[[], None]) -> bool:
-    """Whether nobody serves `directory`: at once, or within PREDECESSOR_TIMEOUT while it `is_needed`."""
+    """Waits up to PREDECESSOR_TIMEOUT, while `is_needed()`, for `directory` to be unlocked. Returns whether it is."""
     if not is_served(directory):
         return True
     on_wait()

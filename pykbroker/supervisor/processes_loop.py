@@ -1,4 +1,4 @@
-"""Brokers' processes as the console sees them: forked by the spawner, lines from their pipes, their ends as results."""
+"""The supervisor's side of the forked broker processes: starts them, reads their output and collects exit codes."""
 
 import json
 import os
@@ -16,15 +16,15 @@ from pykbroker.pending import Pending
 from pykbroker.supervisor import spawner
 from pykbroker.supervisor.lines import read_lines
 
-assert sys.platform == "linux"  # the type checker leaves out the rest for other systems
+assert sys.platform == "linux"  # makes the type checker skip this module on other systems
 
 
 class SpawnerGone(Exception):
-    """Nobody can start or watch brokers any more."""
+    """The spawner process has exited, so brokers can no longer be started or watched."""
 
 
 class Process:
-    """One that lives, or has ended: its exit code, negative for a signal, is in `ended`."""
+    """A forked broker process. `ended` completes with its exit code, which is negative for a signal."""
 
     def __init__(self, pid: int) -> None:
         self.pid = pid
@@ -37,7 +37,7 @@ class Process:
         self.send_signal(signal.SIGKILL)
 
     def send_signal(self, number: signal.Signals) -> None:
-        """Nothing happens to one that has ended."""
+        """Sends the signal, unless the process has exited."""
         if not self.ended.done:
             os.kill(self.pid, number)
 
@@ -52,7 +52,7 @@ class Processes:
         self._living: dict[int, Process] = {}
 
     async def run(self) -> None:
-        """Takes what the spawner tells. Raises SpawnerGone."""
+        """Handles the spawner's messages. Raises SpawnerGone."""
         while True:
             message = await self._channel.recv(spawner.MAX_MESSAGE)
             if not message:
@@ -106,7 +106,7 @@ class Processes:
 
 
 def _pipe(*, is_input: bool = False) -> tuple[trio.lowlevel.FdStream, int]:
-    """Our end, and that of the process."""
+    """Creates a pipe. Returns our end, and the file descriptor for the child process."""
     readable, writable = os.pipe2(os.O_CLOEXEC)
     ours, its = (writable, readable) if is_input else (readable, writable)
     return trio.lowlevel.FdStream(ours), its

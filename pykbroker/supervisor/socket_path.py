@@ -1,4 +1,4 @@
-"""The unix socket or port file in the data directory, by which `pykbroker cluster` talks to its owner's console."""
+"""The Unix socket or port file in the data directory, through which `pykbroker cluster` reaches the supervisor."""
 
 import os
 import socket
@@ -12,14 +12,14 @@ from pykbroker.system.processes import unix_socket, uses_linux_features
 NAME = "console.sock"
 _BACKLOG = 16
 _SOCKETS = "/proc/net/unix"
-# Of its flags: __SO_ACCEPTCON.
+# The flag __SO_ACCEPTCON in /proc/net/unix, which marks a listening socket.
 _LISTENS = "00010000"
-# Of sun_path, with the zero at its end.
+# Maximum length of a socket path (sun_path), without its terminating zero.
 _MAX_PATH = 107
 
 
 def offer(directory: str) -> tuple[socket.socket, port_file.Handshake | None]:
-    """The console's listener as this system has it; a unix socket needs no handshake. Raises OSError."""
+    """Creates the supervisor's listener: a Unix socket on Linux, otherwise a port with a handshake. Raises OSError."""
     if uses_linux_features():
         return listen(directory), None
     remove(directory)
@@ -27,17 +27,14 @@ def offer(directory: str) -> tuple[socket.socket, port_file.Handshake | None]:
 
 
 def listen(directory: str) -> socket.socket:
-    """For the owner alone (0600). One that an earlier console left is replaced: it is known to be gone.
-
-    Raises OSError.
-    """
+    """Listens on a Unix socket that only its owner can use (0600). Replaces a stale socket. Raises OSError."""
     with _short(directory) as path:
         if os.path.lexists(path):
             os.unlink(path)
         made = unix_socket()
         try:
             made.bind(path)
-            # Before listen(): nobody can have connected yet.
+            # Restrict access before listen(), so that no other user can connect in between.
             os.chmod(path, 0o600)
             made.listen(_BACKLOG)
         except OSError:
@@ -47,7 +44,7 @@ def listen(directory: str) -> socket.socket:
 
 
 def connect(directory: str) -> socket.socket:
-    """Raises OSError: FileNotFoundError or ConnectionRefusedError when no console runs on `directory`."""
+    """Connects to the supervisor. Raises OSError: FileNotFoundError or ConnectionRefusedError if none is running."""
     file = os.path.join(directory, NAME)
     if not stat.S_ISSOCK(os.stat(file).st_mode):
         return port_file.connect(file)
@@ -62,7 +59,7 @@ def connect(directory: str) -> socket.socket:
 
 
 def is_answered(directory: str) -> bool:
-    """Whether a console runs on `directory`."""
+    """Returns whether a supervisor is running on `directory`."""
     try:
         connect(directory).close()
     except OSError:
@@ -71,7 +68,7 @@ def is_answered(directory: str) -> bool:
 
 
 def listening() -> list[str]:
-    """Directories of the consoles on this machine, whoever's they are; those that lie deep are not known."""
+    """Returns the data directories of all supervisors on this machine, except those with very long paths."""
     try:
         with open(_SOCKETS, encoding="utf-8", errors="surrogateescape") as file:
             rows = [line.rstrip("\n").split(maxsplit=7) for line in file]
@@ -83,7 +80,7 @@ def listening() -> list[str]:
 
 
 def remove(directory: str) -> None:
-    """Raises OSError."""
+    """Removes the socket or port file, if it exists. Raises OSError."""
     path = os.path.join(directory, NAME)
     if os.path.lexists(path):
         os.unlink(path)
@@ -91,7 +88,7 @@ def remove(directory: str) -> None:
 
 @contextmanager
 def _short(directory: str) -> Iterator[str]:
-    """A path of the socket that fits into an address, however deep the directory lies."""
+    """Yields a path to the socket that fits into a socket address, even if the directory's path is long."""
     path = os.path.join(directory, NAME)
     if len(os.fsencode(path)) <= _MAX_PATH:
         yield path

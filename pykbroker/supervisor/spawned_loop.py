@@ -1,4 +1,4 @@
-"""Brokers as freshly started Pythons, commanded through standard input: the Launcher for Windows and macOS."""
+"""The Launcher for Windows and macOS. Each broker is a new Python process, controlled through its standard input."""
 
 import json
 import os
@@ -46,10 +46,10 @@ class SpawnedProcesses:
         on_output: Callable[[str], None],
         on_errors: Callable[[str], None],
     ) -> int:
-        # The broker imports from where the console does, and (-P) not from the working directory.
+        # The broker uses the supervisor's import path. -P keeps the working directory out of it.
         for_python = {"PYTHONPATH": os.pathsep.join(sys.path), "PYTHONIOENCODING": "utf-8:backslashreplace"}
         python, options = detached_python({**os.environ, **environ, **for_python})
-        command = [python, "-P", "-m", self._module, name]  # the name is for lists of processes
+        command = [python, "-P", "-m", self._module, name]  # the name only appears in process listings
         process = await trio.lowlevel.open_process(command, stdin=PIPE, stdout=PIPE, stderr=PIPE, **options)
         assert process.stdin is not None
         assert process.stdout is not None
@@ -65,10 +65,10 @@ class SpawnedProcesses:
         return await process.wait()
 
     async def _command(self, stdin: trio.abc.SendStream, arguments: Sequence[str], shall_stop: trio.Event) -> None:
-        """Arguments may hold passwords, which a command line would show to every user."""
+        """Sends the arguments, and later the stop line. On a command line, any user could see passwords in them."""
         try:
             await stdin.send_all(json.dumps(list(arguments)).encode() + b"\n")
             await shall_stop.wait()
             await stdin.send_all(self._stop_line)
-        except trio.BrokenResourceError:  # the process has ended, and its exit code tells how
+        except trio.BrokenResourceError:  # the process has exited, and work() returns its exit code
             return

@@ -1,9 +1,10 @@
-"""The process from which brokers are forked: it has imported what a broker needs, and waits.
+"""The process from which brokers are forked. It has already imported the modules that a broker needs.
 
-Importing is most of what a broker's start costs, so it is done once for all of them, before any loop or thread runs.
-Messages are datagrams of JSON. To the spawner: {"name", "arguments", "environ"} with three file descriptors, which
-become standard input, output and error; answered by {"pid"} or {"error"}. From it: {"exited": pid, "code"}, where the
-code of a signal is negative. The spawner ends with its socket; its brokers end with their standard input.
+Imports take most of a broker's startup time, so they are done once, before any event loop or thread runs.
+Messages are JSON datagrams. A request is {"name", "arguments", "environ"} with three file descriptors, which become
+standard input, output and error. The response is {"pid"} or {"error"}. When a broker exits, the spawner sends
+{"exited": pid, "code"}, with a negative code for a signal.
+The spawner exits when its socket is closed. A broker exits when its standard input is closed.
 """
 
 import gc
@@ -20,11 +21,11 @@ from typing import IO, Any, NoReturn
 from pykbroker.observability.line_writer import flush
 from pykbroker.system.exit_codes import BROKEN
 
-assert sys.platform == "linux"  # the type checker leaves out the rest for other systems
+assert sys.platform == "linux"  # makes the type checker skip this module on other systems
 
 MAX_MESSAGE = 128 * 1024
 DESCRIPTORS = 3
-# What every broker of a cluster loads sooner or later; the rest comes with the first request for it.
+# Modules that every broker of a cluster needs. Others are imported on first use.
 MODULES = (
     "pykbroker.node.broker",
     "pykbroker.cli.run_broker",
@@ -40,7 +41,7 @@ MODULES = (
 
 
 def start(main: Callable[[list[str]], int], modules: Sequence[str] = MODULES) -> socket.socket:
-    """Forks the spawner; returns the socket to it. Call it before trio runs. `main` runs in each process made."""
+    """Forks the spawner and returns the socket to it. Call it before Trio runs. Each forked broker runs `main`."""
     for name in modules:
         import_module(name)
     ours, its = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
@@ -53,7 +54,7 @@ def start(main: Callable[[list[str]], int], modules: Sequence[str] = MODULES) ->
 
 
 def _prepare_for_forks() -> None:
-    """What is there now is for ever: the collector shall not write to its pages, which the processes share."""
+    """Flushes output and freezes existing objects, so that the garbage collector does not write to shared pages."""
     sys.stdout.flush()
     sys.stderr.flush()
     gc.collect()
@@ -61,20 +62,20 @@ def _prepare_for_forks() -> None:
 
 
 def _run(work: Callable[[], int]) -> NoReturn:
-    """Ends the process, whatever happens, without what the one that it was forked from would do at its end."""
+    """Runs `work` in a forked process, and then always exits, without running the parent's exit handlers."""
     code = BROKEN
     try:
         try:
             code = work()
         except SystemExit as error:
             code = error.code if isinstance(error.code, int) else BROKEN
-        except BaseException:  # as Python does at the end of a process: told, and the exit code says it
+        except BaseException:  # like Python itself: print the traceback and exit with an error code
             sys.excepthook(*sys.exc_info())
         flush()
         sys.stdout.flush()
         sys.stderr.flush()
     finally:
-        # Also when nobody reads any more what was flushed: nothing may be raised into the copy of the console.
+        # Exit even if flushing failed. An exception must not unwind into the supervisor's forked stack.
         os._exit(code)
 
 
@@ -87,9 +88,9 @@ class _Spawner:
         self._woken, self._wake = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC)
 
     def run(self) -> int:
-        os.setpgid(0, 0)  # Ctrl-C is for the console alone
+        os.setpgid(0, 0)  # so that Ctrl-C reaches only the supervisor
         for number in (signal.SIGINT, signal.SIGHUP, signal.SIGTERM):
-            # Some tell every process of a service to stop: the console still needs this one then.
+            # Some service managers signal every process, but the supervisor needs the spawner during shutdown.
             signal.signal(number, signal.SIG_IGN)
         signal.signal(signal.SIGCHLD, lambda *_: None)
         signal.set_wakeup_fd(self._wake, warn_on_full_buffer=False)
@@ -112,7 +113,7 @@ class _Spawner:
                 self._tell({"exited": pid, "code": os.waitstatus_to_exitcode(status)})
 
     def _serve(self) -> bool:
-        """False: the console has gone."""
+        """Handles one request to fork a broker. Returns False if the supervisor has exited."""
         try:
             message, descriptors, _, _ = socket.recv_fds(self._channel, MAX_MESSAGE, DESCRIPTORS)
         except ConnectionResetError:
@@ -134,14 +135,14 @@ class _Spawner:
         return True
 
     def _tell(self, message: dict[str, Any]) -> None:
-        """A console that has gone is noticed by _serve()."""
+        """Sends a message to the supervisor. Ignores errors, because _serve() detects a closed socket."""
         try:
             self._channel.send(json.dumps(message).encode())
         except OSError:
             return
 
     def _work(self, request: dict[str, Any], descriptors: Sequence[int]) -> int:
-        """In the forked process: what belongs to the spawner is put down first."""
+        """Runs a broker in the forked process, after resetting the spawner's signal handlers and descriptors."""
         os.setpgid(0, 0)
         signal.set_wakeup_fd(-1)
         for number in (signal.SIGINT, signal.SIGTERM, signal.SIGCHLD):
@@ -164,7 +165,7 @@ def _standard(descriptor: int, mode: str) -> IO[str]:
 
 
 def name_process(name: str) -> None:
-    """What top shows; the command line stays that of the console. Where there is no /proc it stays without a name."""
+    """Sets the process name that `top` shows, if /proc exists. The command line remains the supervisor's."""
     try:
         with open("/proc/self/comm", "w", encoding="ascii") as file:
             file.write(name[:15])

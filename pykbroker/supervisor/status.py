@@ -1,4 +1,4 @@
-"""What `pykbroker cluster status` shows: each broker's process, what it leads, which copies it lacks."""
+"""The output of `pykbroker cluster status`: each broker's process, leaders, replicas and out-of-sync replicas."""
 
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any
@@ -15,7 +15,7 @@ COLUMNS = ("broker", "address", "pid", "state", "leaders", "replicas", "behind",
 
 
 class PartitionCounts:
-    """By broker: partitions that it leads, that it has a copy of, and of those where its copy is not in the ISR."""
+    """Counts each broker's leaders, replicas, and replicas that are not in the ISR (`behind`)."""
 
     def __init__(self, image: "MetadataImage") -> None:
         self.leaders: dict[int, int] = {}
@@ -38,7 +38,7 @@ class PartitionCounts:
 
 
 def status(children: Iterable[Child], image: "MetadataImage", console_pid: int) -> Row:
-    """As JSON. `memory` is resident bytes, 0 for a process that is gone."""
+    """Returns the cluster's status for JSON output. `memory` is in resident bytes, and 0 for an exited process."""
     counts = PartitionCounts(image)
     return {
         "cluster_id": image.cluster_id,
@@ -68,7 +68,7 @@ def _row(child: Child, image: "MetadataImage", counts: PartitionCounts) -> Row:
 
 
 def as_text(shown: Row) -> list[str]:
-    """For a person: one line per broker, then the whole."""
+    """Formats the status as a table with one line per broker, followed by totals."""
     rows = [COLUMNS, *(_cells(row) for row in shown["brokers"])]
     lines = align(rows, gap=2)
     healthy = not shown["under_replicated"] and not shown["leaderless"]

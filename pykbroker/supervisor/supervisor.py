@@ -1,7 +1,7 @@
-"""The brokers' processes as a state machine: what happened goes in, what is to be done comes out. Pure.
+"""The state machine of the broker processes: it takes events and returns effects. No I/O.
 
-A broker that dies is told, and started again only when somebody says so. Stopping the console stops the brokers one
-after the other from the last, each with its controlled shutdown while the others still lead.
+A broker that dies is reported, and is restarted only on request. At shutdown the brokers stop one at a time, highest id
+first, so that each can do a controlled shutdown while the others are still running.
 """
 
 from collections.abc import Iterable
@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from pykbroker.system.exit_codes import BROKEN
 
-# Seconds that a broker has to stop in order; then it is killed.
+# Seconds that a broker has to stop gracefully before it is killed.
 STOP_TIMEOUT = 60.0
 STOPPED_WELL = 0
 
@@ -38,38 +38,38 @@ class Start(NamedTuple):
 
 
 class Terminate(NamedTuple):
-    """The broker stops in order."""
+    """Stop the broker gracefully."""
 
     number: int
 
 
 class Kill(NamedTuple):
-    """The broker ends as in a crash."""
+    """Kill the broker's process."""
 
     number: int
 
 
 class Say(NamedTuple):
-    """A line of the console."""
+    """Write a line to the supervisor's log."""
 
     text: str
 
 
 class Announce(NamedTuple):
-    """All brokers serve for the first time, at these addresses in order of their numbers."""
+    """Announce that all brokers are serving for the first time. `addresses` is ordered by broker id."""
 
     addresses: tuple[str, ...]
 
 
 class Answer(NamedTuple):
-    """What a request led to; `error` is empty when it was done."""
+    """The result of a request. `error` is empty on success."""
 
     request: int
     error: str
 
 
 class Finish(NamedTuple):
-    """No broker lives any more, and none shall: the console may end with this code."""
+    """All brokers have stopped for good, so the supervisor can exit with this code."""
 
     code: int
 
@@ -78,7 +78,7 @@ Effect = Start | Terminate | Kill | Say | Announce | Answer | Finish
 
 
 class Child:
-    """One broker. `pid` and `address` (host:port) are those of its last process; `how` tells how that ended."""
+    """One broker. `pid` and `address` (host:port) belong to its latest process. `how` describes how that exited."""
 
     def __init__(self, number: int) -> None:
         self.number = number
@@ -86,16 +86,16 @@ class Child:
         self.pid = 0
         self.address = ""
         self.how = ""
-        self.unreported_failure = ""  # an end that no command has asked for, until check_brokers raises it
+        self.unreported_failure = ""  # describes an unexpected exit, until check_brokers() raises it
         self.deadline = float("inf")
         self.request: int | None = None
         self.is_being_killed = False
 
 
 class Supervisor:
-    """`request` is a number of the caller's that comes back in an Answer. Times are monotonic seconds.
+    """Tracks the state of each broker. A `request` is the caller's id for a command, and is returned in an Answer.
 
-    `command`: what people type to speak to this console.
+    Times are monotonic seconds. `command` is the shell command that controls this supervisor, for use in messages.
     """
 
     def __init__(self, count: int, command: str = "pykbroker cluster") -> None:
@@ -160,7 +160,7 @@ class Supervisor:
             return f"there is no broker {number}, only 1 to {len(self.children)}"
         return ""
 
-    # What processes do
+    # Process events
 
     def started(self, number: int, pid: int) -> None:
         self.children[number].pid = pid
@@ -181,11 +181,12 @@ class Supervisor:
         return effects
 
     def exited(self, number: int, code: int, now: float) -> list[Effect]:
-        """`code` is negative for a signal, as in subprocess."""
+        """Handles the exit of a broker's process. `code` is negative for a signal, as in subprocess."""
         child = self.children[number]
         before, was_killed = child.state, child.is_being_killed
         is_well = code == 0 and before is State.STOPPING
-        child.how = "killed" if was_killed and code > 0 else _how(code)  # Windows gives a killed process a plain code
+        # on Windows, a killed process has a positive code
+        child.how = "killed" if was_killed and code > 0 else _how(code)
         child.state = State.STOPPED if is_well else State.DIED
         child.deadline = float("inf")
         child.is_being_killed = False
@@ -197,7 +198,7 @@ class Supervisor:
         if self.is_stopping:
             return [*effects, *self._go_on_stopping(now)]
         if not self._is_announced and not was_killed:
-            # What one broker cannot, e.g. take its port, concerns whoever started all of them.
+            # A broker has failed during the initial start, e.g. on a busy port, so the whole cluster stops.
             self._code = code if code > 0 else BROKEN
             return [*effects, *self.shut_down(now)]
         return effects
@@ -212,10 +213,10 @@ class Supervisor:
         is_final = self.is_stopping or not self._is_announced
         return text if is_final else f"{text}; `{self._command} start {child.number}` starts it again"
 
-    # The end
+    # Shutdown
 
     def shut_down(self, now: float) -> list[Effect]:
-        """In order; a second call kills what still lives."""
+        """Stops all brokers gracefully. A second call kills those that are still running."""
         if self.is_stopping:
             self._code = self._code or BROKEN
             return [Kill(child.number) for child in self.children.values() if child.state in LIVING]
@@ -223,12 +224,12 @@ class Supervisor:
         starting = [child for child in self.children.values() if child.state is State.STARTING]
         effects: list[Effect] = []
         for child in starting:
-            # It holds nothing yet that could be lost.
+            # A broker that is still starting has no data to lose, so it need not wait for its turn.
             effects += [*self._answer(child, "the console is stopping"), *self._stop(child, now)]
         return [*effects, *self._go_on_stopping(now)]
 
     def _go_on_stopping(self, now: float) -> list[Effect]:
-        """One broker at a time."""
+        """Stops the next broker, unless one is still stopping. Returns Finish when none is left."""
         living = [child for child in self.children.values() if child.state in LIVING]
         if not living:
             return [Finish(self._code)]

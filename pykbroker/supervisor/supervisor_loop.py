@@ -1,4 +1,4 @@
-"""The console: the embedded controller in this process, a process per broker, signals, and a socket for commands."""
+"""The supervisor's I/O: the embedded controller, a process per broker, signals, and a socket for commands."""
 
 import json
 import logging
@@ -55,8 +55,10 @@ _NOT_THE_OWNER = "only the owner of the data directory may command this console"
 
 
 class SupervisorLoop:
-    """run() once. `chosen`: names of all that the user has set; `on_ready(addresses)`: all
-    brokers serve; `command`: what people type to speak to this console.
+    """Runs the controller and the broker processes. Call run() once.
+
+    `chosen` has the names of the settings that the user has set. `on_ready(addresses)` is called when all brokers are
+    serving. `command` is the shell command that controls this supervisor, for use in messages.
     """
 
     def __init__(
@@ -82,7 +84,7 @@ class SupervisorLoop:
         self._changed = trio.Event()
         self.ready = trio.Event()
         self.findings = Findings()
-        self.config = config  # of the controller
+        self.config = config  # the controller's settings
         self.on_broker_start: list[Callable[[int], Awaitable[None]]] = []
         self._may_signal_follow = False
         self._code = 0
@@ -103,9 +105,9 @@ class SupervisorLoop:
         return self._supervisor.add()
 
     def stop(self) -> None:
-        """Stops all brokers in order. Unlike a second signal, a second call kills nothing."""
+        """Stops all brokers gracefully. Unlike a second signal, a second call kills nothing."""
         if not self._supervisor.is_stopping:
-            self._may_signal_follow = True  # some parents close the pipes and send a signal, and mean one stop
+            self._may_signal_follow = True  # some parent processes both close the pipes and send a signal
             self._do(self._supervisor.shut_down(trio.current_time()))
 
     async def command(self, name: str, number: int) -> str:
@@ -113,9 +115,9 @@ class SupervisorLoop:
         return await self._ask(self._commands()[name], number)
 
     async def run(self, *companions: Callable[["SupervisorLoop"], Awaitable[None]]) -> int:
-        """Until a signal, or until a broker cannot start; the exit code. Raises StartError.
+        """Runs until a signal arrives or a broker fails to start, and returns the exit code. Raises StartError.
 
-        `companions` run as tasks until the console ends.
+        `companions` run as tasks until the supervisor exits.
         """
         refusal: StartError | None = None
         with _owned(self._plan.directory, self._command) as (listener, handshake), stop_signals() as signals:
@@ -139,7 +141,7 @@ class SupervisorLoop:
         return self._code
 
     async def _run_controller(self, task_status: trio.TaskStatus[None]) -> None:
-        """The last to go: when it has ended, so has the console. Raises StartError."""
+        """Runs the controller, which stops last. When it exits, the supervisor exits too. Raises StartError."""
 
         def ready(_: str, port: int) -> None:
             self._controller_port = port
@@ -169,7 +171,7 @@ class SupervisorLoop:
                 await self._changed.wait()
             self._do(self._supervisor.on_deadline(trio.current_time()))
 
-    # What the supervisor wants
+    # Effects of the state machine
 
     def _do(self, effects: list[Effect]) -> None:
         for effect in effects:
@@ -194,7 +196,7 @@ class SupervisorLoop:
             self._node.stop()
 
     def _end(self, effect: Terminate | Kill) -> None:
-        """Nothing to do for one that is gone already, or not made yet: see _started."""
+        """Stops or kills a broker's process, if it has one. _started() handles a process that appears later."""
         process = self._running.get(effect.number)
         if process is None:
             return
@@ -203,7 +205,7 @@ class SupervisorLoop:
         else:
             process.stop()
 
-    # A broker
+    # Broker processes
 
     async def _run_broker(self, number: int) -> None:
         child = self._supervisor.children[number]
@@ -230,9 +232,9 @@ class SupervisorLoop:
             self.controller.broker_died(number)
 
     async def _may_start(self, child: Child) -> bool:
-        """False: its end came before its process.
+        """Waits until the broker's directory is free. Returns False if the broker was stopped or killed meanwhile.
 
-        A broker that an earlier console has left need not wait for the end of its session: it is known to be gone.
+        Fences the broker of an earlier supervisor, so that the new one need not wait for that session to expire.
         """
 
         def is_wanted() -> bool:
@@ -250,7 +252,7 @@ class SupervisorLoop:
         self._supervisor.started(number, process.pid)
         child = self._supervisor.children[number]
         if child.state is not State.STARTING or child.is_being_killed:
-            process.kill()  # the end came before the process
+            process.kill()  # the broker was stopped or killed before its process existed
 
     def _take(self, number: int, line: str) -> None:
         if self.findings.take(number, line):
@@ -283,7 +285,7 @@ class SupervisorLoop:
         await trio.serve_listeners(partial(self._serve_one, handshake), [listener])
 
     async def _serve_one(self, handshake: Handshake | None, stream: trio.SocketStream) -> None:
-        """One line with a JSON object in, one line out; whoever asks may go away at any time."""
+        """Reads one JSON command and sends a one-line response. The client may disconnect at any time."""
         try:
             request = await (_receive_line(stream) if handshake is None else _receive_from_owner(stream, handshake))
             answer = {"error": _NOT_THE_OWNER} if request is None else await self._obey(request)
@@ -292,7 +294,7 @@ class SupervisorLoop:
             return
 
     async def _obey(self, text: bytes) -> dict[str, Any]:
-        """{"error": …} when it could not be done."""
+        """Executes a command and returns the response. Its "error" is non-empty if the command failed."""
         try:
             request = json.loads(text)
             command, number = str(request["command"]), int(request.get("broker", 0))
@@ -315,7 +317,7 @@ class SupervisorLoop:
         }
 
     def _ask(self, command: Callable[[int, int], list[Effect]], number: int) -> Awaitable[str]:
-        """Waits until it is done; what kept it from being done, else an empty text."""
+        """Starts a command. The result completes with an error message, or with an empty string on success."""
         self._last_request += 1
         pending: Pending[str] = Pending()
         self._answers[self._last_request] = pending
@@ -324,8 +326,8 @@ class SupervisorLoop:
 
 
 async def _receive_from_owner(stream: trio.SocketStream, handshake: Handshake) -> bytes | None:
-    """The request; None unless the secret comes before it, and soon."""
-    from hmac import compare_digest  # loads OpenSSL, which a console on a unix socket does without
+    """Returns the request, or None if the client does not send the correct secret in time."""
+    from hmac import compare_digest  # imported late: it loads OpenSSL, which a Unix socket does not need
 
     with trio.move_on_after(HANDSHAKE_TIMEOUT):
         await stream.send_all(handshake.greeting)
@@ -347,7 +349,7 @@ async def _receive_line(stream: trio.SocketStream) -> bytes:
 
 @contextmanager
 def _owned(directory: str, command: str) -> "Iterator[tuple[trio.SocketListener, Handshake | None]]":
-    """The directory, locked against a second console, and its socket. Raises StartError."""
+    """Locks the directory against a second supervisor, and yields the command listener. Raises StartError."""
     try:
         log_dir.prepare(directory)
         lock = DirectoryLock(directory)
@@ -368,7 +370,7 @@ def _owned(directory: str, command: str) -> "Iterator[tuple[trio.SocketListener,
 
 
 def _refuse_single_node(directory: str) -> None:
-    """Raises StartError: folders named broker-1 beside partitions would be taken for one."""
+    """Raises StartError for a single node's data directory, where `broker-1` would be mistaken for a partition."""
     if os.path.exists(os.path.join(directory, log_dir.META_PROPERTIES)):
         raise StartError(
             f"{directory} is the data directory of a single node: leave --brokers out, or choose another directory"

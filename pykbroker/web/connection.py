@@ -14,19 +14,19 @@ from pykbroker.web.messages import STREAM, STREAM_COMMENT, HttpError, Request, R
 
 T = TypeVar("T")
 MAX_BODY_BYTES = 16 * 2**20
-TRANSFER_TIMEOUT = 60.0  # seconds for a whole request to come, and for an answer or one chunk of a stream to be taken
+TRANSFER_TIMEOUT = 60.0  # seconds to receive a whole request, or to send a response or one chunk of a stream
 _LINGER = 2.0
 _CHUNK = 2**16
 _PROBE_DELAY = 1.0  # seconds; most responses are ready sooner, and then arrive in one piece
 _RESET_CHECK_INTERVAL = 0.1
-_FIRST_BYTE = b"H"  # of every response
+_FIRST_BYTE = b"H"  # every HTTP response starts with this byte
 _ALWAYS = (("Cache-Control", "no-store"), ("X-Content-Type-Options", "nosniff"), ("X-Frame-Options", "DENY"))
 
 
 class Connection:
     """Serves the requests of one client.
 
-    `check` sees a request before its body is read, and may raise HttpError. `streams` limits the event streams of a port.
+    `check` sees a request before its body is read, and may raise HttpError. `streams` limits open event streams.
     """
 
     def __init__(
@@ -45,12 +45,12 @@ class Connection:
         self._streams = streams
         self._http = h11.Connection(h11.SERVER)
         self._sending = trio.Lock()
-        self._sent_early = 0  # bytes of the next response
+        self._sent_early = 0  # bytes of the next response that were already sent as a probe
         self._is_streaming = False
         self._wants_body = True
 
     async def serve(self) -> None:
-        with suppress(OSError):  # the client has gone, or is too slow
+        with suppress(OSError):  # the client has disconnected, or is too slow
             self._socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             try:
                 while request := await self._receive():
@@ -103,7 +103,7 @@ class Connection:
             nursery.cancel_scope.cancel()
 
     async def _watch_client(self, answering: trio.CancelScope) -> None:
-        """Cancels the response when the client closes the connection, or sends too much ahead."""
+        """Cancels the response if the client closes the connection, or pipelines too much data."""
         ahead = len(self._http.trailing_data[0])
         with suppress(OSError):
             while ahead <= MAX_BODY_BYTES and (data := await self._socket.recv(_CHUNK)):
@@ -160,14 +160,14 @@ class Connection:
             else:
                 async with aclosing(body):
                     async for chunk in body:
-                        if chunk:  # an empty one would end the answer
+                        if chunk:  # an empty chunk would end the response
                             await self._send(h11.Data(chunk))
         await self._send(h11.EndOfMessage())
 
     async def _refuse(self, refusal: HttpError) -> None:
         response = refusal.response
         await self._respond(response._replace(headers=(*response.headers, ("Connection", "close"))))
-        # Closing with unread bytes resets the connection, and the client could lose the answer.
+        # Drain the socket first. Closing with unread bytes resets it, and the client could lose the response.
         self._socket.shutdown(socket.SHUT_WR)
         deadline = monotonic() + _LINGER
         while await _before(deadline, self._socket.recv, _CHUNK):
@@ -175,7 +175,7 @@ class Connection:
 
     async def _send(self, event: h11.Event) -> None:
         async with self._sending:
-            await trio.lowlevel.checkpoint_if_cancelled()  # the client may have gone meanwhile
+            await trio.lowlevel.checkpoint_if_cancelled()  # the client may have disconnected meanwhile
             sent_early, self._sent_early = self._sent_early, 0
             await self._write((self._http.send(event) or b"")[sent_early:])
 
@@ -187,7 +187,10 @@ class Connection:
 
 
 async def _before(deadline: float, step: Callable[[Any], Awaitable[T]], argument: object) -> T:
-    """Counts real seconds, since a caller may advance the loop's clock. Raises TimeoutError."""
+    """Runs `step(argument)`, or raises TimeoutError at `deadline`.
+
+    Uses real time, as tests can advance Trio's clock.
+    """
     while (left := deadline - monotonic()) > 0:
         with trio.move_on_after(left):
             return await step(argument)

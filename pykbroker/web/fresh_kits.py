@@ -1,4 +1,4 @@
-"""Kits that callers make and end. Each has a thread, since each has a clock of its own."""
+"""Kits that HTTP clients create and delete. Each runs in its own thread, because each has its own clock."""
 
 import math
 import re
@@ -17,7 +17,7 @@ from pykbroker.web.messages import HttpError
 
 MAX_KITS, MAX_BROKERS = 32, 9
 _NUMBERS_AND_SWITCHES = {1, 3, 4, 5, 6}  # the types boolean, int, short, long and double of DescribeConfigs
-# Texts that name no file, address or code to load.
+# String settings that are safe over HTTP, because they name no file, address or code to load.
 _HARMLESS_TEXTS = {
     "authorizer.class.name",
     "allow.everyone.if.no.acl.found",
@@ -35,7 +35,7 @@ _HARMLESS_TEXTS = {
     "listener.security.protocol.map",
 }
 _OF_ONE_LISTENER = re.compile(r"listener\.name\.[\w-]+\.(ssl\.client\.auth|sasl\.enabled\.mechanisms)")
-# A caller chooses neither a port nor an address that other machines reach.
+# Listeners must use loopback and port 0, so that an HTTP client cannot expose a kit to other machines.
 _ADDRESSES = ("listeners", "advertised.listeners")
 _FREE_LOCAL_PORT = re.compile(r"[\w-]+://(127\.0\.0\.1|localhost):0")
 MAX_LISTENERS = 8
@@ -62,14 +62,14 @@ class FreshKits:
     def __init__(self) -> None:
         self._kits: dict[str, tuple[FreshKit, ThreadLink]] = {}
         self._starting = 0
-        # Connections bound these threads; Trio's default limiter belongs to the broker.
+        # The connection limit already bounds these threads. Trio's default limiter is reserved for the broker.
         self._threads = trio.CapacityLimiter(math.inf)
 
     def all(self) -> list[FreshKit]:
         return [kit for kit, _ in self._kits.values()]
 
     async def make(self, options: KitOptions) -> FreshKit:
-        """Raises HttpError, ValueError, ConfigError, StartError."""
+        """Starts a new kit. Raises HttpError, ValueError, ConfigError, StartError."""
         settings = as_texts(options.settings)
         for setting, text in settings.items():
             _check_setting(setting, text)
@@ -83,7 +83,7 @@ class FreshKits:
             link = await trio.to_thread.run_sync(ThreadLink, chosen, limiter=self._threads)
             try:
                 servers = await self._call(link, Call(bootstrap_servers, {}))
-            except BaseException:  # as when the caller has gone, and would never end the kit
+            except BaseException:  # e.g. the client has disconnected, and so would never delete the kit
                 await self._close(link)
                 raise
         finally:

@@ -1,4 +1,4 @@
-"""Keeps out callers without the token, and web pages from elsewhere in the user's own browser."""
+"""Rejects requests without the token, and cross-origin requests from the user's browser."""
 
 import re
 from hmac import compare_digest
@@ -6,13 +6,13 @@ from hmac import compare_digest
 from pykbroker.web.messages import JSON, HttpError, Request
 from pykbroker.web.port import is_loopback
 
-# These tell nothing of the data, and neither an address bar nor a health check sends a token.
+# These paths need no token. They reveal no data, and address bars and health checks cannot send one.
 _PUBLIC = re.compile(r"/+(|page/[\w/.-]+|health|ready)")
 _SCRIPT = re.compile(r"/+page/[\w/-]+\.js")
 
 
 def check(token: str | None, request: Request) -> None:
-    """Needs no body. Raises HttpError."""
+    """Checks a request's token, Origin, Host and content type before its body is read. Raises HttpError."""
     headers = request.headers
     host = headers.get("host", "").lower()
     scheme, _, given = headers.get("authorization", "").partition(" ")
@@ -31,9 +31,9 @@ def check(token: str | None, request: Request) -> None:
         if not has_token:
             advice = "send the header Authorization: Bearer TOKEN, with --http-token or what `pykbroker open` tells"
             raise HttpError(401, advice, (("WWW-Authenticate", "Bearer"),))
-    # A foreign page can point its own name at this machine, and then has the same origin.
+    # Prevents DNS rebinding: a foreign page could resolve its own host name to this machine.
     elif not is_loopback(re.sub(r":[0-9]+$", "", host).strip("[]")):
         raise HttpError(403, f"Host {host!r}: without --http-token, call localhost, 127.0.0.1 or [::1]")
-    # A browser sends this type to another origin only with a permission that is never given here.
+    # Prevents CSRF: a browser sends JSON to another origin only after a CORS preflight, which is never granted.
     if request.method == "POST" and headers.get("content-type", "").partition(";")[0].strip().lower() != JSON:
         raise HttpError(415, f"send the header Content-Type: {JSON}")

@@ -1,4 +1,4 @@
-"""What routes get and give."""
+"""The types of HTTP requests, responses, errors and routes."""
 
 import json
 from collections.abc import AsyncGenerator, Awaitable, Callable, Mapping
@@ -14,7 +14,7 @@ Headers = tuple[tuple[str, str], ...]
 
 
 class Response(NamedTuple):
-    """A generator's chunks are sent as they come, until the client goes."""
+    """An HTTP response. If `body` is a generator, its chunks are streamed until it ends or the client disconnects."""
 
     status: int
     body: bytes | AsyncGenerator[bytes, None]
@@ -44,7 +44,7 @@ class Request(NamedTuple):
     body: bytes = b""
 
     def json(self) -> Any:
-        """An empty body and null mean no arguments. Raises HttpError."""
+        """Parses the body as JSON. Returns {} for an empty body or null. Raises HttpError."""
         try:
             value = json_text.loads(self.body) if self.body.strip() else None
         except (ValueError, RecursionError) as error:
@@ -53,7 +53,7 @@ class Request(NamedTuple):
 
 
 class Route(NamedTuple):
-    """`answer` gets the request and the groups of `path`, a regular expression."""
+    """A route. `path` is a regular expression. The handler `answer` gets the request and the matched groups."""
 
     method: str
     path: str

@@ -8,7 +8,7 @@ from pykbroker.web.messages import Request, Response, Route
 
 _FOLDER = Path(__file__).parent / "page"
 _TYPES = {".html": "text/html", ".js": "text/javascript", ".css": "text/css", ".svg": "image/svg+xml"}
-# The browser loads nothing from elsewhere, and refuses to make markup of any string.
+# Content Security Policy: the browser loads nothing from other origins, and never parses a string as HTML.
 _POLICY = (
     "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; base-uri 'none'; "
     "form-action 'none'; require-trusted-types-for 'script'"
@@ -17,7 +17,7 @@ _HEADERS = (("Content-Security-Policy", _POLICY), ("Referrer-Policy", "no-referr
 
 
 def page_routes() -> list[Route]:
-    """Reads the files, and so is for a worker thread."""
+    """Returns a route for each file of the page. It reads the files, so call it in a worker thread."""
     files = {f"/page/{one.relative_to(_FOLDER).as_posix()}": [one] for one in _FOLDER.rglob("*.js")}
     files["/"] = [_FOLDER / "index.html"]
     files["/page/icon.svg"] = [_FOLDER / "icon.svg"]

@@ -1,4 +1,4 @@
-"""The socket of the HTTP port. All that speaks HTTP is loaded when the first client connects."""
+"""The socket of the HTTP port. The HTTP server's modules are imported when the first client connects."""
 
 import ipaddress
 import logging
@@ -52,7 +52,7 @@ class HttpPort:
         if token is None and not is_loopback(host):
             advice = "give --http-token, or set PYKBROKER_HTTP_TOKEN"
             raise ConfigError(f"--http-host {host} lets other machines read and break everything: {advice}")
-        if token is None and _restricts_clients(config):  # the port passes by logins and the authorizer
+        if token is None and _restricts_clients(config):  # the HTTP port bypasses authentication and ACLs
             token = os.urandom(16).hex()
         try:
             self._sockets = bind(host, port) if is_chosen else _bind_or_free(host, port)
@@ -68,15 +68,15 @@ class HttpPort:
             one.close()
 
     async def serve(self, get_cluster: "Callable[[], Cluster]") -> None:
-        """Tells the address, and serves until cancelled."""
-        if self._is_chosen:  # other scripts may take all of standard output for the ready line
+        """Prints the URL, and serves until cancelled."""
+        if self._is_chosen:  # not by default: scripts may expect only the ready line on standard output
             say(f"pykbroker http: {self.page.url}", sys.stdout)
-        if not sys.stderr.isatty():  # a terminal has the banner
+        if not sys.stderr.isatty():  # on a terminal, the banner already shows the URL
             LOG.info("The page is at %s", self.page.url)
         while True:
             try:
                 await serve_site(self._sockets, "pykbroker.web.site", self.page.token, get_cluster)
-            except Exception:  # as when descriptors are lacking for an import: the broker goes on
+            except Exception:  # e.g. no file descriptors left for an import; the broker must keep running
                 LOG.exception("The HTTP port has failed, and begins again")
             await trio.sleep(_RETRY_DELAY)
 
@@ -94,7 +94,7 @@ async def serve_site(bound: list[socket.socket], module: str, *arguments: object
     async with trio.open_nursery() as nursery:
         for one in sockets:
             nursery.start_soon(_await_client, one, nursery.cancel_scope)
-    site = await trio.to_thread.run_sync(import_module, module)  # the broker serves meanwhile
+    site = await trio.to_thread.run_sync(import_module, module)  # in a thread, so that the broker keeps serving
     room = trio.Semaphore(MAX_CONNECTIONS)
     async with site.open_site(*arguments) as serve, trio.open_nursery() as nursery:
         for one in sockets:
@@ -116,7 +116,7 @@ async def _accept(
         try:
             with client:
                 await serve(client)
-        except Exception:  # no HTTP client may end the broker
+        except Exception:  # an HTTP client must never crash the broker
             LOG.exception("An HTTP connection has failed")
         finally:
             room.release()

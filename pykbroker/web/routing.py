@@ -1,4 +1,4 @@
-"""From a request to its route."""
+"""Dispatches HTTP requests to their routes."""
 
 import re
 from collections.abc import Awaitable, Callable, Sequence

@@ -11,7 +11,7 @@ from pykbroker.web.kit_routes import KitRoutes
 from pykbroker.web.page_routes import page_routes
 from pykbroker.web.routing import Serve, server
 
-_ENDPOINTS, _PAGE = endpoints(), page_routes()  # at import, which a worker thread does
+_ENDPOINTS, _PAGE = endpoints(), page_routes()  # built at import time, because the import runs in a worker thread
 
 
 @asynccontextmanager

@@ -9,7 +9,7 @@ from pykbroker.errors import KafkaError
 from pykbroker.node.shared_server import StartError
 from pykbroker.web.messages import Response, json_response
 
-# A wait that runs out is no 408, which some clients answer by sending the request again.
+# A timed-out wait gets 504 instead of 408, because some clients resend the request after a 408.
 _STATUS: dict[type[Exception], int] = {
     ValueError: 400,
     ConfigError: 400,
@@ -22,7 +22,7 @@ _STATUS: dict[type[Exception], int] = {
 
 
 def status_of(error: Exception) -> int | None:
-    """None for a bug, as KeyError and IndexError are."""
+    """Returns the HTTP status for an expected error, or None for a bug such as KeyError or IndexError."""
     if isinstance(error, (KeyError, IndexError)):
         return None
     return next((code for kind, code in _STATUS.items() if isinstance(error, kind)), None)

@@ -97,7 +97,7 @@ class _Disks:
             replication.fetchers.slow_down(partial(self._before_append, node) if self.slow else None)
 
     def _fail_write(self, node: Node) -> None:
-        """May run in a worker thread."""
+        """Fails a write with ENOSPC. May run in a worker thread."""
         node.has_met_full_disk = True
         for fault in tuple(self.full):
             if node.number in fault.brokers:

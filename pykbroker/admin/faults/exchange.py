@@ -52,7 +52,7 @@ class LoggedExchange(Exchange):
         self._implied = self._partitions_of_session()
 
     def _partitions_of_session(self) -> list[tuple[Any, int]]:
-        """An incremental fetch also requests the partitions of its session, without naming them."""
+        """Returns the partitions that an incremental fetch requests implicitly, through its session."""
         if self.key == ApiKey.SHARE_FETCH and (request := self.request) and request.share_session_epoch > 0:
             shared = self.broker.share_partitions.sessions.get(SessionKey(request.group_id, request.member_id))
             forgotten = {(gone.topic_id, index) for gone in request.forgotten_topics_data for index in gone.partitions}

@@ -1,4 +1,4 @@
-"""The rule that responds with an error, placed where Kafka places it."""
+"""The rule that responds with an error, in the same response field as Kafka would."""
 
 from copy import copy
 from typing import Any
@@ -120,7 +120,7 @@ class Fail(Rule):
 
 
 async def _share_fetch_without(exchange: LoggedExchange, request: Any, serve: Serve, places: list[Place]) -> Any:
-    """The partitions leave the share session for this one request, or the broker would lock their records."""
+    """Serves a ShareFetch with `places` removed from its session, so that the broker does not lock their records."""
     rows = {}
     for place in places:
         if place.partition is not None and (topic := exchange.image.topics.get(place.topic or "")):

@@ -73,16 +73,17 @@ class Fault:
         await self.repair()
 
     async def repair(self) -> None:
-        """Repairs the damage of the fault. Is called once, after its effects were removed."""
+        """Repairs the damage of the fault. Called once, after its effects were removed."""
 
     def on_broker_start(self) -> None:
-        """Is called when a broker has started and has the fault's effect."""
+        """Called when a broker has started and the fault's effect is installed in it."""
 
 
 class Faults:
-    """Keeps lifted faults too, because their handles still report how often they fired.
+    """All faults of a cluster, including lifted ones, whose handles still report how often they fired.
 
-    `changing` keeps the brokers' effects in the order of their ids, and a restart from reviving a lifted fault."""
+    The lock `changing` ensures that effects are installed in id order, and that a restart cannot revive a lifted fault.
+    """
 
     def __init__(self, cluster: Cluster) -> None:
         self.all: list[Fault] = []

@@ -150,7 +150,7 @@ class Rules(Part):
 
 
 class _Intercepted:
-    """The Later of a request that a rule may apply to."""
+    """The deferred response (a Later) to a request that a rule may apply to."""
 
     keeps_frame = False
 

@@ -47,7 +47,7 @@ class Changes:
 
 
 class Arrivals:
-    """Numbers appends over all partitions of all brokers."""
+    """Gives each append a sequence number, across all partitions of all brokers."""
 
     def __init__(self) -> None:
         self._count = 0

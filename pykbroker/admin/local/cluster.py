@@ -28,13 +28,13 @@ class Part:
         self.kit = kit
 
     def on_broker(self, node: Node) -> None:
-        """Is called at each start, when the node has a new Broker. The broker may not be serving yet."""
+        """Called at each start, when the node has a new Broker. The broker may not be serving yet."""
 
     def on_test(self) -> None:
-        """Is called when `has_test` becomes true."""
+        """Called when `has_test` becomes true."""
 
     async def clear(self) -> None:
-        """Does this part's share of KafkaBroker.clear()."""
+        """Resets this part for KafkaBroker.clear()."""
 
 
 class _LocalBrokers(Brokers):
@@ -57,7 +57,7 @@ class _LocalBrokers(Brokers):
 
 
 class LocalCluster(Cluster):
-    """Is created by assemble(). `is_closing`: the process is stopping, so operations are rejected."""
+    """A Cluster in this process, created by assemble(). Operations are rejected once `is_closing` is true."""
 
     brokers: _LocalBrokers
 
@@ -78,7 +78,7 @@ class LocalCluster(Cluster):
         nodes.on_broker = self._on_broker
 
     def start_recording(self) -> None:
-        """Is begin_test() for synchronous callers."""
+        """Makes all brokers record requests and appends. It is the synchronous form of begin_test()."""
         self.has_test = self.nodes.has_test = True
         for node in self.nodes.serving():
             node.watch_appends()

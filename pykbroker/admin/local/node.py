@@ -52,7 +52,7 @@ class Node:
         self.is_serving = False
         self.is_stopped_by_test = False
         self.has_met_full_disk = False
-        self.metadata_offset = -1  # of the latest metadata that the broker has applied
+        self.metadata_offset = -1  # offset of the latest metadata that the broker has applied
         self.broker: Broker
         self.client: LocalClient
         self._nodes = nodes

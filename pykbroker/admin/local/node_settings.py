@@ -21,11 +21,11 @@ from pykbroker.node.advanceable_clock import MACHINE
 from pykbroker.node.secured import Secured
 
 DEFAULTS = {
-    # Fewer internal partitions are made faster.
+    # Internal topics with one partition are created faster.
     "offsets.topic.num.partitions": "1",
     "transaction.state.log.num.partitions": "1",
     "share.coordinator.state.topic.num.partitions": "1",
-    # An advance of the clock must not count as silence.
+    # Advancing the clock must not expire connections, broker sessions or followers.
     "connections.max.idle.ms": "-1",
     "broker.session.timeout.ms": str(2**31 - 1),
     "replica.lag.time.max.ms": str(2**31 - 1),
@@ -33,7 +33,7 @@ DEFAULTS = {
 CLUSTER_DEFAULTS = {
     # A broker that stops waits for the next heartbeat of each of the others.
     "broker.heartbeat.interval.ms": "100",
-    # A follower takes up a new partition or leader only with its next fetch.
+    # A follower notices a new partition or leader only at its next fetch.
     "replica.fetch.wait.max.ms": "50",
     "replica.fetch.backoff.ms": "10",
 }
@@ -103,7 +103,7 @@ class NodeSettings:
 
     def _listeners_in_cluster(self, number: int) -> dict[str, str]:
         """Returns the listeners of one broker. Each fixed port is one higher than on the broker before."""
-        # All brokers advertise an address alike, because some clients take another name for another broker.
+        # Advertise hosts as given, because some clients treat another host name as another broker.
         advertised = {
             each.listener: each._replace(host="") if each.host in WILDCARDS else each for each in self._listeners
         }
@@ -152,7 +152,7 @@ def _inter_broker(
     names = {each.listener for each in advertised or clients}
     ranked = sorted(clients, key=lambda each: (each.listener not in names, each.security_protocol != protocol))
     if not ranked:
-        return {}  # loading the settings reports that
+        return {}  # the missing listener is reported when the settings are loaded
     by_name, by_protocol = _INTER_BROKER
     return {by_protocol if ranked[0].listener == ranked[0].security_protocol else by_name: ranked[0].listener}
 
@@ -205,7 +205,7 @@ def _check_applies(secured: Secured, parts: Sequence[ListenerSecurity]) -> None:
 
 
 def _load(settings: Mapping[str, str], chosen: Mapping[str, str]) -> BrokerConfig:
-    """Most kits differ only in their folder, so the other settings are checked once."""
+    """Loads the settings. Caches the validation of all but log.dirs, because most kits differ only in that."""
     folder = {} if "log.dirs" in chosen else {"log.dirs": settings["log.dirs"]}
     others = tuple(f"{name}={value}" for name, value in settings.items() if name not in folder)
     return _checked(others).with_overrides(folder)

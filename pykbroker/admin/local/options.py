@@ -1,4 +1,4 @@
-"""What a KafkaBroker is made with."""
+"""The arguments of KafkaBroker."""
 
 from collections.abc import Iterable, Mapping
 from typing import NamedTuple
@@ -7,7 +7,7 @@ from pykbroker.config.errors import ConfigError
 
 
 class Options(NamedTuple):
-    """The arguments of KafkaBroker, with all settings as texts, and the topics with their partitions or None."""
+    """The arguments of KafkaBroker. `settings` are strings, and `topics` maps names to partition counts or None."""
 
     settings: Mapping[str, str] = {}
     users: Mapping[str, str] = {}
@@ -20,7 +20,7 @@ class Options(NamedTuple):
 
 
 def as_texts(settings: Mapping[str, object] | None) -> dict[str, str]:
-    """Settings as Kafka's files have them."""
+    """Converts the values of settings to strings, as in a Kafka properties file."""
     return {name.strip(): _as_text(value) for name, value in (settings or {}).items()}
 
 

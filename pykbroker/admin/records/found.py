@@ -6,7 +6,7 @@ from pykbroker.admin.records.scanner import Hit
 from pykbroker.record.compression import Codec
 from pykbroker.serde.record import exact_name
 
-UNCUT = 2**31  # as `cut`: nothing is left out, and a header name that is not UTF-8 keeps its bytes
+UNCUT = 2**31  # a `cut` that truncates nothing, and keeps header names that are not UTF-8 as bytes
 _HEADER_OVERHEAD_BYTES = 20
 
 
@@ -66,6 +66,6 @@ def _content(data: bytes | None, cut: int) -> Content | None:
     if data is None:
         return None
     end = cut
-    while max(0, cut - 3) < end < len(data) and data[end] & 0xC0 == 0x80:  # half a character would make text binary
+    while max(0, cut - 3) < end < len(data) and data[end] & 0xC0 == 0x80:  # do not split a UTF-8 character
         end -= 1
     return Content(data[:end], len(data))

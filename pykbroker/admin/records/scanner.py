@@ -16,7 +16,7 @@ from pykbroker.record.varints import read_varint
 # The unit of work is the time that searching one byte takes.
 _BATCH_WORK, _RECORD_WORK, _DECODING_WORK = 1000, 200, 2000
 MAX_PIECE_WORK = 4 << 20
-_MAX_DECODED_RECORDS = 2000  # of one piece
+_MAX_DECODED_RECORDS = 2000  # per piece of the log
 
 
 class RecordFilter:

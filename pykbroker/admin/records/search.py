@@ -17,7 +17,7 @@ from pykbroker.pending import Turn
 from pykbroker.serde.position import OffsetChanges, Position, parse
 
 MAX_STEP_WORK = 64 << 20  # in the scanner's unit
-_MAX_STEP_BYTES = 1 << 20  # of records; the last record may exceed it
+_MAX_STEP_BYTES = 1 << 20  # bytes of records per step; the last record may exceed it
 
 
 class NoSuchTopic(LookupError):
@@ -51,7 +51,7 @@ class Bounds(NamedTuple):
 
 
 class Mark(NamedTuple):
-    """Says that the search of a partition has reached an offset, with or without a record."""
+    """Records that the search of a partition has reached an offset, with or without a match."""
 
     timestamp: int
     partition: int
@@ -120,7 +120,7 @@ async def step(cluster: Cluster, search: Search) -> Step:
 
 
 def _merged(results: list[BrokerResult], search: Search) -> Iterator[Mark]:
-    """Ends where one broker has stopped, because its next record may come before those of the others."""
+    """Yields the brokers' marks by timestamp. Stops at an incomplete broker's last mark, to keep the order."""
     # During an election two brokers may both respond for a partition.
     leaders = {number: result for result in results for number in result.bounds}
     lists = [[mark for mark in result.marks if leaders[mark.partition] is result] for result in results]
@@ -195,7 +195,10 @@ class _Cursor:
         return self.hits[0].record.timestamp if self.hits else self._reader.next_timestamp()
 
     async def advance(self, query: Query) -> Mark | None:
-        """Returns the next mark, or None after reading records, whose turn next_timestamp() then decides."""
+        """Returns the next mark.
+
+        Returns None after reading more records, so that the caller merges by timestamp again.
+        """
         scanner = self.scanner
         if not self.hits:
             timestamp = self.next_timestamp()

@@ -1,6 +1,6 @@
-"""One file for each running pykbroker, with its private port and token.
+"""Discovery files ("cards"): one for each running pykbroker, with its private port and token.
 
-A lock shows that the process lives. It is on a second file, since Windows lets nobody read a locked one.
+A lock shows that the process is alive. It is held on a second file, because a locked file cannot be read on Windows.
 """
 
 import json
@@ -16,7 +16,7 @@ from pykbroker.system.runtime import runtime_folder
 
 
 class Card(NamedTuple):
-    """`addresses`: HOST:PORT of each broker, as the ready line tells them. `page`: the URL of --http-port."""
+    """How to reach a running pykbroker. `addresses`: HOST:PORT of each broker. `page`: the URL of --http-port."""
 
     url: str
     token: str
@@ -27,7 +27,7 @@ class Card(NamedTuple):
 
 @contextmanager
 def published(card: Card) -> Iterator[None]:
-    """Raises OSError."""
+    """Publishes the card for the duration of the block. Raises OSError."""
     running()
     stem = os.path.join(runtime_folder(), os.urandom(8).hex())
     held = create_private(f"{stem}.lock")
@@ -42,7 +42,7 @@ def published(card: Card) -> Iterator[None]:
 
 
 def running() -> list[Card]:
-    """Removes the cards of killed processes, whose ports may belong to other programs by now. Raises OSError."""
+    """Returns the cards of running processes, and deletes stale ones, whose ports may be reused. Raises OSError."""
     folder, cards = runtime_folder(), []
     for name in os.listdir(folder):
         if re.fullmatch(r"[0-9a-f]{16}\.card", name):

@@ -11,14 +11,14 @@ from pykbroker.config.redaction import redact_text
 
 
 class RequestFailed(Exception):
-    """Its message is meant for the user."""
+    """An HTTP request has failed. The message is meant for the user."""
 
     def __str__(self) -> str:
         return redact_text(super().__str__())
 
 
 class Client:
-    """Both methods raise RequestFailed."""
+    """An HTTP client for pykbroker's API. Its methods raise RequestFailed."""
 
     def __init__(self, url: str, token: str | None, timeout: float = 30.0) -> None:
         self._url = url if "://" in url else f"http://{url}"

@@ -1,4 +1,4 @@
-"""GET /api/about: what the head of the page shows."""
+"""GET /api/about: the data for the page's header."""
 
 from typing import NamedTuple
 
@@ -25,7 +25,7 @@ async def registered(local: LocalBroker) -> list[int]:
 
 @endpoint("GET", "/api/about")
 async def about(cluster: Cluster) -> About:
-    """The version, where clients connect, and the brokers that this port cannot see."""
+    """Returns the version, the bootstrap servers, and the brokers that this port cannot reach."""
     known, own = await cluster.brokers.call_all(registered), set(cluster.brokers.ids)
     others = {number for numbers in known.values() for number in numbers} - own
     return About(__version__, cluster.bootstrap_servers, sorted(own - set(known)), sorted(others))

@@ -1,4 +1,4 @@
-"""Makes a route of `async def name(cluster, ...)`. GET takes its arguments from the query, POST from a JSON object."""
+"""Turns `async def name(cluster, ...)` into a route. GET takes arguments from the query, POST from a JSON object."""
 
 import json
 import re
@@ -19,7 +19,7 @@ F = TypeVar("F", bound=Callable[..., Awaitable[Any]])
 
 
 class Endpoint(NamedTuple):
-    """`result`: None where the function returns a Response of its own."""
+    """A registered endpoint. `result` is None if the function builds its own Response."""
 
     method: str
     path: str
@@ -52,7 +52,7 @@ def endpoint(method: str, path: str, body: object = None) -> Callable[[F], F]:
 
 
 def endpoints() -> list[Endpoint]:
-    """Imports every module of this package, and so is for a worker thread."""
+    """Returns all endpoints. It imports every module of this package, so call it in a worker thread."""
     package = import_module("pykbroker.web.api")
     for module in walk_packages(package.__path__, f"{package.__name__}."):
         import_module(module.name)
@@ -60,11 +60,11 @@ def endpoints() -> list[Endpoint]:
 
 
 def _from_query(query: str, schema: Schema) -> dict[str, Any]:
-    """A parameter that is no string is written as JSON."""
+    """Parses a query string into arguments. Values of non-string parameters are parsed as JSON."""
     given: dict[str, Any] = dict(parse_qsl(query, keep_blank_values=True))
     for name, text in given.items():
         wanted = schema["properties"].get(name, {})
         if not any(one.get("type") == "string" or "enum" in one for one in wanted.get("anyOf", [wanted])):
-            with suppress(ValueError, RecursionError):  # reading the parameters then names the expected type
+            with suppress(ValueError, RecursionError):  # validation reports the wrong type later
                 given[name] = json.loads(text, parse_constant=str)
     return given

@@ -1,4 +1,4 @@
-"""GET /health and GET /ready. They need no token, so they tell nothing but yes or no."""
+"""GET /health and GET /ready. They need no token, so they reveal only yes or no."""
 
 import trio
 
@@ -9,7 +9,7 @@ from pykbroker.pending import Pending
 from pykbroker.web.api.endpoint import endpoint
 from pykbroker.web.messages import Response, json_response
 
-READY_TIMEOUT = 5.0  # seconds; Prometheus gives a scrape 10
+READY_TIMEOUT = 5.0  # seconds; Prometheus' default scrape timeout is 10
 
 
 @broker_call
@@ -19,14 +19,14 @@ async def is_unfenced(local: LocalBroker) -> bool:
 
 
 class ReadinessChecks:
-    """Callers share the question that is under way, so that questions never pile up before a frozen broker."""
+    """Concurrent callers share one pending check per broker, so that calls to a frozen broker do not pile up."""
 
     def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
         self._asked: dict[int, Pending[bool | None]] = {}
 
     async def is_ready(self, number: int) -> bool | None:
-        """None where the broker is stopped or does not answer in time."""
+        """Returns whether the broker is unfenced, or None if it is stopped or does not respond in time."""
         answer = self._asked.get(number)
         if answer is None:
             answer = self._asked[number] = Pending()
@@ -38,7 +38,7 @@ class ReadinessChecks:
             answer.complete(await self._cluster.brokers.call(number, is_unfenced))
         except BrokerUnavailable:
             answer.complete(None)
-        except Exception as error:  # the callers raise it; here it would close the port
+        except Exception as error:  # raised in the callers; raising it here would close the HTTP port
             answer.fail(error)
         finally:
             del self._asked[number]
@@ -46,13 +46,13 @@ class ReadinessChecks:
 
 @endpoint("GET", "/health")
 async def health(cluster: Cluster) -> Response:
-    """200 as long as the process lives, also while its brokers are stopped. Needs no token."""
+    """Returns 200 while the process is alive, even if its brokers are stopped. Needs no token."""
     return json_response({"alive": True})
 
 
 @endpoint("GET", "/ready")
 async def ready(cluster: Cluster, broker: int | None = None) -> Response:
-    """200 while at least one broker (or the given one) serves clients and is not fenced, else 503. Needs no token."""
+    """Returns 200 if any broker (or the given one) is serving and unfenced, otherwise 503. Needs no token."""
 
     async def ask(number: int) -> None:
         if await cluster.part(ReadinessChecks).is_ready(number):

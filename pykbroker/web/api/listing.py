@@ -10,7 +10,7 @@ MAX_ROWS = 1000
 
 
 def page_of(skip: int, limit: int) -> slice:
-    """Raises ValueError."""
+    """Returns the slice for one page of a list. Raises ValueError."""
     if skip < 0:
         raise ValueError(f"skip must be 0 or more, not {skip}")
     if not 0 <= limit <= MAX_ROWS:
@@ -28,7 +28,7 @@ class Listing(NamedTuple):
         return self
 
     def fits(self, *fields: object) -> bool:
-        """Whether each word of `match` is in one of the fields, in any case."""
+        """Returns whether each word of `match` appears in one of the fields, ignoring case."""
         if not self.match:
             return True
         text = " ".join(str(one) for one in fields if one is not None).casefold()
@@ -38,7 +38,7 @@ class Listing(NamedTuple):
         return rows[page_of(self.skip, self.limit)]
 
     async def page(self, rows: Iterable[R]) -> tuple[int, list[R]]:
-        """How many rows fit, and the wanted ones in order. Takes turns, so `rows` must not change meanwhile."""
+        """Returns the number of matching rows and the sorted page. `rows` must not change while this awaits."""
         found = list(filter(None, await in_turns(row if self.fits(*row) else None for row in rows)))
         await compute(found.sort, len(found))
         return len(found), self.cut(found)

@@ -31,8 +31,9 @@ _OF_AUTHORIZER = ("super.users", "allow.everyone.if.no.acl.found")
 
 
 class BrokerSetting(NamedTuple):
-    """`source`: default; start (file, environment or command line); cluster or broker (set at run time, for all
-    brokers or for this one). A `value` that may be a secret reads [hidden]. `no_effect` says why it has none."""
+    """A setting. `source`: default, start (file, environment or command line), cluster or broker (dynamic configs).
+    A `value` that may be a secret reads [hidden]. `no_effect` is the reason if the setting has no effect.
+    """
 
     name: str
     value: str | None
@@ -43,7 +44,7 @@ class BrokerSetting(NamedTuple):
 
 
 class Settings(NamedTuple):
-    """`brokers`: the ids that can be asked for."""
+    """One broker's settings. `brokers`: the ids whose settings can be requested."""
 
     broker: int
     brokers: list[int]
@@ -62,7 +63,7 @@ def describe(config: BrokerConfig, levels: BrokerLevels, stored: ConfigsImage) -
 
 
 def _ignored(stored: ConfigsImage, broker: int) -> Iterator[BrokerSetting]:
-    """The metadata log may hold values that a broker does not take."""
+    """Yields the dynamic configs in the metadata log that this broker ignores."""
     for source, resource in (("broker", str(broker)), ("cluster", CLUSTER_DEFAULT)):
         for name, value in stored.broker(resource).items():
             if reason := why_ignored(name, value, per_broker=source == "broker"):
@@ -97,7 +98,7 @@ def _why_inert(name: str, config: BrokerConfig) -> str | None:
 
 
 def _why_outranked(name: str, config: BrokerConfig) -> str | None:
-    """As log.retention.hours is by log.retention.ms."""
+    """Returns a reason if another setting overrides this one, as log.retention.ms overrides log.retention.hours."""
     ranked = ("log.dirs",) if name == "log.dir" else BROKER_SYNONYMS.get(name, ())
     winner = next((one for one in ranked if one == name or one in config.texts), name)
     return None if winner == name else f"{winner} is set and takes precedence"
@@ -133,8 +134,10 @@ async def of_broker(local: LocalBroker, listing: Listing, only: str) -> Settings
 async def settings(
     cluster: Cluster, broker: int | None = None, match: str = "", only: str = "", skip: int = 0, limit: int = 100
 ) -> Settings:
-    """The settings of one broker, by default of the first that serves; those that were set come first.
-    `only`: set or no_effect. `match` looks at name, value and description, and also takes KAFKA_NUM_PARTITIONS."""
+    """Lists the settings of one broker, by default the first that is serving. Non-default settings come first.
+
+    `only`: set or no_effect. `match` searches name, value and description, and also accepts KAFKA_NUM_PARTITIONS.
+    """
     if only not in ("", "set", "no_effect"):
         raise ValueError(f"only must be set or no_effect, not {only!r}")
     listing, ids = (

@@ -1,4 +1,4 @@
-"""GET /api/transactions: coordinators know the transactions, and leaders know what these hold back."""
+"""GET /api/transactions: the coordinators' transactions, and the partitions where they block consumers."""
 
 from heapq import nlargest, nsmallest
 from operator import attrgetter
@@ -39,8 +39,9 @@ class Transaction(NamedTuple):
 
 
 class HeldPartition(NamedTuple):
-    """Consumers with read_committed stop at `offset` and miss `records`, transaction markers included.
-    `transaction` is null if no coordinator behind this port knows the producer."""
+    """A partition with an open transaction. read_committed consumers stop at `offset`, `records` offsets from the end.
+    `transaction` is null if no reachable coordinator knows the producer.
+    """
 
     topic: str
     partition: int
@@ -51,7 +52,7 @@ class HeldPartition(NamedTuple):
 
 
 class Transactions(NamedTuple):
-    """`held`: the 100 partitions where most records are held back, whatever `match` says."""
+    """`held`: the 100 partitions where open transactions hold back most records, regardless of `match`."""
 
     total: int
     transactions: list[Transaction]
@@ -83,7 +84,7 @@ def _worst(held: list[HeldPartition]) -> list[HeldPartition]:
 @broker_call
 async def coordinated(local: LocalBroker, listing: Listing, producer_ids: list[int]) -> Coordinated:
     runtime = local.broker.transactions.runtime
-    # A shard that still loads is left out; transactions.all() would refuse the whole list.
+    # Skip shards that are still loading. transactions.all() would fail because of them.
     known = [one for at in runtime.partitions() if runtime.is_active(at) for one in runtime.shard(at).committed()]
     found, ids = [], {}
     for count, one in enumerate(known, 1):
@@ -116,7 +117,7 @@ def _described(local: LocalBroker, one: TransactionMetadata) -> Transaction:
 
 @endpoint("GET", "/api/transactions")
 async def transactions(cluster: Cluster, match: str = "", skip: int = 0, limit: int = 100) -> Transactions:
-    """Transactional ids, those with an open transaction first; the first 1,000 whose id or state fits `match`."""
+    """Lists up to 1,000 transactional ids whose id or state contains `match`. Open transactions come first."""
     listing = Listing(match, skip, limit).checked()
     if skip + limit > MAX_ROWS:
         raise ValueError(f"only the first {MAX_ROWS} transactional ids are listed: narrow the list with a filter")

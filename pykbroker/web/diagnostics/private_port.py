@@ -24,7 +24,7 @@ def open_private_port(
     accepts_calls: bool = False,
     page: Page | None = None,
 ) -> None:
-    """The port can be found when this returns, and serves until the nursery is cancelled.
+    """Opens and publishes the private port, which serves until the nursery is cancelled.
 
     `accepts_calls`: the port runs broker calls. Only a supervisor may get the token of such a port.
     """
@@ -44,7 +44,7 @@ def open_private_port(
                 await serve_site(
                     [listener], "pykbroker.web.diagnostics.private_site", token, get_cluster, accepts_calls
                 )
-            except Exception:  # as when the site cannot be imported for lack of descriptors: the broker goes on
+            except Exception:  # e.g. no file descriptors left for an import; the broker must keep running
                 LOG.exception("The port for `pykbroker why` has failed")
 
     nursery.start_soon(serve, name="private port")

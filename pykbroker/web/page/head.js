@@ -1,4 +1,4 @@
-// What stands above every view: the address, the tabs, the search, and trouble with the brokers themselves.
+// The header of every view: the bootstrap address, the tabs, the search, and problems with the brokers.
 
 import { keepToken, post } from "./lib/api.js";
 import { h, show } from "./lib/dom.js";
@@ -38,7 +38,7 @@ export function showHead(view) {
       problems = events.filter(isProblem).length;
       show(trouble, notices(about, faults));
       draw(view);
-      // Every view keeps the recording alive, so that a link to a client finds its conversation.
+      // Every view keeps the recording alive, so that a link to a client finds its requests.
       // This comes last: behind a proxy, a POST without the token gets 403, which would hide the token form.
       await post("wire/record", {}, view.signal);
     } catch (error) {
@@ -92,7 +92,7 @@ function tokenForm(view) {
 }
 
 async function copy() {
-  // A page that comes by plain HTTP from another machine has no clipboard.
+  // The clipboard API is unavailable over plain HTTP from another machine.
   await navigator.clipboard?.writeText(servers);
   toast(navigator.clipboard ? `Copied ${servers}` : servers);
 }

@@ -24,7 +24,7 @@ _CONTROLLER_TIMEOUT = 2.0  # seconds
 
 
 class LogDirectory(NamedTuple):
-    """`size`: bytes of its logs. `free`: bytes left on its disk; null if the disk does not tell."""
+    """A log directory. `size`: bytes in its logs. `free`: bytes left on its disk, or null if unknown."""
 
     path: str
     is_online: bool
@@ -33,8 +33,9 @@ class LogDirectory(NamedTuple):
 
 
 class ClusterBroker(NamedTuple):
-    """`state`: serving, stopping, fenced (by the controller) or down. `is_own`: this port can stop and start it.
-    `connections` (of clients) and `directories` are known of own brokers that run."""
+    """A broker. `state`: serving, stopping, fenced or down. `is_own`: this port can stop and start it.
+    `connections` (from clients) and `directories` are reported only for own brokers that are running.
+    """
 
     id: int
     state: str
@@ -46,7 +47,7 @@ class ClusterBroker(NamedTuple):
 
 
 class ClusterOverview(NamedTuple):
-    """While no broker serves, only `brokers` is filled. `controller` is also null while none answers."""
+    """The cluster. If no broker is serving, only `brokers` is set. `controller` is null if none responds."""
 
     brokers: list[ClusterBroker]
     id: str | None = None

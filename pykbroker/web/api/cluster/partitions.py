@@ -1,4 +1,4 @@
-"""What the metadata say of all partitions: who leads them, and which lack replicas."""
+"""Counts leaders and replicas in the metadata, and finds offline and under-replicated partitions."""
 
 from collections import Counter
 from typing import NamedTuple
@@ -47,7 +47,7 @@ async def count_partitions(topics: TopicsImage) -> PartitionCounts:
         electable += one.replicas[0] != one.leader and one.replicas[0] in one.isr
         if len(one.isr) < len(one.replicas) - len(one.adding_replicas):
             row = TroubledPartition(topic.name, index, one.leader, one.replicas, one.isr)
-            if topic.name.startswith("__"):  # Kafka's own 50 partitions a topic would crowd out the user's
+            if topic.name.startswith("__"):  # listed last, so that they do not crowd out the user's partitions
                 internal.append(row)
             else:
                 short.append(row)

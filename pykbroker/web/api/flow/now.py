@@ -1,4 +1,4 @@
-"""GET /api/flow: the part of the picture that is worth showing."""
+"""GET /api/flow: selects the clients, topics and groups that the overview shows."""
 
 from collections.abc import Container, Mapping
 from heapq import nsmallest
@@ -18,9 +18,9 @@ _MAX_BARS = 24
 
 
 class FlowClient(NamedTuple):
-    """`name`: the client id. `topics`: records per second, for the topics that are shown.
-
-    `rules`: of the open warnings and errors that name it. A reader's rates are estimated from bytes."""
+    """A client. `name`: its client id. `topics`: records per second, for the topics that are shown.
+    `rules`: the rules with open warnings or errors about it. A consumer's rates are estimated from bytes.
+    """
 
     name: str
     rate: float
@@ -29,7 +29,7 @@ class FlowClient(NamedTuple):
 
 
 class FlowTopic(NamedTuple):
-    """`partitions`: the records in each of the first 24. `offline`: partitions without a leader behind this port."""
+    """A topic. `partitions`: record counts of its first 24 partitions. `offline`: those with no reachable leader."""
 
     name: str
     exists: bool
@@ -40,9 +40,9 @@ class FlowTopic(NamedTuple):
 
 
 class FlowNow(NamedTuple):
-    """`readers` have no group. `askers` want a topic that does not exist, and may be writers or readers.
-
-    `more`: how many of each list are left out."""
+    """The overview. `readers` are consumers without a group. `askers` are clients that request a missing topic.
+    `more`: how many entries of each list are left out.
+    """
 
     writers: list[FlowClient]
     topics: list[FlowTopic]
@@ -53,7 +53,7 @@ class FlowNow(NamedTuple):
 
 
 def _rank(is_troubled: bool, rate: float, is_used: bool) -> Rank:
-    """Rates count by their size in bits, so that cards of similar rates do not take turns."""
+    """Returns a card's sort key. Rates are rounded to powers of two, so that similar cards do not keep swapping."""
     return not is_troubled, -int(rate * 10).bit_length(), not is_used
 
 
@@ -125,7 +125,7 @@ class _Choice:
 
 
 class _Latest:
-    """Chooses once for each sample, however many ask."""
+    """Caches the overview, so that it is computed once per sample."""
 
     def __init__(self, cluster: Cluster) -> None:
         self._flow = cluster.part(Flow)
@@ -142,7 +142,8 @@ class _Latest:
 
 @endpoint("GET", "/api/flow")
 async def flow(cluster: Cluster) -> FlowNow:
-    """Who writes into which topics and who reads them: of each the 14 most troubled and busiest, by name.
+    """Returns producers, topics and consumers: of each the 14 most troubled or busiest, sorted by name.
 
-    Rates are records per second over the last 10 s. Counting begins with the first request."""
+    Rates are records per second over the last 10 s. Counting begins with the first request.
+    """
     return await cluster.part(_Latest).get()

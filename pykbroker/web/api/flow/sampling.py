@@ -1,4 +1,4 @@
-"""Samples the brokers for as long as somebody asks, and for a while after."""
+"""Samples the brokers while clients request the results, and for 15 minutes after the last request."""
 
 import trio
 
@@ -12,12 +12,12 @@ from pykbroker.web.port import LOG
 
 _SHARE_OF_A_CORE = 0.015
 _MIN_PAUSE, _MAX_PAUSE = 1.0, 20.0  # seconds
-_TIMEOUT = 5.0  # seconds for a broker that hangs
-_FIRST_TIMEOUT = 30.0  # a broker loads its probes with the first
+_TIMEOUT = 5.0  # seconds to wait for a broker's sample
+_FIRST_TIMEOUT = 30.0  # seconds; the first call also imports modules in the broker
 
 
 class Flow:
-    """A part of a Cluster."""
+    """The part of a Cluster that samples its brokers in the background."""
 
     def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
@@ -31,7 +31,7 @@ class Flow:
         self._wanted, self._next_sample = trio.Event(), trio.Event()
 
     async def picture(self, *, fresh: bool = False) -> Picture:
-        """The latest. `fresh` waits for a new sample, as is due after a change. Raises BrokerUnavailable."""
+        """Returns the latest Picture. With `fresh`, waits for a new sample first. Raises BrokerUnavailable."""
         self._asked_at = trio.current_time()
         if not self._is_running:
             self._is_running = True
@@ -52,7 +52,7 @@ class Flow:
                 sampled, self._next_sample, self._wanted = self._next_sample, trio.Event(), trio.Event()
                 cost = await self._sample()
                 sampled.set()
-                # One costly sample, as the first is, does not slow the next.
+                # Use the cheaper of the last two samples, so that one expensive sample does not delay the next.
                 pause, before = min(cost, before) / _SHARE_OF_A_CORE, cost
                 with trio.move_on_after(min(max(pause, _MIN_PAUSE), _MAX_PAUSE)):
                     await self._wanted.wait()
@@ -64,7 +64,7 @@ class Flow:
             self._forget()
 
     async def _sample(self) -> float:
-        """Returns its CPU seconds."""
+        """Takes one sample of all brokers, and returns the CPU seconds that it cost."""
         answers: dict[int, list[Changes]] = {number: [] for number in self._cluster.brokers.ids}
         now = trio.current_time()
         async with trio.open_nursery() as nursery:

@@ -23,7 +23,7 @@ from pykbroker.web.api.endpoint import endpoint
 from pykbroker.web.messages import Response, json_response
 
 _MAX_FILE_BYTES, _MAX_RECORDS = 10_000_000, 200_000
-_MAX_RECORD_BYTES = 200_000_000  # of all records: each row of CSV repeats the column names
+_MAX_RECORD_BYTES = 200_000_000  # total size of all records, which can exceed the file's: CSV rows repeat column names
 
 
 class Written(NamedTuple):

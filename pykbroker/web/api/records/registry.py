@@ -13,7 +13,7 @@ from pykbroker.pending import in_thread
 
 _MAX_CACHED_BYTES = 32_000_000
 _MAX_STEPS = 40  # for one request; the next request continues
-Version = tuple[str, int]  # with its subject
+Version = tuple[str, int]  # subject and version number
 
 
 class _Schema(NamedTuple):

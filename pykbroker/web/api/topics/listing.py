@@ -25,10 +25,10 @@ class Order(StrEnum):
 
 
 class ListedTopic(NamedTuple):
-    """`records` counts offsets, so it includes what compaction removed and the ends of transactions.
+    """A topic. `records` counts offsets, so it includes compacted records and transaction markers.
 
     `size`: bytes on the leaders. `rate`: records per second. `readers`: up to 20 groups.
-    `absent`: partitions whose leader could not be asked; their figures are the last that were seen.
+    `absent`: partitions whose leader is unreachable. Their last known numbers are used.
     """
 
     name: str
@@ -49,7 +49,7 @@ class TopicList(NamedTuple):
 async def list_topics(
     cluster: Cluster, match: str = "", skip: int = 0, limit: int = 100, sort: Order = Order.NAME, internal: bool = False
 ) -> TopicList:
-    """The topics whose name contains `match`, as of the latest sample. Figures sort with the largest first."""
+    """Lists the topics whose name contains `match`, as of the latest sample. Numbers sort in descending order."""
     page, picture = page_of(skip, limit), await cluster.part(Flow).picture()
     topics, wanted = list(picture.topics.values()), match.strip().lower()
 

@@ -1,1 +1,1 @@
-"""/api/users: `logins` says who can come in and who has, `rights` what they may do and use."""
+"""/api/users: `logins` lists users and connected clients, `rights` lists ACLs and quotas."""

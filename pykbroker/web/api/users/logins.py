@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 
 class Listener(NamedTuple):
-    """`mechanisms` are those of SASL. `client_certificate`: none, requested or required."""
+    """A listener. `mechanisms`: its SASL mechanisms. `client_certificate`: none, requested or required."""
 
     name: str
     security_protocol: str
@@ -53,7 +53,7 @@ class Users(NamedTuple):
 
 
 class Connected(NamedTuple):
-    """`connections`: to all brokers together."""
+    """A connected client. `connections` counts its connections to all brokers."""
 
     principal: str
     client: str
@@ -91,14 +91,14 @@ def _listeners(local: LocalBroker) -> Iterator[Listener]:
     config, logins = local.broker.config, local.broker.dispatcher.logins
     for name, protocol, _, _ in client_listeners(config):
         own = ListenerConfig(config, name)
-        # Beside SASL, only the listener's own setting asks for a certificate (KIP-684).
+        # With SASL_SSL, only the listener-prefixed ssl.client.auth applies (KIP-684).
         wish = {"SSL": own.get("ssl.client.auth"), "SASL_SSL": own.own("ssl.client.auth")}.get(protocol) or "none"
         yield Listener(name, protocol, list(logins[name].mechanisms) if name in logins else [], wish.strip().lower())
 
 
 @endpoint("GET", "/api/users")
 async def users(cluster: Cluster, match: str = "", skip: int = 0, limit: int = 100) -> Users:
-    """The listeners, the authorizer, and the users who have a password. No password is ever shown."""
+    """Returns the listeners, the authorizer, and the users that have a password. Passwords are never returned."""
     return await cluster.brokers.call_any(known_users, Listing(match, skip, limit).checked())
 
 
@@ -107,7 +107,7 @@ async def connected(local: LocalBroker, match: str) -> list[Connected]:
     counts: Counter[tuple[str, str, str, str]] = Counter()
     for count, one in enumerate(list(local.broker.tap.sessions), 1):
         await pause_after(count)
-        if one.may_stay:  # else it has not logged in yet
+        if one.may_stay:  # skip connections that have not authenticated yet
             counts[str(one.principal), one.caller.client, one.client_host, one.listener_name] += 1
     fits = Listing(match).fits
     return (await Listing(limit=MAX_ROWS).page(Connected(*key, n) for key, n in counts.items() if fits(*key)))[1]
@@ -115,7 +115,7 @@ async def connected(local: LocalBroker, match: str) -> list[Connected]:
 
 @endpoint("GET", "/api/users/connections")
 async def connections(cluster: Cluster, match: str = "", skip: int = 0, limit: int = 100) -> Connections:
-    """Who is connected now; of each broker the first 1,000 clients that fit `match`."""
+    """Lists the connected clients that contain `match`, at most 1,000 per broker."""
     listing = Listing(match, skip, limit).checked()
     counts: Counter[tuple[str, str, str, str]] = Counter()
     for rows in (await cluster.brokers.call_all(connected, match)).values():

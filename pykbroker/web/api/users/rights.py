@@ -12,7 +12,7 @@ from pykbroker.web.api.listing import Listing
 
 
 class Acl(NamedTuple):
-    """In Kafka's words, such as TOPIC, LITERAL or PREFIXED, ALLOW or DENY, and READ."""
+    """An ACL, with Kafka's names such as TOPIC, LITERAL or PREFIXED, ALLOW or DENY, and READ."""
 
     principal: str
     resource_type: str
@@ -60,7 +60,7 @@ def _in_words(acl: AclImage) -> Acl:
 
 @endpoint("GET", "/api/users/acls")
 async def acls(cluster: Cluster, match: str = "", skip: int = 0, limit: int = 100) -> Acls:
-    """The ACLs that contain every word of `match`, by principal and resource."""
+    """Lists the ACLs that contain every word of `match`, sorted by principal and resource."""
     return await cluster.brokers.call_any(stored_acls, Listing(match, skip, limit).checked())
 
 
@@ -77,5 +77,5 @@ def _named(entity: QuotaEntity) -> str:
 
 @endpoint("GET", "/api/users/quotas")
 async def quotas(cluster: Cluster, match: str = "", skip: int = 0, limit: int = 100) -> Quotas:
-    """The quotas of users, client ids and addresses. Each broker applies them by itself."""
+    """Lists the quotas of users, client ids and IP addresses. Each broker enforces them separately."""
     return await cluster.brokers.call_any(stored_quotas, Listing(match, skip, limit).checked())

@@ -1,8 +1,9 @@
-"""The conversations of clients with the brokers. capture/ copies the requests, and this package keeps and decodes them.
+"""Keeps and decodes the clients' requests and responses, which capture/ copies.
 
 recording  which requests are kept, and for how long
-recorder   starts and ends the recording of a broker, and limits the time for decoding
-summary    what a request is about; answers has its response in a few words
+recorder   starts and ends a broker's recording, and limits the CPU time for decoding
+summary    describes a request in one line
+answers    describes a successful response in a few words
 decoded    request and response in full, without secrets
 clients    GET /api/clients
 requests   GET /api/wire/requests and /api/wire/request

@@ -1,4 +1,4 @@
-"""An answer without an error, in a few words."""
+"""Describes a successful response in a few words."""
 
 from collections.abc import Callable
 from typing import Any
@@ -18,7 +18,7 @@ def in_words(api: str, request: Any, response: Any) -> str:
 
 
 def embedded(kind: type[Message], data: bytes) -> tuple[Any, int] | None:
-    """A consumer's subscription or assignment, and its version. None for the bytes of another protocol."""
+    """Decodes a consumer's subscription or assignment. Returns it with its version, or None if it is malformed."""
     version = min(int.from_bytes(data[:2], signed=True), kind.MAX_VERSION)
     try:
         return kind.decode(data, version, 2)[0], version

@@ -1,4 +1,4 @@
-"""GET /api/clients: who is connected, and who has just left."""
+"""GET /api/clients: the clients that are connected or have recently disconnected."""
 
 from collections import defaultdict
 from functools import lru_cache
@@ -17,14 +17,14 @@ from pykbroker.web.api.listing import page_of
 from pykbroker.web.api.wire.recorder import Recorder
 from pykbroker.web.api.wire.recording import Lane, client_of
 
-_MAX_NAMES = 10  # of software, users and hosts, for one client id
+_MAX_NAMES = 10  # maximum software names, users and hosts listed per client id
 
 
 class Client(NamedTuple):
-    """All connections with one client.id; a client that has left has none. `software` has name and version.
+    """All connections with one client.id. `software` has the names and versions of its client libraries.
 
-    `errors` counts the recorded answers with an error that were decoded so far.
-    `has_gaps`: it has sent so much that the recording left requests out.
+    `errors` counts the error responses among those recorded and decoded so far.
+    `has_gaps`: the client sent so many requests that some were not recorded.
     """
 
     name: str
@@ -78,7 +78,7 @@ def _few(names: set[str]) -> list[str]:
 
 @lru_cache(maxsize=64)
 def _software(version: int, body: bytes) -> str:
-    """Empty for a client that does not tell."""
+    """Returns the software name and version from an ApiVersions request, or "" if it has none."""
     try:
         request, _ = ApiVersionsRequest.decode(body, version)
     except MalformedFrame:
@@ -100,9 +100,9 @@ def _joined(client: Client, other: Client) -> Client:
 
 @endpoint("GET", "/api/clients")
 async def clients(cluster: Cluster, match: str = "", skip: int = 0, limit: int = 100) -> Clients:
-    """The clients whose id contains `match`, the connected ones first.
+    """Lists the clients whose id contains `match`, connected ones first.
 
-    While requests are recorded (POST /api/wire/record), a client that has left is listed for ten more minutes.
+    While requests are recorded (POST /api/wire/record), a disconnected client is listed for ten more minutes.
     """
     page = page_of(skip, limit)
     by_name: dict[str, Client] = {}

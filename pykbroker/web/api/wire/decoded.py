@@ -1,4 +1,4 @@
-"""Request and response in full, as indented text. A browser would round the 64-bit numbers of JSON."""
+"""Formats a request and its response as indented text. JSON is not used, because browsers round 64-bit numbers."""
 
 import json
 from collections.abc import Iterator
@@ -24,7 +24,7 @@ Tree = str | list["Tree"] | dict[str, "Tree"]
 _EMBEDDED = {"metadata": "ConsumerProtocolSubscription", "assignment": "ConsumerProtocolAssignment"}
 _CODECS = {int(codec): name for name, codec in CODEC_NAMES.items()}
 _MAX_HEX_BYTES = 256
-_SHORT_ROW = 56  # characters of a row that is shown in one line
+_SHORT_ROW = 56  # a list item of up to this many characters is shown on one line
 
 
 class WireMessages(NamedTuple):

@@ -24,7 +24,7 @@ _MAX_SHOWN_BYTES = 4 * 2**20
 
 
 class CpuBudget:
-    """A share of one core. What is not used is saved up, to at most half a second."""
+    """Limits work to a share of one CPU core. Unused time accumulates, up to half a second."""
 
     _MAX_SAVED_SECONDS = 0.5
 
@@ -43,7 +43,7 @@ class CpuBudget:
 
 
 class Recorder:
-    """Of one broker. `recording` is empty while nothing is recorded."""
+    """Runs and decodes the recording of one broker. `recording` is empty while recording is off."""
 
     def __init__(self, local: LocalBroker) -> None:
         self._local = local
@@ -84,12 +84,12 @@ class Recorder:
             return entry.summary
         took = entry.exchange.took
         summary = await self._decode(summarize, entry, budget)
-        if took == entry.exchange.took:  # else the answer came while a thread decoded the request
+        if took == entry.exchange.took:  # do not cache it if the response arrived during decoding
             entry.summary = summary
         return summary
 
     async def check(self, lanes: list[Lane], budget: CpuBudget) -> int:
-        """Looks for errors while the budget lasts, and returns how many requests are left."""
+        """Checks responses for errors while the budget lasts. Returns how many are still unchecked."""
         turn = Turn(monotonic)
         for lane, entry in _fairly({lane: lane.unchecked for lane in lanes}, budget):
             entry.has_error = bool(await self._decode(error_code, entry, budget))
@@ -99,7 +99,7 @@ class Recorder:
         return sum(len(lane.unchecked) for lane in lanes)
 
     async def read(self, lanes: list[Lane], budget: CpuBudget) -> int:
-        """Summarizes while the budget lasts, and returns how many requests are left."""
+        """Summarizes requests while the budget lasts. Returns how many are still without a summary."""
         turn = Turn(monotonic)
         for _, entry in _fairly({lane: lane.unread for lane in lanes}, budget):
             await self.summary(entry, budget)
@@ -117,7 +117,7 @@ class Recorder:
         return result
 
     def hold(self, entry: Entry) -> None:
-        """A request that is on somebody's screen can still be opened when a flood has pushed it out."""
+        """Keeps a listed request, so that the user can still open it after a flood has evicted it."""
         _, size = self._shown.pop(entry.exchange.id, (None, 0))
         self._shown[entry.exchange.id] = entry, entry.size
         self._shown_size += entry.size - size
@@ -135,7 +135,7 @@ class Recorder:
 
 
 def _fairly(backlogs: dict[Lane, list[Entry]], budget: CpuBudget) -> Iterator[tuple[Lane, Entry]]:
-    """Takes the newest entry of each backlog in turn, so that a flood does not hide the requests of a quiet client."""
+    """Takes the newest entry of each backlog in turn, so that a flood does not hide a quiet client."""
     lanes = sorted(backlogs, key=lambda lane: (lane.has_flooded, len(backlogs[lane])))
     while lanes := [lane for lane in lanes if backlogs[lane]]:
         for lane in lanes:
@@ -155,9 +155,9 @@ async def record_here(local: LocalBroker, seconds: float, every_request_of: str 
 
 @endpoint("POST", "/api/wire/record")
 async def record_wire(cluster: Cluster, seconds: float = 300, every_request_of: str | None = None) -> None:
-    """Records the requests of clients until `seconds` from now, then forgets them. An open page keeps calling this.
+    """Records the clients' requests for `seconds`, then discards them. An open page keeps calling this.
 
-    Of a flood only samples are recorded. The client id `every_request_of` is exempt from that for the next ten
+    A flood of requests is only sampled. The client id `every_request_of` is recorded completely for the next ten
     seconds, which slows the brokers down.
     """
     if not 0 <= seconds <= _MAX_SECONDS:

@@ -1,7 +1,7 @@
-"""Which requests are kept, and for how long. Sans-I/O: `tick` says that a second has passed.
+"""Decides which requests are kept, and for how long. No I/O: the caller calls tick() every second.
 
-Each API of each client has a lane of its own. A flood is sampled and pushes out only itself, and heartbeats do not
-push out the JoinGroup before them.
+Each API of each client has its own buffer, called a lane. So a flood of requests evicts only its own entries, and
+heartbeats do not evict the JoinGroup before them. A flooding lane is sampled: it is muted, and later resumed.
 """
 
 from collections import Counter
@@ -16,21 +16,24 @@ from pykbroker.capture.tap import Subscriber, resume
 from pykbroker.dispatch.session import Session
 from pykbroker.web.api.wire.summary import Summary
 
-# While fewer requests than the first number are kept in this second, one lane may keep as many as the second.
+# Pairs of (total, share): while fewer than `total` requests were kept in this second, a lane may keep `share`.
 _SHARES = ((300, 300), (1000, 50), (3000, 10))
 _MIN_SHARE = 3
-# A lane that keeps flooding gets a small share. Each tenth time it gets the whole, to show whether it has calmed down.
+# A lane that keeps flooding gets a small share. Every tenth time it gets a full one, to test if the flood is over.
 _FLOOD_SHARE, _LASTING, _RETRIED = 20, 2, 10
-_MAX_RESUMED = 10  # flooding lanes that are recorded again after each second
-_RESUMED_CONNECTIONS = 40  # a second, on average
+_MAX_RESUMED = 10  # muted lanes that are resumed per second
+_RESUMED_CONNECTIONS = 40  # muted connections that are resumed per second, on average
 MAX_BYTES = 24 * 2**20
-OVERHEAD = 1000  # bytes of the objects around one request, with its summary
+OVERHEAD = 1000  # estimated bytes of Python objects per request, including its summary
 MAX_CLIENTS = 2000
-CLIENT_RETENTION = 600  # seconds for which a client that has left is kept
+CLIENT_RETENTION = 600  # seconds for which a disconnected client is kept
 
 
 class Entry:
-    """`is_before_gap`: the next requests of its lane were left out. `has_error` is false until it is checked."""
+    """A recorded request.
+
+    `is_before_gap`: the lane's next requests were skipped. `has_error` is false until checked.
+    """
 
     __slots__ = ("exchange", "has_error", "is_before_gap", "summary")
 
@@ -45,8 +48,10 @@ class Entry:
 
 
 class Lane:
-    """`entries`: the oldest first. Of those that have ended, `unchecked` were not yet searched for an error, which is
-    quick, and `unread` not for a topic."""
+    """The recorded requests of one client and API, oldest first.
+
+    `unchecked` has the finished entries that were not checked for errors yet, `unread` those not summarized yet.
+    """
 
     def __init__(self) -> None:
         self.entries: list[Entry] = []
@@ -61,7 +66,7 @@ class Lane:
     def forget(self, count: int) -> int:
         """Drops the oldest entries and returns their size."""
         freed = sum(entry.size for entry in self.entries[:count])
-        self.entries = self.entries[count:]  # a new list, since a search may be walking the old one
+        self.entries = self.entries[count:]  # a new list, because a search may be iterating over the old one
         first = self.entries[0].exchange.id if self.entries else inf
         for backlog in (self.unchecked, self.unread):
             backlog[:] = [entry for entry in backlog if entry.exchange.id >= first]
@@ -71,7 +76,7 @@ class Lane:
 
 
 class Conversation:
-    """Of one client id. `session`: its latest connection, which tells who it was after it has left."""
+    """The lanes of one client id. `session` is its latest connection, which identifies it after it disconnects."""
 
     def __init__(self, session: Session) -> None:
         self.session = session
@@ -84,22 +89,25 @@ def client_of(session: Session) -> str:
 
 
 class Recording(Subscriber[AbridgedExchange]):
-    """`sessions`: the broker's open connections. An exchange's id is its arrival, in microseconds since 1970."""
+    """The recorded requests of one broker. `sessions` are the broker's open connections.
+
+    An exchange's id is its arrival time, in microseconds since 1970.
+    """
 
     def __init__(self, sessions: set[Session]) -> None:
-        self.conversations: dict[str, Conversation] = {}  # the longest silent first
+        self.conversations: dict[str, Conversation] = {}  # least recently active first
         self.size = 0
         self._sessions = sessions
         self._second = self._total = self._resumable = self._last_id = 0
         self._waiting: dict[AbridgedExchange, tuple[Lane, Entry]] = {}
-        self._counts: Counter[Lane] = Counter()  # in this second, as _total is
-        self._muted: dict[Lane, set[Session]] = {}  # the longest muted first
+        self._counts: Counter[Lane] = Counter()  # requests kept in this second; _total is their sum
+        self._muted: dict[Lane, set[Session]] = {}  # in the order in which they were muted
         self._floods: Counter[Lane] = Counter()  # how often a lane has been muted in a row
         self._unlimited: str | None = None
         self._unlimited_until = 0
 
     def lanes(self, client: str | None = None) -> Iterator[tuple[int, Lane]]:
-        """With their API keys."""
+        """Yields (API key, lane) for one client, or for all."""
         for name, conversation in self.conversations.items():
             if client is None or client == name:
                 yield from conversation.lanes.items()
@@ -145,14 +153,14 @@ class Recording(Subscriber[AbridgedExchange]):
 
     def on_end(self, exchange: AbridgedExchange) -> None:
         lane, entry = self._waiting.pop(exchange)
-        entry.summary = None  # if there is one, it says that the request waits
+        entry.summary = None  # an earlier summary would still show the request as waiting
         if lane.holds(entry):
             lane.unchecked.append(entry)
             lane.unread.append(entry)
             self._grow(lane, exchange.held - len(exchange.head))
 
     def on_close(self, session: Session) -> None:
-        if session.client_id is not None:  # else it may be a port check that never sent a request
+        if session.client_id is not None:  # skip connections that never sent a request, such as port checks
             for lane in self._seen(session, client_of(session)).lanes.values():
                 self._muted.get(lane, set()).discard(session)
 
@@ -169,7 +177,10 @@ class Recording(Subscriber[AbridgedExchange]):
                     self._drop(client)
 
     def _resume(self) -> None:
-        """Each connection of a resumed lane takes the slow way once, so a lane with hundreds rests for longer."""
+        """Resumes some muted lanes.
+
+        Each resumed connection costs time, so lanes with many of them stay muted longer.
+        """
         self._muted = {lane: sessions for lane, sessions in self._muted.items() if sessions}
         self._floods = Counter({lane: self._floods[lane] for lane in self._muted})
         self._resumable = min(self._resumable, 0) + _RESUMED_CONNECTIONS
@@ -201,7 +212,10 @@ class Recording(Subscriber[AbridgedExchange]):
             self._trim()
 
     def _trim(self) -> None:
-        """The largest lanes lose their oldest eighth. Floods go first, as long as they fill a quarter of the room."""
+        """Drops the oldest eighth of the largest lanes.
+
+        Trims only flooded lanes while those use over a quarter of MAX_BYTES.
+        """
         lanes = [lane for _, lane in self.lanes()]
         floods = [lane for lane in lanes if lane.has_flooded]
         if sum(lane.size for lane in floods) > MAX_BYTES / 4:

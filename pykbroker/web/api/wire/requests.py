@@ -19,19 +19,19 @@ from pykbroker.web.api.wire.recording import Entry, Lane
 from pykbroker.web.api.wire.summary import Summary, decoding
 
 _MAX_LISTED = 200
-_MAX_BYTES = 256 * 1024  # of the frames that one answer has in full
-_MAX_NAMES = 20  # of topics and of groups, in a row without its messages
+_MAX_BYTES = 256 * 1024  # total size of the frames that one response decodes in full
+_MAX_NAMES = 20  # maximum topics, and groups, listed for a request that is not fully decoded
 _UNREAD = Summary("", (), (), "not decoded yet", None, is_routine=False)
 _ID = attrgetter("exchange.id")
 
 
 class WireRequest(NamedTuple):
-    """`id`: when the request came, in microseconds since 1970. `took_ms`: so far, if it `is_waiting`.
+    """A request. `id`: its arrival time in microseconds since 1970. `took_ms`: the time so far, if it `is_waiting`.
 
-    `about` and `answer` are for people. `error` names the first error in the answer.
+    `about` and `answer` summarize request and response. `error` names the first error in the response.
     `topics` and `groups` are cut to 20 unless `messages` is given.
     `is_routine`: a heartbeat or a fetch that brought nothing new.
-    `is_before_gap`: this client's next requests of this API to this broker were left out.
+    `is_before_gap`: this client's next requests of this API to this broker were not recorded.
     """
 
     id: int
@@ -56,10 +56,10 @@ class WireRequest(NamedTuple):
 
 
 class WireRequests(NamedTuple):
-    """`older`: the `before` that gives the next requests, if there are any. `apis`: all that the client has used.
+    """A page of requests. Pass `older` as `before` to get the next page. `apis`: all APIs that the client has used.
 
-    `unsearched` requests are not decoded yet, so the filter could not judge them: ask again.
-    `forgotten` ones have made room for newer ones. `has_gaps`: requests of a flood were left out.
+    `unsearched` counts requests that are not decoded yet, and so could not be filtered. Repeat the call to get them.
+    `forgotten` counts evicted requests. `has_gaps`: some requests of a flood were not recorded.
     """
 
     requests: list[WireRequest]
@@ -85,7 +85,7 @@ class Wanted(NamedTuple):
         return not self.topic or self.topic in " ".join(summary.topics).lower()
 
     def candidates(self, lane: Lane, skips_unsearched: bool) -> Iterator[Entry]:
-        """The newest first."""
+        """Yields the lane's entries that may match, newest first."""
         end = None if self.before is None else bisect_left(lane.entries, self.before, key=_ID)
         for entry in reversed(lane.entries[:end]):
             if entry.summary is not None:
@@ -116,7 +116,7 @@ async def requests_here(local: LocalBroker, wanted: Wanted, limit: int, decoded:
 async def _rows(
     local: LocalBroker, entries: Iterator[Entry], wanted: Wanted, limit: int, decoded: bool
 ) -> tuple[list[WireRequest], int | None]:
-    """The first entries that fit, and where the older ones begin."""
+    """Returns up to `limit` matching requests, and the `before` value of the next page, if there is one."""
     recorder, turn, size = local.part(Recorder), Turn(monotonic), 0
     budget = None if decoded else recorder.for_rows
     rows: list[WireRequest] = []
@@ -181,10 +181,10 @@ async def wire_requests(
     limit: int = 100,
     decoded: bool = False,
 ) -> WireRequests:
-    """The requests that were recorded since POST /api/wire/record, the newest first.
+    """Lists the requests that were recorded since POST /api/wire/record, newest first.
 
     `client` is a whole client id, `api` a name such as JoinGroup, `topic` any part of a name, `before` a request's id.
-    `decoded` adds the `messages`, and searches everything however long that takes.
+    `decoded` adds the `messages`, and searches all requests without a time limit.
     """
     if not 1 <= limit <= _MAX_LISTED:
         raise ValueError(f"limit must be between 1 and {_MAX_LISTED}")
@@ -195,7 +195,10 @@ async def wire_requests(
 
 
 def _merged(parts: list[WireRequests], limit: int) -> WireRequests:
-    """Ends where the first broker's answer does, since that broker's older requests would be missing."""
+    """Merges the brokers' pages.
+
+    Stops where the first of them ends, or that broker's older requests would be missing.
+    """
     rows = sorted((row for part in parts for row in part.requests), key=lambda row: -row.id)
     ends = [part.older for part in parts if part.older] + ([rows[limit - 1].id] if len(rows) > limit else [])
     older = max(ends, default=None)
@@ -212,5 +215,5 @@ def _merged(parts: list[WireRequests], limit: int) -> WireRequests:
 
 @endpoint("GET", "/api/wire/request")
 async def wire_request(cluster: Cluster, broker: int, id: int) -> WireRequest:  # noqa: A002 (named as the field is)
-    """One recorded request with its `messages`."""
+    """Returns one recorded request with its `messages`."""
     return await cluster.brokers.call(broker, request_here, id)

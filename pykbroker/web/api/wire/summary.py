@@ -1,4 +1,4 @@
-"""What a request is about and how it ended, in one line."""
+"""Summarizes a request and its response in one line."""
 
 from collections.abc import Callable
 from functools import partial
@@ -30,7 +30,7 @@ class Summary(NamedTuple):
 
 
 async def decoding(read: Callable[[Exchange, "MetadataImage"], T], exchange: Exchange, image: "MetadataImage") -> T:
-    """Runs `read`, for a large exchange in a thread."""
+    """Calls `read` on the exchange. Uses a worker thread if the exchange is large."""
     work = partial(read, exchange, image)
     return await in_thread(work) if exchange.held > _MAX_BYTES_ON_LOOP else work()
 
@@ -40,7 +40,7 @@ def summarize(exchange: Exchange, image: "MetadataImage") -> Summary:
     of_request = Entries(f"{api}Request", exchange.version, image, getattr(request, "key_type", -1))
     of_response = Entries(f"{api}Response", exchange.version, image)
     asked = [] if request is None else list(of_request.places(request))
-    is_echo = api == "Produce" and request is not None  # its answer names the same partitions again
+    is_echo = api == "Produce" and request is not None  # a Produce response only repeats the request's partitions
     places = asked if response is None or is_echo else [*asked, *of_response.places(response)]
     code = first_error(response)
     error = error_of(code).name if code else None
@@ -75,7 +75,7 @@ def why_no_response(exchange: Exchange) -> str:
 
 
 def _subject(api: str, request: Any) -> str | None:
-    """For requests that name no topic or group."""
+    """Describes a Metadata request without topics, or a SaslHandshake. Returns None for other requests."""
     if request is None:
         return None
     if api == "Metadata" and not request.topics:

@@ -4,7 +4,7 @@ import { parseJson } from "./long.js";
 
 export const keepToken = (token) => sessionStorage.setItem("token", token);
 
-// Leaves out what is null or empty.
+// Leaves out parameters that are null or empty.
 export function queryOf(parameters = {}) {
   const text = (value) => (typeof value === "object" ? JSON.stringify(value) : value);
   const given = Object.entries(parameters).filter(([, value]) => value != null && value !== "");

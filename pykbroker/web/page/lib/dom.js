@@ -1,10 +1,10 @@
-// Elements from data. A string always becomes text, never markup.
+// Builds DOM elements. A string always becomes text, never markup.
 
 const SHAPES = new Set(["svg", "g", "path", "line", "rect", "circle", "text", "title"]);
 const handlersOf = new WeakMap();
 
 // h("td.n.dim", { title, onclick }, ...children). The attributes may be left out; null and false stand for nothing.
-// The attribute `key` tells show() which element of a list is which.
+// show() uses the attribute `key` to match the elements of a list.
 export function h(selector, ...children) {
   const [tag, ...classes] = selector.split(".");
   const element = SHAPES.has(tag)
@@ -24,7 +24,7 @@ export function h(selector, ...children) {
 }
 
 // Makes `parent` hold these children by changing only what differs, so focus, selection and typed text stay.
-// An element that is on the page may thus stand in for a new one: handlers use event.currentTarget.
+// An existing element may be reused instead of the new one, so handlers must use event.currentTarget.
 export function show(parent, ...children) {
   const old = new Map();
   for (const node of [...parent.childNodes].reverse()) {
@@ -55,7 +55,7 @@ function kindOf(node) {
 }
 
 function set(element, name, value) {
-  // The content security policy refuses the attribute, but not the property.
+  // The Content Security Policy blocks the attribute, but not the property.
   if (name === "style") element.style.cssText = value;
   else element.setAttribute(name, value);
 }

@@ -1,4 +1,4 @@
-// Figures as people read them.
+// Formats numbers, sizes and times for display.
 
 const whole = new Intl.NumberFormat("en", { maximumFractionDigits: 0 });
 const rough = (value) => (Math.abs(value) < 10 ? String(Number(value.toFixed(1))) : whole.format(value));

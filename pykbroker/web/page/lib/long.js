@@ -1,6 +1,6 @@
 // Keeps the digits of integers above 2^53, which JavaScript's numbers round.
 
-// Calculates as the nearest number, but is shown and sent with its exact digits.
+// A large integer. Arithmetic uses the nearest number, but it is shown and sent with its exact digits.
 export class Long extends Number {
   constructor(digits) {
     super(digits);

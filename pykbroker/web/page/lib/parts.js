@@ -1,4 +1,4 @@
-// What several views are made of.
+// Components that several views share.
 
 import { queryOf } from "./api.js";
 import { h, show } from "./dom.js";
@@ -15,7 +15,7 @@ export const button = (label, onclick, more) => h("button", { type: "button", on
 export const field = (label, control, hint) => h("label.field", h("span", label), control, hint && h("small", hint));
 
 // columns: [title, row => cell, classes]; "n" is for numbers, "wide" wraps, "hide" is left out on a phone.
-// `detail(row)` may give what an opened row shows below itself.
+// The optional `detail(row)` returns the content to show below an expanded row.
 export function table(label, columns, rows, { key, detail } = {}) {
   const line = (row, at) => {
     const [id, more] = [key ? key(row) : at, detail?.(row)];
@@ -29,7 +29,7 @@ export function table(label, columns, rows, { key, detail } = {}) {
     h("table", { "aria-label": label }, h("thead", head), h("tbody", rows.map(line))));
 }
 
-// An input whose text is part of the view's address.
+// An input whose text is stored in the view's URL.
 export function filter(view, name, label) {
   const oninput = (event) => view.set({ [name]: event.currentTarget.value, skip: null });
   return h("input", { type: "search", name, placeholder: label, "aria-label": label, value: view.query[name], oninput });
@@ -43,7 +43,7 @@ export function choice(view, name, label, choices) {
   return h("select", { name, "aria-label": label, onchange }, choices.map(option));
 }
 
-// For an endpoint that takes `skip` and `limit`.
+// Paging controls for an endpoint that takes `skip` and `limit`.
 export function pager(view, total, limit = 100) {
   const skip = Number(view.query.skip ?? 0);
   return (total > limit || skip > 0) && h("div.pager.tools",

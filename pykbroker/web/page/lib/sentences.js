@@ -7,11 +7,11 @@ import { clientLink, facts, groupLink, topicLink } from "./parts.js";
 const LEVELS = ["error", "warning", "info"];
 const rank = (event) => (event.ended ? LEVELS.length : LEVELS.indexOf(event.level));
 
-// A fresh answer would make the broker run all its rules for each question of the page.
+// Requesting fresh events would make the broker run all its rules at every poll.
 export const getEvents = (view) => view.get("events", { fresh: false });
 export const isProblem = (event) => !event.ended && event.level !== "info";
 
-// What is still open comes first, the worst at the top.
+// Open events come first, the most severe at the top.
 export function sentences(events, most = Infinity) {
   const sorted = events.toSorted((a, b) => rank(a) - rank(b) || b.time - a.time);
   return h("ul.sentences", sorted.slice(0, most).map(sentence));

@@ -1,4 +1,4 @@
-// What the function of a view gets. Everything that a view begins through it ends when the view is left.
+// The object that a view's function gets. All work started through it is cancelled when the user leaves the view.
 
 import { get } from "./api.js";
 import { h, show } from "./dom.js";
@@ -38,7 +38,7 @@ export class View {
     this.#wakers.forEach((wake) => wake());
   }
 
-  // Runs `work` now, after each pause and at each refresh(), never twice at once. A hidden tab asks nothing.
+  // Runs `work` now, after each pause and at each refresh(), never concurrently. A hidden tab does not poll.
   // `seconds` is a number, or a function that gives the next pause.
   async every(seconds, work) {
     while (!this.signal.aborted) {
@@ -64,7 +64,7 @@ export class View {
     } catch (error) {
       if (this.signal.aborted) return;
       if (error.status === undefined) reportError(error);
-      // The head of the page tells of a lost connection and asks for the token.
+      // The page's header reports a lost connection and prompts for the token.
       if (error.status !== 0 && error.status !== 401) this.#problems.set(work, error.message);
     }
     show(this.#alert, [...new Set(this.#problems.values())].map((message) => h("p", message)));

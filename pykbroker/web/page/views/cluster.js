@@ -1,4 +1,4 @@
-// Cluster: the brokers with their switches, and the partitions that lack replicas.
+// The Cluster view: the brokers with their stop and start buttons, and under-replicated partitions.
 
 import { post } from "../lib/api.js";
 import { h } from "../lib/dom.js";

@@ -1,4 +1,4 @@
-// What happened: every sentence that the brokers have told of late.
+// The "What happened" view: the brokers' recent diagnoses.
 
 import { h } from "../lib/dom.js";
 import { choice, empty, filter } from "../lib/parts.js";

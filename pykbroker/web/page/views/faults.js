@@ -73,7 +73,7 @@ async function switchOn(view, fault) {
 async function switchOff(view, id) {
   await post("faults/off", { id });
   toast("Switched off.");
-  // The button that has the focus is about to go.
+  // The focused button is about to be removed.
   document.querySelector("main").focus({ preventScroll: true });
   view.refresh();
 }

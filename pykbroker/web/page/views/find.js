@@ -1,4 +1,4 @@
-// The search of the head: topics, groups and clients by a part of their name, and a way to records with that key.
+// The header's search box: finds topics, groups and clients by name, and links to a search for records by key.
 
 import { h } from "../lib/dom.js";
 import { number } from "../lib/format.js";

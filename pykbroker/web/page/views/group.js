@@ -1,4 +1,4 @@
-// One group: how it is and why, its lag, its members and its offsets.
+// The view of one group: its health, lag, members and offsets.
 
 import { h } from "../lib/dom.js";
 import { number } from "../lib/format.js";

@@ -1,4 +1,4 @@
-// Groups: who consumes what, and how far behind each is.
+// The Groups view: each group's topics and lag.
 
 import { h } from "../lib/dom.js";
 import { number, rate } from "../lib/format.js";

@@ -1,4 +1,4 @@
-// Now: who writes, into which topics, and who reads them. Beside it what happened.
+// The Now view: producers, topics and consumers, with recent events alongside.
 
 import { h, show } from "../lib/dom.js";
 import { count, number, rate } from "../lib/format.js";
@@ -33,7 +33,7 @@ export default function (view) {
   });
 }
 
-// Lag alone causes no event, so such a group gets a sentence from its figures.
+// Lag alone causes no event, so the message for a lagging group is built from its numbers.
 function happenings(failing, events) {
   const ofGroup = (group) => h("li.error", { key: group.name }, "Group ", groupLink(group.name), ": ", progress(group));
   return [
@@ -77,7 +77,7 @@ const card = (key, isBad, ...rows) => h(`li.card.sheet${isBad ? ".bad" : ""}`, {
 const row = (left, right) => h("div.row", h("span", left), " ", right);
 const dim = (...text) => h("span.dim", text);
 
-// The lines in words, for screen readers and narrow screens.
+// Describes the connecting lines as text, for screen readers and narrow screens.
 function spoken(verb, topics) {
   const named = Object.entries(topics).map(([name, flows]) => (flows ? `${name} (${rate(flows)})` : name));
   return named.length > 0 && h("p.spoken.dim", `${verb} ${named.join(", ")}`);

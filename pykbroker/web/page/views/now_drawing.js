@@ -1,16 +1,16 @@
-// Where the cards of Now stand, and the lines between them.
+// Lays out the cards of the Now view, and draws the lines between them.
 
 import { h } from "../lib/dom.js";
 
-// The cards of the three columns. Clients stand beside their first topic, so that few lines cross.
-// Rates and trouble have no say in the order, so cards stay where they are.
+// Builds the three columns of cards. A client is placed next to its first topic, so that few lines cross.
+// Rates and problems do not affect the order, so the cards keep their places.
 export function arrange(writers, topics, readers) {
   const uses = (client, topic) => Object.hasOwn(client.topics, topic.name);
   const rank = (topic) => ([...writers, ...readers].some((client) => uses(client, topic)) ? Number(!topic.exists) : 2);
   const ordered = topics.toSorted((a, b) => rank(a) - rank(b));
   const beside = (clients, topic) => clients.filter((client) => ordered.find((one) => uses(client, one)) === topic);
   const columns = [[], [], []];
-  let top = 1; // a card spans two rows of the grid, so it can stand halfway between two others
+  let top = 1; // a card spans two grid rows, so it can be centered between two others
   for (const topic of ordered) {
     const band = [beside(writers, topic), [topic], beside(readers, topic)];
     const height = Math.max(...band.map((cards) => cards.length));
@@ -48,7 +48,7 @@ export function paths(picture, links) {
     return h(`path${flows ? "" : ".still"}${isBad ? ".bad" : ""}`, {
       key: ends.join(" > "),
       d: `M${left} ${middle(from)} C${half} ${middle(from)} ${half} ${middle(to)} ${right} ${middle(to)}`,
-      // The root keeps a trickle visible beside a flood.
+      // The square root keeps low rates visible next to high ones.
       "stroke-width": (1.5 + 14 * Math.sqrt(flows / most)).toFixed(1),
     });
   });

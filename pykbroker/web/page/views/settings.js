@@ -1,4 +1,4 @@
-// Settings: what a broker runs with, where each value comes from, and why one has no effect.
+// The Settings view: a broker's settings, their sources, and why some have no effect.
 
 import { h } from "../lib/dom.js";
 import { count } from "../lib/format.js";

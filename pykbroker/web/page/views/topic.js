@@ -1,4 +1,4 @@
-// One topic: its facts, what is wrong with it, its partitions and configs, and its records.
+// The view of one topic: its totals, problems, partitions, configs and records.
 
 import { h } from "../lib/dom.js";
 import { bytes, count, duration, number, rate } from "../lib/format.js";

@@ -1,4 +1,4 @@
-// Users: how clients log in, who is connected, and what each may do and use.
+// The Users view: authentication, connected clients, ACLs and quotas.
 
 import { h } from "../lib/dom.js";
 import { bytes, number } from "../lib/format.js";

@@ -1,4 +1,4 @@
-// Wire: the conversation of each client with the brokers, live or from a saved file.
+// The Wire view: each client's requests and responses, live or from a saved file.
 
 import { post } from "../lib/api.js";
 import { h } from "../lib/dom.js";
@@ -11,7 +11,7 @@ const PAGE = 60;
 
 export default function (view) {
   const wire = new Wire(view);
-  // Rows must not move away under someone who walks through them by keyboard.
+  // Rows must not move while the user navigates them by keyboard.
   view.element.addEventListener("focusin", ({ target }) => {
     if (!wire.isPaused && target.matches("tbody :focus-visible")) wire.pause();
   });
@@ -23,9 +23,9 @@ export default function (view) {
 class Wire {
   clients = { total: null, clients: [] };
   found = null;
-  asked = null; // the question that `found` answers
-  filters = null; // other filters lead back to the first page
-  pages = []; // where each page up to the shown one begins; empty while the list follows the brokers
+  asked = null; // the query whose result is in `found`
+  filters = null; // changing the filters returns to the first page
+  pages = []; // start of each page up to the current one; empty while the list is live
   opened = new Map();
   recordsAll = false;
   isSaving = false;
@@ -78,7 +78,7 @@ class Wire {
     if (this.opened.has(keyOf(row))) this.opened.set(keyOf(row), whole);
   }
 
-  // An opened request pauses the list, which would else carry it away.
+  // Opening a request pauses the list, so that new rows do not push it out of view.
   async toggle(row) {
     if (!this.opened.delete(keyOf(row))) {
       this.opened.set(keyOf(row), row);

@@ -1,4 +1,4 @@
-// How a group is, in a few words and in a sentence.
+// Describes a group's health, as a short label and as a sentence.
 
 import { h } from "../../lib/dom.js";
 import { about, count, rate } from "../../lib/format.js";

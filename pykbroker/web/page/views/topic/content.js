@@ -12,7 +12,7 @@ const hex = (bytes) => Array.from(bytes, (byte) => byte.toString(16).padStart(2,
 const bytesOf = (data) =>
   data.base64 ? Uint8Array.from(atob(data.base64), (one) => one.charCodeAt(0)) : new TextEncoder().encode(data);
 
-// Without a `format`, the content decides.
+// Without a `format`, it is detected from the content.
 export function content(field, format, isOpen) {
   if (!field?.size) return h("i.dim", field ? "empty" : "null");
   const bytes = bytesOf(field.data);

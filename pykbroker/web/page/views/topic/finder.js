@@ -30,7 +30,7 @@ export class Finder {
     this.restart();
   }
 
-  // Rows must not move away under someone who reads them.
+  // Rows must not move while the user reads them.
   get isHeld() {
     return Boolean(this.opened || document.querySelector(".records tbody :focus-visible"));
   }
@@ -67,7 +67,7 @@ export class Finder {
     this.#view.refresh();
   }
 
-  // The records from the first to the last of these rows, as they are now.
+  // Reloads the records from the first to the last of these rows.
   async #again(rows, cut) {
     const [{ partition }] = rows;
     const offsets = rows.map((row) => row.offset);
@@ -75,7 +75,7 @@ export class Finder {
     return (await this.#ask({ ...this.question, partition, ...range, cut, quick: true, oldest_first: true })).records;
   }
 
-  // Groups read on and transactions end while the rows are shown.
+  // Group offsets and transaction states can change while the rows are shown.
   async #update({ rows }) {
     const { opened, question: { topic } } = this;
     const groups = opened && await this.#view.get("topics/positions", { topic, partition: opened.partition });
@@ -134,7 +134,7 @@ export class Finder {
     if (!step.left || page.rows.length === ROWS) page.isSearching = page.isStopped = false;
   }
 
-  // One quick step back from the end, so the cost does not grow with the topic's rate. A slow one is rarer.
+  // Searches one quick step back from the end, so the cost is independent of the rate. Slow steps repeat less often.
   async #tail(page) {
     const began = performance.now();
     if (began < page.restsUntil) return;

@@ -14,7 +14,7 @@ const area = (name, rows, text) => h("textarea", { name, rows, spellcheck: "fals
 export const some = (names, link, most = 5) =>
   names.length > 0 && [commas(names.slice(0, most).map(link)), names.length > most && " and more"];
 
-// The broker gets a file's bytes, because it knows more encodings than File.text() does.
+// Files are sent as bytes, because the broker supports more encodings than File.text().
 function upload(file) {
   if (file.size > LARGEST_FILE) throw new Error("A file may have at most 10 MB here. pykbroker produce takes more.");
   return new Promise((resolve, reject) => {

@@ -34,7 +34,7 @@ export function clientFacts(name, client) {
   return facts(h("b", nameOf(name)), ...known);
 }
 
-// `opened` holds the opened requests by key, with their messages once those have come.
+// `opened` holds the expanded requests by key, with their messages once those are loaded.
 export function requestTable(rows, opened, showsClient, toggle) {
   const request = (row) => [
     row.is_before_gap && h("small.gap.amber", `later ${row.api} requests left out`),
@@ -78,7 +78,7 @@ function detail(row) {
   ];
 }
 
-// Strings and errors stand out, unless the text is so long that they would slow the page.
+// Highlights strings and errors, unless the text is so long that this would slow the page.
 function marked(text) {
   if (text.length > 50_000) return text;
   const pieces = text.split(/("(?:[^"\\\n]|\\.)*"|(?<=rrorCode: )-?[1-9]\d* \(\w+\))/);

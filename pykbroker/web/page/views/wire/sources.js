@@ -99,7 +99,7 @@ export class Saved {
   }
 }
 
-// Downloads the newest requests that fit, one a line, and returns a sentence about that.
+// Downloads the newest matching requests, one per line, and returns a status message.
 export async function save(source, wanted) {
   const [lines, errors] = [[], new Map()];
   let [found, size] = [{ older: wanted.before }, 0];
@@ -128,7 +128,7 @@ async function textOf(file) {
   return new TextDecoder({ 0xff: "utf-16le", 0xfe: "utf-16be" }[data[0]] ?? "utf-8").decode(data);
 }
 
-// The path of the first value that does not have its shape.
+// Returns the path of the first value that does not match the expected shape.
 function misfit(value, shape, path) {
   if (typeof shape === "string") return typeof value === shape ? null : path;
   if (!Array.isArray(shape)) {

@@ -7,7 +7,7 @@ import { getEvents, sentences } from "../lib/sentences.js";
 import { isFailing, members, progress, ruleWords, status } from "./group/words.js";
 import { arrange, linksOf, paths } from "./now_drawing.js";
 
-const MOST_SENTENCES = 6;
+const MAX_SENTENCES = 6;
 
 export default function (view) {
   const [picture, told] = [h("div.picture"), h("section.told")];
@@ -37,9 +37,9 @@ export default function (view) {
 function happenings(failing, events) {
   const ofGroup = (group) => h("li.error", { key: group.name }, "Group ", groupLink(group.name), ": ", progress(group));
   return [
-    failing.length > 0 && h("ul.sentences", { key: "failing" }, failing.slice(0, MOST_SENTENCES / 2).map(ofGroup)),
-    events.length > 0 && sentences(events, MOST_SENTENCES),
-    events.length > MOST_SENTENCES && h("a.dim", { href: "#events" }, `${events.length - MOST_SENTENCES} more`),
+    failing.length > 0 && h("ul.sentences", { key: "failing" }, failing.slice(0, MAX_SENTENCES / 2).map(ofGroup)),
+    events.length > 0 && sentences(events, MAX_SENTENCES),
+    events.length > MAX_SENTENCES && h("a.dim", { href: "#events" }, `${events.length - MAX_SENTENCES} more`),
     events.length + failing.length === 0 &&
       h("p.dim", "Nothing to report. When a client gets nothing or is refused, the broker says why here."),
   ];

@@ -8,7 +8,7 @@ import { zoneFor } from "../../lib/typed.js";
 
 const FORMS = "start, end, an age (10 min), a time (14:00), a date, an offset (1200), or each partition's last (-10)";
 const TYPING_PAUSE = 250;
-const MOST_ROWS = 100;
+const MAX_ROWS = 100;
 const COLUMNS = [
   ["Partition", (move) => `${move.topic} ${move.partition}`],
   ["From", (move) => number(move.old), "n"],
@@ -29,7 +29,7 @@ export function setOffsets(view, { summary: { name, topics, members } }) {
     if (edit !== edits) return;
     plan = answer.error ? null : answer;
     show(outcome, plan ? effect(plan.moves) : h("span.red", answer.error.message));
-    show(moves, plan && table("New offsets", COLUMNS, plan.moves.slice(0, MOST_ROWS)));
+    show(moves, plan && table("New offsets", COLUMNS, plan.moves.slice(0, MAX_ROWS)));
   }
 
   function oninput() {

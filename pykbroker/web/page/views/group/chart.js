@@ -5,14 +5,14 @@ import { about, clock, duration, number } from "../../lib/format.js";
 
 const COLOURS = ["blue", "green", "amber", "dim"];
 const DASHES = ["none", "7 3", "2 3"];
-const SHORTEST = 60; // seconds that the chart spans
+const MIN_SECONDS = 60; // seconds that the chart spans
 
 const stroke = (at, d) => h(`path.${COLOURS[at % 4]}`, { d, "stroke-dasharray": DASHES[at % 3] });
 
 export function chart({ lines, step, total, partitions }) {
   const known = lines.flatMap((line) => line.lags).filter((lag) => lag != null);
   if (!known.length) return null;
-  const [highest, steps] = [Math.max(...known), Math.max(lines[0].lags.length - 1, SHORTEST / step)];
+  const [highest, steps] = [Math.max(...known), Math.max(lines[0].lags.length - 1, MIN_SECONDS / step)];
   const [top, span] = [roundUp(highest), steps * step * 1000];
   const path = ({ lags }) => lags.map((lag, at) => {
     const point = `${steps - lags.length + 1 + at} ${(100 - (100 * lag) / top).toFixed(1)}`;

@@ -6,7 +6,7 @@ import { h } from "../../lib/dom.js";
 const TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"?|[{[]\s*[}\]]|[{}[\],:]|[^\s{}[\],:"]+/g;
 const CONTROL = /[\0-\x08\x0e-\x1a]/;
 const PREVIEW = 200;
-const MOST_COLOURED = 10_000;
+const MAX_COLOURED_TOKENS = 10_000;
 
 const hex = (bytes) => Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join(" ");
 const bytesOf = (data) =>
@@ -45,9 +45,9 @@ function json(text, isOpen) {
     if (token === ",") return token + (line(0) || " ");
     if (token === ":" || isWord(tokens[at + 1])) return `${token} `;
     const colour = tokens[at + 1] === ":" ? "dim" : token[0] === '"' ? "green" : "blue";
-    return tokens.length > MOST_COLOURED ? token : h(`span.${colour}`, token);
+    return tokens.length > MAX_COLOURED_TOKENS ? token : h(`span.${colour}`, token);
   });
-  return tokens.length > MOST_COLOURED ? parts.join("") : parts;
+  return tokens.length > MAX_COLOURED_TOKENS ? parts.join("") : parts;
 }
 
 function dump(bytes) {

@@ -6,8 +6,8 @@ import { count, number } from "../../lib/format.js";
 import { commas, dialog, download, field, href, notice, toast } from "../../lib/parts.js";
 import { configsOf, headersOf, numberOf } from "../../lib/typed.js";
 
-const LARGEST_FILE = 10e6;
-const LARGEST_SAVE = 200e6;
+const MAX_FILE_BYTES = 10e6;
+const MAX_SAVE_BYTES = 200e6;
 const input = (name, more) => h("input", { name, autocomplete: "off", ...more });
 const area = (name, rows, text) => h("textarea", { name, rows, spellcheck: "false" }, text);
 
@@ -16,7 +16,7 @@ export const some = (names, link, most = 5) =>
 
 // Files are sent as bytes, because the broker supports more encodings than File.text().
 function upload(file) {
-  if (file.size > LARGEST_FILE) throw new Error("A file may have at most 10 MB here. pykbroker produce takes more.");
+  if (file.size > MAX_FILE_BYTES) throw new Error("A file may have at most 10 MB here. pykbroker produce takes more.");
   return new Promise((resolve, reject) => {
     const reader = new FileReader();
     reader.onload = () => resolve({ base64: reader.result.split(",")[1] ?? "" });
@@ -109,7 +109,7 @@ export function save(question) {
       step = await post("records/save", { ...question, low: step.low, high: step.high });
       if (!box.open) return;
       file = new Blob([file, step.lines]);
-      if (file.size > LARGEST_SAVE) throw new Error("That is over 200 MB. Narrow the search, or run pykbroker save.");
+      if (file.size > MAX_SAVE_BYTES) throw new Error("That is over 200 MB. Narrow the search, or run pykbroker save.");
       show(progress, `${number((saved += step.records))} found, ${number(step.left)} still to search`);
     }
     download(`${question.topic}.jsonl`, file);

@@ -9,7 +9,7 @@ import { askForSchemas, save, some } from "./manage.js";
 
 const FORMATS = [["", "Detect format"], ...["Text", "JSON", "Avro", "Hex"].map((one) => [one.toLowerCase(), one])];
 const TAGS = { aborted: "aborted", open: "open transaction" };
-const LARGEST_CUT = 1_000_000;
+const MAX_CUT = 1_000_000;
 const tag = (word) => [h("b.records-tag.amber", word), " "];
 const idOf = (record) => record && `${record.partition} ${record.offset}`;
 
@@ -113,7 +113,7 @@ function detail(view, finder, { transaction }) {
     h("dl", part("Key", key), headers.map(([name, one]) => part(`Header ${name}`, one)), part("Value", value, format)),
     h("div.tools",
       record.is_cut && h("span.amber", "This is only the beginning."),
-      record.is_cut && record.cut < LARGEST_CUT && button("Show more", () => finder.open(finder.opened, LARGEST_CUT)),
+      record.is_cut && record.cut < MAX_CUT && button("Show more", () => finder.open(finder.opened, MAX_CUT)),
       value && button("Download value", saveValue),
       problem && [button("Give an Avro schema", () => askForSchemas(finder)), h("span.dim", problem)])];
 }

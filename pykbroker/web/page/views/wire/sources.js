@@ -6,8 +6,8 @@ import { download } from "../../lib/parts.js";
 
 const FORMAT = "pykbroker wire";
 const VERSION = 1;
-const MOST_SAVED = 5000;
-const LARGEST_FILE = 100e6;
+const MAX_SAVED = 5000;
+const MAX_FILE_BYTES = 100e6;
 
 const typed = (type, names) => Object.fromEntries(names.split(" ").map((name) => [name, type]));
 const REQUEST = {
@@ -52,7 +52,7 @@ export class Saved {
   static async read(file) {
     const refusal = (reason) => new Error(`${file.name} ${reason}.`);
     const foreign = refusal("is not a saved conversation. Open takes the files that Save writes");
-    if (file.size > LARGEST_FILE) throw refusal(`is larger than ${bytes(LARGEST_FILE)}`);
+    if (file.size > MAX_FILE_BYTES) throw refusal(`is larger than ${bytes(MAX_FILE_BYTES)}`);
     const text = await textOf(file);
     if (!text.trim()) throw refusal("is empty");
     let content;
@@ -104,14 +104,14 @@ export async function save(source, wanted) {
   const [lines, errors] = [[], new Map()];
   let [found, size] = [{ older: wanted.before }, 0];
   do {
-    const limit = Math.min(200, MOST_SAVED - lines.length);
+    const limit = Math.min(200, MAX_SAVED - lines.length);
     found = await source.requests({ ...wanted, before: found.older, limit, decoded: true });
     for (const row of found.requests) {
       lines.push(JSON.stringify(row));
       size += lines.at(-1).length;
       errors.set(row.client, (errors.get(row.client) ?? 0) + (row.error ? 1 : 0));
     }
-  } while (found.older != null && lines.length < MOST_SAVED && size < LARGEST_FILE / 4);
+  } while (found.older != null && lines.length < MAX_SAVED && size < MAX_FILE_BYTES / 4);
   if (!lines.length) return "There is no request to save.";
   const clients = (await source.clients(wanted.client, 1000)).clients
     .filter((one) => errors.has(one.name))

@@ -57,7 +57,7 @@ async def wait_for_event(cluster: Cluster, rule: str, *, timeout: float = 10.0) 
         return next((event for event in await _all_events(cluster, sweep=False) if event.rule == rule), None)
 
     await events(cluster)
-    return await cluster.wait(find, lambda: f"{rule} has told nothing", timeout)
+    return await cluster.wait(find, lambda: f"the rule {rule} has reported no event", timeout)
 
 
 @operation

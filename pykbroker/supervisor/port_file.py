@@ -44,7 +44,7 @@ def connect(path: str) -> socket.socket:
     with open(path, "rb") as file:
         found = re.fullmatch(rb"(\d{1,5}) (\w+) (\w+)\n", file.read())
     if found is None:
-        raise ConnectionRefusedError(errno.ECONNREFUSED, "no console has written this file", path)
+        raise ConnectionRefusedError(errno.ECONNREFUSED, "this is not a supervisor's port file", path)
     port, greeting, secret = found.groups()
     made = socket.create_connection((_HOST, int(port)), HANDSHAKE_TIMEOUT)
     try:
@@ -64,4 +64,4 @@ def _expect(connection: socket.socket, greeting: bytes) -> None:
     except TimeoutError:
         is_console = False
     if not is_console:
-        raise ConnectionRefusedError(errno.ECONNREFUSED, "the console does not answer on its port")
+        raise ConnectionRefusedError(errno.ECONNREFUSED, "the supervisor does not respond on its port")

@@ -73,7 +73,7 @@ def as_text(shown: Row) -> list[str]:
     lines = align(rows, gap=2)
     healthy = not shown["under_replicated"] and not shown["leaderless"]
     state = "all in sync" if healthy else (
-        f"{shown['under_replicated']} with copies missing from the ISR, {shown['leaderless']} without a leader"
+        f"{shown['under_replicated']} under-replicated, {shown['leaderless']} without a leader"
     )  # fmt: skip
     console = shown["console"]
     return [

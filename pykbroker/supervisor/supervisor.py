@@ -155,7 +155,7 @@ class Supervisor:
 
     def _refusal(self, number: int, verb: str) -> str:
         if self.is_stopping:
-            return f"the console is stopping: it will not {verb} anything"
+            return f"cannot {verb} a broker: the supervisor is shutting down"
         if number not in self.children:
             return f"there is no broker {number}, only 1 to {len(self.children)}"
         return ""
@@ -225,7 +225,7 @@ class Supervisor:
         effects: list[Effect] = []
         for child in starting:
             # A broker that is still starting has no data to lose, so it need not wait for its turn.
-            effects += [*self._answer(child, "the console is stopping"), *self._stop(child, now)]
+            effects += [*self._answer(child, "the supervisor is shutting down"), *self._stop(child, now)]
         return [*effects, *self._go_on_stopping(now)]
 
     def _go_on_stopping(self, now: float) -> list[Effect]:

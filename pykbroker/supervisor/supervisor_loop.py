@@ -51,7 +51,7 @@ if TYPE_CHECKING:
 LOG = logging.getLogger("pykbroker.console")
 # A request is one short line.
 _MAX_REQUEST = 4096
-_NOT_THE_OWNER = "only the owner of the data directory may command this console"
+_NOT_THE_OWNER = "only the owner of the data directory may control this supervisor"
 
 
 class SupervisorLoop:
@@ -150,7 +150,7 @@ class SupervisorLoop:
         try:
             await self._node.run(ready)
         except BrokerFailure as error:
-            LOG.critical("The console stops: %s", error)
+            LOG.critical("The supervisor is stopping: %s", error)
             self._code = BROKEN
         self.nursery.cancel_scope.cancel()
 
@@ -160,9 +160,9 @@ class SupervisorLoop:
                 self._may_signal_follow = False
                 continue
             if self._supervisor.is_stopping:
-                LOG.warning("%s: killing what still runs; the next start recovers the logs", name)
+                LOG.warning("%s: killing the remaining brokers; the next start recovers the logs", name)
             else:
-                LOG.info("%s: stopping the brokers in order; a second signal kills them", name)
+                LOG.info("%s: stopping the brokers gracefully; a second signal kills them", name)
             self._do(self._supervisor.shut_down(trio.current_time()))
 
     async def _watch_deadlines(self) -> None:
@@ -241,7 +241,7 @@ class SupervisorLoop:
             return child.state is State.STARTING and not child.is_being_killed
 
         def say() -> None:
-            LOG.info("Waiting for broker %d of an earlier console, which still stops", child.number)
+            LOG.info("Waiting for broker %d of an earlier supervisor to stop", child.number)
 
         if await wait_for_end(self._plan.folder(f"broker-{child.number}"), is_wanted, say):
             self.controller.broker_died(child.number)

@@ -29,7 +29,7 @@ def check(token: str | None, request: Request) -> None:
         return
     if token is not None:
         if not has_token:
-            advice = "send the header Authorization: Bearer TOKEN, with --http-token or what `pykbroker open` tells"
+            advice = "send the header Authorization: Bearer TOKEN, with the token from --http-token or `pykbroker open`"
             raise HttpError(401, advice, (("WWW-Authenticate", "Bearer"),))
     # Prevents DNS rebinding: a foreign page could resolve its own host name to this machine.
     elif not is_loopback(re.sub(r":[0-9]+$", "", host).strip("[]")):

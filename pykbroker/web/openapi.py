@@ -14,7 +14,7 @@ from pykbroker.web.messages import STREAM
 _TEXT = {"type": "string"}
 _ERROR = {
     "type": "object",
-    "properties": {"error": _TEXT, "message": _TEXT, "code": {"type": "integer", "description": "Of a KafkaError."}},
+    "properties": {"error": _TEXT, "message": _TEXT, "code": {"type": "integer", "description": "Kafka error code."}},
     "required": ["error", "message"],
 }
 _OF_A_KIT = {"parameters": [{"name": "kit", "in": "path", "required": True, "schema": _TEXT}]}
@@ -24,12 +24,12 @@ def document(catalog: Mapping[str, Entry]) -> Schema:
     kit = shape_of(FreshKit).schema
     paths: Schema = {
         "/api/kits": {
-            "get": _operation("list_kits", "The fresh kits that run.", None, {"type": "array", "items": kit}),
+            "get": _operation("list_kits", "Lists the running fresh kits.", None, {"type": "array", "items": kit}),
             "post": _operation("create_kit", "Starts fresh brokers.", shape_of(KitOptions).schema, kit, "201"),
         },
         "/api/kits/{kit}": {
             **_OF_A_KIT,
-            "delete": _operation("delete_kit", "Ends the brokers and removes their data.", None, {"type": "null"}),
+            "delete": _operation("delete_kit", "Stops the brokers and deletes their data.", None, {"type": "null"}),
         },
     }
     for name, entry in catalog.items():
@@ -77,13 +77,13 @@ def _telling(prefix: str) -> dict[str, Schema]:
     items = {"events": event | {"properties": event["properties"] | {"broker": number}}, "about": _TEXT}
     items["similar"] = _TEXT
     lists = {name: {"type": "array", "items": one} for name, one in (items | {"absent_brokers": number}).items()}
-    events = _operation(f"{prefix}list_events", "What was told of late, the newest last.", None, lists["events"])
+    events = _operation(f"{prefix}list_events", "Lists the recent diagnoses, newest last.", None, lists["events"])
     fresh = {"type": "boolean", "default": True, "description": "false is cheaper, and up to a second behind."}
     events["parameters"] = [{"name": "fresh", "in": "query", "schema": fresh}]
     answer = {"type": "object", "properties": lists}
-    why = _operation(f"{prefix}why", "What is wrong now, the worst first; for a name, how it is.", None, answer)
+    why = _operation(f"{prefix}why", "Lists current problems, worst first. Describes `name`.", None, answer)
     why["parameters"] = [{"name": "name", "in": "query", "schema": _TEXT}]
-    stream = _operation(f"{prefix}stream_events", "The open events, then each that is told or ends.", None, _TEXT)
+    stream = _operation(f"{prefix}stream_events", "Streams open events, then new and ended ones.", None, _TEXT)
     stream["responses"]["200"]["content"] = {STREAM: {"schema": _TEXT}}
     stream["parameters"] = [{"name": "requests", "in": "query", "schema": {"type": "boolean"}}]
     return {"events": events, "events/stream": stream, "why": why}

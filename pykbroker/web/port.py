@@ -77,7 +77,7 @@ class HttpPort:
             try:
                 await serve_site(self._sockets, "pykbroker.web.site", self.page.token, get_cluster)
             except Exception:  # e.g. no file descriptors left for an import; the broker must keep running
-                LOG.exception("The HTTP port has failed, and begins again")
+                LOG.exception("The HTTP port has failed and will be restarted")
             await trio.sleep(_RETRY_DELAY)
 
 

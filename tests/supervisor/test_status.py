@@ -58,7 +58,7 @@ def test_for_a_person() -> None:
     assert "MiB" in lines[1]
     assert "fenced" in lines[2]
     assert "died (ended by signal 9)" in lines[3]
-    assert lines[4] == "1 partitions: 1 with copies missing from the ISR, 0 without a leader"
+    assert lines[4] == "1 partitions: 1 under-replicated, 0 without a leader"
     assert lines[5].endswith("; cluster a-cluster")
 
 

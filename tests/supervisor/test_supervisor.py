@@ -112,7 +112,7 @@ def test_what_cannot_be_done_is_refused() -> None:
     supervisor.exited(1, 0, 0.0)
     assert supervisor.kill(1, REQUEST) == [Answer(REQUEST, "broker 1 is stopped: it has no process")]
     supervisor.shut_down(0.0)
-    assert supervisor.start(1, REQUEST) == [Answer(REQUEST, "the console is stopping: it will not start anything")]
+    assert supervisor.start(1, REQUEST) == [Answer(REQUEST, "cannot start a broker: the supervisor is shutting down")]
 
 
 def test_a_kill_overtakes_a_stop() -> None:

@@ -39,8 +39,8 @@ REPLICATION = Table[TopicStats](
     ("server_brokertopicmetrics_replicationbytesout_total", "To followers.", lambda one: one.replication_bytes_out),
     ("server_replicamanager_isrshrinks_total", "ISRs that this leader shrank.", lambda one: one.isr_shrinks),
     ("server_replicamanager_isrexpands_total", "ISRs that this leader expanded.", lambda one: one.isr_expands),
-    ("server_replicamanager_failedisrupdates_total", "ISR changes refused.", lambda one: one.failed_isr_updates),
-    ("controller_controllerstats_uncleanleaderelections_total", "Won here.", lambda one: one.unclean_elections),
+    ("server_replicamanager_failedisrupdates_total", "ISR changes rejected.", lambda one: one.failed_isr_updates),
+    ("controller_controllerstats_uncleanleaderelections_total", "Elections won.", lambda one: one.unclean_elections),
 )
 REQUESTS = Table[int]("kafka_network_requestmetrics_", ("request", "version"), ("requests_total", "Requests.", int))
 LISTENER = Table[int](
@@ -53,13 +53,13 @@ NETWORK = Table[NetworkMetrics](
     (),
     ("connections_opened_total", "Connections accepted.", lambda one: one.connections_opened),
     ("connections_rejected_total", "Connections beyond max.connections.per.ip.", lambda one: one.connections_rejected),
-    ("failed_authentications_total", "Clients that could not log in.", lambda one: one.failed_authentications),
-    ("malformed_frames_total", "Connections closed for what they sent.", lambda one: one.malformed_frames),
+    ("failed_authentications_total", "Failed authentications.", lambda one: one.failed_authentications),
+    ("malformed_frames_total", "Connections closed for a bad request.", lambda one: one.malformed_frames),
 )
 STATE = Table[LogManager](
     "kafka_",
     (),
-    ("server_kafkaserver_brokerstate", "3 is running; a broker in another state tells nothing.", lambda _: _RUNNING),
+    ("server_kafkaserver_brokerstate", "3 (running). Other states are not reported.", lambda _: _RUNNING),
     ("log_logmanager_offlinelogdirectorycount", "Failed directories.", lambda logs: len(logs.offline_directory_ids)),
 )
 GROUPS = Table[Counter[str]](

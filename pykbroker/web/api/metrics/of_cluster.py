@@ -11,8 +11,8 @@ from pykbroker.metadata.topics import NO_LEADER, PartitionImage
 from pykbroker.pending import pause_after
 from pykbroker.web.api.metrics.table import Packed, Row, Table, pack
 
-BROKERS = Table[int]("kafka_", (), ("brokers", "Brokers that clients are told of.", int))
-BROKER = Table[int]("kafka_", ("id", "address"), ("broker_info", "1 for each broker that clients are told of.", int))
+BROKERS = Table[int]("kafka_", (), ("brokers", "Brokers advertised to clients.", int))
+BROKER = Table[int]("kafka_", ("id", "address"), ("broker_info", "1 for each broker advertised to clients.", int))
 TOPIC = Table[int]("kafka_topic_", ("topic",), ("partitions", "Partitions of the topic.", int))
 PARTITION = Table[PartitionImage](
     "kafka_topic_partition_",

@@ -4,17 +4,17 @@ import { h } from "../lib/dom.js";
 import { number } from "../lib/format.js";
 import { clientLink, groupLink, href, topicLink } from "../lib/parts.js";
 
-const MOST = 20;
+const MAX_MATCHES = 20;
 
 export default function (view) {
   view.every(10, async () => {
     const { match = "" } = view.query;
-    const ask = (path) => view.get(path, { match, limit: MOST });
+    const ask = (path) => view.get(path, { match, limit: MAX_MATCHES });
     const [topics, groups, clients, all] = await Promise.all([
       ask("topics"),
       ask("groups"),
       ask("clients"),
-      view.get("topics", { limit: MOST }),
+      view.get("topics", { limit: MAX_MATCHES }),
     ]);
     const byKey = (name) => h("a", { href: href("topic", { name, key: match }) }, `in ${name}`);
     view.show(

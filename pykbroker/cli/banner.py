@@ -4,7 +4,7 @@ import sys
 from collections.abc import Sequence
 
 from pykbroker import __version__
-from pykbroker.cli.directories import shown, wiping
+from pykbroker.cli.directories import shown, wipe_command
 from pykbroker.observability.line_writer import say
 from pykbroker.web.port import Page
 
@@ -32,7 +32,7 @@ def greet(
 
 def _and_then(directories: Sequence[str]) -> str:
     try:
-        command = wiping(directories)
+        command = wipe_command(directories)
     except OSError:  # one of several disks has failed, which is already logged
         return ""
     return "" if command is None else f"; {command} then wipes the data"

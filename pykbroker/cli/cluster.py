@@ -6,7 +6,7 @@ from argparse import ArgumentParser, Namespace
 from collections.abc import Sequence
 from typing import Any
 
-from pykbroker.cli.directories import at_home, usual_directory
+from pykbroker.cli.directories import default_directory, expand_home
 from pykbroker.cli.output import as_json, run_quietly
 from pykbroker.cli.parser import Parser
 from pykbroker.system.exit_codes import BROKEN, MISUSED
@@ -23,7 +23,7 @@ stop, kill and start wait until the action is complete."""
 
 def default_cluster_directory() -> str:
     """Returns the default data directory of a cluster, which is next to that of a single broker."""
-    return usual_directory("pykbroker-cluster")
+    return default_directory("pykbroker-cluster")
 
 
 def main(arguments: Sequence[str]) -> int:
@@ -38,7 +38,7 @@ def _parser() -> ArgumentParser:
     parser.add_argument(
         "--data-dir",
         metavar="DIR",
-        type=at_home,
+        type=expand_home,
         default=default_cluster_directory(),
         help="select the cluster that stores its data in DIR (default: the same as for serve --brokers)",
     )
@@ -54,7 +54,9 @@ def _run(options: Namespace) -> int:
     try:
         answer = ask(options.data_dir, options.command, options.broker)
     except (FileNotFoundError, ConnectionRefusedError):
-        print(f"pykbroker cluster: no supervisor runs on {options.data_dir}: {_way()}", file=sys.stderr)
+        print(
+            f"pykbroker cluster: no supervisor runs on {options.data_dir}: {_no_supervisor_advice()}", file=sys.stderr
+        )
         return MISUSED
     except OSError as error:
         print(f"pykbroker cluster: {options.data_dir}: {error.strerror or error}", file=sys.stderr)
@@ -62,7 +64,7 @@ def _run(options: Namespace) -> int:
     return _show(answer, options)
 
 
-def _way() -> str:
+def _no_supervisor_advice() -> str:
     """Returns the advice to print if no supervisor runs. Other running clusters are only listed, not contacted."""
     from pykbroker.cli.directories import shown
     from pykbroker.supervisor.socket_path import listening

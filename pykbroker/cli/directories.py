@@ -23,12 +23,12 @@ _OWN = (
 _FOLDERS = {r".+-\d+": ("partition.metadata", "quorum-state"), r"broker-\d+|controller": ("meta.properties",)}
 
 
-def usual_directory(name: str) -> str:
+def default_directory(name: str) -> str:
     """Returns `name` under the user's data directory. The path begins with ~ if the home directory is unknown."""
-    return at_home(os.path.join(terminal.data_home(), name))
+    return expand_home(os.path.join(terminal.data_home(), name))
 
 
-def at_home(path: str) -> str:
+def expand_home(path: str) -> str:
     """Expands `~` and `~user`, which a shell does not do in --data-dir=~/kafka. An existing directory is kept as is."""
     return os.path.expanduser(path) if path.startswith("~") and not os.path.isdir(path) else path
 
@@ -58,7 +58,7 @@ def with_home(config: "BrokerConfig") -> "BrokerConfig":
     if not written:
         return config
     return config.with_overrides(
-        {name: ",".join(at_home(path.strip()) for path in text.split(",")) for name, text in written.items()}
+        {name: ",".join(expand_home(path.strip()) for path in text.split(",")) for name, text in written.items()}
     )
 
 
@@ -80,7 +80,7 @@ def shown(path: str) -> str:
     return terminal.for_shell(os.path.abspath(path))
 
 
-def wiping(paths: Iterable[str]) -> str | None:
+def wipe_command(paths: Iterable[str]) -> str | None:
     """Returns the shell command that removes the directories, or None if they also contain foreign files."""
     # Symbolic links are resolved, because rm would remove only the link.
     real = list(dict.fromkeys(os.path.realpath(path) for path in paths))

@@ -16,7 +16,7 @@ FOLDER = os.path.join(os.path.dirname(os.path.dirname(__file__)), "manual")
 # Longer lines are hard to read, however wide the terminal.
 MAX_WIDTH = 100
 # How many pages to suggest when the search word appears only in their text.
-MANY = 3
+MAX_SUGGESTED_PAGES = 3
 _SUFFIX = ".md"
 FIRST = ("demo.md", "start.md")
 USAGE = """\
@@ -117,7 +117,7 @@ def advice(wanted: str, pages: Sequence[Page]) -> str:
     counts = {page.name: page.text.lower().count(word) for page in pages}
     tell = sorted(filter(counts.get, counts), key=lambda name: -counts[name])
     if tell:
-        return f"no page {wanted!r}, but the word is in: {', '.join(tell[:MANY])}"
+        return f"no page {wanted!r}, but the word is in: {', '.join(tell[:MAX_SUGGESTED_PAGES])}"
     meant = get_close_matches(word, [*names, *program.NAMES], cutoff=0.7)
     way = f"did you mean {meant[0]}?" if meant else f"there are {', '.join(names)}"
     return f"no page {wanted!r}; {way}"

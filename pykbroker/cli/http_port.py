@@ -6,7 +6,7 @@ import re
 from argparse import Namespace
 from typing import TYPE_CHECKING
 
-from pykbroker.cli.directories import at_home
+from pykbroker.cli.directories import expand_home
 from pykbroker.config.errors import ConfigError
 
 if TYPE_CHECKING:
@@ -55,7 +55,7 @@ def read_token(option: str | None, flag: str = "--http-token") -> str | None:
         return None
     if text.startswith("@"):
         try:
-            with open(at_home(text[1:]), "rb") as file:
+            with open(expand_home(text[1:]), "rb") as file:
                 saved = file.read(2**16)
         except OSError as error:
             raise ConfigError(f"{source} {text}: {error.strerror}") from None

@@ -8,7 +8,7 @@ CODE_INDENT = "    "
 _BOLD, _CODE, _END = "\x1b[1m", "\x1b[36m", "\x1b[0m"
 _ESCAPE = re.compile(r"\x1b\[[0-9;]*m")
 # Placeholder for a non-breaking space.
-_STICKY = "\x00"
+_NON_BREAKING_SPACE = "\x00"
 _SPAN = re.compile(r"`(?P<code>[^`]+)`|\*\*(?P<bold>.+?)\*\*|\[(?P<text>[^]]+)\]\((?P<target>[^)\s]+)\)")
 _ITEM = re.compile(r"(?P<indent> *)(?P<mark>[-*]|\d+[.)]) +(?P<text>.*)")
 _FENCE = re.compile(r" *(```|~~~)")
@@ -128,7 +128,11 @@ class _Renderer:
         if found["code"]:
             words = found["code"].split(" ")
             # Each word is coloured separately, so that a line can break between words.
-            return _STICKY.join(_in(_CODE, words)) if self._style.is_coloured else f"`{_STICKY.join(words)}`"
+            return (
+                _NON_BREAKING_SPACE.join(_in(_CODE, words))
+                if self._style.is_coloured
+                else f"`{_NON_BREAKING_SPACE.join(words)}`"
+            )
         if found["bold"]:
             bold = self._inline(found["bold"])
             return " ".join(_in(_BOLD, bold.split(" "))) if self._style.is_coloured else bold
@@ -147,13 +151,13 @@ def _wrapped(text: str, width: int) -> list[str]:
     """Wraps text at spaces. A code span is broken only if it is wider than `width`."""
     lines: list[str] = []
     for word in text.split():
-        parts = [word] if _length(word) <= width else word.split(_STICKY)
+        parts = [word] if _length(word) <= width else word.split(_NON_BREAKING_SPACE)
         for part in parts:
             if lines and _length(lines[-1]) + 1 + _length(part) <= width:
                 lines[-1] += f" {part}"
             else:
                 lines.append(part)
-    return [line.replace(_STICKY, " ") for line in lines] or [""]
+    return [line.replace(_NON_BREAKING_SPACE, " ") for line in lines] or [""]
 
 
 def _cells(line: str) -> list[str]:
@@ -178,7 +182,7 @@ def _aligned(rows: Sequence[Sequence[str]], style: Style) -> list[str]:
 class _Column:
     def __init__(self, cells: Sequence[str]) -> None:
         self.width = max(map(_length, cells))
-        words = " ".join(cells).replace(_STICKY, " ").split()
+        words = " ".join(cells).replace(_NON_BREAKING_SPACE, " ").split()
         self.longest_word = max(map(_length, words), default=0)
 
 

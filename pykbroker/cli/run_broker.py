@@ -146,7 +146,7 @@ def _ready(
 ) -> None:
     if offer is not None:
         offer([f"[{host}]:{port}" if ":" in host else f"{host}:{port}"])
-    spare_the_garbage_collector()
+    freeze_startup_objects()
     on_ready(host, port)
 
 
@@ -213,7 +213,7 @@ async def read_input(descriptor: int) -> bytes:
     return await trio.to_thread.run_sync(os.read, descriptor, 4096, abandon_on_cancel=True, limiter=own)
 
 
-def spare_the_garbage_collector() -> None:
+def freeze_startup_objects() -> None:
     """Excludes startup objects from garbage collection, and collects rarely because requests leave no cycles."""
     gc.freeze()
     gc.set_threshold(*GC_THRESHOLDS)

@@ -13,11 +13,11 @@ import trio
 
 from pykbroker.admin.plan import CONTROLLER, MAX_BROKERS, Plan
 from pykbroker.cli.cluster import default_cluster_directory
-from pykbroker.cli.directories import at_home, need_home, shown, temporary_directory
+from pykbroker.cli.directories import expand_home, need_home, shown, temporary_directory
 from pykbroker.cli.http_port import open_port
 from pykbroker.cli.main import main
-from pykbroker.cli.run_broker import STOP_LINE, format_fresh_for, read_input, spare_the_garbage_collector
-from pykbroker.cli.serve import forget_clients, secured_by
+from pykbroker.cli.run_broker import STOP_LINE, format_fresh_for, freeze_startup_objects, read_input
+from pykbroker.cli.serve import remove_client_files, secured_by
 from pykbroker.config.environment import cluster_id
 from pykbroker.config.errors import ConfigError
 from pykbroker.config.parse import given, load
@@ -72,7 +72,7 @@ def _secure(plan: Plan, secured: "Secured") -> Plan:
 def _directory(options: Namespace) -> Iterator[str]:
     """Yields the cluster's data directory, a temporary one with --ephemeral. Raises ConfigError."""
     if not options.ephemeral:
-        chosen = at_home(options.data_dir) if options.data_dir is not None else default_cluster_directory()
+        chosen = expand_home(options.data_dir) if options.data_dir is not None else default_cluster_directory()
         if "," in chosen:
             raise ConfigError(f"--data-dir {chosen}: a cluster has one directory, and its name may have no comma")
         yield os.path.abspath(need_home(chosen))
@@ -194,11 +194,11 @@ def _announce(
     secured: "Secured | None" = None,
     page: Page | None = None,
 ) -> None:
-    spare_the_garbage_collector()
+    freeze_startup_objects()
     joined = ",".join(addresses)
     for_clients: list[str] = []
     if secured is None:
-        forget_clients(plan.directory)
+        remove_client_files(plan.directory)
     else:
         from pykbroker.node.client_files import write_client_files
 

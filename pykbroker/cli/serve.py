@@ -9,7 +9,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from pykbroker import __version__
-from pykbroker.cli.directories import at_home, data_dir, need_home, shown, usual_directory, with_home
+from pykbroker.cli.directories import data_dir, default_directory, expand_home, need_home, shown, with_home
 from pykbroker.cli.parser import Parser
 from pykbroker.system.exit_codes import MISUSED
 
@@ -57,7 +57,11 @@ def parser() -> Parser:
         "--ephemeral", action="store_true", help="store data in a temporary directory, deleted on exit"
     )
     result.add_argument(
-        "--config", "-c", metavar="FILE", type=at_home, help="read settings from FILE, e.g. Kafka's server.properties"
+        "--config",
+        "-c",
+        metavar="FILE",
+        type=expand_home,
+        help="read settings from FILE, e.g. Kafka's server.properties",
     )
     result.add_argument(
         "--set",
@@ -182,7 +186,7 @@ def secured_by(options: Namespace) -> "Secured | None":
     return secured
 
 
-def forget_clients(directory: str) -> None:
+def remove_client_files(directory: str) -> None:
     """Removes the client configuration files that an earlier start with --tls or --user wrote."""
     from pykbroker.log.directory.log_dir import CLIENT_FILES
 
@@ -282,11 +286,11 @@ def _listener(options: Namespace, environ: Mapping[str, str], protocol: str) -> 
     if protocol != "PLAINTEXT":
         result.append(f"security.inter.broker.protocol={protocol}")
         if written is not None and "listeners" in written.texts:
-            _tell_what_counts(written.texts["listeners"], listener)
+            _warn_listeners_ignored(written.texts["listeners"], listener)
     return [*result, f"listeners={listener}"]
 
 
-def _tell_what_counts(written: str, listener: str) -> None:
+def _warn_listeners_ignored(written: str, listener: str) -> None:
     from logging import getLogger
 
     told = "listeners=%s is ignored with --tls and --user, which open only %s; change it with --host and --port"
@@ -314,7 +318,7 @@ def _written(file: str | None, environ: Mapping[str, str], settings: Sequence[st
 
 
 def default_data_directory() -> str:
-    return usual_directory("pykbroker")
+    return default_directory("pykbroker")
 
 
 def _announce(
@@ -335,7 +339,7 @@ def _announce(
 
         for_clients = write_client_files(secured, address)
     if secured is None and not is_ephemeral:
-        forget_clients((config.log_dirs or config.log_dir)[0])
+        remove_client_files((config.log_dirs or config.log_dir)[0])
     say(f"pykbroker ready: {address}", sys.stdout)
     if sys.stderr.isatty():
         from pykbroker.cli.banner import greet

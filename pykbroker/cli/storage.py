@@ -6,7 +6,7 @@ from argparse import ArgumentParser, Namespace
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
-from pykbroker.cli.directories import at_home, with_home
+from pykbroker.cli.directories import expand_home, with_home
 from pykbroker.cli.output import run_quietly
 from pykbroker.cli.parser import Parser
 from pykbroker.system.exit_codes import BROKEN, MISUSED
@@ -29,14 +29,14 @@ exit code: 0 formatted; 1 I/O error; 2 rejected before anything was written"""
 
 def format_main(arguments: Sequence[str]) -> int:
     options = _format_parser().parse_args(arguments)
-    return run_quietly(lambda: _refusing("format", lambda: _format(options)))
+    return run_quietly(lambda: _report_errors("format", lambda: _format(options)))
 
 
 def info_main(arguments: Sequence[str]) -> int:
     parser = Parser("pykbroker info", "Shows whether a node's log directories are formatted, and their ids.")
     _add_settings(parser)
     options = parser.parse_args(arguments)
-    return run_quietly(lambda: _refusing("info", lambda: _info(_load(options))))
+    return run_quietly(lambda: _report_errors("info", lambda: _info(_load(options))))
 
 
 def random_uuid_main(arguments: Sequence[str]) -> int:
@@ -98,7 +98,7 @@ def _format_parser() -> ArgumentParser:
 
 def _add_settings(parser: ArgumentParser) -> None:
     parser.add_argument(
-        "--config", "-c", metavar="FILE", type=at_home, required=True, help="read the node's server.properties"
+        "--config", "-c", metavar="FILE", type=expand_home, required=True, help="read the node's server.properties"
     )
     parser.add_argument(
         "--set",
@@ -121,7 +121,7 @@ def _load(options: Namespace) -> "BrokerConfig":
     return with_home(load(options.config, os.environ, options.settings, runs_here=False))
 
 
-def _refusing(command: str, work: Callable[[], int]) -> int:
+def _report_errors(command: str, work: Callable[[], int]) -> int:
     from pykbroker.config.errors import ConfigError
     from pykbroker.log.directory.log_dir import LogDirError
 

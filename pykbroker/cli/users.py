@@ -5,7 +5,7 @@ from argparse import ArgumentTypeError
 from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
-from pykbroker.cli.directories import at_home
+from pykbroker.cli.directories import expand_home
 from pykbroker.config.errors import ConfigError
 from pykbroker.config.sources.text_file import decode
 
@@ -51,7 +51,7 @@ def _is_line(text: str) -> bool:
 
 def _from_file(name: str, path: str) -> str:
     try:
-        with open(at_home(path), "rb") as file:
+        with open(expand_home(path), "rb") as file:
             text, guessed = decode(file.read())
         if not guessed:
             return text.removesuffix("\n").removesuffix("\r")

@@ -14,14 +14,14 @@ from collections.abc import Iterator
 from contextlib import closing
 from typing import TYPE_CHECKING
 
-from pykbroker.cli.client.library import hush_closing, lack
+from pykbroker.cli.client.library import lack, suppress_close_errors
 from pykbroker.cli.output import is_coloured, run_quietly
 from pykbroker.cli.parser import Parser
 
 if TYPE_CHECKING:
     from pykbroker.demo.stage import Stage
 
-_WIDEST = 100
+_MAX_WIDTH = 100
 
 
 def main(arguments: list[str]) -> int:
@@ -51,13 +51,13 @@ def _run(options: Namespace) -> int:
     from pykbroker.demo.stage import Stage
 
     logging.getLogger("kafka").setLevel(logging.CRITICAL + 1)  # clients log each retry while a broker is down
-    hush_closing()
+    suppress_close_errors()
     _say("Starting three brokers and a shop…")
     try:
         with started(options.port, options.http_port) as cluster, closing(Stage(cluster)) as stage:
             stage.open()
             _greet(stage, opens_browser=not options.no_browser)
-            code = _converse(stage)
+            code = _command_loop(stage)
             _say("Closing the shop and removing its data…")
     except (DemoError, KafkaError) as error:
         print(f"pykbroker demo: {error}", file=sys.stderr)
@@ -85,7 +85,7 @@ def _greet(stage: "Stage", *, opens_browser: bool) -> None:
         threading.Thread(target=open_browser, args=[stage.cluster.page], daemon=True).start()
 
 
-def _converse(stage: "Stage") -> int:
+def _command_loop(stage: "Stage") -> int:
     """Runs commands until `quit` or the end of input. Returns 1 if a piped command has failed, otherwise 0."""
     from pykbroker.demo import commands
     from pykbroker.demo.cluster import DemoError
@@ -125,7 +125,7 @@ def _lines() -> Iterator[str]:
 
 def _say(*paragraphs: str) -> None:
     """Prints paragraphs. On a terminal they are wrapped, and text in backticks is bold."""
-    width = min(shutil.get_terminal_size().columns - 1, _WIDEST)
+    width = min(shutil.get_terminal_size().columns - 1, _MAX_WIDTH)
     for text in paragraphs:
         if sys.stdout.isatty():
             text = textwrap.fill(text, max(width, 20), break_long_words=False, break_on_hyphens=False)

@@ -13,7 +13,7 @@ from kafka.errors import CommitFailedError, KafkaError, KafkaTimeoutError, Rebal
 Order = dict[str, Any]
 CUSTOMERS = ("ada", "ben", "chen", "dana", "emil", "farah", "gus", "hana", "ivo", "june", "kofi", "lena")
 PRICES = {"tea": 6, "mug": 9, "honey": 7, "teapot": 24, "kettle": 39}
-PASSING = (CommitFailedError, KafkaTimeoutError, RebalanceInProgressError)
+TRANSIENT_ERRORS = (CommitFailedError, KafkaTimeoutError, RebalanceInProgressError)
 
 
 def new_order(number: int) -> Order:
@@ -60,7 +60,7 @@ def serve(consumer: KafkaConsumer, handle: Callable[[Order], None], stop: Event)
                     is_uncommitted = False
             except KafkaError as error:
                 # Retry after a broker failure or a rebalance.
-                if not (error.retriable or isinstance(error, PASSING)):
+                if not (error.retriable or isinstance(error, TRANSIENT_ERRORS)):
                     raise
                 stop.wait(0.2)
 

@@ -39,7 +39,7 @@ from pykbroker.services import Services
 if TYPE_CHECKING:
     from pykbroker.quota.quota_managers import QuotaManagers, Usage
 
-LARGEST_CONTROL_REQUEST = 8 * 1024 * 1024  # bytes; the limit for every request except Produce
+MAX_CONTROL_REQUEST_BYTES = 8 * 1024 * 1024  # bytes; the limit for every request except Produce
 _CARRIES_RECORDS = frozenset((ApiKey.PRODUCE,))
 
 _API_VERSIONS = int(ApiKey.API_VERSIONS)
@@ -158,8 +158,8 @@ class Session:
         api = self.apis.get(key)
         if api is None:
             raise MalformedFrame(f"request of {size} bytes for API key {key}, which is not served")
-        if size > LARGEST_CONTROL_REQUEST and key not in _CARRIES_RECORDS:
-            raise MalformedFrame(f"{api.name} request of {size} bytes, more than {LARGEST_CONTROL_REQUEST}")
+        if size > MAX_CONTROL_REQUEST_BYTES and key not in _CARRIES_RECORDS:
+            raise MalformedFrame(f"{api.name} request of {size} bytes, more than {MAX_CONTROL_REQUEST_BYTES}")
 
     def begin(self, frame: memoryview, received_at: float, usage: "Usage | None" = None) -> "Answer | Later":
         """Starts a request. Returns the response frame, None for no response, or a Later.

@@ -29,9 +29,9 @@ from pykbroker.network.memory_budget import Claim, MemoryBudget
 from pykbroker.network.receive_buffer import ReceiveBuffer
 from pykbroker.network.response_writer import ResponseWriter
 from pykbroker.network.transport import Part, Transport
-from pykbroker.network.turn_loop import IDLE, MORE, WAITS, Seat, TurnLoop
+from pykbroker.network.turn_loop import IDLE, MORE, WAITS, ConnectionSlot, TurnLoop
 from pykbroker.network.turns import SLICE
-from pykbroker.network.unread_responses import UnreadAnswers
+from pykbroker.network.unread_responses import UnreadResponses
 from pykbroker.observability.metrics import NetworkMetrics
 from pykbroker.observability.repeats import once
 
@@ -110,7 +110,7 @@ class SharedState:
         self.clock = clock
         self.budget = budget
         self.pool = BufferPool()
-        self.unread = UnreadAnswers()
+        self.unread = UnreadResponses()
         self.max_frame = max_frame
         self.on_slow = on_slow
         self.metrics = NetworkMetrics()
@@ -150,7 +150,7 @@ class Connection:
         self._buffer = ReceiveBuffer(shared.pool, shared.budget, self._claim, shared.max_frame)
         self._writer = ResponseWriter(transport)
         self._scope = trio.CancelScope()
-        self._seat: Seat | None = None
+        self._seat: ConnectionSlot | None = None
         # State that a turn hands to the connection's task: a delayed request, a wait for memory, more input, EOF.
         self._begun: Suspended | None = None
         self._granted: trio.Event | None = None

@@ -43,7 +43,7 @@ class BindError(OSError):
         return str(self.strerror)
 
 
-class _HalfTaken(OSError):
+class _PartlyInUse(OSError):
     """The port is free on one of the listener's addresses but in use on another."""
 
     def __init__(self, host: str, port: int) -> None:
@@ -63,7 +63,7 @@ def bind(host: str, port: int, backlog: int = BACKLOG) -> list[socket.socket]:
         try:
             return _bind_all(host, port, backlog)
         except OSError as error:
-            if not (attempts and isinstance(error, _HalfTaken)):
+            if not (attempts and isinstance(error, _PartlyInUse)):
                 raise BindError(error.errno, _explain(host, port, error)) from error
 
 
@@ -76,7 +76,7 @@ def _bind_all(host: str, port: int, backlog: int) -> list[socket.socket]:
                 sockets.append(_listen(family, address, bound, backlog))
             except OSError as error:
                 if sockets and error.errno == errno.EADDRINUSE:
-                    raise _HalfTaken(address, bound) from error
+                    raise _PartlyInUse(address, bound) from error
                 if not sockets or error.errno not in _NO_SUCH_FAMILY:
                     raise
     except OSError:
@@ -255,7 +255,7 @@ def addresses_of(host: str) -> list[tuple[int, str]]:
     return list(dict.fromkeys((int(family), str(address[0])) for family, _, _, _, address in found))
 
 
-def _is_answered(family: int, host: str, port: int) -> bool:
+def _is_listening(family: int, host: str, port: int) -> bool:
     """Returns whether a process already accepts connections at this address and port."""
     with socket.socket(family, socket.SOCK_STREAM) as client:
         client.settimeout(0.05)  # local connects are immediate, but Windows takes seconds to report a refusal
@@ -263,7 +263,7 @@ def _is_answered(family: int, host: str, port: int) -> bool:
 
 
 def _listen(family: int, host: str, port: int, backlog: int) -> socket.socket:
-    if ports.ALLOWS_OVERLAPPING_BINDS and port and _is_answered(family, host, port):
+    if ports.ALLOWS_OVERLAPPING_BINDS and port and _is_listening(family, host, port):
         raise OSError(errno.EADDRINUSE, os.strerror(errno.EADDRINUSE))
     listening = socket.socket(family, socket.SOCK_STREAM)
     OPEN_SOCKETS.add(listening)
@@ -299,7 +299,7 @@ def is_loopback(host: str) -> bool:
 
 def _explain(host: str, port: int, error: OSError) -> str:
     where = _shown(host or "0.0.0.0", port)
-    if isinstance(error, _HalfTaken):
+    if isinstance(error, _PartlyInUse):
         who, way = _explain_use(error.address[1])
         return f"{_shown(*error.address)} is in use by {who}, which some clients of {where} would reach; {way}"
     if error.errno == errno.EADDRINUSE:

@@ -37,7 +37,7 @@ _LARGE: Final = 1 << 20
 _INT32: Final = Struct(">i")
 
 
-class Patience(NamedTuple):
+class ConnectTimeout(NamedTuple):
     """The connection setup timeout in seconds: the initial value, and the maximum after failures (KIP-601)."""
 
     first: float = 10.0
@@ -55,7 +55,7 @@ class SocketChannel:
         where: Endpoint | tuple[str, int],
         client_id: str,
         max_response: int = MAX_RESPONSE,
-        patience: Patience = Patience(),  # noqa: B008 - immutable
+        patience: ConnectTimeout = ConnectTimeout(),  # noqa: B008 - immutable
         security: NodeSecurity | None = None,
     ) -> None:
         """`max_response` is the maximum response size in bytes. If `security` is None, uses plaintext."""
@@ -276,7 +276,7 @@ def connector(config: "BrokerConfig", security: NodeSecurity | None = None) -> "
     """Returns a channel factory for this config. Pass `security` if the TLS or SASL settings can change later."""
     first, longest = config.socket_connection_setup_timeout_ms, config.socket_connection_setup_timeout_max_ms
     return partial(
-        SocketChannel, patience=Patience(first / 1000, longest / 1000), security=security or NodeSecurity(config)
+        SocketChannel, patience=ConnectTimeout(first / 1000, longest / 1000), security=security or NodeSecurity(config)
     )
 
 

@@ -13,7 +13,7 @@ from pykbroker.network.memory_budget import Claim, MemoryBudget
 from pykbroker.verify import ENABLED as VERIFY
 
 _INT32 = Struct(">i")
-_NEXT_TO_NOTHING = 16 * 1024  # an idle connection copies a partial frame up to this size and releases its buffer
+_MAX_COPIED_BYTES = 16 * 1024  # an idle connection copies a partial frame up to this size and releases its buffer
 _GROWTH = 4
 LEARNED_LIMIT = 2 * 1024 * 1024  # the largest buffer allocated in advance, based on the previous frame
 
@@ -100,7 +100,7 @@ class ReceiveBuffer:
         left = self.end - self.start
         if not left:
             self.settle(now)
-        elif left <= _NEXT_TO_NOTHING:
+        elif left <= _MAX_COPIED_BYTES:
             self._swap(memoryview(bytearray(left)))
             if self._claim.held:  # otherwise the next large frame would seem to have its memory already
                 self._budget.release(self._claim, now)
@@ -136,7 +136,7 @@ class ReceiveBuffer:
         if view is None:
             return
         left = self.end - self.start
-        if left > _NEXT_TO_NOTHING:
+        if left > _MAX_COPIED_BYTES:
             self._budget.hold(self._claim, len(view), now)
             return
         self._rest = bytes(view[self.start : self.end])

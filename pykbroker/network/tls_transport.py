@@ -19,11 +19,11 @@ from pykbroker.network.transport import Bytes, set_options
 _HEADER: Final = 5  # bytes in a TLS record header: type, version, length
 _START: Final = 256  # bytes that hold the header of a request sent without TLS
 _RECORD: Final = 16 * 1024  # maximum payload bytes of a TLS record
-_AT_ONCE: Final = 32 * 1024  # bytes passed to OpenSSL at a time, because its buffers never shrink
+_MAX_FEED_BYTES: Final = 32 * 1024  # bytes passed to OpenSSL at a time, because its buffers never shrink
 _OVERHEAD: Final = 256  # bytes that encryption may add to a record
 _GROUP: Final = 32  # records passed to OpenSSL at a time; also the limit for records without data
 # Bytes to encrypt (about 0.1 ms) before other tasks run. Also the read size for file regions.
-_SHARE: Final = 256 * 1024
+_MAX_TURN_BYTES: Final = 256 * 1024
 _PIECES_OF_A_FILE: Final = 4  # reads of a file region between yields to the event loop, even for a fast client
 
 
@@ -38,7 +38,7 @@ class TlsWork:
 
     def __init__(self) -> None:
         self.turn = trio.Lock()
-        self.received = memoryview(bytearray(_SHARE + _HEADER + _OVERHEAD))
+        self.received = memoryview(bytearray(_MAX_TURN_BYTES + _HEADER + _OVERHEAD))
 
 
 class TlsTransport:
@@ -154,7 +154,7 @@ class TlsTransport:
     def _give(self, data: memoryview) -> memoryview:
         """Passes the first few records to OpenSSL, even if the last is incomplete, and returns the remaining bytes."""
         position, end, count = self._body, len(data), 0
-        while position + _HEADER <= end and count < _GROUP and position < _AT_ONCE:
+        while position + _HEADER <= end and count < _GROUP and position < _MAX_FEED_BYTES:
             position += _HEADER + (data[position + 3] << 8 | data[position + 4])
             count += 1
         self._barren += count
@@ -211,11 +211,11 @@ class TlsTransport:
 
     def send(self, data: Bytes, flags: int = 0, /) -> int:
         """Encrypts and sends like socket.send. The next call must start with the bytes that were not accepted."""
-        view, total = memoryview(data)[:_SHARE], 0
+        view, total = memoryview(data)[:_MAX_TURN_BYTES], 0
         try:
             while total < len(view):
                 if not self._sealed:
-                    self._taken = self._tls.write(view[total : total + _AT_ONCE])
+                    self._taken = self._tls.write(view[total : total + _MAX_FEED_BYTES])
                 self._send_sealed(flags)
                 total += self._taken
         except BlockingIOError:
@@ -245,7 +245,7 @@ class TlsTransport:
         file_fd, position, end = region.file.fileno(), region.position, region.position + region.length
         pieces = 0
         while position < end:
-            data = memoryview(await read_piece(file_fd, min(_SHARE, end - position), position))
+            data = memoryview(await read_piece(file_fd, min(_MAX_TURN_BYTES, end - position), position))
             if not data:
                 raise FileCutShort(f"segment file ends {end - position} bytes before the end of the region")
             position += len(data)

@@ -19,9 +19,9 @@ from pykbroker.system import ARRIVALS, ENDS, open_epoll
 if TYPE_CHECKING:
     from pykbroker.system.epoll import Epoll
 
-_BUNCH = 1024  # maximum epoll events per pass
+_MAX_EVENTS = 1024  # maximum epoll events per pass
 # Seconds to keep polling for requests before yielding. A round trip through Trio costs as much as one or two requests.
-_LOOKS_AGAIN: Final = 0.0003
+_POLL_AGAIN_SECONDS: Final = 0.0003
 
 # Results of a turn. IDLE: all input is handled. MORE: the time slice ran out. WAITS: the task must take over.
 IDLE: Final = 0
@@ -45,7 +45,7 @@ class Client(Protocol):
     def held_the_loop(self, seconds: float) -> None: ...
 
 
-class Seat(Account):
+class ConnectionSlot(Account):
     """The turn loop's state for one connection."""
 
     __slots__ = ("client", "has_asked", "task", "was_called")
@@ -77,8 +77,8 @@ class TurnLoop:
     def __init__(self, clock: Clock, epoll: "Epoll") -> None:
         self._clock = clock
         self._epoll = epoll
-        self._seats: dict[int, Seat] = {}
-        self._turns: Turns[Seat] = Turns()
+        self._seats: dict[int, ConnectionSlot] = {}
+        self._turns: Turns[ConnectionSlot] = Turns()
         self._is_asleep = False
 
     @property
@@ -86,19 +86,19 @@ class TurnLoop:
         """Clients that have sent something and not had a turn yet."""
         return self._turns.newcomers
 
-    def join(self, client: Client) -> Seat:
+    def join(self, client: Client) -> ConnectionSlot:
         """Registers a connection with the loop. Raises OSError."""
         fd = client.fileno()
         self._epoll.register(fd, ARRIVALS)
-        seat = self._seats[fd] = Seat(client, self._clock.monotonic())
+        seat = self._seats[fd] = ConnectionSlot(client, self._clock.monotonic())
         return seat
 
-    def leave(self, seat: Seat) -> None:
+    def leave(self, seat: ConnectionSlot) -> None:
         fd = seat.client.fileno()
         self._epoll.unregister(fd)
         del self._seats[fd]
 
-    async def serve(self, seat: Seat, has_more: bool) -> None:
+    async def serve(self, seat: ConnectionSlot, has_more: bool) -> None:
         """Sleeps while the loop serves the connection, until the connection has to wait for something.
 
         Re-raises an exception from a turn. `has_more` means that input is already pending.
@@ -126,12 +126,12 @@ class TurnLoop:
                 except trio.ClosedResourceError:
                     pass  # _ask() woke it
                 self._is_asleep = False
-            ends = self._clock.monotonic() + _LOOKS_AGAIN
+            ends = self._clock.monotonic() + _POLL_AGAIN_SECONDS
             # Poll again only after several requests. After a single one, another is rarely ready.
             while self._give_turns() > 1 and self._clock.monotonic() < ends:
                 pass
 
-    def _ask(self, seat: Seat) -> None:
+    def _ask(self, seat: ConnectionSlot) -> None:
         seat.was_called = False
         if seat.has_asked:
             return
@@ -145,7 +145,7 @@ class TurnLoop:
     def _look(self) -> None:
         """Polls for input and EOF, and queues those connections for a turn."""
         seats = self._seats
-        for fd, events in self._epoll.poll(0, _BUNCH):
+        for fd, events in self._epoll.poll(0, _MAX_EVENTS):
             seat = seats[fd]
             if events & ENDS:
                 seat.client.peer_has_ended = True
@@ -158,7 +158,7 @@ class TurnLoop:
         """Runs one pass. Returns the number of connections served, or 0 if a connection's task was woken."""
         self._look()
         turns, monotonic = self._turns, self._clock.monotonic
-        served: list[tuple[Seat, int]] = []
+        served: list[tuple[ConnectionSlot, int]] = []
         has_woken = False
         now = monotonic()
         turns.begin_pass(now)

@@ -19,7 +19,7 @@ class Reader(Protocol):
     def close(self, why: str) -> None: ...
 
 
-class UnreadAnswers:
+class UnreadResponses:
     """Tracks unsent responses. `size` is their total bytes in memory, excluding file regions."""
 
     def __init__(self, limit: int = DEFAULT_LIMIT) -> None:

@@ -96,7 +96,7 @@ class Broker:
         self._static = config
         self._stop = trio.Event()
         self.wait_until_stopping = self._stop.wait
-        self._farewell = trio.CancelScope()
+        self._shutdown_scope = trio.CancelScope()
         self._failure: str | None = None
         self._starting = trio.CancelScope()
         self._lifecycle: LifecycleLoop | None = None
@@ -187,7 +187,7 @@ class Broker:
     def endpoint_for(self, ctx: "RequestContext", node_id: int) -> tuple[str, int]:
         if node_id == self.node_id:
             advertised = None if self._advertised is None else self._advertised.get(ctx.listener_name)
-            if advertised is None or _is_sent_away(ctx, *advertised):
+            if advertised is None or _is_unreachable_for_local_client(ctx, *advertised):
                 return ctx.local_host, ctx.local_port
             return advertised
         broker = self.image.brokers.get(node_id)
@@ -320,13 +320,13 @@ class Broker:
     def abandon(self) -> None:
         """Stops the broker like stop(), but skips the controlled shutdown with the controller."""
         self._stop.set()
-        self._farewell.cancel()
+        self._shutdown_scope.cancel()
 
     def _fail(self, reason: str) -> None:
         """Stops the broker without a controlled shutdown, and makes run() raise BrokerFailure."""
         self._failure = self._failure or reason
         self._starting.cancel()
-        self._farewell.cancel()  # a controlled shutdown may already be waiting for the controller
+        self._shutdown_scope.cancel()  # a controlled shutdown may already be waiting for the controller
         self._stop.set()
 
     def _on_directory_failure(self, path: str) -> None:
@@ -488,9 +488,9 @@ class Broker:
             await self.why.conclude()
             if self.config.controlled_shutdown_enable and self._failure is None:
                 self.replicas.begin_controlled_shutdown()
-                with self._farewell:
+                with self._shutdown_scope:
                     await lifecycle.controlled_shutdown()
-                    await self._source.take_leave()
+                    await self._source.finish_shutdown()
             self._shared.publisher.close()
             self.groups.runtime.close()
             self.transactions.runtime.close()
@@ -591,7 +591,7 @@ def _import_share_services() -> None:
     import pykbroker.share.share_services_loop  # noqa: F401
 
 
-def _is_sent_away(ctx: "RequestContext", host: str, port: int) -> bool:
+def _is_unreachable_for_local_client(ctx: "RequestContext", host: str, port: int) -> bool:
     """Returns whether a local client would be sent to an IP address that this machine lacks, such as a router's."""
     if port != ctx.local_port or not is_loopback(ctx.client_host) or is_loopback(host):
         return False

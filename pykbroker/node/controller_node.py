@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from pykbroker.log.files import Files
 
 # Seconds that requests in progress get to complete during shutdown.
-PATIENCE = 1.0
+SHUTDOWN_TIMEOUT = 1.0
 
 
 class ControllerNode:
@@ -66,7 +66,7 @@ class ControllerNode:
                 self.is_serving = True
                 on_ready(*self._first_address())
                 await self._stop.wait()
-                await self.server.stop_serving(PATIENCE)
+                await self.server.stop_serving(SHUTDOWN_TIMEOUT)
                 system.cancel_scope.cancel()
             self.server.close()
         if self._failure is not None:

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from pykbroker.protocol.embedded.voters import VotersRecord
 
 # Seconds to wait at shutdown for the other brokers to fetch the latest metadata.
-FAREWELL = 3.0
+FINAL_FETCH_TIMEOUT = 3.0
 
 
 class ControllerServer:
@@ -151,7 +151,7 @@ class ControllerServer:
         await self._server.run(task_status)
         self._stopped.set()
 
-    async def take_leave(self) -> None:
+    async def finish_shutdown(self) -> None:
         """Waits until the active brokers have fetched all metadata, including that this broker is fenced.
 
         They could not learn it later, while the only controller is down.
@@ -159,7 +159,7 @@ class ControllerServer:
         if self._server is None:
             return
         controller = self.controller
-        with trio.move_on_after(FAREWELL):
+        with trio.move_on_after(FINAL_FETCH_TIMEOUT):
             while not controller.leader_state.have_all(b.id for b in controller.image.brokers.values() if b.is_active):
                 await controller.leader_state.next_fetch.wait()
 

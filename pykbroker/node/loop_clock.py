@@ -7,7 +7,7 @@ import trio
 from pykbroker.clock import SystemClock
 
 # The most seconds that one event loop iteration may count. Any more is treated as a suspension of the process.
-LONGEST_TURN = 1.0
+MAX_ITERATION_SECONDS = 1.0
 
 
 class LoopClock(trio.abc.Clock):
@@ -25,7 +25,7 @@ class LoopClock(trio.abc.Clock):
 
     def current_time(self) -> float:
         now = SystemClock.monotonic()
-        if now - self._asked_at > LONGEST_TURN:
+        if now - self._asked_at > MAX_ITERATION_SECONDS:
             now = self._after_a_pause(now)
         self._asked_at = now
         return now
@@ -36,7 +36,7 @@ class LoopClock(trio.abc.Clock):
 
     def _after_a_pause(self, now: float) -> float:
         """Excludes the time by which the loop overslept its deadline, and returns the corrected time."""
-        latest = max(self._asked_at, self._deadline) + LONGEST_TURN
+        latest = max(self._asked_at, self._deadline) + MAX_ITERATION_SECONDS
         if now > latest:
             SystemClock.leave_out(now - latest)
         return min(now, latest)

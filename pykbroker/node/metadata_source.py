@@ -22,7 +22,7 @@ class MetadataSource(Protocol):
     @property
     def link(self) -> "ControllerLink": ...
 
-    async def take_leave(self) -> None:
+    async def finish_shutdown(self) -> None:
         """Waits until the other brokers no longer need this node to learn that its broker is fenced."""
 
     def close(self) -> None:

@@ -102,7 +102,7 @@ class ObserverServer:
             else:
                 self._shared.fail(f"it cannot follow the metadata any longer: {error}")
 
-    async def take_leave(self) -> None:
+    async def finish_shutdown(self) -> None:
         """Does nothing, because the remote controllers inform the other brokers."""
 
     def close(self) -> None:

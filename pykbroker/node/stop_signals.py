@@ -10,7 +10,7 @@ from pykbroker import system
 from pykbroker.system import terminal
 
 # Seconds within which a second signal is ignored, because some launchers forward one that the terminal already sent.
-MOMENT = 0.5
+DUPLICATE_SIGNAL_SECONDS = 0.5
 
 
 @contextmanager
@@ -25,7 +25,7 @@ def stop_signals() -> "Iterator[AsyncIterator[str]]":
         for number in system.STOP_SIGNALS
         if number != system.HANG_UP or signal.getsignal(number) is not signal.SIG_IGN
     ]
-    wishes: _Wishes | None = None
+    wishes: _StopRequests | None = None
     system.block_signals(numbers)  # block the signals so that none is lost while handlers change
     # Trio restores the handlers that it finds, so the signals are ignored after the receiver closes.
     handlers = {number: signal.signal(number, signal.SIG_IGN) for number in numbers}
@@ -33,7 +33,7 @@ def stop_signals() -> "Iterator[AsyncIterator[str]]":
         with trio.open_signal_receiver(*numbers) as received:
             system.unblock_signals(numbers)
             terminal.outlive_window()
-            wishes = _Wishes(received)
+            wishes = _StopRequests(received)
             yield wishes
     finally:
         if wishes is None or wishes.first is None:
@@ -41,14 +41,14 @@ def stop_signals() -> "Iterator[AsyncIterator[str]]":
                 signal.signal(number, handler)
 
 
-class _Wishes:
+class _StopRequests:
     """Iterates over received signals, skipping duplicates. `first` is the time of the first signal."""
 
     def __init__(self, received: AsyncIterator[int]) -> None:
         self.first: float | None = None
         self._received = received
 
-    def __aiter__(self) -> "_Wishes":
+    def __aiter__(self) -> "_StopRequests":
         return self
 
     async def __anext__(self) -> str:
@@ -57,6 +57,6 @@ class _Wishes:
             now = trio.current_time()
             if self.first is None:
                 self.first = now
-            elif number == system.HANG_UP or now < self.first + MOMENT:
+            elif number == system.HANG_UP or now < self.first + DUPLICATE_SIGNAL_SECONDS:
                 continue
             return signal.Signals(number).name

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from pykbroker.cli.directories import shown, temporary_directory, wiping
+from pykbroker.cli.directories import shown, temporary_directory, wipe_command
 from pykbroker.config.errors import ConfigError
 
 
@@ -45,12 +45,12 @@ def test_a_path_can_be_pasted_into_a_shell(home: Path, monkeypatch: pytest.Monke
 def test_a_path_that_no_terminal_shows_is_one_line_without_a_command(home: Path) -> None:
     (home / "a\nb").mkdir()
     assert shown(f"{home}/a\nb") == r"~/'a\nb'"
-    assert wiping([f"{home}/a\nb"]) is None
+    assert wipe_command([f"{home}/a\nb"]) is None
 
 
 @pytest.mark.program("rm")
 def test_the_command_wipes_the_data(home: Path, data: Path) -> None:
-    command = wiping([str(data), f"{data}/"])
+    command = wipe_command([str(data), f"{data}/"])
     assert command == "rm -r ~/'my data'"
     subprocess.run(command, shell=True, check=True)
     assert not data.exists()
@@ -63,20 +63,20 @@ def test_what_a_broker_leaves_is_its_own(tmp_path: Path) -> None:
     with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True) as process:
         assert process.stdout is not None
         assert process.stdout.readline().startswith("pykbroker ready")
-        while_it_runs = wiping([str(folder)])
+        while_it_runs = wipe_command([str(folder)])
         process.terminate()
-    assert while_it_runs == wiping([str(folder)]) == "rm -r ~/data"
+    assert while_it_runs == wipe_command([str(folder)]) == "rm -r ~/data"
 
 
 def test_of_a_link_the_data_are_wiped(home: Path, data: Path) -> None:
     os.symlink(data, home / "link")
-    assert wiping([str(home / "link")]) == "rm -r ~/'my data'"
+    assert wipe_command([str(home / "link")]) == "rm -r ~/'my data'"
 
 
 @pytest.mark.parametrize("name", ["thesis.txt", "src/", "backup-2024/", ".git/"])
 def test_what_lies_among_other_files_is_not_wiped_whole(name: str, data: Path) -> None:
     (data / name).mkdir() if name.endswith("/") else (data / name).touch()
-    assert wiping([str(data)]) is None
+    assert wipe_command([str(data)]) is None
 
 
 def test_a_cluster_has_one_directory_to_wipe(home: Path) -> None:
@@ -84,7 +84,7 @@ def test_a_cluster_has_one_directory_to_wipe(home: Path) -> None:
         (home / "cluster" / name).mkdir(parents=True)
         (home / "cluster" / name / "meta.properties").touch()
     (home / "cluster" / ".lock").touch()
-    assert wiping([f"{home}/cluster"]) == "rm -r ~/cluster"
+    assert wipe_command([f"{home}/cluster"]) == "rm -r ~/cluster"
 
 
 def test_no_place_for_temporary_files_is_one_line(monkeypatch: pytest.MonkeyPatch) -> None:

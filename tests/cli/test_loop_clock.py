@@ -6,7 +6,7 @@ from typing import ClassVar
 import pytest
 
 from pykbroker.clock import SystemClock
-from pykbroker.node.loop_clock import LONGEST_TURN, LoopClock
+from pykbroker.node.loop_clock import MAX_ITERATION_SECONDS, LoopClock
 
 
 class Machine:
@@ -46,12 +46,12 @@ def test_nothing_runs_out_while_the_process_is_stopped(machine: Machine) -> None
     clock.current_time()
     clock.deadline_to_sleep_time(100.5)  # it sleeps, and would wake for this
     machine.now += 8 * 3600
-    assert clock.current_time() == 100.5 + LONGEST_TURN
-    assert machine.clock().monotonic() == 100.5 + LONGEST_TURN, "the broker's other times agree"
+    assert clock.current_time() == 100.5 + MAX_ITERATION_SECONDS
+    assert machine.clock().monotonic() == 100.5 + MAX_ITERATION_SECONDS, "the broker's other times agree"
     machine.now += 0.25
-    assert clock.current_time() == 100.75 + LONGEST_TURN
+    assert clock.current_time() == 100.75 + MAX_ITERATION_SECONDS
     machine.now += 15
-    assert clock.current_time() == 100.75 + 2 * LONGEST_TURN, "stopped a second time, while it worked"
+    assert clock.current_time() == 100.75 + 2 * MAX_ITERATION_SECONDS, "stopped a second time, while it worked"
 
 
 def test_an_event_that_comes_early_is_no_stop(machine: Machine) -> None:
@@ -66,5 +66,5 @@ def test_a_loop_without_rest_goes_on_ageing(machine: Machine) -> None:
     clock = LoopClock()
     clock.current_time()
     for turn in range(1, 10):
-        machine.now += 1.5 * LONGEST_TURN
-        assert clock.current_time() == 100 + turn * LONGEST_TURN
+        machine.now += 1.5 * MAX_ITERATION_SECONDS
+        assert clock.current_time() == 100 + turn * MAX_ITERATION_SECONDS

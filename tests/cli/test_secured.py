@@ -8,7 +8,7 @@ from types import SimpleNamespace
 import pytest
 
 from pykbroker.cli import serve
-from pykbroker.cli.directories import wiping
+from pykbroker.cli.directories import wipe_command
 from pykbroker.cli.serve import load_config, parser, secured_by
 from pykbroker.config.broker_config import BrokerConfig
 from pykbroker.config.errors import ConfigError
@@ -203,7 +203,7 @@ def test_all_that_is_written_is_wiped_with_the_data(tmp_path: Path, monkeypatch:
     secured, _ = configured("--tls", "--user", "alice:x", "--data-dir", str(tmp_path / "d"))
     write_client_files(secured, "localhost:1")
     assert {path.name for path in (tmp_path / "d").iterdir() if path.is_file()} == FOR_CLIENTS
-    assert wiping([str(tmp_path / "d")]) == "rm -r ~/d"
+    assert wipe_command([str(tmp_path / "d")]) == "rm -r ~/d"
 
 
 def test_files_of_an_earlier_start_are_renewed_or_removed(tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
@@ -249,7 +249,7 @@ def test_a_file_that_a_person_has_changed_stays(tmp_path: Path, caplog: pytest.L
         f"{tmp_path}: client.properties: edited by hand, so not overwritten; delete a file to regenerate it"
     ]
     start("newer")
-    serve.forget_clients(str(tmp_path))
+    serve.remove_client_files(str(tmp_path))
     assert [path.name for path in tmp_path.iterdir()] == ["client.properties"]
     assert theirs.read_bytes() == changed
     start("newest")

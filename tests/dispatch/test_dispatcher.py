@@ -13,7 +13,7 @@ import trio.testing
 from pykbroker.dispatch.dispatcher import Dispatcher
 from pykbroker.dispatch.responses import Suspended
 from pykbroker.dispatch.served import FORWARDED, SERVED, TELEMETRY, advertised
-from pykbroker.dispatch.session import LARGEST_CONTROL_REQUEST, Session
+from pykbroker.dispatch.session import MAX_CONTROL_REQUEST_BYTES, Session
 from pykbroker.errors import KafkaError, MalformedFrame
 from pykbroker.handlers.errors import UNEXPECTED
 from pykbroker.protocol.apis import API_TABLE, ApiKey
@@ -259,9 +259,9 @@ def test_a_large_frame_of_an_unknown_api_is_refused_by_its_first_bytes(key: int)
 
 
 def test_only_requests_that_carry_records_may_be_very_large() -> None:
-    large = LARGEST_CONTROL_REQUEST + 1
+    large = MAX_CONTROL_REQUEST_BYTES + 1
     heartbeat, produce = (memoryview(struct.pack(">h", key)) for key in (ApiKey.HEARTBEAT, ApiKey.PRODUCE))
-    open_session().admit(heartbeat, LARGEST_CONTROL_REQUEST)
+    open_session().admit(heartbeat, MAX_CONTROL_REQUEST_BYTES)
     open_session(ApiKey.PRODUCE).admit(produce, large)
     with pytest.raises(MalformedFrame, match=f"Heartbeat request of {large} bytes"):
         open_session().admit(heartbeat, large)

@@ -3,7 +3,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from pykbroker.cli.run_broker import spare_the_garbage_collector
+from pykbroker.cli.run_broker import freeze_startup_objects
 from pykbroker.clock import SystemClock
 from tests.flood.loop_meter import LoopMeter
 
@@ -12,7 +12,7 @@ from tests.flood.loop_meter import LoopMeter
 def collector() -> Iterator[None]:
     """Configures the garbage collector as a running broker does, which saves many collections."""
     thresholds = gc.get_threshold()
-    spare_the_garbage_collector()
+    freeze_startup_objects()
     yield
     gc.set_threshold(*thresholds)
     gc.unfreeze()

@@ -4,7 +4,7 @@ import struct
 from collections.abc import Callable, Iterator
 
 from pykbroker.dispatch.served import SERVED, TELEMETRY
-from pykbroker.dispatch.session import LARGEST_CONTROL_REQUEST
+from pykbroker.dispatch.session import MAX_CONTROL_REQUEST_BYTES
 from pykbroker.protocol.apis import API_TABLE
 from pykbroker.protocol.damage import MAX_ELEMENTS
 from pykbroker.protocol.enums import CoordinatorType
@@ -99,9 +99,9 @@ def _large_frame(api: str, version: int, world: World, shape: Callable[[int], Sh
     if not is_full:
         return frame(ROWS)
     few, more = len(frame(1000)), len(frame(2000))
-    fitting = int(0.97 * 1000 * (LARGEST_CONTROL_REQUEST - few) / max(more - few, 1))
+    fitting = int(0.97 * 1000 * (MAX_CONTROL_REQUEST_BYTES - few) / max(more - few, 1))
     most = MAX_ELEMENTS - 1 if api in ROW_BY_ROW or shape is not SHAPES[2] else 100 * (MAX_ELEMENTS - 1)
     rows = min(fitting, most)
-    while len(data := frame(rows)) > LARGEST_CONTROL_REQUEST:  # later names are longer
-        rows = int(0.97 * rows * LARGEST_CONTROL_REQUEST / len(data))
+    while len(data := frame(rows)) > MAX_CONTROL_REQUEST_BYTES:  # later names are longer
+        rows = int(0.97 * rows * MAX_CONTROL_REQUEST_BYTES / len(data))
     return data

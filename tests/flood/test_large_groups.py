@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 import trio
 
-from pykbroker.dispatch.session import LARGEST_CONTROL_REQUEST
+from pykbroker.dispatch.session import MAX_CONTROL_REQUEST_BYTES
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.headers import decode_response_header
 from pykbroker.protocol.message import Message
@@ -34,7 +34,7 @@ pytestmark = pytest.mark.slow
 MEMBERS = 200 if IS_FULL else 4
 ROUNDS = 4
 TIMEOUT = 60_000
-LARGE = LARGEST_CONTROL_REQUEST - 1000 if IS_FULL else 1 << 20
+LARGE = MAX_CONTROL_REQUEST_BYTES - 1000 if IS_FULL else 1 << 20
 
 
 class Member:

@@ -13,7 +13,7 @@ import trio.testing
 from pykbroker.config.broker_config import BrokerConfig
 from pykbroker.errors import MalformedFrame, NodeUnreachable
 from pykbroker.ids import Endpoint
-from pykbroker.network.node_channel import MAX_RESPONSE, SMALL, Patience, SocketChannel, connector
+from pykbroker.network.node_channel import MAX_RESPONSE, SMALL, ConnectTimeout, SocketChannel, connector
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.headers import decode_request_header, encode_response_header
 from pykbroker.protocol.messages.api_versions import ApiVersion, ApiVersionsRequest, ApiVersionsResponse
@@ -357,5 +357,5 @@ async def test_a_connection_must_come_about_in_its_time(autojump_clock: trio.tes
 
 
 def test_patience_with_those_that_do_not_answer() -> None:
-    assert [Patience().after(failures) for failures in (0, 1, 2, 99)] == [10, 20, 30, 30]
-    assert Patience(5, 1).after(3) == 5
+    assert [ConnectTimeout().after(failures) for failures in (0, 1, 2, 99)] == [10, 20, 30, 30]
+    assert ConnectTimeout(5, 1).after(3) == 5

@@ -1,10 +1,10 @@
-"""UnreadAnswers: counted, given back, and bounded by closing who reads nothing for longest."""
+"""UnreadResponses: counted, given back, and bounded by closing who reads nothing for longest."""
 
 import logging
 
 import pytest
 
-from pykbroker.network.unread_responses import UnreadAnswers
+from pykbroker.network.unread_responses import UnreadResponses
 
 
 class Reader:
@@ -17,7 +17,7 @@ class Reader:
 
 
 def test_what_is_read_counts_no_more() -> None:
-    unread, reader = UnreadAnswers(100), Reader("a")
+    unread, reader = UnreadResponses(100), Reader("a")
     for _ in range(3):
         unread.add(reader, 90)
         assert unread.size == 90
@@ -29,7 +29,7 @@ def test_what_is_read_counts_no_more() -> None:
 
 def test_who_reads_nothing_for_longest_is_given_up(caplog: pytest.LogCaptureFixture) -> None:
     caplog.set_level(logging.INFO)
-    unread, readers = UnreadAnswers(100), [Reader(name) for name in "abcd"]
+    unread, readers = UnreadResponses(100), [Reader(name) for name in "abcd"]
     for reader in readers:
         unread.add(reader, 40)
     assert unread.size == 80
@@ -40,7 +40,7 @@ def test_who_reads_nothing_for_longest_is_given_up(caplog: pytest.LogCaptureFixt
 
 
 def test_one_answer_may_be_larger_than_the_limit() -> None:
-    unread, small, large = UnreadAnswers(100), Reader("small"), Reader("large")
+    unread, small, large = UnreadResponses(100), Reader("small"), Reader("large")
     unread.add(small, 10)
     unread.add(large, 1000)
     assert (small.closed, large.closed) == (["it does not read its response"], [])

@@ -8,7 +8,7 @@ import pytest
 import trio
 import trio.testing
 
-from pykbroker.node.stop_signals import MOMENT, stop_signals
+from pykbroker.node.stop_signals import DUPLICATE_SIGNAL_SECONDS, stop_signals
 
 
 @pytest.fixture(autouse=True)
@@ -25,7 +25,7 @@ async def test_one_wish_that_is_told_twice_does_not_hasten_the_end(autojump_cloc
         os.kill(os.getpid(), signal.SIGINT)
         assert await anext(signals) == "SIGINT"
         os.kill(os.getpid(), signal.SIGINT)
-        with trio.move_on_after(MOMENT) as nothing:
+        with trio.move_on_after(DUPLICATE_SIGNAL_SECONDS) as nothing:
             await anext(signals)
         os.kill(os.getpid(), signal.SIGHUP)
         os.kill(os.getpid(), signal.SIGTERM)

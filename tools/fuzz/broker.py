@@ -35,7 +35,7 @@ from tools.fuzz.mutate import Mutator
 from tools.fuzz.records import produced
 
 TOPICS = ("topic-a", "topic-b")
-LIFE = 2000  # inputs per broker; a fresh broker keeps accumulated state from hiding bugs
+INPUTS_PER_BROKER = 2000  # inputs per broker; a fresh broker keeps accumulated state from hiding bugs
 RESPONSE_TIMEOUT = 1.0  # seconds after which the fuzzer stops waiting for a response
 RATE = 20.0  # virtual seconds per real second; limited because disk threads need real time
 IN_MEMORY = "/dev/shm" if os.path.isdir("/dev/shm") else None  # the data need not be durable
@@ -157,9 +157,9 @@ def decoded(frame: bytes, key: int, version: int) -> Message:
 
 
 def run(seed: int, inputs: int) -> Iterator[Finding]:
-    for life, start in enumerate(range(0, inputs, LIFE)):
+    for life, start in enumerate(range(0, inputs, INPUTS_PER_BROKER)):
         clock = trio.testing.MockClock(rate=RATE)
-        count = min(LIFE, inputs - start)
+        count = min(INPUTS_PER_BROKER, inputs - start)
         yield from trio.run(_live, seed * 1_000_003 + life, count, VirtualClock(clock), clock=clock)
 
 

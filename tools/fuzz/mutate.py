@@ -4,7 +4,7 @@ import random
 from collections.abc import Callable, Sequence
 
 # Boundary values to write over a length or count, as int16, int32, int64 and varint.
-LIES = [
+BOUNDARY_VALUES = [
     bytes.fromhex(text)
     for text in (
         *("7fffffff", "80000000", "ffffffff", "fffffffe", "00000000", "00000001", "0fffffff", "06400000", "aaaaaaaa"),
@@ -59,7 +59,7 @@ class Mutator:
             data[self.random.randrange(len(data))] = self.random.randrange(256)
 
     def _lie(self, data: bytearray) -> None:
-        lie = self.random.choice(LIES)
+        lie = self.random.choice(BOUNDARY_VALUES)
         at = self._at(data)
         data[at : at + len(lie)] = lie
 

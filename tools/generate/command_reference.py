@@ -10,7 +10,7 @@ from contextlib import redirect_stdout, suppress
 from unittest.mock import patch
 
 from pykbroker.cli import main as program
-from pykbroker.cli.directories import shown, usual_directory
+from pykbroker.cli.directories import default_directory, shown
 from pykbroker.cli.parser import Parser
 
 PAGE = "pykbroker/manual/reference-commands.md"
@@ -27,7 +27,7 @@ def generate() -> dict[str, str]:
     paragraphs = [_INTRODUCTION, *(paragraph for name in program.NAMES for paragraph in _command(name))]
     text = "\n\n".join(filter(None, paragraphs)) + "\n"
     for name in ("pykbroker-cluster", "pykbroker"):
-        text = text.replace(shown(usual_directory(name)), f"~/.local/share/{name}")
+        text = text.replace(shown(default_directory(name)), f"~/.local/share/{name}")
     return {PAGE: text}
 
 

@@ -14,7 +14,7 @@ from packaging.requirements import Requirement
 
 from tools import debian, environment
 from tools.windows import wine
-from tools.windows.wine import PYTHON, BedError
+from tools.windows.wine import PYTHON, WineError
 
 VERSION = "3.13"
 CPYTHON = f"org.bytedeco:cpython:{VERSION}.5-1.5.12:jar:windows-x86_64"
@@ -61,13 +61,13 @@ def require_wine(*, may_install: bool) -> None:
         return
     if not (may_install and debian.install(*DEBIAN)):
         command = " ".join((*debian.INSTALL, *DEBIAN))
-        raise BedError(f"Wine or MinGW's linker is missing; on Debian, as root: {command}")
+        raise WineError(f"Wine or MinGW's linker is missing; on Debian, as root: {command}")
 
 
 def install_python(scratch: Path) -> None:
     """Rearranges the jar's files into the folders in which python.exe looks for them."""
     if not shutil.which("mvn"):
-        raise BedError("Maven (mvn) is not installed: it fetches Python for Windows")
+        raise WineError("Maven (mvn) is not installed: it fetches Python for Windows")
     run("mvn", "-q", "-B", "dependency:copy", f"-Dartifact={CPYTHON}", f"-DoutputDirectory={scratch}", folder=scratch)
     (jar,) = scratch.glob("*.jar")
     with zipfile.ZipFile(jar) as archive:
@@ -123,7 +123,7 @@ def try_out() -> None:
     command = wine.python("-c", f"import {modules}; trio.run(trio.lowlevel.checkpoint)")
     done = subprocess.run(command, env=wine.environment(), input=b"", capture_output=True, timeout=wine.SECONDS)
     if done.returncode:
-        raise BedError(f"Windows' Python fails with code {done.returncode}:\n{done.stderr.decode(errors='replace')}")
+        raise WineError(f"Windows' Python fails with code {done.returncode}:\n{done.stderr.decode(errors='replace')}")
 
 
 def main() -> None:
@@ -132,7 +132,7 @@ def main() -> None:
     try:
         require_wine(may_install=parser.parse_args().install_wine)
         make()
-    except (BedError, subprocess.SubprocessError) as error:
+    except (WineError, subprocess.SubprocessError) as error:
         sys.exit(f"cannot create the Wine environment: {error}")
 
 

@@ -16,7 +16,7 @@ STAMP = HOME / "made-of"
 SECONDS = 300
 
 
-class BedError(Exception):
+class WineError(Exception):
     """The Wine environment cannot be created or started."""
 
 
@@ -74,7 +74,7 @@ def _await_server(process: subprocess.Popen[bytes]) -> None:
     deadline = time.monotonic() + SECONDS
     while not Path(f"/proc/{process.pid}/cwd/socket").is_socket():
         if process.poll() is not None or time.monotonic() > deadline:
-            raise BedError(f"Wine's server does not start: does another one still run in {PREFIX}?")
+            raise WineError(f"Wine's server does not start: does another one still run in {PREFIX}?")
         time.sleep(0.02)
 
 

@@ -9,7 +9,7 @@ from typing import Any
 
 from pykbroker.admin.rpc import discovery
 from pykbroker.cli.client import config_file
-from pykbroker.cli.client.screen import Misuse, remark
+from pykbroker.cli.client.screen import UsageError, remark
 from pykbroker.config.errors import ConfigError
 from pykbroker.config.sources.text_file import decode
 from pykbroker.security.sasl.jaas import parse_jaas
@@ -51,7 +51,7 @@ _MAX_NAME_LENGTH = 100
 def load(path: str | None, bootstrap: str | None) -> tuple[dict[str, str], list[str]]:
     """Returns the settings of --config and the bootstrap addresses.
 
-    Warns if the file has no address. Raises Misuse or OSError.
+    Warns if the file has no address. Raises UsageError or OSError.
     """
     settings = read(path)
     if path is None:
@@ -60,7 +60,7 @@ def load(path: str | None, bootstrap: str | None) -> tuple[dict[str, str], list[
     for name in settings:
         meant = _meant(name)
         if meant == _BOOTSTRAP and needs_address:
-            raise Misuse(f"{path}: {name} is not a known setting. Write {meant}, or give --bootstrap")
+            raise UsageError(f"{path}: {name} is not a known setting. Write {meant}, or give --bootstrap")
         if meant and meant not in settings:
             remark(f"Warning: {path}: {name} is ignored. Did you mean {meant}?")
     chosen = addresses(bootstrap, settings)
@@ -75,16 +75,16 @@ def load(path: str | None, bootstrap: str | None) -> tuple[dict[str, str], list[
 
 
 def read(path: str | None) -> dict[str, str]:
-    """Returns the settings in a file, by their names in Java or librdkafka. Raises Misuse, OSError."""
+    """Returns the settings in a file, by their names in Java or librdkafka. Raises UsageError, OSError."""
     if path is None:
         return {}
     if "=" in path and not os.path.exists(path):
-        raise Misuse("--config takes a client's properties file; a topic's config is given by -c NAME=VALUE")
+        raise UsageError("--config takes a client's properties file; a topic's config is given by -c NAME=VALUE")
     try:
         text = decode(Path(path).expanduser().read_bytes())[0]
         entries = config_file.parse(text)
     except ValueError as error:
-        raise Misuse(f"{path}: {error}") from None
+        raise UsageError(f"{path}: {error}") from None
     if config_file.is_nested_yaml(text):
         remark(f"Warning: {path} looks like YAML, but is read as properties. Nesting and quotes are not understood.")
     plain: dict[str, str] = {}
@@ -120,7 +120,7 @@ def _meant(name: str) -> str | None:
 
 
 def addresses(bootstrap: str | None, settings: dict[str, str]) -> list[str]:
-    """Returns the bootstrap servers as HOST:PORT strings. Raises Misuse or OSError."""
+    """Returns the bootstrap servers as HOST:PORT strings. Raises UsageError or OSError."""
     given = settings.get(_BOOTSTRAP) if bootstrap is None else bootstrap
     if given is None:
         return _running_here()
@@ -131,7 +131,7 @@ def _address(text: str) -> str:
     plain = f"localhost:{text.lstrip(':')}" if text.lstrip(":").isdigit() else text
     found = re.fullmatch(r"(?:\w+://)?(\[[\w:.%]+\]|[\w.-]+)(?::([0-9]{1,5}))?/?", plain)
     if not found or not 0 < (port := int(found[2] or _USUAL_PORT)) < 2**16:
-        raise Misuse(f"{text!r} is not a broker's address, such as localhost:9092")
+        raise UsageError(f"{text!r} is not a broker's address, such as localhost:9092")
     return f"{found[1]}:{port}"
 
 
@@ -141,12 +141,12 @@ def _running_here() -> list[str]:
     found = usual or running or [[f"localhost:{_USUAL_PORT}"]]
     if len(found) > 1:
         choice = ", ".join(sorted(own[0] for own in found))
-        raise Misuse(f"several brokers run here: choose one of {choice} with --bootstrap")
+        raise UsageError(f"several brokers run here: choose one of {choice} with --bootstrap")
     return found[0]
 
 
 def security(settings: dict[str, str]) -> dict[str, Any]:
-    """Returns the TLS and SASL arguments for kafka-python's clients. Raises Misuse."""
+    """Returns the TLS and SASL arguments for kafka-python's clients. Raises UsageError."""
     protocol = _choice(settings, "security.protocol", _PROTOCOLS)
     arguments: dict[str, Any] = {"security_protocol": protocol}
     if "SASL" in protocol:
@@ -161,7 +161,7 @@ def security(settings: dict[str, str]) -> dict[str, Any]:
 def _choice(settings: dict[str, str], name: str, known: tuple[str, ...]) -> str:
     value = settings.get(name, known[0]).upper()
     if value not in known:
-        raise Misuse(f"{name}={value} is not supported: use one of {', '.join(known)}")
+        raise UsageError(f"{name}={value} is not supported: use one of {', '.join(known)}")
     return value
 
 
@@ -169,10 +169,10 @@ def _login(settings: dict[str, str]) -> tuple[str, str]:
     try:
         modules = parse_jaas(settings["sasl.jaas.config"]) if "sasl.jaas.config" in settings else []
     except ValueError as error:
-        raise Misuse(f"sasl.jaas.config: {error}") from None
+        raise UsageError(f"sasl.jaas.config: {error}") from None
     given = modules[0].options if modules else {name.removeprefix("sasl."): text for name, text in settings.items()}
     if not (given.get("username") and given.get("password")):
-        raise Misuse("SASL needs sasl.username and sasl.password, or a sasl.jaas.config with username and password")
+        raise UsageError("SASL needs sasl.username and sasl.password, or a sasl.jaas.config with username and password")
     return given["username"], given["password"]
 
 
@@ -194,7 +194,7 @@ def _tls(settings: dict[str, str]) -> ssl.SSLContext:
         if certificate := settings.get("ssl.certificate.location"):
             context.load_cert_chain(certificate, settings.get("ssl.key.location"), settings.get("ssl.key.password", ""))
     except (ConfigError, ValueError) as error:
-        raise Misuse(str(error)) from None
+        raise UsageError(str(error)) from None
     except OSError as error:
-        raise Misuse(f"check ssl.certificate.location, ssl.key.location and ssl.key.password: {error}") from None
+        raise UsageError(f"check ssl.certificate.location, ssl.key.location and ssl.key.password: {error}") from None
     return context

@@ -8,7 +8,7 @@ from contextlib import closing
 from pykbroker.cli.client import topic_facts
 from pykbroker.cli.client.connection import Kafka
 from pykbroker.cli.client.reader import Reader
-from pykbroker.cli.client.screen import Misuse, remark
+from pykbroker.cli.client.screen import UsageError, remark
 from pykbroker.cli.client.template import Template
 from pykbroker.cli.client.topic_facts import END
 from pykbroker.cli.output import goes_to_file
@@ -25,7 +25,7 @@ _JSON_FIELDS = ("topic", "partition", "offset", "timestamp", "key", "value")
 def run(kafka: Kafka, options: Namespace) -> None:
     isolation = options.isolation_level or kafka.settings.get("isolation.level", "read_committed").lower()
     if isolation not in ("read_committed", "read_uncommitted"):
-        raise Misuse(f"isolation.level={isolation}: must be read_committed or read_uncommitted")
+        raise UsageError(f"isolation.level={isolation}: must be read_committed or read_uncommitted")
     partitions = topic_facts.chosen(topic_facts.require(kafka, options.topic), options.partition)
     ends = topic_facts.offsets(kafka, partitions, END, isolation)
     if options.exit and isolation == "read_committed":

@@ -18,7 +18,7 @@ from pykbroker.state.model import Group, Member, Topic
 from pykbroker.text import words
 
 Report = dict[str, Any]  # a group as --json prints it
-_GLANCE_SECONDS = 0.5
+_TREND_SAMPLE_SECONDS = 0.5
 
 
 def run(kafka: Kafka, options: Namespace) -> None:
@@ -31,7 +31,7 @@ def _list(kafka: Kafka, options: Namespace) -> None:
         _add_trend(kafka, reports, options.trend)
     elif sys.stdout.isatty() and not options.json:
         # Lag always grows between two commits, so a short sample is only reliable for groups without members.
-        _add_trend(kafka, [one for one in reports if one["lag"] and one["members"] == []], _GLANCE_SECONDS)
+        _add_trend(kafka, [one for one in reports if one["lag"] and one["members"] == []], _TREND_SAMPLE_SECONDS)
     if options.json:
         print(as_json(reports))
     elif reports:

@@ -19,7 +19,7 @@ def lack() -> str | None:
     return None
 
 
-def hush_closing() -> None:
+def suppress_close_errors() -> None:
     """Suppresses the harmless traceback that a client's network thread can print on Windows when it is closed."""
     report = threading.excepthook
 

@@ -9,7 +9,7 @@ from contextlib import closing
 
 from pykbroker.cli.client import source, topic_facts
 from pykbroker.cli.client.connection import Kafka
-from pykbroker.cli.client.screen import Misuse, remark
+from pykbroker.cli.client.screen import UsageError, remark
 from pykbroker.cli.client.writer import Writer, before_writing
 from pykbroker.serde import file_records, saved_topic
 from pykbroker.serde.options import ReadOptions
@@ -43,7 +43,7 @@ def _read_options(options: Namespace) -> ReadOptions:
     try:
         return ReadOptions(warn, options.delimiter, options.header_row, options.encoding, is_command=True)
     except ValueError as error:
-        raise Misuse(str(error)) from None
+        raise UsageError(str(error)) from None
 
 
 def _read(file: source.File, options: Namespace, reading: ReadOptions) -> Iterator[NewRecord]:

@@ -27,7 +27,7 @@ def _run(command: str, options: Namespace) -> int:
         raise Failure(lack)
     from pykbroker.cli.client.connection import connected
 
-    library.hush_closing()
+    library.suppress_close_errors()
     module, _, function = command.partition(":")
     with connected(options) as kafka:
         getattr(import_module(f"pykbroker.cli.client.{module}"), function)(kafka, options)

@@ -22,7 +22,7 @@ class Failure(Exception):
     exit_code = 1
 
 
-class Misuse(Failure):
+class UsageError(Failure):
     exit_code = 2
 
 
@@ -63,7 +63,7 @@ def confirm(options: Namespace, question: str) -> None:
     if options.yes:
         return
     if not (sys.stdin.isatty() and sys.stderr.isatty()):
-        raise Misuse(f"{question} Add --yes to do so. Nothing was changed.")
+        raise UsageError(f"{question} Add --yes to do so. Nothing was changed.")
     sys.stdout.flush()
     print(f"{one_line(question)} [y/N] ", end="", file=sys.stderr, flush=True)
     if not re.fullmatch(r"y|yes", sys.stdin.readline().strip().lower()):

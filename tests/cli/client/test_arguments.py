@@ -7,7 +7,7 @@ from types import SimpleNamespace
 import pytest
 
 from pykbroker.cli.client import arguments, client_config, values
-from pykbroker.cli.client.screen import Misuse
+from pykbroker.cli.client.screen import UsageError
 from pykbroker.cli.client.template import Template
 from pykbroker.cli.main import main
 
@@ -78,13 +78,13 @@ def test_which_broker(monkeypatch):
     running.append("localhost:1")
     assert client_config.addresses(None, {}) == ["localhost:1"]
     running.append("localhost:2")
-    with pytest.raises(Misuse, match="choose one of localhost:1, localhost:2"):
+    with pytest.raises(UsageError, match="choose one of localhost:1, localhost:2"):
         client_config.addresses(None, {})
     in_file = {"bootstrap.servers": "a"}
     assert client_config.addresses(None, in_file) == ["a:9092"]
     assert client_config.addresses("7, SSL://[::1]:8", in_file) == ["localhost:7", "[::1]:8"]
     for wrong in ("", "a:b", "a:70000"):
-        with pytest.raises(Misuse, match="not a broker's address"):
+        with pytest.raises(UsageError, match="not a broker's address"):
             client_config.addresses(wrong, in_file)
 
 

@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from pykbroker.cli.client import client_config
-from pykbroker.cli.client.screen import Misuse
+from pykbroker.cli.client.screen import UsageError
 
 
 @pytest.fixture
@@ -43,7 +43,7 @@ def test_the_address_is_understood(load, text, capsys):
     "name", ["bootstrap.server", "boostrap.servers", "spring.kafka.consumer.bootstrap-servers", "APP_KAFKA_BROKER"]
 )
 def test_a_misspelled_address_stops_the_command(load, name):
-    with pytest.raises(Misuse, match=r"is not a known setting\. Write bootstrap\.servers"):
+    with pytest.raises(UsageError, match=r"is not a known setting\. Write bootstrap\.servers"):
         load(f"client.id=c\n{name}=a:1")
     assert load(f"{name}=a:1", "b:2")[1] == ["b:2"]
 
@@ -97,7 +97,7 @@ def test_a_key_password_has_escapes_only_for_java(load):
 
 
 def test_json_that_cannot_be_read_is_rejected(load):
-    with pytest.raises(Misuse, match="looks like JSON"):
+    with pytest.raises(UsageError, match="looks like JSON"):
         load('// production\n{\n  "bootstrap.servers": "a:1"\n}')
-    with pytest.raises(Misuse, match="nested too deeply"):
+    with pytest.raises(UsageError, match="nested too deeply"):
         load('{"a":' * 100_000)

@@ -10,7 +10,7 @@ from kafka.errors import KafkaError, KafkaTimeoutError
 from pykbroker.cli import main as cli
 from pykbroker.cli.client import client_config
 from pykbroker.cli.client.connection import told
-from pykbroker.cli.client.screen import Failure, Misuse
+from pykbroker.cli.client.screen import Failure, UsageError
 from pykbroker.cli.output import run_quietly
 from pykbroker.cli.parser import Parser
 from pykbroker.protocol.apis import API_TABLE
@@ -68,7 +68,7 @@ def main(script: str, arguments: list[str]) -> int:
 def _run(script: str, arguments: list[str]) -> int:
     if script not in _SCRIPTS:
         instead = _INSTEAD.get(script, "the script from an apache/kafka container")
-        raise Misuse(f"this is pykbroker's image, which has no Java: use {instead}")
+        raise UsageError(f"this is pykbroker's image, which has no Java: use {instead}")
     options = _parser(script).parse_args(arguments)
     with _connect(options) as admin:
         for line in _SCRIPTS[script](admin, options):
@@ -94,7 +94,7 @@ def _connect(options: Namespace) -> KafkaAdminClient:
     settings = client_config.read(options.command_config)
     patience = settings.get("default.api.timeout.ms", "60000")
     if not patience.isdecimal():
-        raise Misuse(f"default.api.timeout.ms={patience} is not a number of milliseconds")
+        raise UsageError(f"default.api.timeout.ms={patience} is not a number of milliseconds")
     try:
         return KafkaAdminClient(
             bootstrap_servers=client_config.addresses(options.bootstrap_server, settings),

@@ -31,6 +31,8 @@ NOT_OBEYING = {
 }
 # These write and read the settings of clients, which have names in common with the broker's.
 OF_CLIENTS = {"client_config.py", "client_files.py"}
+# This only checks whether a test has given a setting, to decide which ones the kit adds.
+OF_KIT = {"listener_security.py"}
 # What a config is read from; other objects have fields of the same names.
 CONFIGS = ("config", "static", "current", "topic", "group", "schedule")
 
@@ -42,7 +44,7 @@ def obeyed() -> frozenset[str]:
 
 
 def is_obeying(path: Path) -> bool:
-    if path.name in OF_CLIENTS:
+    if path.name in OF_CLIENTS | OF_KIT:
         return False
     folders = path.relative_to(PACKAGE).parts[:-1]
     if folders == ("config", "sources"):

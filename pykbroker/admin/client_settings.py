@@ -68,7 +68,10 @@ def _settings(
     for_library: Callable[[Secured, str, str | None], dict[str, str]],
     names: tuple[str, str, str, str],
 ) -> dict[str, Any]:
-    """Returns a client's settings. `names`: the library's names of protocol, mechanism, certificate and key."""
+    """Returns a client's settings.
+
+    `names` has the library's setting names for the protocol, the mechanism, the certificate and the key.
+    """
     protocol, mechanism, certificate, key = names
     security = _choose_listener(cluster, user, listener)
     settings = for_library(

@@ -1,4 +1,4 @@
-"""The argument of operations and of the page's endpoints: brokers that run in this process or in others."""
+"""Defines Cluster, the first argument of operations and HTTP endpoints. Its brokers may run in other processes."""
 
 from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Callable, Coroutine, Sequence
@@ -86,10 +86,11 @@ class Brokers(ABC):
 
 
 class Cluster(HasParts, ABC):
-    """The brokers that an operation acts on. Its parts and the tasks of `nursery` outlive restarts of the brokers.
+    """The brokers that an operation acts on.
 
-    `on_broker_start`: callbacks that get the id of a broker that has started, before start() returns.
-    `has_test`: False until the first operation. Until then, the brokers record neither requests nor appends.
+    The state that part() returns and the tasks of `nursery` outlive restarts of the brokers. Each callback in
+    `on_broker_start` gets the id of a broker that has started, before start() returns. `has_test` is false until the
+    first operation. Until then, the brokers record neither requests nor appends.
     """
 
     is_supervised = False  # true for `--brokers N`, where each broker is a process
@@ -98,7 +99,7 @@ class Cluster(HasParts, ABC):
         super().__init__()
         self.brokers = brokers
         self.nursery = nursery
-        self.secured = secured  # the users and the CA
+        self.secured = secured  # the SASL users and the TLS certificate authority
         self.on_broker_start: list[Callable[[int], Awaitable[None]]] = []
         self.has_persistent_data = False  # true for `pykbroker serve` without --ephemeral
         self.has_test = False
@@ -123,19 +124,22 @@ class Cluster(HasParts, ABC):
 
     @abstractmethod
     async def begin_test(self) -> None:
-        """Sets `has_test`, and makes all brokers record from now on."""
+        """Sets `has_test`, and makes all brokers record requests and appends from now on."""
 
     @abstractmethod
     async def stop(self, number: int | None = None) -> None:
-        """Stops a broker gracefully, or all for None. Raises ValueError for an unknown id."""
+        """Stops a broker gracefully, or all brokers if `number` is None. Raises ValueError for an unknown id."""
 
     @abstractmethod
     async def kill(self, number: int | None = None) -> None:
-        """Ends a broker as a crash would, or all for None. Raises ValueError for an unknown id."""
+        """Ends a broker as a crash would, or all brokers if `number` is None. Raises ValueError for an unknown id."""
 
     @abstractmethod
     async def start(self, number: int | None = None) -> None:
-        """Starts a broker unless it is serving, or all for None. Raises ValueError for an unknown id."""
+        """Starts a broker unless it is serving, or all brokers if `number` is None.
+
+        Raises ValueError for an unknown id.
+        """
 
     @abstractmethod
     async def add_broker(self) -> int:
@@ -154,7 +158,7 @@ class Cluster(HasParts, ABC):
         """Calls `find` until its result is not None, and returns that result. Gives up after `seconds` real seconds."""
 
     async def run(self, function: Callable[..., Awaitable[T]], arguments: dict[str, Any]) -> T:
-        """Runs a function for an HTTP client. The first operation begins the test."""
+        """Runs a function for an HTTP client. Calls begin_test() if this is the first operation."""
         if not self.has_test and OPERATIONS.get(function.__name__) is function:
             await self.begin_test()
         return await function(self, **arguments)

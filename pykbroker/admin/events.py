@@ -20,7 +20,7 @@ class BrokerEvents(NamedTuple):
 
 
 class _Incarnation:
-    """Identifies one run of a broker, and wakes the waits at each new event."""
+    """Identifies one run of a broker. Wakes the waiting operations whenever the broker reports a diagnosis."""
 
     def __init__(self, local: LocalBroker) -> None:
         self.id = os.urandom(8).hex()
@@ -29,7 +29,10 @@ class _Incarnation:
 
 @broker_call(timeout=10.0, when_stopped=True)
 async def broker_events(local: LocalBroker, sweep: bool) -> BrokerEvents:
-    """Returns the recent and the open events. With `sweep`, runs the rules first."""
+    """Returns the recently reported problems and the current ones.
+
+    If `sweep` is true, runs the diagnostic rules first.
+    """
     why, incarnation = local.broker.why, local.part(_Incarnation)
     if sweep and local.is_serving:
         with trio.CancelScope(shield=True):  # a cancelled sweep would lose the observations that it has taken

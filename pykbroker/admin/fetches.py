@@ -74,7 +74,8 @@ class Fetches(Part):
                 activity.offsets.update({f"{name}-{row.partition}": row.fetch_offset for row in topic.partitions})
         elif exchange.key == ApiKey.SHARE_FETCH:
             activity.polled[exchange.api] = exchange.began
-            if exchange.ended is not None:  # a share group's first fetch decides where it starts
+            # Count only finished fetches, because a share group's first fetch sets its start offset.
+            if exchange.ended is not None:
                 activity.sharing[request.member_id or ""] = exchange.began
         elif exchange.key == ApiKey.SYNC_GROUP or request.member_epoch == 0:
             activity.joined[request.group_id] = exchange.began
@@ -105,7 +106,7 @@ async def activity_of(cluster: Cluster, group: Group) -> dict[str, Activity]:
 
 
 def unfetched(group: Group, groups: Iterable[Group], activities: Mapping[str, Activity]) -> Iterator[TopicPartition]:
-    """Yields the partitions that their member has not fetched from since it joined. `groups` are all groups."""
+    """Yields the assigned partitions that their member has not fetched since it joined. `groups` has all groups."""
     # Members of other groups may have the same client id. Each of them needs a connection of its own.
     joins: dict[tuple[str, TopicPartition], list[float]] = {}
     for other in groups:

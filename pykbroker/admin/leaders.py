@@ -1,4 +1,4 @@
-"""Operations that return and move the leaders of partitions, and with them the coordinators."""
+"""Operations that return or move partition leaders. Moving the leader of an internal topic moves a coordinator."""
 
 from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.local_broker import BrokerUnavailable, LocalBroker
@@ -32,9 +32,10 @@ async def leader_in_metadata(local: LocalBroker, topic: str, partition: int) -> 
 
 @operation
 async def move_leader(cluster: Cluster, topic: str, partition: int = 0, to: int | None = None) -> int:
-    """Makes the broker `to`, or any other, the partition's leader and preferred leader, and returns its id.
+    """Makes a broker the partition's leader and preferred leader, and returns its id.
 
-    A broker without a replica takes over the replica of the old leader.
+    The broker is `to`, or by default any broker but the current leader. If it has no replica, it takes over the replica
+    of the old leader.
     """
     controller = cluster.controller_for("moving a leader")
     before = find_partition(controller.image, topic, partition)
@@ -67,10 +68,11 @@ async def coordinator(cluster: Cluster, group: str | None = None, *, transaction
 async def move_coordinator(
     cluster: Cluster, group: str | None = None, to: int | None = None, *, transactional_id: str | None = None
 ) -> int:
-    """Makes the broker `to`, or any other, the coordinator of the group or the transactional id, and returns its id.
+    """Makes a broker the coordinator of the group or the transactional id, and returns its id.
 
-    All groups or transactional ids in the same partition of the internal topic move too. In a kit, that is all of
-    them by default.
+    The broker is `to`, or by default any broker but the current coordinator. All groups or transactional ids in the
+    same partition of the internal topic move too. In a test kit that topic has one partition by default, so all of them
+    move.
     """
     cluster.controller_for("moving a coordinator")
     return await move_leader(cluster, *await _state_partition(cluster, group, transactional_id), to)

@@ -10,7 +10,7 @@ from pykbroker.admin.settling import settle
 
 @operation
 async def stop(cluster: Cluster, id: int | None = None) -> None:
-    """Stops a broker gracefully, or all without an id. Returns when other brokers lead its partitions.
+    """Stops a broker gracefully, or all brokers if `id` is omitted. Returns when other brokers lead its partitions.
 
     The broker keeps its data and its port.
     """
@@ -20,9 +20,10 @@ async def stop(cluster: Cluster, id: int | None = None) -> None:
 
 @operation
 async def kill(cluster: Cluster, id: int | None = None) -> None:
-    """Ends a broker as a crash would, or all without an id. Returns when the other brokers know the new leaders.
+    """Ends a broker as a crash would, or all brokers if `id` is omitted.
 
-    The broker is fenced immediately. It keeps its data and its port.
+    Returns when the other brokers know the new leaders. The broker is fenced immediately. It keeps its data and its
+    port.
     """
     await cluster.kill(id)
     await settle(cluster)
@@ -30,7 +31,7 @@ async def kill(cluster: Cluster, id: int | None = None) -> None:
 
 @operation
 async def start(cluster: Cluster, id: int | None = None) -> None:
-    """Restarts a broker, or all stopped brokers without an id. Returns when it is serving and in sync."""
+    """Restarts a broker, or all stopped brokers if `id` is omitted. Returns when it is serving and in sync."""
     await cluster.start(id)
     await settle(cluster)
 

@@ -1,4 +1,4 @@
-"""The argument of a broker call."""
+"""Defines LocalBroker, the first argument of a `@broker_call` function."""
 
 from typing import TYPE_CHECKING
 
@@ -47,5 +47,5 @@ class LocalBroker(HasParts):
         return self.node.broker is self.broker and self.node.is_serving and not self.broker.is_stopping
 
     def changed(self) -> None:
-        """Wakes the waits of this process, so that they check their conditions again."""
+        """Wakes the waiting operations of this process, so that they check their conditions again."""
         self.cluster.nodes.changes.happened()

@@ -20,11 +20,11 @@ from pykbroker.state.model import Topic
 
 _MAX_NAMED = 12  # names in one sentence
 _MAX_LINES = 50  # for each of topics, groups and clients
-_LAST_REQUESTS = 8  # shown per client, after up to as many earlier failed requests
+_LAST_REQUESTS = 8  # shown per client; up to this many earlier failed requests are shown too
 
 
 class _Run(NamedTuple):
-    """Equal requests in a row, of one client to one broker. `began` is the time of the last."""
+    """Consecutive equal requests from one client to one broker. `began` is when the last of them began."""
 
     began: float
     text: str

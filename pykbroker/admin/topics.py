@@ -42,7 +42,10 @@ async def create_topic(
     replicas: int = 1,
     settings: dict[str, str] | None = None,
 ) -> str:
-    """Creates a topic and returns its name, which is generated if none is given. An equal topic may exist already."""
+    """Creates a topic and returns its name, which is generated if none is given.
+
+    Succeeds if an identical topic exists already.
+    """
     if name is None:
         taken = set(await topics(cluster))
         name = next(fresh for fresh in cluster.part(_FreshNames).names if fresh not in taken)
@@ -98,7 +101,7 @@ async def delete_topic(cluster: Cluster, topic: str) -> None:
         raise KafkaError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, await no_such_topic(cluster, topic))
 
     async def is_gone() -> bool | None:
-        # The id decides, because a client may have created the topic again.
+        # Compare topic ids, because a client may have created a topic of the same name again.
         return deleted not in (await cluster.brokers.call_all(topic_id, topic)).values() or None
 
     _ = await cluster.wait(is_gone, lambda: f"a broker still has the topic {topic}", TIMEOUT)
@@ -160,7 +163,7 @@ async def read_topics(local: LocalBroker, names: list[str], read_committed: bool
         topic.set_offsets(number, offsets_of(log, read_committed=read_committed))
         for topic in known
         for number, log in led_logs(local.broker, topic.name)
-        if number in topic.partitions  # partitions may be added between two turns
+        if number in topic.partitions  # partitions may have been added meanwhile
     )
     return known
 

@@ -1,4 +1,4 @@
-"""Waits for groups and for quiet, and explains a timeout."""
+"""Waits until groups are assigned or have consumed, or until the brokers are idle. Explains each timeout."""
 
 from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.fetches import activity_of, unfetched
@@ -101,7 +101,10 @@ async def wait_until_quiet(cluster: Cluster, seconds: float = 0.2, timeout: floa
 
 
 async def _progress(cluster: Cluster) -> dict[str, object]:
-    """Compares committed offsets by value, because some consumers commit the same ones again and again."""
+    """Returns all committed offsets and log end offsets.
+
+    Counting commits would not show progress, because some consumers commit the same offsets again and again.
+    """
     groups = await describe_groups(cluster)
     progress: dict[str, object] = {f"the offsets of group {name}": group.offsets for name, group in groups.items()}
     for ends in (await cluster.brokers.call_all(log_ends)).values():

@@ -103,7 +103,7 @@ def _fields(message: str, struct: str, version: int) -> list[FieldSchema]:
 
 
 class _Layout(NamedTuple):
-    """The fields of a struct in a given version: lists, others that may name a place, and the error code."""
+    """A struct's fields in one version: its lists, the fields that may name a topic or group, and its error code."""
 
     lists: list[FieldSchema]
     names: list[FieldSchema]
@@ -171,7 +171,7 @@ class Entries:
                 yield from self.places(entry, here) if field.struct else [self._with(here, struct, field, entry)]
 
     def split(self, struct: Any, is_hit: Callable[[Place], bool], above: Place = ANYWHERE) -> tuple[Any, Any]:
-        """Splits `struct` into the entries that match `is_hit` and the others. An empty half is None."""
+        """Splits `struct` into the entries that match `is_hit` and the others. A result without entries is None."""
         here = self.place(struct, above)
         if is_hit(here):
             return struct, None

@@ -81,7 +81,7 @@ class Tap:
     def _intercept(
         self, interceptor: Interceptor[Any], session: Session, frame: memoryview, received_at: float
     ) -> Answer | Later:
-        session.is_intercepted = True  # until the request has ended; forever if the client is a broker
+        session.is_intercepted = True  # Stays true until the request has ended, or forever if the client is a broker.
         serve = partial(session.begin, frame, received_at)
         if (arrival := read_arrival(session, frame, received_at)) is None:
             rejection = serve()

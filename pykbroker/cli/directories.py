@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from pykbroker.config.broker_config import BrokerConfig
 
 _SETTINGS = ("log.dir", "log.dirs", "metadata.log.dir")
-# Names that pykbroker creates in a data directory. _FOLDERS match only if they contain one of the listed files.
+# Names that pykbroker creates in a data directory. A folder in `_FOLDERS` counts only if it has one of its files.
 _OWN = (
     r"\.lock|\.kafka_cleanshutdown|meta\.properties|console\.sock|[a-z.-]+checkpoint(\.tmp)?"
     r"|.+-\d+\.[0-9a-f]{32}-(delete|stray|future)"

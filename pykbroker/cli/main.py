@@ -71,7 +71,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
 
             return answer()
         return run(list(sys.argv[1:] if arguments is None else arguments))
-    except KeyboardInterrupt:  # the broker does not handle signals yet, or the command needs no cleanup
+    except KeyboardInterrupt:  # before the broker has installed its signal handlers, or in a command without cleanup
         return INTERRUPTED
 
 

@@ -11,7 +11,10 @@ _MEBIBYTE = 1 << 20
 
 
 class Progress:
-    """Shows progress towards `total` bytes, or `things`. Call clear() before writing anything else to the terminal."""
+    """Shows progress towards `total`, which counts bytes unless `things` names another unit.
+
+    Call clear() before writing anything else to the terminal.
+    """
 
     def __init__(self, total: int, stream: TextIO, things: str = "", *, is_wanted: bool = True) -> None:
         self._total = total

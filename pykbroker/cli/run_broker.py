@@ -209,11 +209,12 @@ async def read_input(descriptor: int) -> bytes:
     if system.CAN_AWAIT_PIPES:
         await trio.lowlevel.wait_readable(descriptor)
         return os.read(descriptor, 4096)
-    own = trio.CapacityLimiter(1)  # advancing the clock waits for all threads of the default limiter
+    # Not the default limiter, because advancing the clock waits for all threads that use it.
+    own = trio.CapacityLimiter(1)
     return await trio.to_thread.run_sync(os.read, descriptor, 4096, abandon_on_cancel=True, limiter=own)
 
 
 def freeze_startup_objects() -> None:
-    """Excludes startup objects from garbage collection, and collects rarely because requests leave no cycles."""
+    """Excludes startup objects from garbage collection. Makes collections rare, because requests create no cycles."""
     gc.freeze()
     gc.set_threshold(*GC_THRESHOLDS)

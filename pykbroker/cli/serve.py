@@ -230,7 +230,7 @@ def move_stdin() -> int:
 
 
 def _refuse_cluster(config: "BrokerConfig") -> None:
-    """Raises StartError if a directory was made by --brokers. Its broker-N folders would look like partitions."""
+    """Raises StartError if --brokers created a directory, because its broker-N folders would look like partitions."""
     from pykbroker.node.shared_server import StartError
 
     for directory in config.log_dirs or config.log_dir:

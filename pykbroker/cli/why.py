@@ -105,7 +105,10 @@ def _address(text: str) -> tuple[str, int]:
 
 
 def _find(wanted: tuple[str, int] | None, elsewhere: str = _ELSEWHERE) -> Card:
-    """Returns the local broker at `wanted`, or else the only one or the one on 9092. Raises RequestFailed."""
+    """Returns the local broker at the address `wanted`. Raises RequestFailed.
+
+    If `wanted` is None, returns the only running broker, or else the broker on port 9092.
+    """
     try:
         cards = running()
     except OSError as error:

@@ -23,7 +23,7 @@ def positions(asked: SampledRequest, view: View) -> dict[TopicPartition, int] | 
 
 
 def group_of(peer: Peer, partition: TopicPartition, view: View) -> str | None:
-    """Returns the client's group if exactly one has assigned it `partition`. A Fetch request has no group id."""
+    """Returns the group in which the client is assigned `partition`, if there is exactly one. Fetch has no group id."""
     groups = [
         group.name
         for group in view.groups.values()

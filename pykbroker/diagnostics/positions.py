@@ -44,7 +44,7 @@ class PositionRule(Rule):
     APIS: ClassVar[tuple[int, ...]] = (ApiKey.OFFSET_FETCH, ApiKey.LIST_OFFSETS, ApiKey.FETCH)
     EVENTS = (Closed, Identified)
     INCLUDES_UNKNOWN_GROUPS: ClassVar[bool] = (
-        False  # if true, started() and fetched() also get consumers of unknown groups
+        False  # if true, started() and fetched() also get consumers whose group is unknown
     )
 
     def __init__(self) -> None:
@@ -78,7 +78,8 @@ class PositionRule(Rule):
             self._connected.pop(event.peer, None)
         elif isinstance(event, Identified) and (start := event.start) in self._suspects:
             del self._suspects[start]
-            # Skip a group that this broker coordinates: it saw all of the consumer's requests, and they did not match.
+            # Skip a group that this broker coordinates. The broker has seen all of the consumer's requests, and they
+            # did not match that group.
             if view.group(event.group) is None and not self._has_namesake(start):
                 return self.identified(start._replace(group=event.group), event.committed, view)
         return ()
@@ -163,8 +164,8 @@ class PositionRule(Rule):
         if not starts or not answered.size:
             return
         if answered.response is None:
-            # The response was too large to copy. Its records can be attributed only if just one partition had unread
-            # data.
+            # The response was too large to copy. The partition of its records is known only if exactly one partition
+            # had unread data.
             behind = [one for one, at in offsets.items() if (ends := view.offsets(one)) and ends[0] <= at < ends[1]]
             if len(behind) == 1 and behind[0] in starts:
                 yield starts[behind[0]], Fetched(offsets[behind[0]], 0, True)

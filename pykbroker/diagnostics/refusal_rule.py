@@ -11,7 +11,7 @@ from pykbroker.protocol.apis import ApiKey
 from pykbroker.text import words
 
 _LASTS = 60.0  # seconds
-# Seconds without a rejection that end an episode. librdkafka retries within 10 s, and clients may share an id.
+# Seconds without a rejection after which an episode ends. librdkafka retries within 10 s, and clients may share an id.
 _QUIET_SECONDS = 12.0
 
 

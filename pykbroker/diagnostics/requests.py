@@ -34,9 +34,11 @@ def peer_of(session: Session, client_id: str | None) -> Peer:
 
 
 class SampledRequest(Exchange):
-    """A sampled request, which arrived `at` this time of the broker's clock. `head` has its first bytes.
+    """A sampled request. `at` is its arrival time on the broker's clock, and `head` has its first bytes.
 
-    `is_busy`: the connection sends so many requests of this API that the next ones are not sampled for a while."""
+    `is_busy` is true if the connection sends so many requests of this API that the next ones are not sampled for a
+    while.
+    """
 
     is_busy = False
 

@@ -1,4 +1,4 @@
-"""Writes the requests of clients to the journal: all of a quiet connection, and a few of a busy one.
+"""Writes the requests of clients to the journal. Of a busy connection, only a few requests are written.
 
 The cost of all samples together is bounded.
 """

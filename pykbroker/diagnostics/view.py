@@ -22,7 +22,7 @@ class View:
         self.now = now
         self.started_at = started_at
         self.incomplete_at = incomplete_at
-        self.suspects: list[Start] = []  # after this sweep, the coordinators are queried for their groups
+        self.suspects: list[Start] = []  # consumers whose group is looked up after this sweep
 
     @cached_property
     def groups(self) -> dict[str, GroupView]:

@@ -20,7 +20,7 @@ class Layout(NamedTuple):
     delimiter: str
     titles: list[Cells]
     table: list[Cells]
-    is_regular: bool  # every row has as many cells as the header, in which no space follows a delimiter
+    is_regular: bool  # all rows are as wide as the header, and no delimiter in the header is followed by a space
 
     @property
     def names(self) -> list[str]:

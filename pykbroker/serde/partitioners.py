@@ -50,7 +50,7 @@ CRC32 = Partitioner(
     "consistent_random",
     hashes_empty_key=False,
 )
-# Of two producers that disagree, the one whose partitioner comes later is advised to change.
+# If two producers partition differently, the one whose partitioner is later in this tuple is advised to change.
 PARTITIONERS = (MURMUR2, FNV1A, CRC32)
 
 
@@ -61,7 +61,10 @@ def default_of(library: str) -> Partitioner | None:
 def choose_partition(
     topic: str, partitions: int, record: NewRecord, round_robin: Iterator[int], partitioner: Partitioner = MURMUR2
 ) -> int:
-    """Returns the record's own partition, else that of its key, else the next of `round_robin`. Raises KafkaError."""
+    """Returns the partition that the record names, else its key's, else the next of `round_robin`.
+
+    Raises KafkaError.
+    """
     if record.partition is not None:
         if not 0 <= record.partition < partitions:
             problem = f"{topic} has no partition {record.partition}: its last is {partitions - 1}"

@@ -126,7 +126,7 @@ def _time_of_day(clock: re.Match[str], now: float, zone: Zone) -> datetime:
 
 
 def _readings(local: datetime, zone: Zone) -> list[datetime]:
-    """Returns a local time with each UTC offset that the zone has around it, the earliest first."""
+    """Returns `local` once for each UTC offset that the zone uses within a day of it, the earliest first."""
     seconds = local.replace(tzinfo=UTC).timestamp()
     offsets = {zone(seconds + shift) for shift in (-_DAY, 0, _DAY)}
     return sorted(local.replace(tzinfo=timezone(timedelta(seconds=offset))) for offset in offsets)

@@ -64,7 +64,7 @@ def replacing(path: str | os.PathLike[str]) -> Iterator[TextIO]:
 
 
 def head_line(name: str, partitions: int, settings: dict[str, str]) -> str:
-    """Returns the first line. Its `has_end` says that END_LINE must follow; files of earlier releases lack both."""
+    """Returns the first line. Its field `has_end` says that END_LINE must follow. Older files have neither."""
     return json_line({"format": FORMAT, "topic": name, "partitions": partitions, "settings": settings, "has_end": True})
 
 

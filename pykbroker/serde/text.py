@@ -139,7 +139,8 @@ def _decode_head(head: bytes, encoding: str) -> str:
 def _reject_binary(head: bytes, encoding: str, advice: str = "") -> None:
     kind = next((kind for kind, start in _BINARY_FORMATS.items() if re.match(start, head, re.DOTALL)), None)
     if kind is None and encoding == "utf-8":
-        # Text may have a few control characters. A short binary value without a newline is not split, so it is allowed.
+        # Text may have a few control characters. Short binary data without a newline is allowed, because it stays a
+        # single value.
         controls = len(_CONTROL.findall(head))
         is_cut = b"\n" in head[:-1] or len(head) == _HEAD_BYTES
         if (
@@ -153,7 +154,7 @@ def _reject_binary(head: bytes, encoding: str, advice: str = "") -> None:
 
 
 def _lines(file: File, encoding: str, newline: str) -> Iterator[str]:
-    errors = "surrogateescape" if encoding == "utf-8" else "pykbroker.mark"  # the same result, but faster
+    errors = "surrogateescape" if encoding == "utf-8" else "pykbroker.mark"  # surrogateescape is faster for UTF-8
     with io.TextIOWrapper(file, encoding, errors, newline) as text:
         number = 0
         while line := text.readline(MAX_PIECE):

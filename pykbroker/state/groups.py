@@ -102,7 +102,7 @@ class GroupView:
 
 
 def member_of(source: Any, topics: Iterable[str], partitions: Iterable[TopicPartition]) -> Member:
-    """Converts a member of a coordinator or of a describe response. All have the same three attributes."""
+    """Converts a coordinator's member, or one in a describe response. Reads `member_id`, `client_id`, `client_host`."""
     host = source.client_host.lstrip("/")
     return Member(source.member_id, source.client_id, host, frozenset(topics), frozenset(partitions))
 

@@ -115,9 +115,9 @@ class EndSearch:
         self._batches_left = max_batches
 
     def take(self, batch: bytes) -> None:
-        """Takes at least the first MAX_MARKER_BYTES of the batch.
+        """Examines one batch. `batch` must have at least its first MAX_MARKER_BYTES.
 
-        As long as `aborted` is empty, a batch that is larger than that may be passed as b"".
+        While `aborted` is empty, the caller may pass b"" for a batch that is larger than MAX_MARKER_BYTES.
         """
         before = self.end
         self.end = max(self._end_without(batch), self._start)

@@ -24,7 +24,7 @@ def _subject(event: EventFields) -> Hashable:
 
 
 class Merger:
-    """Merges equal events of different tellers. A `teller` is the broker incarnation that reported the event."""
+    """Merges equal events of different brokers. A `teller` identifies the broker incarnation that reported an event."""
 
     def __init__(self) -> None:
         self._known: dict[tuple[Hashable, int], _Parts] = {}

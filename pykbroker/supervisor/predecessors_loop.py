@@ -24,7 +24,10 @@ def is_served(directory: str) -> bool:
 
 
 async def wait_for_end(directory: str, is_needed: Callable[[], bool], on_wait: Callable[[], None]) -> bool:
-    """Waits up to PREDECESSOR_TIMEOUT, while `is_needed()`, for `directory` to be unlocked. Returns whether it is."""
+    """Waits for `directory` to be unlocked, and returns whether it is.
+
+    Gives up after PREDECESSOR_TIMEOUT, or when `is_needed()` returns false.
+    """
     if not is_served(directory):
         return True
     on_wait()

@@ -65,7 +65,10 @@ class SpawnedProcesses:
         return await process.wait()
 
     async def _command(self, stdin: trio.abc.SendStream, arguments: Sequence[str], shall_stop: trio.Event) -> None:
-        """Sends the arguments, and later the stop line. On a command line, any user could see passwords in them."""
+        """Sends the arguments, and later the stop line.
+
+        The arguments are not on the command line, because any user could read their passwords there.
+        """
         try:
             await stdin.send_all(json.dumps(list(arguments)).encode() + b"\n")
             await shall_stop.wait()

@@ -15,7 +15,7 @@ from pykbroker.testing.monkey_patching import patching_library, start_beside_asy
 P = ParamSpec("P")
 T = TypeVar("T")
 S = TypeVar("S")
-# A worker greenlet sees the asyncio loop of its thread, but does not block that loop when it waits.
+# True in a worker, where blocking is allowed. A worker greenlet sees its thread's asyncio loop, but never blocks it.
 IS_WORKER = ContextVar("IS_WORKER", default=False)
 
 

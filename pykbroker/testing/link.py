@@ -52,7 +52,10 @@ class Face:
             raise error.with_traceback(None) from None
 
     def _wait(self, operation: Operation[P, T], /, *arguments: P.args, **named: P.kwargs) -> T:
-        """Calls an operation that waits for a client. The client may need the event loop of the caller's thread."""
+        """Calls an operation that waits for a client.
+
+        Raises RuntimeError if that would block an event loop in this thread, because the client may need that loop.
+        """
         __tracebackhide__ = True
         if (loop := running_loop()) and not IS_WORKER.get():
             raise RuntimeError(f"this wait would block this thread's {loop} loop: await the same method of .aio")

@@ -64,7 +64,8 @@ def start_native_thread(work: Callable[[], None]) -> None:
 
 def start_beside_asyncio(work: Callable[[], None]) -> None:
     """Starts `work` in a patched process, so that it runs while the caller's asyncio loop waits."""
-    if _is_patched_by_gevent("select"):  # also where threads are native, because gevent's Popen fails in those
+    # Use a greenlet even if threads are not patched, because gevent's Popen fails in a native thread.
+    if _is_patched_by_gevent("select"):
         sys.modules["gevent"].spawn(work)
     else:
         threading.Thread(target=work, daemon=True).start()

@@ -116,7 +116,7 @@ class ProcessLink:
     def _read(self) -> None:
         try:
             for line in self._lines:
-                if line.startswith(b'{"id"') and line.endswith(b"\n"):  # skips the output of a sitecustomize
+                if line.startswith(b'{"id"') and line.endswith(b"\n"):  # skips what sitecustomize.py may print
                     answer = json.loads(line)
                     self._give(answer["id"], answer)
         finally:

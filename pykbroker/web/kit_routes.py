@@ -11,7 +11,7 @@ from pykbroker.web.messages import HttpError, Request, Response, Route, json_res
 from pykbroker.web.openapi import document
 from pykbroker.web.statuses import with_status
 
-catalog()  # fills the caches at import, which runs in a worker thread
+catalog()  # fills the catalog's caches now, because this module is imported in a worker thread
 
 
 class KitRoutes:

@@ -14,12 +14,12 @@ from tests.flood import frames
 from tools.bench.wire import CREATE_TOPICS_VERSION, FLEXIBLE_BODY, Address, Wire, batch_of, produce_frame
 
 NAME = "flood"
-PAUSE = 0.002  # seconds between two requests of the neighbour
+PAUSE = 0.002  # seconds between two small requests of the measured client
 TARGET = "≤ 50 ms"
 
 
 def round_of(address: Address, is_full: bool, topics: int = 0, apis: dict[str, int] | None = None) -> dict[str, float]:
-    """Returns the neighbour's longest wait in milliseconds for each API. Needs a fresh broker, and changes it.
+    """Returns the measured client's longest wait in milliseconds for each API. Needs a fresh broker, and changes it.
 
     `topics` and `apis` (versions by name) make the round smaller.
     """
@@ -29,7 +29,7 @@ def round_of(address: Address, is_full: bool, topics: int = 0, apis: dict[str, i
         world = frames.world_of(CreateTopicsResponse.decode(created, CREATE_TOPICS_VERSION, FLEXIBLE_BODY)[0])
         for request in frames.coordinator_requests():
             wire.ask(frames.framed(request, 6))
-        for small in _small_requests():  # loads their handlers
+        for small in _small_requests():  # warm-up: the broker imports the handlers of these requests
             wire.ask(small)
     return {
         f"{api}, ms": max(longest_wait(address, data) for data in frames.frames(api, version, world, is_full))

@@ -31,7 +31,8 @@ _LEAVE_EPOCH: Final = -1
 _LATER: Final = frozenset(
     (ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, ErrorCode.COORDINATOR_NOT_AVAILABLE, ErrorCode.NOT_COORDINATOR)
 )
-# Placeholders in the templates: a member id of the length that both brokers generate, and an unreachable generation.
+# Placeholders in the templates. The member id has the length that pykbroker and Kafka generate. The generation is too
+# high to occur.
 _ID: Final = "?" * len(f"bench-{uuid.UUID(int=0)}")
 _GENERATION: Final = b"#gen"
 

@@ -57,7 +57,7 @@ class Run(NamedTuple):
 
 
 class Loaded:
-    """A broker, and connections that send Produce, OffsetCommit and Metadata, 8 to 1 to 1."""
+    """A broker, and connections that send Produce, OffsetCommit and Metadata requests in the ratio 8:1:1."""
 
     def __init__(self, stack: ExitStack, connections: int) -> None:
         folder = stack.enter_context(tempfile.TemporaryDirectory(prefix="pykbroker-bench-"))

@@ -1,4 +1,4 @@
-"""Starts either broker as a process of its own and reads its CPU time and memory (on Linux)."""
+"""Starts pykbroker or Kafka as a process of its own and reads its CPU time and memory (on Linux)."""
 
 import compileall
 import os

@@ -11,7 +11,7 @@ from tools.generate.notation import SpecError
 Scalar = str | int | bool
 NUMBERS = ("code", "id", "value", "type")
 WORD = re.compile(r'"(?:[^"\\]|\\.)*"|\S+')
-# Columns that are not generated, because they are redundant: the UNKNOWN flag, the name again, a record's versions.
+# Columns that are not generated because they are redundant, such as the UNKNOWN flag or the name in lower case.
 SILENT = frozenset(
     (
         "isUnknown", "controlRecordKeySize", "toLowerCaseString", "rate", "highestSupportedVersion",

@@ -8,7 +8,7 @@ from pathlib import Path
 from tools.windows import wine
 
 BROWSERS = ("chromium", "chromium-browser", "google-chrome")
-# The marker `program(*names)` names all others.
+# The programs of each toolchain marker. A test declares any other program with the marker `program(*names)`.
 TOOLCHAINS = {"java": ("java", "javac", "keytool", "mvn"), "go": ("go",), "node": ("node", "npm")}
 MARKERS = (*TOOLCHAINS, "browser", "root", "windows", "program")
 # CI installs the package if the program is missing.

@@ -12,7 +12,7 @@ class Summary:
     passed: int = 0
     # The ids of tests, and the names of steps that are not tests.
     failed: list[str] = field(default_factory=list)
-    # Numbers of tests by reason: skipped on this machine, and not selected because they belong to --full.
+    # Test counts by reason. `skipped` could not run on this machine. `left_for_full` run only with --full.
     skipped: Counter[str] = field(default_factory=Counter)
     left_for_full: Counter[str] = field(default_factory=Counter)
     # The reasons of the tests marked `flaky` that failed their first run, by test id.

@@ -30,7 +30,7 @@ def path(on_linux: Path) -> str:
 
 
 def python(*arguments: str) -> list[str]:
-    """Returns a command for Windows' Python. Its output must be a pipe or a terminal: it cannot start with a file."""
+    """Returns a command that runs Python for Windows. That Python fails to start if its output is a regular file."""
     return ["wine", str(PYTHON / "python.exe"), *arguments]
 
 

@@ -1,4 +1,4 @@
-"""The rule that returns the test's own response."""
+"""The fault rule that sends a response written by the test."""
 
 from typing import Any
 
@@ -12,7 +12,7 @@ from pykbroker.protocol.schema import MessageSchema, schemas
 
 
 class OwnAnswer(Rule):
-    """Sets the fields of `body` in an empty response, or with `after` in the broker's."""
+    """Responds with the fields of `body`. If `after` is true, sets them in the broker's real response instead."""
 
     async def act(self, exchange: LoggedExchange, request: Any, serve: Serve) -> Any:
         response = await self.take_effect(request, serve) if self.is_after else response_class(exchange.key)()
@@ -38,7 +38,10 @@ def _changed(response: Any, body: Any, version: int) -> Any:
 
 
 def _make_room(schema: MessageSchema, struct: Any, body: Any, version: int) -> dict[str, Any]:
-    """Adds a default entry to the struct for each entry of the body. Returns the fields that this version has."""
+    """Adds a default entry to `struct` for each nested entry of `body`.
+
+    Returns `body` without the fields that `version` lacks.
+    """
     kind = type(struct).__name__
     fields = {field.json_name: field for field in schema.structs[kind]}
     if not isinstance(body, dict):

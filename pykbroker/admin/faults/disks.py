@@ -63,7 +63,7 @@ class _FullDiskFault(Fault):
         replies = await self.cluster.brokers.call_all(needs_restart)  # a process that has ended does not reply
         broken = [number for number in self.brokers if replies.get(number, self.counters.get(f"broken-{number}"))]
         for other in others:
-            for number in set(broken) & set(other.brokers):  # that fault will restart it
+            for number in set(broken) & set(other.brokers):  # the other fault restarts it when lifted
                 other.counters.add(f"broken-{number}")
         freed = [number for number in broken if not any(number in other.brokers for other in others)]
         for step in (self.cluster.kill, self.cluster.start):

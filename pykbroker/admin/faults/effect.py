@@ -51,7 +51,7 @@ class Effect:
 
 
 class Effects:
-    """The part of a cluster that has the effects in this process and the faults' counters, both by fault id."""
+    """Holds a cluster's effects in this process, and the counters of its faults. Both are keyed by fault id."""
 
     def __init__(self, _: object) -> None:
         self.installed: dict[int, Effect] = {}

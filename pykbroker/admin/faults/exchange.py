@@ -1,4 +1,4 @@
-"""A captured request as the request list and the rules need it: complete, with its topics and its faults."""
+"""A fully captured request with its topics and faults, for requests() and for the fault rules."""
 
 from functools import cached_property
 from typing import Any, NamedTuple

@@ -25,7 +25,7 @@ _ALL_OR_NOTHING = (
     ApiKey.DESCRIBE_LOG_DIRS,
     ApiKey.LIST_PARTITION_REASSIGNMENTS,
 )
-# These change nothing, and only their real responses have an entry for each topic.
+# These requests change nothing, so they can be served first. Only the real response has an entry for each topic.
 _READS = (ApiKey.OFFSET_FETCH, ApiKey.DESCRIBE_SHARE_GROUP_OFFSETS, ApiKey.DESCRIBE_QUORUM, ApiKey.DESCRIBE_CONFIGS)
 
 
@@ -43,7 +43,10 @@ class Fail(Rule):
         return bool(self._places(exchange))
 
     def _places(self, exchange: LoggedExchange) -> list[Place]:
-        """Returns the matching places that no earlier rule has failed, so that two rules fire one after the other."""
+        """Returns the matching groups, topics and partitions that no earlier rule has failed.
+
+        Two rules for the same partition therefore fire on successive requests.
+        """
         mine = filter(self.match.place.covers, exchange.places)
         return [place for place in mine if not any(failed.covers(place) for failed in exchange.failed)]
 
@@ -92,7 +95,8 @@ class Fail(Rule):
             request.max_wait_ms = 0  # Kafka responds immediately when a partition has an error
         if key == ApiKey.FETCH or key in _READS:
             return await serve(request)
-        needs_broker = key in _WITH_SESSION or key == ApiKey.METADATA  # for the next epoch, or the list of brokers
+        # Only the broker can supply the next session epoch, or the list of brokers.
+        needs_broker = key in _WITH_SESSION or key == ApiKey.METADATA
         hit, rest = exchange.rows("Request").split(
             request, lambda place: wanted.covers(place) and (place.topic is not None or not needs_broker)
         )

@@ -95,7 +95,10 @@ class _PausedFollowers(Effect):
             self._pause(node)
 
     def _pause(self, node: Node) -> None:
-        """Runs again after each metadata change, because the broker may have restarted or got a replica."""
+        """Pauses a follower's fetching.
+
+        Repeated after each metadata change, which may follow a restart or add a replica.
+        """
         replicas = node.broker.replicas
         for index, staying in self._staying:
             partition = replicas.find(self._topic, index)

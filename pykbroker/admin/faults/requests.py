@@ -1,4 +1,4 @@
-"""The list of the clients' requests. Each process keeps those of its own brokers."""
+"""The list of the clients' requests. Each process keeps the requests to its own brokers."""
 
 import heapq
 from collections import Counter, deque
@@ -56,7 +56,10 @@ class Requests(Part):
         self._set_interceptors()
 
     def on_rules_change(self) -> None:
-        """An interceptor slows every request down, so without a test it stays only while a rule needs it."""
+        """Installs or removes the interceptor.
+
+        It slows every request down, so before a test has begun it is installed only while a rule needs it.
+        """
         if not self.kit.has_test:
             self._set_interceptors()
 
@@ -177,7 +180,10 @@ async def requests(
     topic: str | None = None,
     group: str | None = None,
 ) -> list[Request]:
-    """Lists the clients' requests since the start or clear(), in order of arrival: the latest 10,000 or 32 MiB."""
+    """Lists the clients' requests since the start or clear(), in order of arrival.
+
+    Only the latest 10,000 requests are kept, up to 32 MiB in total.
+    """
     match = Match(api_keys(EVERY_API if api is None else api), topic, group=group, client_id=client_id)
     return list(heapq.merge(*await call_each_process(cluster, list_requests, match), key=attrgetter("time")))
 

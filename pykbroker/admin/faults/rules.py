@@ -23,10 +23,11 @@ Serve = Callable[[Any], Awaitable[Any]]  # takes a request and returns its respo
 
 
 class Rule(Effect):
-    """A subclass defines in act() what happens to a request.
+    """A fault's effect on matching requests. A subclass defines in act() what happens to a request.
 
-    If `is_after` is true, the rule fires in take_effect(). A test that waits for the fault then sees the request's
-    effect."""
+    If `is_after` is true, the fault counts as fired only in take_effect(). So a test that waits for the fault sees what
+    the request has changed.
+    """
 
     is_after = False
 
@@ -64,7 +65,7 @@ class Rule(Effect):
             applied = self.counters.add("applied")
             if applied >= self.match.times:
                 self.kit.part(Requests).on_rules_change()
-            if applied > self.match.times:  # a broker in another process was faster
+            if applied > self.match.times:  # another process has used up `times`
                 return False
         exchange.faults.append(self.description)
         if not self.is_after:

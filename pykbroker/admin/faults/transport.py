@@ -32,7 +32,10 @@ class LoseAnswer(Rule):
 
 
 class CutOff(Rule):
-    """Drops requests and responses. Lifting it closes those connections, so that the client need not time out."""
+    """Drops requests and responses.
+
+    Lifting it closes the affected connections, so that the client need not time out.
+    """
 
     def catches_waiting(self, exchange: LoggedExchange) -> bool:
         return True

@@ -1,4 +1,4 @@
-"""Records the order of appends in a LocalCluster, and wakes the waits when something changes."""
+"""Records the order of appends in a LocalCluster, and wakes the waiting operations when something changes."""
 
 from bisect import bisect_right
 from collections.abc import Callable, Coroutine
@@ -21,7 +21,7 @@ T = TypeVar("T")
 
 
 class Changes:
-    """Makes the waits check their conditions again. Changes that happen together cause one check."""
+    """Makes waiting operations check their conditions again. Changes that happen together cause one check."""
 
     def __init__(self) -> None:
         self._changed = trio.Event()
@@ -51,7 +51,8 @@ class Arrivals:
 
     def __init__(self) -> None:
         self._count = 0
-        self._ends: dict[tuple[Uuid, int], tuple[list[int], list[int]]] = {}  # end offsets and numbers of appends
+        # By topic id and partition: the end offset after each append, and the sequence number of each append.
+        self._ends: dict[tuple[Uuid, int], tuple[list[int], list[int]]] = {}
 
     def add(self, partition: "Partition") -> None:
         end = partition.log.log_end_offset

@@ -1,4 +1,4 @@
-"""Creates a LocalCluster with the parts that must exist before the first request. Others are created on first use."""
+"""Creates a LocalCluster with the Part objects that it needs before the first request. Others are created on use."""
 
 import trio
 

@@ -15,9 +15,11 @@ _LOGINS = ("sasl.jaas.config", *(f"{mechanism.lower()}.sasl.jaas.config" for mec
 
 
 class ListenerSecurity:
-    """A listener gets the kit's certificate and users if its protocol needs them and the test has given it no others.
+    """The security settings of one listener.
 
-    The listener that is named after the kit's protocol always gets them. `secured` has the part that applies.
+    A listener gets the kit's certificate and users if its protocol needs them and the test has configured no others.
+    The listener that is named after the kit's protocol always gets them. `secured` has only the certificate and the
+    users that this listener gets.
     """
 
     def __init__(self, endpoint: Endpoint, secured: Secured, chosen: Mapping[str, str]) -> None:
@@ -50,7 +52,7 @@ class ListenerSecurity:
 
     @property
     def identifies_by_certificate(self) -> bool:
-        """Whether a certificate of the kit's CA gives the principal. With SASL, the user name does."""
+        """Whether the principal comes from a client certificate of the kit's CA. With SASL it is the user name."""
         return self.takes_kit_certificates and self.protocol not in SASL_PROTOCOLS
 
     def settings(self) -> dict[str, str]:

@@ -40,7 +40,7 @@ CLUSTER_DEFAULTS = {
 _OWN_OF_ONE_BROKER = frozenset({"broker.id", "node.id", "process.roles"})
 _INTER_BROKER = ("inter.broker.listener.name", "security.inter.broker.protocol")
 _PROTOCOL_MAP = "listener.security.protocol.map"
-# In a cluster, the kit derives each broker's values of these from the test's.
+# In a cluster, the kit derives these settings for each broker from the values that the test has given.
 _OF_LISTENERS = frozenset({"listeners", "advertised.listeners", _PROTOCOL_MAP, *_INTER_BROKER})
 
 
@@ -167,7 +167,8 @@ def _certified_super_users(parts: Sequence[ListenerSecurity], secured: Secured, 
 
             rules = part.text("ssl.principal.mapping.rules") or "DEFAULT"
             for name in (default_certificate_name(secured), *([BROKER_NAME] if with_brokers else [])):
-                with suppress(ValueError):  # the broker reports invalid rules, and rejects a name that matches none
+                # The broker itself reports invalid mapping rules, and rejects a name that matches no rule.
+                with suppress(ValueError):
                     principals.append(principal_of(client_subject(name), rules))
     return list(dict.fromkeys(principals))
 
@@ -205,7 +206,7 @@ def _check_applies(secured: Secured, parts: Sequence[ListenerSecurity]) -> None:
 
 
 def _load(settings: Mapping[str, str], chosen: Mapping[str, str]) -> BrokerConfig:
-    """Loads the settings. Caches the validation of all but log.dirs, because most kits differ only in that."""
+    """Loads the settings. Validation is cached for everything except log.dirs, because most kits differ only there."""
     folder = {} if "log.dirs" in chosen else {"log.dirs": settings["log.dirs"]}
     others = tuple(f"{name}={value}" for name, value in settings.items() if name not in folder)
     return _checked(others).with_overrides(folder)

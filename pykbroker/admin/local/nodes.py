@@ -40,9 +40,10 @@ class _CheckedChanges(Changes):
 
 
 class Nodes:
-    """Call start() or adopt() once. `controller` is None for a single broker, which is its own controller.
+    """The brokers and the controller of a LocalCluster. Call start() or adopt() once.
 
-    `has_test` is that of the LocalCluster: while it is false, appends are not recorded.
+    `controller` is None for a single broker, which is its own controller. `has_test` mirrors LocalCluster.has_test.
+    While it is false, appends are not recorded.
     """
 
     def __init__(self, options: Options, secured: Secured | None = None, *, has_test: bool = True) -> None:
@@ -171,7 +172,7 @@ class Nodes:
         return [node for node in self.all.values() if node.is_serving]
 
     def named(self, number: int | None) -> list[Node]:
-        """Returns the broker with this id, or all for None. Raises ValueError."""
+        """Returns the broker with this id, or all brokers if `number` is None. Raises ValueError."""
         self.check()
         if number is None:
             return list(self.all.values())

@@ -6,7 +6,8 @@ from pykbroker.admin.records.scanner import Hit
 from pykbroker.record.compression import Codec
 from pykbroker.serde.record import exact_name
 
-UNCUT = 2**31  # a `cut` that truncates nothing, and keeps header names that are not UTF-8 as bytes
+# As the size limit `cut`, this value truncates nothing, and keeps header names that are not UTF-8 as bytes.
+UNCUT = 2**31
 _HEADER_OVERHEAD_BYTES = 20
 
 
@@ -40,7 +41,7 @@ class FoundRecord(NamedTuple):
 
 
 def found_record(partition: int, hit: Hit, transaction: str | None, cut: int) -> FoundRecord:
-    """Limits the key, the value and all headers together to `cut` bytes each."""
+    """Converts a hit to a FoundRecord. The key and the value get `cut` bytes each. All headers share another `cut`."""
     record, room = hit.record, cut
     headers = []
     for name, data in record.headers:

@@ -17,7 +17,7 @@ from pykbroker.pending import give_way, in_turns
 from pykbroker.record.builder import decode_header_name
 from pykbroker.serde.record import Record, name_bytes
 
-# Offset, key, value, headers and timestamp. Header names are bytes, so that those that are not UTF-8 survive JSON.
+# Offset, key, value, headers and timestamp. Header names are bytes, because JSON strings cannot hold invalid UTF-8.
 _Row = tuple[int, bytes | None, bytes | None, list[tuple[bytes, bytes | None]], int]
 
 
@@ -30,7 +30,7 @@ class PartitionRecords(NamedTuple):
 
 
 class TopicRecords(NamedTuple):
-    """The result of one broker. `led` has the partitions that it leads, and `partitions` counts all."""
+    """One broker's records of a topic. `led` has the partitions that it leads. `partitions` is the topic's total."""
 
     topic_id: str
     partitions: int
@@ -187,7 +187,7 @@ async def wait_for_records(cluster: Cluster, topic: str, count: int = 1, timeout
 
 @operation
 async def poll_records(cluster: Cluster, topic: str, offsets: dict[int, int], timeout: float = 10.0) -> list[Record]:
-    """Waits for a record at or after `offsets`, by partition, and returns all of them. Returns none after `timeout`."""
+    """Waits for records at or after `offsets` (by partition), and returns them. The list is empty after `timeout`."""
     reader = TopicReader(cluster, topic, offsets=offsets)
 
     async def find() -> list[Record] | None:

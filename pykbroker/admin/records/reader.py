@@ -14,7 +14,7 @@ from pykbroker.replica.fetch_read import POSITION
 
 COMMITTED, ABORTED, OPEN = "committed", "aborted", "open"
 _FIRST_PIECE_BYTES, _MAX_PIECE_BYTES = 16 << 10, 1 << 20
-_READ_WORK = 100_000  # in the scanner's unit
+_READ_WORK = 100_000  # the cost of one read, as the number of bytes that could be searched in that time
 
 
 class Piece(NamedTuple):
@@ -51,7 +51,7 @@ class PartitionReader:
             return scanner.scan(b"".join(map(read_region, read.segments)), query)
 
         before = scanner.position
-        # A wait reads the few newest records after every append, for which a thread would cost more than it saves.
+        # Small reads skip the worker thread, which would cost more than it saves. Waits make one after every append.
         hits = scan() if query is None and read.size <= _FIRST_PIECE_BYTES else await in_thread(scan)
         if scanner.position == before:  # compaction has left nothing there
             scanner.skip(read.offset, high - 1)

@@ -95,9 +95,9 @@ class Scanner:
             self.high = max(self.low, min(self.high, first))
 
     def scan(self, piece: bytes, query: Query | None) -> list[Hit]:
-        """Returns the records that `query` selects, or all for None, without control records.
+        """Returns the records that `query` selects, or all records if it is None. Control records are left out.
 
-        Stops before the end of the piece at the query's limit, or after much work. Raises KafkaError for damage.
+        Stops early at the query's limit, or after a fixed amount of work. Raises KafkaError for corrupt data.
         """
         hits: list[Hit] = []
         max_work, decoded = self.work + MAX_PIECE_WORK, count()

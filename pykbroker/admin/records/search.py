@@ -16,7 +16,7 @@ from pykbroker.log.unified_log import UnifiedLog
 from pykbroker.pending import Turn
 from pykbroker.serde.position import OffsetChanges, Position, parse
 
-MAX_STEP_WORK = 64 << 20  # in the scanner's unit
+MAX_STEP_WORK = 64 << 20  # the time limit of a step, as the number of bytes that can be searched in that time
 _MAX_STEP_BYTES = 1 << 20  # bytes of records per step; the last record may exceed it
 
 
@@ -51,7 +51,7 @@ class Bounds(NamedTuple):
 
 
 class Mark(NamedTuple):
-    """Records that the search of a partition has reached an offset, with or without a match."""
+    """An offset that the search of a partition has reached, with or without a match."""
 
     timestamp: int
     partition: int
@@ -120,7 +120,10 @@ async def step(cluster: Cluster, search: Search) -> Step:
 
 
 def _merged(results: list[BrokerResult], search: Search) -> Iterator[Mark]:
-    """Yields the brokers' marks by timestamp. Stops at an incomplete broker's last mark, to keep the order."""
+    """Yields the brokers' marks by timestamp.
+
+    Stops at the last mark of a broker that has not finished, because its next records may come before the others'.
+    """
     # During an election two brokers may both respond for a partition.
     leaders = {number: result for result in results for number in result.bounds}
     lists = [[mark for mark in result.marks if leaders[mark.partition] is result] for result in results]

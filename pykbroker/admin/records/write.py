@@ -100,14 +100,18 @@ async def produce(
 
 @operation
 async def fill(cluster: Cluster, topic: str, records: list[NewRecord]) -> int:
-    """Writes many records in order, and returns their number. With --brokers N, the order holds within partitions."""
+    """Writes many records in order, and returns their number.
+
+    With --brokers N, the order is kept only within each partition.
+    """
     return await write_all(cluster, await target_or_create(cluster, topic), records, may_compress=False)
 
 
 async def write_all(cluster: Cluster, target: Target, records: list[NewRecord], *, may_compress: bool) -> int:
     """Writes the records. Raises KafkaError, which names the rejected record and the number of records written."""
     round_robin, written = cluster.part(_RoundRobin).of(target.topic), 0
-    # Order across partitions takes many small batches, and only shows where the order of arrival is recorded.
+    # Keeping the order across partitions takes many small batches. It is visible only with in-process brokers, which
+    # record the order of arrival.
     keeps_order = not cluster.is_supervised
 
     def encode() -> list[Batch]:

@@ -52,7 +52,7 @@ async def execute(cluster: Cluster, call: dict[str, Any]) -> tuple[dict[str, Any
 
 
 def _resolve(module: str, name: str) -> AsyncFunction:
-    """Finds a broker call. It may import a module, so it belongs in a worker thread."""
+    """Finds a broker call by name. Run it in a worker thread, because it may import a module."""
     owner = import_module(module) if module.startswith("pykbroker.") else sys.modules.get(module)
     function: AsyncFunction | None = getattr(owner, name, None)
     if function is None or function not in BROKER_CALLS:

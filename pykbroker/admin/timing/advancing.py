@@ -12,10 +12,11 @@ from pykbroker.log.housekeeping_loop import Housekeeping
 from pykbroker.log.unified_log import UnifiedLog
 from pykbroker.text import words
 
-# Time advances in steps, so that a timeout which another timeout starts can expire too, at most one step late.
+# Time advances in steps, because one timeout can start another. The second then expires at most one step late.
 STEPS = 10
 MAX_ADVANCE_SECONDS = 100 * 365 * 24 * 3600  # in total; far beyond this, floats are too coarse for short deadlines
-# Real seconds that a step waits for the loop to become idle, which busy clients can prevent, and for threads.
+# Real seconds that a step waits for the event loop to become idle, and for worker threads to finish. Busy clients can
+# keep the loop from ever becoming idle.
 LOOP_TIMEOUT, THREAD_TIMEOUT = 0.5, 10.0
 
 
@@ -73,7 +74,8 @@ def _check_now(node: Node) -> None:
 def _age(log: UnifiedLog, now_ms: int) -> None:
     """Rolls and deletes old segments.
 
-    Kafka rolls a segment based on the next record's timestamp, but the clients' clocks do not advance.
+    Kafka rolls a segment based on the next record's timestamp. That would not happen here, because the clients' clocks
+    are not advanced.
     """
     config, active = log.config, log.active
     if log.cleaning.is_in_progress:

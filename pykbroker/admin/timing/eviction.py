@@ -28,7 +28,8 @@ class Eviction(Fail):
     """Rejects each join with a retriable error. Holding the join would block the client's commits too."""
 
     def applies_to(self, exchange: LoggedExchange) -> bool:
-        # Other heartbeats must reach the broker, whose response tells the client that it was removed.
+        # Only joins (epoch 0) are rejected. Ordinary heartbeats must reach the broker, so that the client learns that
+        # it was removed.
         return super().applies_to(exchange) and getattr(exchange.request, "member_epoch", 0) == 0
 
 
@@ -71,7 +72,8 @@ def _remove(group_id: str, client_id: str, now: float, shard: GroupShard) -> Out
     if group is None:
         return Outcome()
     member_ids = [member_id for member_id, member in group.members.items() if member.client_id == client_id]
-    if isinstance(group, ClassicGroup):  # its sessions do not expire while a member waits for a rebalance
+    # Classic sessions do not expire while a member waits for a rebalance, so the members leave instead.
+    if isinstance(group, ClassicGroup):
         members = [MemberIdentity(member_id=member_id) for member_id in member_ids]
         return shard.classic.leave(LeaveGroupRequest(group_id=group_id, members=members))
     for member_id in member_ids:

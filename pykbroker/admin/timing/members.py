@@ -103,7 +103,8 @@ class Members(Part):
             for timer, api, timeout_ms in rebalance_timers(group, member_id):
                 if (deadline := timers.deadline(timer)) is None:
                     continue
-                # The first heartbeat only announces the rebalance. After a second one, the member is late.
+                # A member learns of the rebalance from its first heartbeat. It is late if it sends a second request
+                # instead of rejoining.
                 is_late = activity is not None and activity.before_last >= deadline - timeout_ms / 1000
                 if not is_late and not self._is_blocked(node, api, group_id, member.client_id):
                     yield timer

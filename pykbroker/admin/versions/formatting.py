@@ -26,7 +26,7 @@ def as_release(config: BrokerConfig, version: str | None) -> BrokerConfig:
     folder = config.metadata_log_dir or (config.log_dirs or config.log_dir)[0]
     if is_fresh(folder):
         _format(folder, config, release)
-    if release.is_before("3.6"):  # 3.6 added the verification and its request between brokers (KIP-890)
+    if release.is_before("3.6"):  # Kafka 3.6 added the verification of transaction partitions (KIP-890)
         return config.with_overrides({"transaction.partition.verification.enable": "false"})
     return config
 

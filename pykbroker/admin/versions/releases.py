@@ -19,7 +19,8 @@ from pykbroker.metadata.image import METADATA_VERSION
 from pykbroker.protocol.apis import API_TABLE
 
 ABSENT = -1
-# The highest stable version of each API, where it differs from the release before. KRaft got some APIs late (-1).
+# The highest stable version of each API, where it differs from the release before. -1 marks an API that KRaft lacked at
+# first.
 _API_CHANGES = {
     "2.8": """
         Produce=9 Fetch=12 ListOffsets=6 Metadata=11 OffsetCommit=8 OffsetFetch=7 FindCoordinator=3 JoinGroup=7

@@ -43,7 +43,8 @@ class _OlderApi(ServedApi):
     def __init__(self, api: ServedApi, release: Release) -> None:
         super().__init__(api.info, api.module, unstable=False)
         self._release = release
-        if api.info.key == ApiKey.API_VERSIONS:  # a newer request gets this range in its error response (KIP-511)
+        # An ApiVersions request that is too new gets this version range in its error response (KIP-511).
+        if api.info.key == ApiKey.API_VERSIONS:
             self.max_version = release.apis[api.info.key]
 
     def wrap(self, handler: Callable[..., Any]) -> Callable[..., Any]:

@@ -9,7 +9,7 @@ from pykbroker.cli.client.template import LETTERS, Template
 from pykbroker.cli.parser import Parser
 from pykbroker.serde.position import FORMS
 
-# The verbs of each command, with the options that each verb accepts.
+# The subcommands of each command, with the options that each accepts.
 VERBS: dict[str, dict[str, tuple[str, ...]]] = {
     "topics": {
         "list": ("all",),

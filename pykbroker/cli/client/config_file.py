@@ -1,7 +1,7 @@
 """Splits the text of a --config file into names and values, by the rules of its format.
 
-A file is JSON or Java properties. Among properties, two kinds of line have rules of their own: environment variables,
-and the credentials and paths of librdkafka, which has no escapes.
+A file is JSON or Java properties. In a properties file, two kinds of line are parsed differently. One is environment
+variables. The other is librdkafka's credentials and paths, in which a backslash is not an escape.
 """
 
 import json

@@ -53,7 +53,7 @@ def run(kafka: Kafka, options: Namespace) -> None:
 def _print_all(reader: Reader, options: Namespace, bar: Progress) -> int:
     shown, count, most = _format(options), 0, options.count or sys.maxsize
     while count < most and not reader.is_done:
-        # A group commits all that it has polled, so it must not poll more than it prints.
+        # A consumer in a group commits everything that it has polled, so it must not poll more than it prints.
         records = reader.poll(most - count) if options.group else reader.poll()
         records = [record for record in records if options.key in (None, record.key)][: most - count]
         sys.stdout.buffer.writelines(map(shown, records))

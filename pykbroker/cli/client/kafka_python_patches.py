@@ -1,4 +1,4 @@
-"""Adds features that kafka-python 3.0 lacks. Requests use its own connections, so TLS and SASL still apply."""
+"""Adds features that kafka-python 3.0 lacks. Added requests use kafka-python's connections, with their TLS and SASL."""
 
 import sys
 from contextlib import suppress
@@ -86,7 +86,10 @@ def network_client(**config: Any) -> Any:
 
 
 def join(reader: Any, timeout_ms: int) -> bool:
-    """Waits until a KafkaConsumer has joined its group. Its poll() drops an assignment that arrives between calls."""
+    """Waits until a KafkaConsumer has joined its group.
+
+    Calling poll() repeatedly would not do, because it drops an assignment that arrives between two calls.
+    """
     return bool(reader._coordinator.poll(timeout_ms=timeout_ms))
 
 
@@ -96,7 +99,7 @@ def advertised(admin: Any) -> dict[int, str]:
 
 
 def positions(reader: Any) -> dict[Any, int]:
-    """Returns all positions of a KafkaConsumer in one pass. Its position() scans all partitions on every call."""
+    """Returns all positions of a KafkaConsumer in one pass, because position() scans all partitions on every call."""
     return {partition: one.offset for partition, one in reader._subscription.all_consumed_offsets().items()}
 
 

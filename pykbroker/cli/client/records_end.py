@@ -33,7 +33,11 @@ def find(kafka: Kafka, partitions: Mapping[TopicPartition, Partition]) -> dict[T
 
 
 def _requests(pending: _Searches, partitions: Mapping[TopicPartition, Partition]) -> Iterator[tuple[int, _Searches]]:
-    """Splits the searches into requests. Only the first batch of a response may exceed the size limit."""
+    """Groups the searches into Fetch requests.
+
+    A search that needs a whole batch gets its own request, because only the first batch of a response may exceed the
+    size limit.
+    """
     by_leader: dict[int, _Searches] = defaultdict(dict)
     for key, search in pending.items():
         if search.aborted:
@@ -49,7 +53,8 @@ def _fetch(kafka: Kafka, leader: int, searches: _Searches) -> None:
         row = FetchPartition(partition=number, fetch_offset=search.end - 1, partition_max_bytes=MAX_MARKER_BYTES)
         rows[topic].append(row)
     request = FetchRequest(topics=[FetchTopic(topic=topic, partitions=own) for topic, own in rows.items()])
-    # The broker's diagnostics identify consumers by client id. The suffix keeps these fetches apart from theirs.
+    # The broker's diagnostics identify consumers by client id. The suffix keeps these fetches from counting as a
+    # consumer's.
     message = kafka_python_patches.OwnRequest(request, _FETCH_VERSION, FetchResponse, client_id_suffix="-lag")
     response = kafka_python_patches.send(kafka.admin, message, leader, _FETCH_TIMEOUT)
     batches = {

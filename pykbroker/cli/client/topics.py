@@ -105,7 +105,7 @@ def _partition(row: dict[str, Any]) -> list[str]:
 
 
 def _redacted(configs: dict[str, str]) -> dict[str, str]:
-    """Hides secrets in URLs. The broker has accepted these names, and it returns no value for a secret one."""
+    """Hides secrets in URLs. Other secrets need no hiding, because the broker returns no value for a secret config."""
     return {name: redact_text(value) for name, value in configs.items()}
 
 

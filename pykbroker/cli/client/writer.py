@@ -121,7 +121,7 @@ class Writer:
         if not isinstance(outcome, Exception):
             self._written += 1
         elif isinstance(outcome, _CAUSED_BY_RECORD) and not isinstance(self._error, Failure):
-            # This replaces the general error that the valid records of the same batch get.
+            # Prefer this error to the general one that the valid records of the same batch get.
             self._error = self._rejection(outcome, line)
         else:
             self._error = self._error or outcome
@@ -162,9 +162,10 @@ class Writer:
 
 
 def _auto_created(kafka: Kafka, name: str) -> Topic:
-    """Has the broker auto-create the topic. Raises Failure if it does not.
+    """Makes the broker auto-create the topic. Raises Failure if it does not.
 
-    The Metadata response is the same in both cases, so this checks the broker's config and then waits for the topic.
+    The Metadata response does not show whether the topic is being created. So this checks auto.create.topics.enable,
+    and then waits for the topic.
     """
     advice = f"`pykbroker topics create {name}` creates it"
     refusal = Failure(f"there is no topic {name}, and the broker does not auto-create topics: {advice}")

@@ -31,7 +31,10 @@ class SpokePlaintext(NamedTuple):
 
 
 class LoginMismatch(NamedTuple):
-    """A client's SASL mechanism (`offered`, None without SASL) is not among the listener's (`taken`, may be empty)."""
+    """A client's SASL mechanism is not enabled on the listener.
+
+    `offered` is the client's mechanism, or None without SASL. `taken` has the listener's mechanisms, if any.
+    """
 
     caller: Caller
     offered: str | None

@@ -12,7 +12,7 @@ class StoredTopic(NamedTuple):
 
 
 class DiskFilling(NamedTuple):
-    """A log directory has less space `free` than its logs have `grown` in the last hour."""
+    """A log directory is filling up: its `free` space is less than its logs have `grown` in the last hour."""
 
     directory: str
     free: int

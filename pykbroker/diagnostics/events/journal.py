@@ -35,7 +35,7 @@ class Journal:
         return taken
 
 
-# The current broker's journal. As a context variable it needs no passing, and brokers can share an event loop.
+# The current broker's journal. It is a context variable, so that brokers on one event loop each have their own.
 JOURNAL: ContextVar[Journal | None] = ContextVar("journal", default=None)
 
 

@@ -35,7 +35,7 @@ class Filling(Face):
             records = read_table(Path(file), key, ReadOptions(guesses.append, delimiter, header_row, encoding))
             if records and saved_topic.FORMAT.encode() in (records[0].value or b"")[:40]:
                 guesses.append("it is a saved topic, and each of its lines is written as a value. load() restores it")
-        finally:  # a wrong guess may be the cause of an error
+        finally:  # warn even after an error, which a wrong guess may have caused
             for guess in guesses:
                 warnings.warn(f"{file}: {guess}", stacklevel=2)
         return self._call(write.fill, topic, records)

@@ -10,7 +10,7 @@ from pykbroker.web.api.endpoint import endpoint
 
 
 class About(NamedTuple):
-    """`absent_brokers` do not serve. `other_brokers` belong to the cluster, but were started elsewhere."""
+    """`absent_brokers` are not serving. `other_brokers` belong to the cluster, but another process started them."""
 
     version: str
     bootstrap_servers: str

@@ -27,8 +27,11 @@ _KINDS = {
 
 
 class Fault(NamedTuple):
-    """The fault applies to `brokers`, and `fired` counts over all of them. `is_on` is false once it has fired its
-    `times`. `lost` is always empty, because a broker gets its faults again when it restarts."""
+    """A fault. It applies to `brokers`, and `fired` is the total for all of them.
+
+    `is_on` is false once the fault has fired as often as `times` allows. `lost` is always empty, because a broker gets
+    its faults again when it restarts.
+    """
 
     id: int
     description: str

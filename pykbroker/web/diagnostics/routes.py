@@ -26,7 +26,7 @@ _Run = Callable[[AsyncFunction, dict[str, Any]], Awaitable[Any]]
 # A stream polls its brokers, so it survives their restarts, and a slow reader does not block them.
 _POLL_INTERVAL = 0.25
 _KEEP_ALIVE_INTERVAL = 5.0
-MAX_POLLS_PER_SECOND = 32  # of all streams together, so that the brokers have time for other requests
+MAX_POLLS_PER_SECOND = 32  # for all streams together, so that the brokers have time for other requests
 
 
 class _Pace:

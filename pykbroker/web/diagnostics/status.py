@@ -19,7 +19,10 @@ from pykbroker.text.near_names import closest
 
 
 class Status(NamedTuple):
-    """`events` concern the name. `about` has a sentence for each thing with the name. If none has it, see `similar`."""
+    """The result for one name. `events` are the problems that concern it.
+
+    `about` has a sentence for each group, topic or client with that name. If there is none, `similar` suggests names.
+    """
 
     events: list[EventFields]
     about: list[str]
@@ -27,7 +30,10 @@ class Status(NamedTuple):
 
 
 class _Uses(NamedTuple):
-    """`readers`: the groups that read a topic of the name. The other fields are about a client id of the name."""
+    """How a name is used.
+
+    `readers` are the groups that read the topic with this name. The other fields describe the client with this id.
+    """
 
     readers: list[str]
     member_of: list[str]
@@ -80,7 +86,7 @@ async def similar_names(local: LocalBroker, name: str) -> list[str]:
 def _things(
     name: str, group: Group | None, topics: Mapping[str, Topic], uses: _Uses
 ) -> Iterator[tuple[str, bool, list[str]]]:
-    """Yields the kind of each thing with the name, whether it works, and its figures."""
+    """Yields (kind, whether it is healthy, facts) for the group, the topic and the client with this name."""
     if group is not None:
         yield "Group", group.state == "Stable", list(_about_group(group, topics))
     if (topic := topics.get(name)) is not None:

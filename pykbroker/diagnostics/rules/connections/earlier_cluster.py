@@ -58,7 +58,7 @@ class EarlierCluster(Rule):
 def _has_earlier_id(asked: SampledRequest, view: View) -> bool:
     if asked.key == ApiKey.API_VERSIONS:
         return asked.request is not None and asked.request.cluster_id not in (None, view.broker.cluster_id)
-    if (sender := sender_of(asked)) is None or sender.producer_id < _MAX_ID_DISTANCE:  # tools make up small ids
+    if (sender := sender_of(asked)) is None or sender.producer_id < _MAX_ID_DISTANCE:  # tools invent small producer ids
         return False
     image = view.broker.image
     if image.producer_ids.next_producer_id < 0:

@@ -17,7 +17,7 @@ _RESOURCES: dict[int, int] = {
     ErrorCode.CLUSTER_AUTHORIZATION_FAILED: ResourceType.CLUSTER,
     ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED: ResourceType.TRANSACTIONAL_ID,
 }
-# Clients are denied DESCRIBE first, but need more. So the advice names the ACL that they really need.
+# The first operation that a client is denied is DESCRIBE. The advice names the ACL that it will need afterwards.
 _NEEDED: dict[tuple[int, int], str] = {
     (ApiKey.METADATA, ResourceType.TOPIC): "READ for a consumer or WRITE for a producer",
     (ApiKey.FIND_COORDINATOR, ResourceType.GROUP): "READ for a consumer",

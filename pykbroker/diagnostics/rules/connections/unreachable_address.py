@@ -11,9 +11,9 @@ from pykbroker.diagnostics.view import View
 from pykbroker.protocol.apis import API_TABLE, ApiKey
 from pykbroker.text import words
 
-_CERTAIN = 5.0  # seconds
+_CERTAIN = 5.0  # seconds for which the symptom must last
 _MAX_PAUSE_SECONDS = 3.5  # seconds; librdkafka comes back to its bootstrap address within 2 s
-_FORGOTTEN = 60.0  # seconds
+_FORGOTTEN = 60.0  # seconds of silence after which a client is forgotten
 _MIN_CONNECTIONS = 4
 _BOOTSTRAP_APIS = (
     ApiKey.API_VERSIONS,
@@ -105,7 +105,7 @@ class UnreachableAddress(Rule):
         visits.closed += 1
         if (
             visits.closed > 1 and view.now - visits.latest > _MAX_PAUSE_SECONDS
-        ):  # a reconnection that stayed open succeeded
+        ):  # the client has reconnected and stayed connected, so it works
             del self._visits[_subject(peer)]
         elif visits.keeps_returning:
             yield from self._report(visits, view)

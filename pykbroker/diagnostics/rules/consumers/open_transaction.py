@@ -36,7 +36,8 @@ class OpenTransaction(Rule):
 
     def __init__(self) -> None:
         self._waits: Recent[tuple[str, str, str], _Wait] = Recent(100)  # by client id, host and topic
-        # The longest wait per topic that did not end in a timeout. Some producers commit only once a minute by design.
+        # By topic: the longest wait that did not end in a timeout. Such waits are normal, because some producers commit
+        # only once a minute.
         self._usual: Recent[str, float] = Recent()
 
     def on_request(self, asked: SampledRequest, view: View) -> Findings:

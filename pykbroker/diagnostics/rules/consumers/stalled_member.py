@@ -23,7 +23,10 @@ MIN_COMMITS = 3  # commits needed to know a member's usual commit pattern
 
 
 class _Progress:
-    """A member's progress in one partition. `uncommitted` and `unfetched` are how many seconds records have waited."""
+    """A member's progress in one partition.
+
+    `uncommitted` and `unfetched` are the seconds for which records have waited for a commit and for a fetch.
+    """
 
     def __init__(self, committed: int) -> None:
         self.committed = committed

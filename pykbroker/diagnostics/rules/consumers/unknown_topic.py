@@ -17,7 +17,8 @@ from pykbroker.text import words
 
 CERTAIN_AFTER = 5.0
 MIN_REQUESTS = 3
-MAX_GAP_SECONDS = 15.0  # rarer requests are routine refreshes, which also name topics that were deleted on purpose
+# Requests further apart than this are routine metadata refreshes, which may name topics that were deleted on purpose.
+MAX_GAP_SECONDS = 15.0
 
 
 @dataclass
@@ -101,7 +102,7 @@ class UnknownTopic(Rule):
 
     def _misspelt(self, key: tuple[str, str, str], wanted: _Wanted, near: list[str], view: View) -> Findings:
         client, host, topic = key
-        # The rule misspelt_topic handles a similar topic that is newer and has no consumer.
+        # The rule `misspelt_topic` handles a similar topic that is newer and has no consumer.
         likely = (one for one in near if one in self._typos.fetched_at or not self._typos.is_younger(one, topic))
         meant = next((one for one in likely if any(_ends(one, view))), None)
         if wanted.is_fetched and meant:

@@ -39,7 +39,8 @@ class GroupNotEmpty(Rule):
 
     def __init__(self) -> None:
         self._member_connections: Recent[tuple[str, int, int], None] = Recent(2000)
-        self._open: Recent[tuple[str, str, int, _Rejection], float] = Recent(100)  # with the latest attempt's time
+        # The value is the time of the latest rejected attempt.
+        self._open: Recent[tuple[str, str, int, _Rejection], float] = Recent(100)
 
     def on_request(self, asked: SampledRequest, view: View) -> Findings:
         if asked.key in _MEMBER_APIS:

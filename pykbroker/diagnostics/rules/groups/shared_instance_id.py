@@ -1,4 +1,7 @@
-"""Two clients share a group.instance.id. The classic protocol fences the first; newer ones reject the second."""
+"""Two clients share a group.instance.id.
+
+The classic protocol fences the earlier client. The newer protocols reject the later client.
+"""
 
 from pykbroker.diagnostics.events.group_members import InstanceFenced
 from pykbroker.diagnostics.requests import SampledResponse

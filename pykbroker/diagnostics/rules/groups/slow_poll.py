@@ -25,7 +25,7 @@ class _Stay(NamedTuple):
 
 
 class SlowPoll(Rule):
-    """Only the Java client sends a leave reason. Others are detected when they rejoin on the same connection."""
+    """Only the Java client says why it leaves. Other clients are detected when they rejoin on the same connection."""
 
     EVENTS = (Closed, MemberJoined, MemberLeft)
 

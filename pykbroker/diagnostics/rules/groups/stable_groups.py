@@ -20,7 +20,10 @@ class StableGroups(Generic[T]):
         self._found: dict[tuple[str, int, str], T | None] = {}
 
     def findings(self, view: View) -> Iterator[tuple[GroupView, T]]:
-        """Yields each group with its result. Skips a generation's first sweep, so a rebalance restarts the episode."""
+        """Yields each group with its result.
+
+        A group is left out in the first sweep of a new generation, so that a rebalance ends the group's open episode.
+        """
         before, self._found, room = self._found, {}, _MAX_BYTES
         for one in view.groups.values():
             group = one.group

@@ -15,7 +15,7 @@ _WRITE_TIMEOUT = 300.0  # seconds without a record after which the episode ends
 
 
 class MisspeltTopic(Rule):
-    """If the consumer's topic was created later than the producer's, unknown_topic reports the problem instead."""
+    """If the consumer's topic is newer than the producer's, the rule `unknown_topic` reports the problem instead."""
 
     APIS = (ApiKey.PRODUCE, ApiKey.FETCH)
     EVENTS = TopicTypos.EVENTS

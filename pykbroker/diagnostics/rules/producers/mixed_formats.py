@@ -25,7 +25,7 @@ class MixedFormats(Rule):
     APIS = (ApiKey.PRODUCE,)
 
     def __init__(self) -> None:
-        # By topic: when a schema id was last seen, and the sampled values with a schema id minus those without.
+        # By topic: when a schema id was last seen, and how many more sampled values had a schema id than lacked one.
         self._topics: Recent[Uuid, tuple[float, int]] = Recent()
 
     def on_response(self, answered: SampledResponse, view: View) -> Findings:

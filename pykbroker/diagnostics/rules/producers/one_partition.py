@@ -20,7 +20,10 @@ _MAX_PARTITIONS = 256
 
 @dataclass
 class _Period:
-    """An observation period. `ends` has the initial high watermarks. `alike` counts batches with the first key."""
+    """An observation period of one topic.
+
+    `ends` has the high watermarks at its start. `alike` counts the batches that have the same key as the first batch.
+    """
 
     since: float
     ends: list[int]

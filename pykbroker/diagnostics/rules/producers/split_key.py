@@ -24,7 +24,7 @@ _MAX_HASHED_KEYS = 12  # keys used to recognise a partitioner
 _MAX_COMPARISONS = 4  # pairs of producers compared per sweep
 _MAX_EARLIER_PARTITIONS = 256
 _MIN_ODDS = 25  # required odds against the keys matching a hash function by chance
-_MIN_SPLIT_KEYS = 3  # split keys needed if one of the partitioners is unknown
+_MIN_SPLIT_KEYS = 3  # how many keys must go to different partitions if one of the partitioners is unknown
 _REMEMBERED = 3600.0  # seconds
 _LASTS = 300.0
 
@@ -63,7 +63,10 @@ class _Split(NamedTuple):
 
 
 class _Side(NamedTuple):
-    """One of the two producers that split a key. `partition` is where it sent the key. `samples` has more keys."""
+    """One of two producers that sent the same key to different partitions.
+
+    `partition` is where it sent that key. `samples` maps some of its keys to their partitions.
+    """
 
     producer: _Producer
     partition: int
@@ -189,7 +192,10 @@ def _has_old_metadata(side: _Side, other: _Side, partitions: int) -> bool:
 
 
 def _looks_like_partitioner(side: _Side, other: _Producer) -> bool:
-    """Returns whether `side` has another client.id, uses several partitions, and disagrees on several keys."""
+    """Returns whether `side` seems to use a partitioner that differs from that of `other`.
+
+    It must have another client.id, use several partitions, and send several keys to other partitions than `other`.
+    """
     keys = side.producer.keys
     split_keys = sum(other.keys.get(key, partition) != partition for key, partition in keys.items())
     return (

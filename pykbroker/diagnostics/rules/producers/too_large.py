@@ -12,7 +12,7 @@ _REMEMBERED = 60.0
 
 
 class TooLarge(Rule):
-    """The Java producer splits and retries a batch of small records, so that is reported only if they never arrive."""
+    """Reports a batch of small records only if they never arrive, because the Java producer splits and retries it."""
 
     EVENTS = (BatchRefused,)
 

@@ -55,7 +55,7 @@ class Position:
         self.lag, self.is_past_end = partition_lag(offset, offsets, share_lag), False
         if offset is None or offsets is None:
             return 0
-        # A new commit may be past an end that another broker reported a moment earlier.
+        # Only an unchanged offset counts, because a new commit may be newer than the end offset from another broker.
         self.is_past_end = offset == before and offset > offsets.end
         return 0 if before is None else max(min(offset, offsets.end) - max(before, offsets.start), 0)
 
@@ -117,7 +117,8 @@ class Group:
         yield
         self.health = self._judge()
         self.rates = {name: read.rate(since, now) if self._is_active() else 0.0 for name, read in self._read.items()}
-        if self.health is Health.KEEPS_UP:  # use the topic's rate, which is equal but does not jump at commits
+        # Use the topic's rate. It equals that of a group that keeps up, but does not jump at each commit.
+        if self.health is Health.KEEPS_UP:
             self.rates |= {one.name: one.rate for one in map(topics.get, state.subscribed) if one and one.records}
 
     def record(self) -> int:

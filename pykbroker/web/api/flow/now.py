@@ -142,8 +142,8 @@ class _Latest:
 
 @endpoint("GET", "/api/flow")
 async def flow(cluster: Cluster) -> FlowNow:
-    """Returns producers, topics and consumers: of each the 14 most troubled or busiest, sorted by name.
+    """Returns the 14 most troubled or busiest producers, topics and consumers. Each list is sorted by name.
 
-    Rates are records per second over the last 10 s. Counting begins with the first request.
+    Rates are records per second over the last 10 s. Counting begins with the first request to this endpoint.
     """
     return await cluster.part(_Latest).get()

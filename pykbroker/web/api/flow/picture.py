@@ -19,7 +19,7 @@ _RATE_OVER = 10.0  # seconds over which rates are averaged
 _WRITER_STAYS = 300.0
 _READER_STAYS = 10.0
 _ORPHAN_STAYS = 60.0  # seconds for which a group is kept while its coordinator is down
-_MAX_POINTS = 250_000  # in the histories of all groups, 16 bytes each
+_MAX_POINTS = 250_000  # data points in the lag histories of all groups, 16 bytes each
 _MAX_LINKS = 20_000
 
 

@@ -25,7 +25,7 @@ Moved = tuple[str, str, int]  # client id, topic, and records written or bytes f
 _MAX_ROWS = 500  # per kind in one response, because encoding it as JSON blocks the event loop
 _LEASE = 60.0  # seconds after the last sample until the broker stops counting traffic per client
 _SHARE_TIMEOUT = 1.0  # seconds for the offsets of all share groups, whose share coordinator may be down
-_SHARE_COST = 0.0005  # estimated CPU seconds for a share group's topic, spent in other tasks
+_SHARE_COST = 0.0005  # estimated CPU seconds that other tasks spend on reading a share group's offsets in one topic
 
 
 class Trouble(NamedTuple):

@@ -121,7 +121,7 @@ async def broker_rows(local: LocalBroker) -> dict[str, Packed]:
 
 async def _total(stats: BrokerTopicStats) -> TopicStats:
     total = TopicStats()
-    # Add `gone` (deleted topics) before the first pause, or a topic deleted meanwhile would count twice.
+    # Add `stats.gone` (deleted topics) before the first await. Otherwise a topic deleted meanwhile would count twice.
     for count, one in enumerate([stats.gone, *stats.topics.values()], 1):
         total.add(one)
         await pause_after(count)

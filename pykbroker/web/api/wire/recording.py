@@ -16,10 +16,12 @@ from pykbroker.capture.tap import Subscriber, resume
 from pykbroker.dispatch.session import Session
 from pykbroker.web.api.wire.summary import Summary
 
-# Pairs of (total, share): while fewer than `total` requests were kept in this second, a lane may keep `share`.
+# Pairs of (total, share). While fewer than `total` requests were kept in this second, one lane may keep `share`
+# requests.
 _SHARES = ((300, 300), (1000, 50), (3000, 10))
 _MIN_SHARE = 3
-# A lane that keeps flooding gets a small share. Every tenth time it gets a full one, to test if the flood is over.
+# A lane that was muted `_LASTING` times in a row may keep only `_FLOOD_SHARE` requests a second. Once in `_RETRIED`
+# times it gets its full share, to test whether the flood is over.
 _FLOOD_SHARE, _LASTING, _RETRIED = 20, 2, 10
 _MAX_RESUMED = 10  # muted lanes that are resumed per second
 _RESUMED_CONNECTIONS = 40  # muted connections that are resumed per second, on average

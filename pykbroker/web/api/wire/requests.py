@@ -197,7 +197,7 @@ async def wire_requests(
 def _merged(parts: list[WireRequests], limit: int) -> WireRequests:
     """Merges the brokers' pages.
 
-    Stops where the first of them ends, or that broker's older requests would be missing.
+    The result goes back only as far as every page does. Otherwise it would skip older requests of some broker.
     """
     rows = sorted((row for part in parts for row in part.requests), key=lambda row: -row.id)
     ends = [part.older for part in parts if part.older] + ([rows[limit - 1].id] if len(rows) > limit else [])

@@ -12,6 +12,7 @@ from typing import Any
 
 from compat_tests.brokers import PykbrokerProcess
 from compat_tests.wire.raw_client import ConnectionClosed, RawClient
+from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.message import Message
 from pykbroker.protocol.messages.api_versions import ApiVersionsRequest
 from pykbroker.protocol.messages.create_topics import CreatableTopic, CreatableTopicConfig, CreateTopicsRequest
@@ -114,10 +115,11 @@ class WatchedBroker:
             assert time.monotonic() < deadline
 
     def create(self, name: str, **configs: str) -> None:
+        """Accepts an existing topic: a module's fixture runs again if its worker returns to that module."""
         settings = [CreatableTopicConfig(name=key.replace("_", "."), value=value) for key, value in configs.items()]
         topic = CreatableTopic(name=name, num_partitions=1, replication_factor=1, configs=settings)
         (row,) = self.ask(CreateTopicsRequest(topics=[topic], timeout_ms=10_000), 7).topics
-        assert row.error_code == 0, row
+        assert row.error_code in (0, ErrorCode.TOPIC_ALREADY_EXISTS), row
 
     def is_closed_by(self, data: bytes) -> bool:
         """Sends bytes; whether the broker hangs up without a word."""

@@ -20,7 +20,6 @@ from pykbroker.security.tls.stores import (
     KeyStore,
     jvm_trusted_certificates,
     keys,
-    read_trust_store,
     trusted_certificates,
 )
 from pykbroker.security.tls.trust import PeerRules, anchor_file, disabled_algorithm, weaknesses
@@ -75,15 +74,6 @@ def client_context(config: "ListenerConfig", *, is_node: bool = False) -> ssl.SS
     trusted = _trust(context, jvm_trusted_certificates() if store is None and is_node else store)
     _load_keys(context, _client_key(keys(config), trusted), trusted, config)
     _set_versions(context, config)
-    return context
-
-
-def trusting_context(
-    path: str, kind: str, password: str | None, *, setting: str = "ssl.truststore.location"
-) -> ssl.SSLContext:
-    """Returns a client context that trusts one store and checks host names. Raises ConfigError, naming `setting`."""
-    context = CheckedContext(ssl.PROTOCOL_TLS_CLIENT)
-    _trust(context, read_trust_store(f"{setting}={path}", path, kind, password))
     return context
 
 

@@ -12,7 +12,7 @@ from pykbroker.config.broker_config import BrokerConfig
 from pykbroker.config.errors import ConfigError
 from pykbroker.config.listener_config import ListenerConfig
 from pykbroker.security.tls import der
-from pykbroker.security.tls.context import client_context, server_context, trusting_context
+from pykbroker.security.tls.context import client_context, server_context
 from pykbroker.security.tls.pkcs12 import read_pkcs12
 from tests.security.tls.trust_cases import (
     CA,
@@ -36,6 +36,12 @@ VERSIONS = [ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3]
 def context_for(settings, *, is_server=True):
     config = ListenerConfig(BrokerConfig({"ssl.endpoint.identification.algorithm": ""} | settings), "SECURE")
     return server_context(config) if is_server else client_context(config)
+
+
+def trusting_context(path, kind, password):
+    settings = {"ssl.truststore.location": path, "ssl.truststore.type": kind.upper()}
+    settings |= {"ssl.truststore.password": password} if password else {}
+    return context_for(settings | {"ssl.endpoint.identification.algorithm": "https"}, is_server=False)
 
 
 def handshake(ours, theirs, session=None):

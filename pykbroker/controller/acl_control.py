@@ -18,15 +18,19 @@ from pykbroker.security.acl_filter import AclFilter
 if TYPE_CHECKING:
     from pykbroker.protocol.message import Message
 
-ACLS_PER_WORK_ITEM: Final = 100  # scanning this many existing ACLs costs as much as handling one requested ACL
-# Limit on the ACLs listed in one DeleteAcls response. Each of many filters may match all ACLs.
+# Unit for estimating a request's cost: scanning this many stored ACLs takes as long as handling one requested ACL.
+ACLS_PER_WORK_ITEM: Final = 100
+# Limit on the ACLs listed in one DeleteAcls response. Needed because every filter in a request may match all ACLs.
 _MAX_MATCHES: Final = 200_000
 # The enum values UNKNOWN and ANY, which are not valid in a stored ACL.
 _NO_VALUE = (0, 1)
 
 
 def create_acls(image: MetadataImage, acls: Sequence[AclImage]) -> ControllerResult[list[KafkaError | None]]:
-    """Returns an error for each ACL, or None if it was created or already exists. Raises KafkaError for too many."""
+    """Creates ACLs. The response has an error for each ACL, or None if it was created or already exists.
+
+    Raises KafkaError if the request has too many ACLs.
+    """
     existing = set(image.acls.values())
     records: list[Message] = []
     results: list[KafkaError | None] = []

@@ -71,7 +71,9 @@ class ControllerDispatcher(Dispatcher):
     def __init__(self, controller: "Controller", *, unstable: bool = False) -> None:
         super().__init__(cast(Services, controller), SERVED_BY_CONTROLLER, unstable, package="controller")
         self._controller = controller
-        self.has_detour = True  # this dispatcher is not notified of quota changes, so each request checks for quotas
+        # Disables the fast path, so that each request checks for quotas. This dispatcher is not notified when they
+        # change.
+        self.has_detour = True
 
     @property
     def quotas(self) -> "QuotaManagers | None":

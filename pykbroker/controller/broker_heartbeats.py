@@ -64,7 +64,7 @@ class BrokerHeartbeats:
             session.shutdown_offset = offset
 
     def may_shut_down(self, broker_id: int, active: Iterable[int]) -> bool:
-        """Returns whether all other `active` brokers have replayed the leadership changes of this broker."""
+        """Returns whether all other `active` brokers have replayed the records that move leadership off this broker."""
         session = self._sessions.get(broker_id)
         offset = session.shutdown_offset if session is not None else -1
         others = [other for b in active if b != broker_id and (other := self._sessions.get(b)) is not None]

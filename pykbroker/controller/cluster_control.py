@@ -55,11 +55,11 @@ class ClusterControl:
     def register(
         self, request: "BrokerRegistrationRequest", new_epoch: int, *, has_session: bool
     ) -> "tuple[list[Message], int]":
-        """Returns (records, broker epoch) for a registration.
+        """Returns (records, broker epoch) for a broker's registration.
 
-        `new_epoch` is the offset that the first record will get. `has_session` means that the registered incarnation is
-        still alive. Raises KafkaError: INCONSISTENT_CLUSTER_ID, DUPLICATE_BROKER_REGISTRATION, INVALID_REGISTRATION,
-        UNSUPPORTED_VERSION.
+        `new_epoch` is the offset that the first record will get. `has_session` means that the process that last
+        registered with this id is still alive. Raises KafkaError: INCONSISTENT_CLUSTER_ID,
+        DUPLICATE_BROKER_REGISTRATION, INVALID_REGISTRATION, UNSUPPORTED_VERSION.
         """
         existing = self._image.brokers.get(request.broker_id)
         same = existing is not None and existing.incarnation_id == request.incarnation_id
@@ -140,7 +140,10 @@ class ClusterControl:
     # Broker state changes
 
     def fence(self, broker: BrokerRegistration) -> "list[Message]":
-        """Returns the records that fence the broker and remove it from all ISRs (but see _is_all_there_is())."""
+        """Returns the records that fence the broker and remove it from all ISRs.
+
+        The only broker of a cluster may stay in its ISRs: see `_is_all_there_is`.
+        """
         from pykbroker.protocol.persisted.metadata.broker_registration_change_record import (
             BrokerRegistrationChangeRecord,
         )

@@ -36,7 +36,10 @@ Decide = Callable[[Resource], Changes]
 
 
 class Operation(NamedTuple):
-    """One change of IncrementalAlterConfigs; `operation` as in AlterConfigOp."""
+    """One config change in an IncrementalAlterConfigs request.
+
+    `operation` is the id of Kafka's AlterConfigOp.OpType.
+    """
 
     name: str
     operation: int
@@ -124,7 +127,9 @@ class ConfigurationControl:
         self._check_configs(resource, configs)
 
     def _check_min_insync_replicas(self, resource: Resource, name: str, value: str | None) -> None:
-        """With ELR, rejects a per-broker min.insync.replicas and the removal of the cluster default (KIP-966)."""
+        """If ELR is enabled, rejects setting min.insync.replicas for one broker or removing its cluster default
+        (KIP-966).
+        """
         if name != MIN_INSYNC_REPLICAS or resource[0] != BROKER_RESOURCE or not self._elr_enabled:
             return
         if resource[1] != CLUSTER_DEFAULT:

@@ -1,6 +1,7 @@
-"""The controller. Each request is decided, replayed, appended, made durable, published and then responded to.
+"""The controller, which turns requests into metadata records (QuorumController).
 
-Kafka: QuorumController.
+For each request it computes the records, replays them, appends them to the log and waits for the fsync. It then
+publishes the new image and responds.
 """
 
 import os
@@ -43,9 +44,9 @@ if TYPE_CHECKING:
     from pykbroker.request import RequestContext
     from pykbroker.security.authorizer import StandardAuthorizer
 
-# How often a large operation is started, if the metadata keeps changing, before it runs without yielding.
+# A large operation starts over if the metadata changes meanwhile. After this many attempts it runs without yielding.
 MAX_ATTEMPTS = 3
-MANY_RECORDS = 500  # replaying and writing this many takes a few milliseconds
+MANY_RECORDS = 500  # replaying and writing this many records takes a few milliseconds
 T = TypeVar("T")
 logger = getLogger(__name__)
 
@@ -195,9 +196,9 @@ class Controller:
         return await self.submit(decide).wait()
 
     async def execute_in_turns(self, decide: Callable[[MetadataImage], Deciding[T]]) -> T:
-        """Like execute(), but lets other tasks run whenever `decide` yields.
+        """Runs `decide` like `execute`, but lets other tasks run whenever `decide` yields.
 
-        Starts over if the metadata changed meanwhile. After MAX_ATTEMPTS it runs without yielding.
+        Starts over if the metadata changed meanwhile. After MAX_ATTEMPTS attempts, `decide` runs without interruption.
         """
         for _ in range(MAX_ATTEMPTS):
             image, deciding = self.image, decide(self.image)
@@ -254,7 +255,10 @@ class Controller:
         return batch, delta, delta.apply(end + len(records) - 1, self._log.epoch)
 
     def submit(self, decide: Callable[[MetadataImage], ControllerResult[T]]) -> Pending[T]:
-        """Like execute(), but returns a Pending to await later. If `decide` raises, nothing changes."""
+        """Runs `decide` and writes its records.
+
+        Returns a Pending for the response. If `decide` raises, nothing changes.
+        """
         result = decide(self.image)
         pending: Pending[T] = Pending()
         if result.records:
@@ -305,7 +309,8 @@ class Controller:
     def upgrade_quorum(self, kraft_version: int) -> None:
         """Upgrades the static quorum to a dynamic one.
 
-        The caller must write records next, so that its response waits until the upgrade is durable.
+        This does not wait for an fsync. The caller must write a record next, so that the caller's response waits until
+        the upgrade is durable.
         """
         self._log.upgrade_quorum(kraft_version, first_voters(self.node_id, self._directory_id, self._endpoints))
 
@@ -316,7 +321,8 @@ class Controller:
     def registration_offset(self, broker_id: int) -> int:
         """Returns the offset that a broker must replay before it is unfenced.
 
-        That is its registration, or the end of the log when this controller started.
+        That is the offset of its registration record. If it registered before this controller started, it is the log
+        end offset at that start.
         """
         return self._registered_at.get(broker_id, self._loaded_offset)
 
@@ -416,7 +422,7 @@ class Controller:
     def _watched(self) -> list[int]:
         """Returns the unfenced brokers whose sessions can expire.
 
-        Excludes this node's broker, which shares our event loop.
+        This node's own broker is excluded, because it runs on the same event loop as the controller.
         """
         return [b.id for b in self.image.brokers.values() if not b.fenced and b.id != self._own_broker]
 

@@ -9,8 +9,8 @@ from pykbroker.controller.controller import Controller
 
 # Minimum seconds between two deadline checks, to avoid a busy loop.
 MINIMUM_PAUSE = 0.01
-# A deadline check that is this late means that the event loop was stalled. It then yields YIELDS_AFTER_STALL times, so
-# that queued heartbeats are read before any broker is fenced.
+# A deadline check that is this many seconds late means that the event loop was stalled. The controller then yields
+# YIELDS_AFTER_STALL times, so that queued heartbeats are read before any broker is fenced.
 STALL_SECONDS = 0.2
 YIELDS_AFTER_STALL = 20
 
@@ -53,7 +53,7 @@ class ControllerLoop:
             with trio.move_on_after(max(pause, MINIMUM_PAUSE)):
                 await self._wake.wait()
         elif not self._waits_for_disk:
-            await trio.lowlevel.checkpoint()  # a commit without fsync never yields to other tasks
+            await trio.lowlevel.checkpoint()  # Let other tasks run, because a commit that needs no fsync never yields.
 
     async def _commit(self) -> None:
         job = self._controller.sync_job()

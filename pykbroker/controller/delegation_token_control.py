@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from pykbroker.config.broker_config import BrokerConfig
     from pykbroker.protocol.message import Message
 
-# Computing this many HMACs takes under a millisecond. Sizes the token search that moves to a thread.
+# Unit for estimating whether a token search needs a thread. Computing this many HMACs takes under a millisecond.
 HMACS_PER_WORK_ITEM: Final = 100
 _LATEST: Final = 2**63 - 1
 

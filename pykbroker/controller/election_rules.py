@@ -14,7 +14,10 @@ if TYPE_CHECKING:
 
 
 def rules_of(image: MetadataImage, config: "BrokerConfig", topic: TopicImage, election: str | None = None) -> Rules:
-    """Returns the topic's election rules. If `election` is None, unclean.leader.election.enable determines it."""
+    """Returns the topic's election rules.
+
+    If `election` is None, the topic's unclean.leader.election.enable determines the election type.
+    """
     factor = len(topic.partitions[0].replicas) if 0 in topic.partitions else 1
     if election is None:
         election = UNCLEAN if allows_unclean(image, config, topic.name) else ONLINE

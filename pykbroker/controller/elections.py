@@ -51,7 +51,10 @@ Outcome = list[tuple[str, list[Elected]]]
 def elect_leaders(
     image: MetadataImage, config: "BrokerConfig", election: ElectionType, wanted: Wanted | None
 ) -> Deciding[Outcome]:
-    """Runs the requested elections. If `wanted` is None, tries all partitions and omits those that needed none."""
+    """Runs the requested elections.
+
+    If `wanted` is None, tries all partitions, and the response omits the partitions that needed no election.
+    """
     elections = _Elections(image, config, election)
     outcome: Outcome = []
     count = 0

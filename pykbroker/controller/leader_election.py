@@ -74,9 +74,10 @@ def partition_change(
     target = _target(partition, *completed(wanted, tuple(isr)), rules, frozenset(unclean_shutdown))
     target = _elect(record, partition, target, is_acceptable, rules)
     if record.leader == NO_LEADER_CHANGE and not set(partition.replicas) <= set(target.assignment.replicas):
-        record.leader = partition.leader  # a new leader epoch, so that a removed replica is fenced
+        # Setting the same leader again bumps the leader epoch, which fences the removed replica.
+        record.leader = partition.leader
     _set_elr(record, partition, target, rules)
-    # Only with ELR may an ISR become empty.
+    # An ISR may become empty only if ELR is enabled.
     if record.isr is None and target.isr != partition.isr and (target.isr or rules.elr_enabled):
         record.isr = list(target.isr)
     _bump_epoch_on_shrink(record, partition, rules)

@@ -104,7 +104,10 @@ def partition_record(
 
 
 def default_directory(image: MetadataImage, broker_id: int) -> Uuid:
-    """Returns the broker's only log directory, or UNASSIGNED if it has several and chooses one itself (KIP-858)."""
+    """Returns the broker's log directory if it has only one.
+
+    Otherwise returns UNASSIGNED, and the broker chooses a directory itself (KIP-858).
+    """
     if not allows_directories(image.features.metadata_version):
         return DIRECTORY_MIGRATING
     broker = image.brokers.get(broker_id)

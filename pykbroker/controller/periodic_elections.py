@@ -19,7 +19,10 @@ Decide = Callable[[MetadataImage], ControllerResult[bool]]
 
 
 class _Task:
-    """A periodic task. It runs again immediately if `decide` responds with True. Times are clock.monotonic seconds."""
+    """A periodic task. Times are clock.monotonic seconds.
+
+    A response of True from `decide` means that work remains, so the task runs again immediately.
+    """
 
     def __init__(self, decide: Decide, interval: float, now: float) -> None:
         self.decide = decide

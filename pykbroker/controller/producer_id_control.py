@@ -11,7 +11,8 @@ from pykbroker.protocol.error_codes import ErrorCode
 
 BLOCK_SIZE = 1000
 MAX_PRODUCER_ID = 2**63 - 1
-# A new cluster starts at a random one of this many blocks. The ids stay exact in a double, which some clients use.
+# A new cluster picks its first block at random among this many blocks. The ids stay small enough to be exact as
+# doubles, in which some clients store them.
 FIRST_BLOCKS = 2**40
 
 

@@ -1,6 +1,6 @@
 """Starts, cancels and lists partition reassignments (KIP-455, KIP-860).
 
-leader_election completes a reassignment with the ISR change that brings its last replica in sync.
+`leader_election.py` completes a reassignment, in the same ISR change that brings its last replica in sync.
 Kafka: ReplicationControlManager, PartitionReassignmentReplicas, PartitionReassignmentRevert.
 """
 
@@ -53,7 +53,7 @@ def alter_reassignments(
 ) -> Deciding[Errors]:
     """Returns an error for each reassignment, or None if it was accepted.
 
-    Raises KafkaError if they exceed one batch.
+    Raises KafkaError if their records do not fit in one batch.
     """
     records: list[Message] = []
     errors: Errors = []
@@ -121,7 +121,8 @@ def _change(
 def target(partition: PartitionImage, replicas: Sequence[int]) -> Assignment:
     """Returns the assignment during the reassignment: the target replicas first, then those being removed.
 
-    The adding and removing lists of an ongoing reassignment are kept only where the new list is empty.
+    If the new target adds no replica, the adding list of an ongoing reassignment is kept. The removing list is kept in
+    the same way.
     """
     removing = tuple(sorted(set(partition.replicas) - set(replicas)))
     adding = tuple(sorted(set(replicas) - set(partition.replicas)))

@@ -107,7 +107,7 @@ class _Racks:
         while len(replicas) < replication_factor:
             broker = None
             if rack == first_rack:
-                first_rack = -1  # skip the leader's rack once
+                first_rack = -1  # Skip the leader's rack in the first pass, because it already has a replica.
             else:
                 broker = self._next(rack)
             rack = (rack + 1) % len(self._racks)

@@ -10,8 +10,9 @@ T = TypeVar("T")
 
 # Larger batches are rejected with POLICY_VIOLATION (QuorumController.MAX_RECORDS_PER_USER_OP).
 MAX_RECORDS_PER_USER_OP = 10_000
-TURN = 30  # topics or partitions handled before yielding to other tasks; takes a few milliseconds
-PARTITION_CHECKS_PER_YIELD = 300  # like TURN, for partitions that mostly need no change
+TURN = 30  # Topics or partitions to handle before yielding to other tasks. This many take a few milliseconds.
+# Partitions to check before yielding to other tasks, when most of them need no change.
+PARTITION_CHECKS_PER_YIELD = 300
 
 
 class ControllerResult(NamedTuple, Generic[T]):

@@ -25,10 +25,12 @@ if TYPE_CHECKING:
 
 MIN_INSYNC_REPLICAS = "min.insync.replicas"
 MAX_PARTITIONS_PER_REQUEST = MAX_RECORDS_PER_USER_OP
-_COUNTED = 5000  # topics whose partitions are counted before yielding; takes a few milliseconds
+# The partitions of this many topics are counted before yielding to other tasks, which takes a few milliseconds.
+_COUNTED = 5000
 
 
-# Called before partitions are created or deleted; raises KafkaError(THROTTLING_QUOTA_EXCEEDED).
+# Charges a number of created or deleted partitions to the client's mutation quota, before the change is made. Raises
+# KafkaError(THROTTLING_QUOTA_EXCEEDED).
 Charge: TypeAlias = Callable[[int], None]
 
 

@@ -48,8 +48,9 @@ class AutoTopicCreation:
     async def create(self, ctx: RequestContext, names: Iterable[str]) -> Collection[str]:
         """Creates the topics and returns the names that the controller rejected as invalid. Skips illegal names.
 
-        Check the image to see which topics now exist. For a coordinator's topic, also waits until the local
-        coordinators are elected. Otherwise the client would get an error and back off for 100 ms.
+        The caller must check the metadata image to see which topics now exist. For a coordinator's internal topic, this
+        also waits until the local coordinators are elected, so that the client does not get an error and back off for
+        100 ms.
         """
         legal = [name for name, why in await in_turns((name, why_invalid(name)) for name in names) if why is None]
         others = [self._in_flight[name] for name in legal if name in self._in_flight]
@@ -118,7 +119,7 @@ def _report(response: "CreateTopicsResponse") -> None:
 
 
 def _complain(names: list[str], error: KafkaError) -> None:
-    """Logs one warning for all the topics, because clients retry often."""
+    """Logs a single warning for all the topics that could not be created, because clients retry often."""
     shown = ", ".join(names[:_NAMES_IN_A_LINE]) + (" …" if len(names) > _NAMES_IN_A_LINE else "")
     LOG.warning("Topics not created: %s: %s", shown, error)
 
@@ -182,8 +183,9 @@ def _settings(name: str, config: "BrokerConfig") -> tuple[int, int, dict[str, st
 
 
 def _segment_bytes(size: int) -> str:
-    """Raises `size` to the minimum.
+    """Returns `size` as a segment.bytes value, raised to the minimum if necessary.
 
-    Configs for Kafka before 4.0 may set less, and a rejected topic blocks all groups.
+    A config written for Kafka before 4.0 may set a smaller size. The controller would then reject the internal topic,
+    and no group could work.
     """
     return str(max(size, _MIN_SEGMENT_BYTES))

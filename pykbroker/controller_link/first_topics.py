@@ -52,7 +52,10 @@ def _creatable(topic: FirstTopic, most: int | None) -> CreatableTopic:
 
 
 def _report(response: "CreateTopicsResponse", *, may_wait: bool) -> None:
-    """Logs the results. `may_wait` means that too few brokers is no error, because later brokers retry the creation."""
+    """Logs the results of the topic creations.
+
+    If `may_wait`, a lack of brokers is not an error, because brokers that start later retry the creation.
+    """
     created = []
     for row in response.topics:
         if row.error_code == ErrorCode.NONE:

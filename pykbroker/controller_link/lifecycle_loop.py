@@ -177,17 +177,18 @@ class LifecycleLoop:
         ]
 
     async def catch_up(self) -> None:
-        """Waits until the broker has replayed its own registration. Raises KafkaError like run().
+        """Waits until the broker has replayed its own registration (BrokerLifecycleManager.initialCatchUpFuture).
 
-        Older metadata may still name it as a leader (BrokerLifecycleManager.initialCatchUpFuture).
+        Metadata from before the registration may still name this broker as a leader. Raises KafkaError if the broker
+        must stop, for example because another process has registered with its id.
         """
         # Poll, because the controller only responds to heartbeats and sends no notification.
         while (response := await self._heartbeat(want_fence=True)) is None or not response.is_caught_up:  # noqa: ASYNC110
             await trio.sleep(CATCH_UP_PAUSE)
 
     async def unfence(self) -> None:
-        """Waits until the controller has unfenced the broker. Raises KafkaError like run()."""
-        # polls, like catch_up()
+        """Waits until the controller has unfenced the broker. Raises KafkaError if the broker must stop."""
+        # Poll, because the controller sends no notification.
         while (response := await self._heartbeat()) is None or response.is_fenced:  # noqa: ASYNC110
             await trio.sleep(RETRY_PAUSE)
 
@@ -259,7 +260,8 @@ class LifecycleLoop:
         """
         self._is_shutting_down = True
         if self._under_way is not None:
-            # If resent unchanged, it could arrive after the shutdown is granted and unfence this broker.
+            # Update the heartbeat in flight too. If it were resent unchanged, it could arrive after the shutdown is
+            # granted and unfence this broker.
             self._under_way.want_shut_down = True
         try:
             await self._leave()
@@ -325,7 +327,8 @@ class LifecycleLoop:
                 error.code,
                 f"another process has registered with node.id={self._node_id}: each broker needs one of its own",
             ) from error
-        if known is None:  # otherwise the image lags behind the controller, and the next heartbeat checks again
+        # If the image does list this broker, the image lags behind the controller, and the next heartbeat checks again.
+        if known is None:
             LOG.warning("The controller does not know this broker any more: registering again")
             await self.register()
         return BrokerHeartbeatResponse(is_fenced=True)

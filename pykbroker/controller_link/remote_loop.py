@@ -137,7 +137,8 @@ class RemoteControllerLink:
         timeout = self._config.request_timeout_ms / 1000
         name = _CHANNELS.get(ApiKey(api_key), _FORWARDING)
         if api_key == ApiKey.BROKER_HEARTBEAT:
-            # As in Kafka, a lost heartbeat times out early enough to retry on a new connection within the session.
+            # As in Kafka, use a short timeout, so that a lost heartbeat is retried on a new connection before the
+            # session expires.
             timeout = min(timeout, self._config.broker_heartbeat_interval_ms / 1000)
         elif name == _HEARTBEAT:
             timeout = min(timeout, self._config.broker_session_timeout_ms / 1000)
@@ -150,7 +151,10 @@ class RemoteControllerLink:
         timeout: float,
         ask: "Callable[[NodeChannel, float], Awaitable[Message | None]]",
     ) -> "Message":
-        """Calls ask(channel, seconds left) until it returns a response. None from `ask` means NOT_CONTROLLER."""
+        """Calls `ask(channel, seconds left)` until it returns a response.
+
+        `ask` returns None if the node that it reached is not the active controller.
+        """
         reason = "the active controller is unknown"
         with trio.move_on_after(timeout) as scope:
             while True:

@@ -42,7 +42,7 @@ class StreamsTopicCreation:
         self._timeout_ms = timeout_ms
         self._in_flight: set[str] = set()
         self._errors: dict[str, tuple[float, str]] = {}  # topic → (expiry time, error message)
-        # bounded in practice by the number of topics in flight
+        # The channel needs no size limit, because a topic that is already in flight is not queued again.
         self._send, self._wishes = trio.open_memory_channel[_QueuedCreation](inf)
 
     def create(self, ctx: RequestContext, topics: "Mapping[str, ConfiguredInternalTopic]", remember_ms: int) -> None:

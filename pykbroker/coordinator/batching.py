@@ -29,11 +29,14 @@ S = TypeVar("S", bound=Shard)
 MAX_BATCH_BYTES: Final = 1 << 19
 MAX_BATCH_OPERATIONS = 500  # maximum operations per batch; writing that many takes a few milliseconds
 
-Frames = list[Any]  # (key, value, 0) of each record of an operation, encoded
+Frames = list[Any]  # The encoded records of one operation, each as a tuple (key, value, 0).
 
 
 class BatchingContext(CoordinatorContext[S]):
-    """A context that batches appends. It assigns offsets before writing, because it is the partition's only writer."""
+    """A CoordinatorContext that combines the records of several operations into one append.
+
+    It can assign offsets before the append, because it is the partition's only writer.
+    """
 
     __slots__ = ("_due", "_gathered", "_size", "_written")
 

@@ -33,7 +33,7 @@ ACTIVE: Final = "active"
 FAILED: Final = "failed"
 CLOSED: Final = "closed"
 
-# Append errors that leave the log unchanged, so the shard does not need a reload.
+# After these append errors the log is unchanged, so the shard does not need a reload.
 _LOG_UNCHANGED_ERRORS: Final = frozenset(
     {
         ErrorCode.NOT_LEADER_OR_FOLLOWER,
@@ -53,7 +53,8 @@ _LOG_UNCHANGED_ERRORS: Final = frozenset(
 TOO_LARGE: Final = frozenset({ErrorCode.MESSAGE_TOO_LARGE, ErrorCode.RECORD_LIST_TOO_LARGE})
 # Records to replay before yielding to other tasks (1 or 2 ms of work).
 _LOAD_SLICE: Final = 100
-# The first records are loaded without yielding, so small shards are ready when the broker starts serving.
+# This many records are loaded before the first yield to other tasks, so that small shards are ready when the broker
+# starts serving.
 _LOADED_AT_ONCE: Final = 500
 
 
@@ -183,7 +184,8 @@ class CoordinatorContext(Generic[S]):
             if offset <= start:
                 break
         timeline.offset = max(offset, high_watermark)
-        level = logging.INFO if count else logging.DEBUG  # most of the fifty partitions are empty
+        # Log empty partitions only at DEBUG, because most of the topic's partitions (50 by default) are empty.
+        level = logging.INFO if count else logging.DEBUG
         logger.log(level, "Loaded the coordinator from %s, %d records, epoch %d", self.tp, count, self.epoch)
 
     def _replay(self, offset: int, producer_id: int, content: Any) -> None:
@@ -239,7 +241,7 @@ class CoordinatorContext(Generic[S]):
     def apply(self, outcome: Outcome[Any]) -> Waiter | None:
         """Appends and replays the outcome's records. Returns a waiter for the commit, or None if already committed.
 
-        Raises KafkaError with the log's error code, not mapped for clients.
+        Raises KafkaError with the log's error code, which the caller must map to a code for clients.
         """
         if outcome.replies:
             deliver(outcome.replies)

@@ -88,7 +88,8 @@ def decode_batches(folder: str, buffer: bytes) -> Iterator[LogEntry]:
         for record in iterate_records(buffer, position):
             content = _marker(record.key) if header.is_control else decode_record(folder, record.key, record.value)
             yield LogEntry(record.offset, record.offset + 1, producer_id, content)
-        # Compaction may have removed the last records of the batch, or all of them.
+        # Report the batch's end offset separately, because compaction may have removed its last records, or all of
+        # them.
         yield LogEntry(header.last_offset, header.next_offset, producer_id, None)
 
 

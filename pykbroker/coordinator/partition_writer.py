@@ -24,10 +24,9 @@ class PartitionWriter(Protocol):
         """
 
     def append_marker(self, tp: TopicPartition, marker: "Marker", leader_epoch: int) -> int:
-        """Appends a transaction marker and returns the offset after it.
+        """Appends a transaction marker and returns the offset after it. Raises KafkaError if the append fails.
 
-        Raises KafkaError like append_batch. A stale marker raises INVALID_PRODUCER_EPOCH or
-        TRANSACTION_COORDINATOR_FENCED.
+        For a stale marker, the code is INVALID_PRODUCER_EPOCH or TRANSACTION_COORDINATOR_FENCED.
         """
 
     def read_for_load(self, tp: TopicPartition, offset: int, max_bytes: int) -> bytes:

@@ -107,7 +107,10 @@ class CoordinatorRuntime(Generic[S]):
         return self._context(partition).epoch
 
     async def write(self, partition: int, operation: Callable[[S], Outcome[T]]) -> T | None:
-        """Runs an operation and returns its response once committed. Raises KafkaError, not mapped for clients."""
+        """Runs an operation and returns its response once its records are committed.
+
+        Raises KafkaError, which the caller must map to an error for clients.
+        """
         outcome, waiter = self.begin(partition, operation)
         if waiter is not None:
             await waiter.wait()
@@ -116,7 +119,7 @@ class CoordinatorRuntime(Generic[S]):
     def begin(self, partition: int, operation: Callable[[S], Outcome[T]]) -> "tuple[Outcome[T], Pending[None] | None]":
         """Runs an operation. Returns its outcome and a waiter for the commit, which is None if already committed.
 
-        Raises KafkaError, not mapped for clients.
+        Raises KafkaError, which the caller must map to an error for clients.
         """
         context = self._contexts.get(partition) or self._context(partition)
         try:
@@ -163,9 +166,10 @@ class CoordinatorRuntime(Generic[S]):
     def write_all_in_parts(
         self, whole: Callable[[S], Outcome[Any]], parts: Callable[[S], Iterable[Outcome[Any]]]
     ) -> Iterator[None]:
-        """Works like `write_all` for a slow operation, yielding after each of its `parts`.
+        """Runs a slow operation on every shard, yielding after each of its `parts`. Does not wait for commits.
 
-        A shard that is loading, or is reloaded meanwhile, runs `whole` instead.
+        A shard that is loading, or is reloaded meanwhile, runs `whole` instead, which is the same operation in one
+        step.
         """
         for context in list(self._contexts.values()):
             shard = context.shard

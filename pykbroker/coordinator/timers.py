@@ -1,4 +1,7 @@
-"""Keyed timers for one shard (EventBasedCoordinatorTimer). Postponing is O(1), because every heartbeat does it."""
+"""Keyed timers for one shard (EventBasedCoordinatorTimer).
+
+Postponing a timer takes constant time, which matters because every heartbeat postpones one.
+"""
 
 from collections.abc import Hashable
 from heapq import heapify, heappop, heappush

@@ -1,8 +1,8 @@
-"""closed-logs-checkpoint: log state saved at a clean shutdown, so that startup need not read unchanged logs.
+"""Saves the state of logs in closed-logs-checkpoint at a clean shutdown, so that startup need not read them.
 
-An entry is valid only with the same clean-shutdown file, and only if the ctimes of the log's directory and files are
-unchanged (every change updates ctime). recovery.py opens all other logs: after a kill, after Apache Kafka has used the
-directory, or in a copied directory. Kafka ignores this file.
+An entry is valid only if the clean-shutdown file is still the one from that shutdown. The ctimes of the log's directory
+and files must also be unchanged. All other logs are opened by `recovery.py`, for example after a kill, after Apache
+Kafka has used the directory, or in a copied directory. Kafka ignores this file.
 """
 
 import json
@@ -26,13 +26,16 @@ from pykbroker.system.paths import native
 
 logger = getLogger(__name__)
 FILE_NAME = "closed-logs-checkpoint"
-# The checkpoint is written only for at least this many logs. Fewer open just as fast without it.
+# The checkpoint is written only if there are at least this many logs. With fewer logs it saves no time.
 MIN_LOGS = 100
 _VERSION = 0
 
 
 class ClosedLog(NamedTuple):
-    """The saved state of one log. `changed` is its directory's ctime and `times` those of `files`, in nanoseconds."""
+    """The saved state of one log.
+
+    `changed` is the ctime of its directory, and `times` holds the ctimes of `files`. All are in nanoseconds.
+    """
 
     changed: int
     files: list[str]

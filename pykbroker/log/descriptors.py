@@ -14,8 +14,8 @@ from pykbroker import system
 
 logger = getLogger(__name__)
 SHORTAGE = frozenset((errno.EMFILE, errno.ENFILE))
-# Descriptors reserved for briefly opened files, such as indexes and checkpoints. Segments may not use them. Connections
-# must leave twice as many free.
+# File descriptors reserved for briefly opened files, such as indexes and checkpoints. Segments must leave this many
+# free, and connections twice as many.
 SPARE = 32
 
 
@@ -56,7 +56,10 @@ def open_descriptor(path: str, flags: int) -> int:
 
 
 def make_room(below: int = 0) -> bool:
-    """Closes the logs' files. Returns whether a descriptor under `below` (default: first_spare()) is now free."""
+    """Closes the files of all logs, to free descriptors.
+
+    Returns whether a descriptor with a number less than `below` is now free. `below` defaults to `first_spare()`.
+    """
     _tell()
     for holder in list(HOLDERS):
         holder.close_files()
@@ -68,7 +71,7 @@ def make_room(below: int = 0) -> bool:
     return lowest < (below or first_spare())
 
 
-@cache  # warn only once
+@cache  # cached, so that the warning is logged only once
 def _tell() -> None:
     logger.warning(
         "The limit of %d open files is too low: the broker must reopen segment files repeatedly and may refuse "

@@ -135,7 +135,8 @@ class Files:
     def overwrite(self, path: str, data: bytes) -> None:
         """Overwrites a small file in place with one write. `data` must be at least as long as the old content.
 
-        A killed process leaves the old or the new content. Unlike a rename, this does not wait for the journal.
+        A killed process leaves the old or the new content. Unlike a rename, this does not wait for the file system's
+        journal.
         """
         if newest(path) != path:
             self.write_atomically(path, data)
@@ -173,7 +174,10 @@ class Files:
             self.fsync_directory(os.path.dirname(path))
 
     def _replace_or_leave_pending(self, temporary: str, path: str) -> None:
-        """Renames `temporary` to path.pending, then to `path` unless it is locked. A pending file is never stale."""
+        """Renames `temporary` to path.pending, and then to `path` unless another program locks `path`.
+
+        Every write goes through path.pending, so that file is never older than `path`.
+        """
         pending = path + PENDING
         with waiting_for_held_files():
             self.rename(temporary, pending)
@@ -229,11 +233,14 @@ class OutOfDescriptors(OSError):
 
 
 class HeldOnOpen(HeldForNow):
-    """Another program keeps the broker from opening a segment or syncing a file; the log is unchanged."""
+    """Another program's lock keeps the broker from opening a segment or syncing a file. The log is unchanged."""
 
 
 class LogFile:
-    """An open file that closes with its last reference, so that a response can still read a deleted segment."""
+    """An open file that is closed only when the last reference to it is dropped.
+
+    A response can therefore still read a segment that has been deleted.
+    """
 
     __slots__ = ("_fd", "_files", "path")
 

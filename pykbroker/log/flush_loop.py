@@ -1,4 +1,7 @@
-"""Runs a log's fsyncs in a thread, one at a time. Callers that wait for one share the next. (UnifiedLog.flush)"""
+"""Runs a log's flushes in a thread, one at a time. (UnifiedLog.flush)
+
+All callers that arrive while a flush is running share the next flush.
+"""
 
 import trio
 

@@ -29,7 +29,8 @@ class FlushJob:
     ) -> None:
         """`directory` is the log's directory and `parent` its parent. Each is synced unless it is None.
 
-        `done` is called only after the last fsync, so that a concurrent flush cannot rely on this one too early.
+        `done` is called only after the last fsync, so that a concurrent flush does not skip files that this flush has
+        not synced yet.
         """
         self._files = files
         self._segments = segments
@@ -52,7 +53,10 @@ class FlushJob:
 
 
 def run_all(jobs: "Sequence[FlushJob]") -> list[OSError | None]:
-    """Runs the jobs and returns each one's error or None. Many jobs run in parallel to share journal commits."""
+    """Runs the jobs and returns each one's error or None.
+
+    If there are many jobs, they run in parallel, so that the file system can combine their journal commits.
+    """
     outcomes: list[Exception | None] = [None] * len(jobs)
     left = list(enumerate(jobs))
 
@@ -61,7 +65,7 @@ def run_all(jobs: "Sequence[FlushJob]") -> list[OSError | None]:
             try:
                 index, job = left.pop()
             except IndexError:
-                return  # another thread took the last one
+                return  # another thread took the last job
             try:
                 job()
             except Exception as error:

@@ -158,9 +158,10 @@ def _note_epochs(log: UnifiedLog, headers: Sequence[BatchHeader]) -> None:
 def _chunks(
     headers: Sequence[BatchHeader], size: int, segment_bytes: int
 ) -> Iterator[tuple[int, Sequence[BatchHeader]]]:
-    """Yields (position, batches) for each write: all batches together, or one by one if they exceed segment.bytes.
+    """Yields (position, batches) for each write.
 
-    Kafka's follower fails the partition in the second case.
+    All batches go into one write, unless together they exceed segment.bytes. They are then written one by one, whereas
+    Kafka's follower marks the partition as failed.
     """
     if size <= segment_bytes:
         yield 0, headers

@@ -63,7 +63,10 @@ class Housekeeping:
         self._growth: dict[str, Growth] = {}
 
     def jobs(self) -> list[Job]:
-        """Returns the periodic jobs. Most first run soon after startup, so frequent restarts do not starve them."""
+        """Returns the periodic jobs.
+
+        Most jobs run for the first time soon after startup, so that they also run on a broker that restarts often.
+        """
         schedule = self.schedule
         soon = schedule.log_initial_task_delay_ms
         watermarks = schedule.replica_high_watermark_checkpoint_interval_ms
@@ -100,7 +103,7 @@ class Housekeeping:
         now_ms = self.logs.clock.wall_ms()
         for log in self.logs.all():
             if log.cleaning.is_in_progress:
-                continue  # the cleaner applies retention when it finishes
+                continue  # The log is being cleaned. The cleaner applies retention when it finishes.
             try:
                 log.delete_old_segments(now_ms)
             except OSError as error:
@@ -162,7 +165,7 @@ async def write_checkpoint(logs: LogManager, name: str) -> None:
         try:
             await trio.to_thread.run_sync(write)
         except FileHeld:
-            continue  # already logged, and the next interval writes the checkpoint again
+            continue  # The error was already logged, and the checkpoint is written again after the next interval.
         except OSError as error:
             logs.fail(directory, error)
         else:

@@ -12,17 +12,23 @@ UNDEFINED_OFFSET = -1
 
 
 class LeaderEpochFileCache:
-    """Ascending (leader epoch, start offset) pairs. Changes are written immediately, but synced only with the log."""
+    """A log's (leader epoch, start offset) pairs, ascending.
+
+    Changes are written to the file immediately, but the file is synced only when the log is flushed.
+    """
 
     __slots__ = ("_epochs", "_files", "_offsets", "path", "size", "synced_version", "version", "written_epoch")
 
     def __init__(
         self, files: Files, directory: str, known: Iterable[tuple[int, int]] | None = None, size: int = 0
     ) -> None:
-        """Loads the file, unless the caller passes its entries as `known` and its `size`. Raises CorruptCheckpoint."""
+        """Loads the file, unless the caller passes the entries as `known` and the file's size as `size`.
+
+        Raises CorruptCheckpoint.
+        """
         self._files = files
         self.path = f"{directory}/{FILE_NAME}"
-        # Counts the writes of the file; `synced_version` is the last one known to be on disk.
+        # `version` counts the writes of the file. `synced_version` is the last version that is known to be on disk.
         self.version = self.synced_version = 0
         self._epochs: list[int] = []
         self._offsets: list[int] = []
@@ -101,9 +107,10 @@ class LeaderEpochFileCache:
         self.flush()
 
     def forget_unused(self, end_offset: int) -> None:
-        """Drops the latest epoch from memory if it has no records. The next leader rewrites the file.
+        """Drops the latest epoch from memory if it has no records, without rewriting the file.
 
-        This avoids a write for each of thousands of idle partitions at startup.
+        The file is rewritten when the next epoch is stored. This avoids a write for each of thousands of idle
+        partitions at startup.
         """
         if self._offsets and self._offsets[-1] == end_offset:
             self._epochs.pop()
@@ -111,7 +118,7 @@ class LeaderEpochFileCache:
             self.written_epoch = self._epochs[-1] if self._epochs else UNDEFINED_EPOCH
 
     def truncate_from_start(self, start_offset: int) -> None:
-        """Drops epochs that end before `start_offset`, and moves the start of the first remaining one there."""
+        """Drops the epochs that end before `start_offset`, and makes the first remaining epoch start there."""
         index = bisect_right(self._offsets, start_offset) - 1
         if index < 0 or (index == 0 and self._offsets[0] == start_offset):
             return

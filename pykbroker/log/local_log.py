@@ -1,7 +1,7 @@
 """LocalLog: finds, reads, rolls, truncates and removes the segments of one partition. (LocalLog, LogSegments)
 
-It handles only offsets and files. UnifiedLog adds what leaders, producers and readers need. It is a subclass, which
-saves a call on every append and read.
+It handles only offsets and files. UnifiedLog adds what leaders, producers and readers need. UnifiedLog is a subclass
+rather than a wrapper, which saves a call on every append and read.
 """
 
 import math
@@ -70,10 +70,11 @@ class LocalLog:
         self.truncations = 0
         # The flush that is running in a thread, if any (see flush_loop).
         self.running_flush: RunningFlush | None = None
-        # `disk` tracks whether the log directory is slow. `writing` queues the appends that wait for it.
+        # `disk` tracks whether the log directory's disk is slow. `writing` queues the appends that wait for a slow
+        # disk.
         self.disk = SlowDiskDetector()
         self.writing: trio.StrictFIFOLock | None = None
-        # Files of removed segments, renamed to .deleted: (monotonic seconds when to unlink, path).
+        # The .deleted files of removed segments, as (removal time in monotonic seconds, path).
         self.doomed: list[tuple[float, str]] = []
         # Called when a file operation fails. LogManager sets it to take the directory offline.
         self.on_io_error: Callable[[OSError], None] = _ignore
@@ -109,7 +110,10 @@ class LocalLog:
             segment.config = config
 
     def dated(self, offset: int, timestamp: int) -> int:
-        """Returns the time from which a record ages: its timestamp, adjusted if a test had advanced the clock."""
+        """Returns the time from which a record's age is measured.
+
+        That is its timestamp, adjusted if a test has advanced the broker's clock.
+        """
         advancement = self.clock.advancement
         if advancement is None or self.topic_id is None or timestamp < 0:
             return timestamp
@@ -155,11 +159,17 @@ class LocalLog:
         return LogRead(offset, [], 0)
 
     def look_for(self, offset: int) -> Callable[[], object]:
-        """Returns a thread job that loads the page cache, so that locating `offset` will not block. Raises OSError."""
+        """Returns a job, to run in a thread, that reads the data needed to locate `offset` into the page cache.
+
+        Locating `offset` then does not block the event loop. Raises OSError.
+        """
         return self.segments[self.segment_for(offset)].look_for(offset)
 
     def _keep_open(self, segment: LogSegment) -> None:
-        """Closes the sealed segment that was read before, so only one stays open. Regions keep their own files open."""
+        """Keeps `segment` open, and closes the previously read sealed segment, so that only one stays open.
+
+        A `Region` that is still in use keeps its own file open.
+        """
         before = self._sealed_open
         if segment is self.active or segment is before:
             return
@@ -224,7 +234,8 @@ class LocalLog:
         self._set_segments([segment for segment in self.segments if segment.base_offset <= offset])
         cut = self.active.find(offset)
         if cut is not None and cut.base_offset < offset:
-            offset = cut.base_offset  # unlike Kafka, which ends the log at the requested offset and leaves a gap
+            # End the log where the removed batch began. Kafka ends it at the requested offset, which leaves a gap.
+            offset = cut.base_offset
         self.active.truncate_to(offset)
         self._end_at(offset)
 

@@ -62,10 +62,10 @@ class LogManager:
         self.preferred: dict[TopicPartition, LogDirectory] = {}
         # Moves between directories that the last shutdown interrupted. They restart from the beginning.
         self.interrupted_copies: dict[TopicPartition, LogDirectory] = {}
-        # Inside truncations(): the ordered set of directories whose checkpoint must be written.
+        # Directories to checkpoint at the end of a `truncations()` block. None outside such a block.
         self._truncated_in: dict[LogDirectory, None] | None = None
         self._paths = list(paths)
-        self.began_empty = False  # load() found no log
+        self.began_empty = False  # whether `load` found no log
         self._logs: dict[TopicPartition, UnifiedLog] = {}
         self._directory_of: dict[TopicPartition, LogDirectory] = {}
         HOLDERS.add(self)
@@ -80,7 +80,7 @@ class LogManager:
     def open(self, *, node_id: int, cluster_id: str | None, new_cluster_id: Callable[[], str]) -> str:
         """Creates, formats and locks the directories, and returns the cluster id. Raises LogDirError, OSError.
 
-        A new directory gets the other directories' cluster id, else `cluster_id`, else `new_cluster_id()`.
+        A new directory copies the id of a formatted one. The fallbacks are `cluster_id`, then `new_cluster_id()`.
         """
         for path in self._paths:
             log_dir.prepare(path)
@@ -139,7 +139,7 @@ class LogManager:
     ) -> None:
         """Opens every log, with recovery after an unclean shutdown. A directory that fails goes offline.
 
-        `assigned` returns a partition's directory id from the metadata. It resolves interrupted moves.
+        `assigned` returns a partition's directory id, which decides the copy to keep after an interrupted move.
         """
         for directory in self.directories:
             try:
@@ -189,7 +189,7 @@ class LogManager:
         directory.closed.forget()
 
     def _settle(self, tp: TopicPartition, log: UnifiedLog, directory: LogDirectory, assigned: Uuid) -> None:
-        """Registers a loaded log. If an interrupted move left two, keeps the assigned one, else the longer one."""
+        """Registers a loaded log. Of two copies, keeps the one in the assigned directory, or else the longer one."""
         other, place = self._logs.get(tp), self._directory_of.get(tp)
         if other is not None and place is not None:
             is_right = directory.id == assigned
@@ -206,9 +206,9 @@ class LogManager:
         config_for: Callable[[str], LogConfig],
         assigned: Callable[[TopicPartition], Uuid],
     ) -> None:
-        """Deletes future logs, because they are out of date, and remembers which moves to restart.
+        """Deletes the future logs (copies from unfinished moves), and remembers which moves to restart.
 
-        A future log in the assigned directory becomes the log if no other exists (recoverAbandonedFutureLogs).
+        One in the assigned directory becomes the partition's log if it has no other (recoverAbandonedFutureLogs).
         """
         start_offsets = directory.checkpoints.read(checkpoints.LOG_START_OFFSET)
         for name in sorted(os.listdir(native(directory.path))):
@@ -340,7 +340,7 @@ class LogManager:
         return log
 
     def _check_owner(self, path: str, tp: TopicPartition) -> None:
-        """Raises KafkaError if another topic has `path` on a case-insensitive file system (`Orders`, `orders`)."""
+        """Raises KafkaError if a topic whose name differs only in case owns `path` (case-insensitive file systems)."""
         for other in self._logs.values():
             if other.directory.lower() == path.lower() and log_dir.is_another_name(path, other.directory):
                 raise KafkaError(
@@ -350,7 +350,7 @@ class LogManager:
                 )
 
     def forget_earlier(self, partitions: Collection[TopicPartition]) -> Iterator[Callable[[], None]]:
-        """Yields thread jobs for the fsyncs that reusing these names needs, so that create() does not block."""
+        """Yields jobs for a thread that do the fsyncs needed to reuse deleted logs' names, so `create` need not."""
         for directory in self.directories:
             if directory.is_online and (forgetting := self._forgetting(directory, partitions)):
                 yield forgetting
@@ -404,7 +404,7 @@ class LogManager:
             self.doom(log, directory)
 
     def mark_stray(self, tp: TopicPartition) -> None:
-        """Renames a log that is not in the metadata to -stray. As in Kafka it is kept: the metadata may be wrong."""
+        """Renames a log that is not in the metadata to -stray. It is not deleted, as the metadata may be wrong."""
         log = self._logs.pop(tp)
         directory = self._directory_of.pop(tp)
         self._abandon(log)
@@ -526,7 +526,7 @@ class LogManager:
         return was_cut
 
     def truncate_fully_and_start_at(self, log: UnifiedLog, offset: int) -> None:
-        """Empties a log and checkpoints a lowered recovery point now, since appends may follow. Raises OSError."""
+        """Empties a log. Checkpoints a lowered recovery point now, because appends may follow. Raises OSError."""
         recovery_point = log.recovery_point
         log.truncate_fully_and_start_at(offset)
         self._recovery_point_may_be_back(log, recovery_point)

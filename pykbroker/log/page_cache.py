@@ -2,4 +2,7 @@
 
 
 class NeedsDisk(Exception):
-    """The read would block the event loop. Run look_for()'s job in a thread, then retry with `is_hurried=False`."""
+    """The read would block the event loop.
+
+    The caller must run the job from the log's `look_for` in a thread, then retry with `is_hurried=False`.
+    """

@@ -55,15 +55,16 @@ def load_log(
     except CorruptCheckpoint as error:
         if was_clean:
             raise
-        # A power failure can corrupt this file, as it is synced only with the log. Rebuild it from the batches.
+        # A power failure can corrupt the leader epoch file, because it is synced only when the log is flushed. Rebuild
+        # it from the batches.
         logger.warning("%s; taking the epochs from the batches of %s", error, directory)
         unlink_durably(files, f"{directory}/{LEADER_EPOCHS}")
         leader_epochs = LeaderEpochFileCache(files, directory)
         recovery_point = 0
     if not was_clean and leader_epochs.latest_epoch() is None:
-        recovery_point = 0  # a power failure can also leave the epoch file empty
+        recovery_point = 0  # Recover the whole log, because a power failure can also leave the leader epoch file empty.
     if not was_clean and leader_epochs.latest_epoch() is not None:
-        leader_epochs.version += 1  # mark as unsynced: the killed broker may not have synced the file
+        leader_epochs.version += 1  # Mark the file as unsynced, because the killed broker may not have synced it.
     producers = ProducerStateManager(files, directory, topic_partition, producer_id_expiration_ms)
     names = tidy(files, directory, config)
     segments = [open_segment(files, directory, base, config, now_ms) for base in segment_offsets(names)]
@@ -117,7 +118,8 @@ def load_log(
     log.is_placed = is_placed
     log.rebuild_producer_state(end)
     if not was_clean:
-        first = sum(segment.base_offset <= start for segment in segments) - 1  # earlier segments may be corrupt
+        # Skip the segments before the log start offset, because they may be corrupt.
+        first = sum(segment.base_offset <= start for segment in segments) - 1
         remember_batches(producers, segments[max(first, 0) :])
     log.update_high_watermark(start)
     for segment in segments:
@@ -172,7 +174,10 @@ def _topic_id(files: Files, directory: str, *, was_clean: bool) -> Uuid | None:
 
 
 def unlink_durably(files: Files, path: str) -> None:
-    """Deletes a corrupt file durably. If a power failure restored it after a clean shutdown, loading would fail."""
+    """Deletes a corrupt file and syncs the deletion.
+
+    Without the sync, a power failure could restore the file after a clean shutdown, and the log would fail to load.
+    """
     files.unlink(path)
     files.fsync_directory(path.rpartition("/")[0])
 
@@ -224,7 +229,8 @@ class Recovery:
             if not unflushed and is_sane(segment):
                 continue
             self._producers_up_to(segment, segments[:index])
-            # A segment below the log start offset is never read and may be unsynced, so truncating it keeps later ones.
+            # A segment below the log start offset is never read and may be unsynced. If recovery truncates such a
+            # segment, the later segments are kept.
             is_deleted = not was_clean and next_base is not None and next_base <= self._log_start_offset
             behind = () if is_deleted else segments[index + 1 :]
             if self.recover_segment(segment, behind) and behind:
@@ -241,7 +247,8 @@ class Recovery:
     def recover_segment(self, segment: LogSegment, behind: Sequence[LogSegment] = ()) -> int:
         """Rebuilds the indexes and truncates the segment after its last valid batch. Returns the bytes removed.
 
-        The later segments, `behind`, are deleted first, so that an interrupted recovery finds the corruption again.
+        `behind` holds the later segments. They are deleted before the truncation, so that an interrupted recovery finds
+        the corruption again.
         """
         segment.forget_indexes()
         valid = 0
@@ -266,8 +273,8 @@ class Recovery:
         if header is None:
             return
         epoch, latest = header.partition_leader_epoch, self._leader_epochs.latest_epoch()
-        # An older epoch must not replace later ones in the cache. But a power failure may restore the file from before
-        # a truncation, so the latest epoch's start offset may have to be lowered.
+        # A batch with an older epoch must not replace later epochs in the cache. But the latest epoch's start offset
+        # may have to be lowered, because a power failure may restore the epoch file from before a truncation.
         begins_later = epoch == latest and batch.base_offset < self._leader_epochs.entries[-1][1]
         if epoch >= 0 and (latest is None or epoch > latest or begins_later):
             self._leader_epochs.assign(epoch, batch.base_offset)

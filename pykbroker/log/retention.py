@@ -59,7 +59,7 @@ def _newest_ms(log: LocalLog, segment: LogSegment) -> int:
 
 
 def _surplus(segments: Iterable[LogSegment], retention_bytes: int, size: int) -> list[LogSegment]:
-    """Returns the oldest segments that can be deleted while at least `retention_bytes` of `size` remain."""
+    """Returns the oldest segments that can be deleted without the log's `size` falling below `retention_bytes`."""
     going: list[LogSegment] = []
     if retention_bytes < 0:
         return going

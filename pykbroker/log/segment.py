@@ -33,7 +33,7 @@ from pykbroker.system import is_cached
 from pykbroker.system.paths import native
 
 logger = getLogger(__name__)
-_RANDOM = Random()  # not the global generator, which a test that embeds the broker may have seeded
+_RANDOM = Random()  # A separate generator, because a test that embeds the broker may have seeded the global one.
 INT32_MAX = 0x7FFFFFFF
 _SUFFIXES = (".log", ".index", ".timeindex", ".txnindex")
 DELETED_SUFFIX = ".deleted"
@@ -192,7 +192,7 @@ class LogSegment:
 
     def _write(self, data: Buffer) -> int:
         if self.max_timestamp is None:
-            self.largest_timestamp()  # load it now, while the time index still covers all batches
+            self.largest_timestamp()  # Load the largest timestamp now, while the time index still covers all batches.
         position = self.size
         file = self._file or self.file
         length = len(data)
@@ -204,7 +204,7 @@ class LogSegment:
         return position
 
     def write_ahead(self, data: Buffer) -> WriteAhead:
-        """Returns a thread job that writes `data` past the end of the segment, ready for the next append."""
+        """Returns a job, to run in a thread, that writes `data` past the segment's end, ready for the next append."""
         self.drop_ahead()
         self.ahead = WriteAhead(self._files, self.file, data, self.size)
         return self.ahead
@@ -338,7 +338,8 @@ class LogSegment:
                 raise CorruptBatch(f"A batch of {size} bytes at {position} is smaller than its header")
             header = unpack_header(chunk, at)
             return BatchAt(position, size, magic, header.base_offset, header.last_offset, header.max_timestamp, header)
-        # Use the last offset as the base offset: a legacy compressed set's first offset requires decompression.
+        # Report the last offset as the base offset too, because finding the first offset of a legacy compressed set
+        # requires decompression.
         last_offset = legacy.last_offset_at(chunk, at)
         timestamp = -1 if magic == 0 else _LEGACY_TIMESTAMP.unpack_from(chunk, at + LEGACY_TIMESTAMP_OFFSET)[0]
         return BatchAt(position, size, magic, last_offset, last_offset, timestamp, None)
@@ -368,7 +369,10 @@ class LogSegment:
         return None if batch is None else (batch.position, batch.size)
 
     def look_for(self, offset: int) -> Callable[[], object]:
-        """Returns a thread job that loads the page cache, so that find(offset) will not block. Raises OSError."""
+        """Returns a job, to run in a thread, that reads the data for `find(offset)` into the page cache.
+
+        `find` then does not block the event loop. Raises OSError.
+        """
         twin = LogSegment(self._files, self.directory, self.base_offset, self.config, self.created_ms, self.size)
         twin.use_file(self.file)
         if not self.offset_index.is_loaded:
@@ -407,7 +411,10 @@ class LogSegment:
                 yield batch
 
     def _offset_before(self, timestamp: int) -> int:
-        """Returns the offset to search for `timestamp` from. Skips time index entries that do not match the log."""
+        """Returns the offset at which a search for `timestamp` starts.
+
+        Time index entries that do not match the log are skipped.
+        """
         for told, offset in self.time_index.entries_down_from(timestamp):
             batch = self.find(offset)
             if batch is not None and _is_at(batch, told, offset):

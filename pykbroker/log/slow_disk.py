@@ -1,8 +1,8 @@
-"""Detects a slow disk, and moves large appends to a thread while it is slow. (Kafka: its I/O threads)
+"""Detects a slow disk, and moves large appends to a thread while it is slow. Kafka always appends in I/O threads.
 
-Linux writes to the page cache without blocking until too many pages are dirty. It then blocks a thread that writes a
-lot for up to 0.2 s per write. On such a disk a thread writes a large batch past the end of the log. The event loop
-keeps running, and completes the append when the write is done.
+Linux writes to the page cache without blocking until too many pages are dirty. After that, each write of a busy writer
+can block for up to 0.2 s. While the disk is slow, a separate thread writes each large batch past the end of the log.
+The event loop keeps running, and completes the append when the write is done.
 """
 
 import threading
@@ -15,11 +15,12 @@ from pykbroker.system import times_waited
 if TYPE_CHECKING:
     import trio
 
-LARGE: Final = 64 * 1024  # smallest write, in bytes, worth a thread: waking one costs as much as copying this much
+# Smaller writes, in bytes, never use a thread, because waking a thread costs as much as copying this many bytes.
+LARGE: Final = 64 * 1024
 SLOW: Final = 0.01  # a write that blocks for more than this many seconds marks the disk as slow
 # seconds for which the disk counts as slow before the event loop writes directly again
 SLOW_PERIOD_SECONDS: Final = 30.0
-HEAD: Final = 16  # leading bytes of a batch that are set last: base offset, length, leader epoch
+HEAD: Final = 16  # The size of the batch fields that are filled in last: base offset, length and leader epoch.
 
 
 class SlowDiskDetector:

@@ -29,7 +29,7 @@ class TailPositions:
         """
         index = bisect_left(self._last_offsets, offset)
         count = len(self._positions)
-        # `offset` may be in an earlier, uncached batch, unless the first cached batch starts the file.
+        # `offset` may be in a batch before the first cached one, unless that cached batch is at the start of the file.
         if index == count or (index == 0 and self._positions[0] > 0):
             return None
         position = self._positions[index]

@@ -35,7 +35,7 @@ def first_at_or_after(
 def largest(segments: Iterable[LogSegment], largest_record: int = MAX_RECORD_BYTES) -> TimestampOffset | None:
     """Returns the first record with the largest timestamp, or None if no record has a timestamp (KIP-734).
 
-    Raises as first_at_or_after() does.
+    Raises InvalidRecord if a compressed record that it reads exceeds `largest_record` bytes.
     """
     best: LogSegment | None = None
     for segment in segments:

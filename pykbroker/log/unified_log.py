@@ -1,7 +1,7 @@
 """UnifiedLog: one partition's log, with appends, reads, offsets and truncation for leaders and followers.
 
-Offsets: log start ≤ last stable ≤ high watermark ≤ log end. Everything here runs on the event loop and blocks only on
-the page cache. fsyncs and unlinks are returned as jobs for a thread.
+Offsets: log start ≤ last stable ≤ high watermark ≤ log end. Everything here runs on the event loop, and reads and
+writes through the page cache. Slow work (fsync, unlink) is returned as jobs to run in a thread.
 """
 
 import os
@@ -159,7 +159,8 @@ class UnifiedLog(LocalLog):
             duplicate = self.producer_state.check(header, next_offset, is_client=True)
             if duplicate is not None:
                 first, last, timestamp = duplicate.first_offset, duplicate.last_offset, duplicate.timestamp
-                # The original batch may not be flushed yet.
+                # The response to a duplicate may have to wait for a flush too, because the original batch may not be
+                # flushed yet.
                 flush_due = next_offset - self.recovery_point >= self.config.flush_messages
                 return LogAppendInfo(first, last, timestamp, self.log_start_offset, timestamp, 0, True, flush_due)
         if (self.disk.is_slow or self.active.ahead) and checked is None and self._has_to_wait(len(records)):
@@ -190,9 +191,9 @@ class UnifiedLog(LocalLog):
         return self.active.ahead is not None or (size >= LARGE and self.disk.is_still_slow(self.clock.monotonic()))
 
     def write_ahead(self, checked: Checked, leader_epoch: int, now_ms: int) -> WriteAhead | None:
-        """Returns a thread job that pre-writes a large batch for append_as_leader. Raises OSError.
+        """Returns a job, to run in a thread, that writes a large batch to the file before `append_as_leader` adds it.
 
-        Returns None if the batch is too small to benefit, or larger than a segment.
+        Returns None if the batch is too small to benefit, or larger than a segment. Raises OSError.
         """
         records = checked.records
         if not LARGE <= len(records) <= self.config.segment_bytes:
@@ -268,7 +269,8 @@ class UnifiedLog(LocalLog):
             if leader_epoch >= 0 and self.leader_epochs.written_epoch != leader_epoch:
                 self.leader_epochs.assign(leader_epoch, self.log_end_offset)
             if self.active.should_roll(size, max_timestamp, last_offset, now_ms):
-                # Roll at the batch's offset: a follower may skip offsets, and a segment spans at most 2³¹.
+                # Start the new segment at the batch's offset, because a follower's batches may skip offsets and a
+                # segment can span at most 2³¹ offsets.
                 self.roll(now_ms, headers[0].base_offset if headers else 0)
             if size >= LARGE:
                 self.disk.begin(self.clock.monotonic())
@@ -295,9 +297,10 @@ class UnifiedLog(LocalLog):
             self._flush_trusted()
 
     def _flush_trusted(self) -> None:
-        """Flushes on the event loop for flush.messages, because coordinators and followers append synchronously.
+        """Flushes for flush.messages on the event loop, after an append by a coordinator or a follower.
 
-        Internal topics do not set flush.messages by default. Client appends flush in a thread instead (`flush_due`).
+        Those callers append synchronously, so they cannot wait for a thread as client appends do (`flush_due`).
+        Internal topics do not set flush.messages by default.
         """
         try:
             self.flush()
@@ -344,7 +347,7 @@ class UnifiedLog(LocalLog):
         try:
             going = deletable_segments(self, self.log_start_offset, self.high_watermark, now_ms)
         except HeldForNow:
-            return 0  # a locked file hides a segment's age, so retry at the next check
+            return 0  # Another program locks a file that is needed to find a segment's age. Retry at the next check.
         start = self.log_start_offset
         count = self.remove_segments(going, now_ms)
         if self.log_start_offset > start:
@@ -396,7 +399,10 @@ class UnifiedLog(LocalLog):
             raise self.storage_error(error) from error
 
     def offset_for_timestamp(self, timestamp: int) -> TimestampOffset | None:
-        """Returns the first record from the log start on whose timestamp is at least `timestamp` (milliseconds)."""
+        """Returns the first record whose timestamp is at least `timestamp` (milliseconds).
+
+        Records before the log start offset are ignored.
+        """
         segments = self.segments[self.segment_for(self.log_start_offset) :]
         largest_record = self.config.max_decompressed_message_bytes
         return time_search.first_at_or_after(segments, timestamp, self.log_start_offset, largest_record)

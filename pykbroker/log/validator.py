@@ -34,8 +34,8 @@ if TYPE_CHECKING:
 
 NO_TIMESTAMP = -1
 INT64_MAX = 0x7FFFFFFFFFFFFFFF
-# Limits for validating on the event loop (about 10 ms): normal records, records that are unusual or need recompression,
-# and decompressed bytes. Larger batches are validated in a thread.
+# The most that is validated on the event loop, which takes about 10 ms. The three limits count ordinary records,
+# records that are unusual or need recompression, and decompressed bytes. Larger batches are validated in a thread.
 QUICK_RECORDS = 10_000
 QUICK_REBUILT = 1000
 QUICK_BYTES = 8 << 20
@@ -55,7 +55,8 @@ class ValidationResult(NamedTuple):
     """A batch with offsets assigned. `records` is the input or a re-encoded copy. Timestamps are in ms, or -1."""
 
     records: WritableBuffer
-    header: BatchHeader  # as stored, except for base offset and leader epoch (see first_offset)
+    # The header as stored, except for its base offset and leader epoch. `first_offset` has the real base offset.
+    header: BatchHeader
     first_offset: int
     last_offset: int
     max_timestamp: int
@@ -154,7 +155,8 @@ def check(
 def decompressed(header: BatchHeader, payload: memoryview, largest: int, limit: int) -> tuple[bytes, KafkaError | None]:
     """Returns the decompressed bytes and the decompression error, if any. Raises TooLargeDecompressed, InvalidRecord.
 
-    The error is deferred because Kafka parses while it decompresses, and so reports an earlier bad record first.
+    The error is returned instead of raised, so that an invalid record before it is reported first. Kafka does that,
+    because it parses while it decompresses.
     """
     try:
         return bytes(decompress_records(header, payload, largest, limit)), None

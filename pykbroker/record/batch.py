@@ -143,7 +143,7 @@ def batch_length_at(buf: Buffer, pos: int) -> int | None:
     if left < LOG_OVERHEAD:
         return None
     length: int = _OVERHEAD.unpack_from(buf, pos)[1]
-    if length > _INT32_MAX - LOG_OVERHEAD:  # overflows in Java, so Kafka returns UNKNOWN_SERVER_ERROR
+    if length > _INT32_MAX - LOG_OVERHEAD:  # This size overflows a Java int, so Kafka returns UNKNOWN_SERVER_ERROR.
         raise KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, f"Record size {length} overflows")
     if length < MIN_LEGACY_LENGTH:
         raise CorruptBatch(f"Record size {length} is less than the minimum record overhead ({MIN_LEGACY_LENGTH})")
@@ -209,6 +209,9 @@ def pack_header(out: bytearray, header: BatchHeader) -> None:
 
 
 def pack_fields(out: bytearray, base_offset: int, leader_epoch: int, *rest: int) -> None:
-    """Does the same as pack_header() from separate fields. `rest` are the fields after the checksum."""
+    """Writes a header over the start of the batch `out`, computing length and checksum.
+
+    `rest` holds the header fields after the checksum.
+    """
     _HEADER.pack_into(out, 0, base_offset, len(out) - LOG_OVERHEAD, leader_epoch, CURRENT_MAGIC, 0, *rest)
     _CRC.pack_into(out, CRC_OFFSET, crc32c(memoryview(out)[ATTRIBUTES_OFFSET:]))

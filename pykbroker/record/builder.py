@@ -120,7 +120,7 @@ def empty_batch(header: BatchHeader) -> bytearray:
 
 
 def append_record(out: bytearray, record: RecordLike, offset_delta: int, timestamp_delta: int) -> None:
-    """Appends one record as DefaultRecord.writeTo does, its length in front. Its headers may be encoded already."""
+    """Appends one record, preceded by its length (DefaultRecord.writeTo). Its headers may be encoded already."""
     key, value, headers, _ = record
     # The first byte is the record's attributes, which are unused.
     start = _NO_DELTA if timestamp_delta == 0 else b"\0" + _varlong(wrap_int64(timestamp_delta))

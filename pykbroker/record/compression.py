@@ -43,7 +43,8 @@ _LZ4_HEADER = _LZ4_MAGIC + b"\x60\x40\x82"
 # Frame headers with block checksums enabled, for blocks of up to 64 KiB and up to 4 MiB.
 _LZ4_CHECKED_HEADER, _LZ4_LARGE_CHECKED_HEADER = _LZ4_MAGIC + b"\x70\x40\xad", _LZ4_MAGIC + b"\x70\x70\x72"
 _LZ4_LOWEST_HIGH_LEVEL = 3
-# Java's input and output read sizes. Matching them gives the same partial output for corrupt data.
+# The sizes in which Java reads gzip input and output. Using the same sizes gives the same partial output for corrupt
+# data.
 _GZIP_PIECE = 8192
 _GZIP_CHUNK = 16_384
 _GZIP_HEADER = 10
@@ -195,7 +196,8 @@ def _snappy_block(block: memoryview, limit: int) -> bytes:
 
     try:
         announced = snappy.decompress_raw_len(block)
-        # Three input bytes expand to at most 64. Reject a larger declared size before allocating memory for it.
+        # Snappy expands three input bytes to at most 64 bytes. Reject a larger declared size before allocating memory
+        # for it.
         if announced > 32 * len(block) + 64:
             raise Undecompressable("snappy: the declared size is too large for the compressed block")
         if announced > limit:
@@ -206,7 +208,10 @@ def _snappy_block(block: memoryview, limit: int) -> bytes:
 
 
 def _lz4(data: Buffer, level: int | None) -> bytes:
-    """Writes the frame here, because cramjam's frames have checksums, which Kafka's do not."""
+    """Compresses `data` into an LZ4 frame.
+
+    The frame is built here, because cramjam's frames have checksums and Kafka's do not.
+    """
     from cramjam import lz4
 
     view = memoryview(data)
@@ -247,9 +252,10 @@ def _unlz4(data: Buffer, limit: int) -> bytes:
         if checksum_size and not _has_lz4_checksum(block, view[pos - 4 : pos]):
             raise Undecompressable("lz4: a block's checksum is wrong or missing", bytes(out))
         if word == size:
-            # cramjam reads the output limit from a size prefix. One byte expands to at most 255, so a small block gets
-            # a small limit. On failure cramjam retries with the prefix as block data, which a multiple of 256 makes
-            # invalid.
+            # cramjam takes the output limit from a size prefix before the block. One byte expands to at most 255 bytes,
+            # so a small block gets a small limit. If decompression fails, cramjam retries with the prefix as part of
+            # the block. The limit is a multiple of 256, because that prefix is invalid as block data, so the retry
+            # fails too.
             bound = min(block_limit, 256 * size)
             try:
                 piece = memoryview(lz4.decompress_block(bound.to_bytes(4, "little") + block))
@@ -283,8 +289,8 @@ def _lz4_header(view: memoryview) -> tuple[int, int, int]:
 def _has_lz4_checksum(block: memoryview, checksum: memoryview) -> bool:
     """Returns whether `checksum` is the block's XXH32.
 
-    Python is too slow for that hash, and cramjam computes it only for frames. So the block is wrapped in a frame, as
-    uncompressed data, which also bounds the output.
+    Computing that hash in Python is too slow, and cramjam computes it only for whole frames. The block is therefore
+    wrapped in a frame for cramjam to verify. It is marked as uncompressed, which also limits the output size.
     """
     from cramjam import DecompressionError, lz4
 
@@ -307,7 +313,10 @@ def _zstd(data: Buffer, level: int | None) -> bytes:
 
 
 def _unzstd(data: Buffer, limit: int) -> bytes:
-    """Decompresses frame by frame with Java's read size. The library's reader does not report where frames end."""
+    """Decompresses zstd data frame by frame, with the same read size as Java.
+
+    The frames are split here, because the library's reader does not report where they end.
+    """
     from zstandard import ZstdDecompressor, ZstdError
 
     view = memoryview(data)

@@ -32,7 +32,10 @@ class Message(NamedTuple):
 
 
 def parse_message(buf: Buffer, pos: int, size: int) -> Message:
-    """Parses the message at `pos`. `size` includes the log overhead. Raises InvalidRecord if a field exceeds it."""
+    """Parses the message at `pos`. `size` includes the 12 bytes of its offset and size fields.
+
+    Raises InvalidRecord if a field extends beyond `size`.
+    """
     view = memoryview(buf)[pos : pos + size]
     offset, _, crc, magic, attributes = _HEADER.unpack_from(view)
     at = _HEADER.size
@@ -73,7 +76,10 @@ def last_offset_at(buf: Buffer, pos: int) -> int:
 def iterate_messages(
     buf: Buffer, pos: int, size: int, limit: int
 ) -> Iterator[tuple[int, int, bytes | None, bytes | None]]:
-    """Yields (offset, timestamp, key, value) of a message or its inner messages. Raises as iterate_records() does."""
+    """Yields (offset, timestamp, key, value) of a message, or of its inner messages if it is compressed.
+
+    Raises CorruptBatch, InvalidRecord, Undecompressable or TooLargeDecompressed.
+    """
     outer = parse_message(buf, pos, size)
     if not outer.attributes & CODEC_MASK:
         timestamp = outer.timestamp

@@ -21,7 +21,8 @@ from pykbroker.record.damage import CorruptBatch, InvalidRecord, TooLargeDecompr
 from pykbroker.record.varints import read_varint, read_varlong, wrap_int64
 
 Headers = list[tuple[str, bytes | None]]
-# length, attributes, timestamp delta, offset delta, key length, value length, header count: one byte each at least.
+# Each of these fields takes at least one byte: length, attributes, timestamp delta, offset delta, key length, value
+# length and header count.
 MIN_RECORD_SIZE = 7
 # The record size limit if none is configured. A record's size prefix takes at most five more bytes.
 MAX_RECORD_BYTES = 0x7FFFFFFF
@@ -40,7 +41,10 @@ class Record(NamedTuple):
 
 
 class RecordPrefix(NamedTuple):
-    """The start of a record. `value_start` is empty for a tombstone. `has_headers` is also true if they are cut off."""
+    """The start of a record. `value_start` is empty for a tombstone.
+
+    `has_headers` is also true if the data ends before the headers, so that it is unknown whether there are any.
+    """
 
     key: bytes | None
     value_start: bytes

@@ -1,7 +1,7 @@
 """Delays a fetch until enough bytes are available or a partition changes. (DelayedFetch)
 
-It counts appended bytes instead of reading the log again. On replicated partitions only followers count bytes, and
-consumers read again whenever the high watermark moves.
+A waiting fetch counts the appended bytes instead of reading the log again. On a replicated partition only the fetches
+of followers do so. A consumer's fetch reads again whenever the high watermark moves.
 """
 
 from collections.abc import Callable, Iterable
@@ -41,7 +41,10 @@ class DelayedFetch:
         *,
         reads_to_end: bool = False,
     ) -> None:
-        """`missing` is the number of bytes still needed. `reads_to_end` includes those above the high watermark."""
+        """`missing` is the number of bytes still needed.
+
+        If `reads_to_end`, bytes above the high watermark count too.
+        """
         self._awaited = {one.partition: one for one in awaited}
         self._missing = missing
         self._is_read_committed = is_read_committed

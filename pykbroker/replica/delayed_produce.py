@@ -15,7 +15,7 @@ class DelayedProduce:
     __slots__ = ("_required", "_wake", "errors")
 
     def __init__(self, required: Mapping[Partition, int], wake: Callable[[], object]) -> None:
-        """`required` maps each partition to the offset after its batch. `errors` receives the outcomes."""
+        """`required` maps each partition to the offset after its batch. Each partition's result goes into `errors`."""
         self._required = dict(required)
         self._wake = wake
         self.errors: dict[Partition, int] = dict.fromkeys(required, ErrorCode.REQUEST_TIMED_OUT)

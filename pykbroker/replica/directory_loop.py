@@ -130,7 +130,8 @@ class DirectoryLoop:
         directories.start(move)
         if not await self._copy(move):
             return False
-        # Report the assignment before the swap, because after a crash it decides which of the two logs is kept.
+        # Report the new directory to the controller before the copy replaces the log. After a crash, that assignment
+        # decides which of the two logs is kept.
         while allows_directories(self._image().features.metadata_version):
             partition = move.partition
             replica = TopicIdPartition(partition.topic_id, *partition.topic_partition)

@@ -63,7 +63,7 @@ class ReplicaDirectories:
     # AlterReplicaLogDirs
 
     def alter(self, tp: TopicPartition, path: str) -> None:
-        """Moves the replica to `path`, or prefers `path` for it if this broker does not host it yet.
+        """Moves the replica to `path`. If this broker does not host the replica yet, it will be created in `path`.
 
         Raises KafkaError: INVALID_TOPIC_EXCEPTION, LOG_DIR_NOT_FOUND, KAFKA_STORAGE_ERROR, INVALID_REPLICA_ASSIGNMENT,
         REPLICA_NOT_AVAILABLE, UNKNOWN_TOPIC_OR_PARTITION.
@@ -202,8 +202,9 @@ class ReplicaDirectories:
     ) -> dict[Uuid, list[TopicIdPartition]]:
         """Returns the replicas that the metadata places in the wrong directory, grouped by their actual directory.
 
-        Checks `unsure`, or only its part in `among`, and removes correct and moving replicas from it. Omits directories
-        that this broker has not registered yet, because the controller would treat them as lost.
+        Checks the replicas in `unsure`, limited to `among` if given. A replica leaves `unsure` if its directory is
+        correct or it is being moved. Directories that this broker has not registered yet are omitted, because the
+        controller would treat them as lost.
         """
         found: dict[Uuid, list[TopicIdPartition]] = {}
         unsure = self.unsure.copy() if among is None else self.unsure.intersection(among)

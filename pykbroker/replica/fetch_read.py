@@ -48,7 +48,7 @@ class FetchParams(NamedTuple):
 
 
 class FetchResult:
-    """The results of a fetch. The first `count` partitions were read, and the rest are unknown. `size` is in bytes."""
+    """The results of a fetch. Only the first `count` partitions have been read. `size` is in bytes."""
 
     __slots__ = ("count", "must_answer", "partitions", "size")
 
@@ -70,7 +70,7 @@ class FetchResult:
 async def read_in_turns(
     replicas: ReplicaManager, rows: Iterable[FetchRow], params: FetchParams, *, is_first: bool = True
 ) -> FetchResult:
-    """Like read_partitions, but for thousands of partitions. Lets other tasks run, and append, between slices."""
+    """Reads a fetch of thousands of partitions in slices. Other tasks run between slices, and may append records."""
     result = FetchResult()
     unknown: list[FetchedPartition] = []
     present = list(rows)
@@ -191,7 +191,9 @@ def read_partition(
     except KafkaError as error:
         if min_one or not isinstance(error.__cause__, OutOfDescriptors):
             raise
-        read = LogRead(offset, [], 0)  # earlier partitions took the last file descriptors; the next fetch retries
+        # Earlier partitions of this fetch used the last file descriptors. Return no records, and the next fetch tries
+        # again.
+        read = LogRead(offset, [], 0)
     aborted = aborted_transactions(log, read, upper_bound) if is_committed else None
     # Respond immediately if the offset is past the readable end or in an older segment, as waiting would not help.
     must_answer = offset > upper_bound or (offset < upper_bound and offset < log.active.base_offset)
@@ -216,7 +218,7 @@ def read_partition(
 def _as_leader(
     replicas: ReplicaManager, fetched: FetchedPartition, params: FetchParams, is_first: bool
 ) -> FetchedPartition:
-    """Records the follower's progress, and withholds the records if replication is throttled."""
+    """Records a follower's progress after its fetch, and withholds the records if replication is throttled."""
     partition, row = fetched.partition, fetched.row
     if partition is None:
         return fetched

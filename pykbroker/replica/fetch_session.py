@@ -20,7 +20,8 @@ NO_SESSION = 0
 INITIAL_EPOCH = 0
 FINAL_EPOCH = -1
 _INT32_MAX = 0x7FFFFFFF
-# A younger session is not evicted for a larger one. A session unused for this long is evicted first.
+# A session must be this old before a larger session may evict it. A session that was unused for this long is evicted
+# before any other.
 MIN_EVICTION_SECONDS = 120.0
 # Limit across all sessions, at about 250 bytes each, so that a client cannot exhaust memory. Kafka has no such limit.
 # Clients that do not fit use full fetches.
@@ -66,9 +67,9 @@ class FetchSession:
 
 
 class FetchSessionCache:
-    """Holds up to `max_sessions` sessions, with priority for followers. Other clients use full fetches.
+    """Holds up to `max_sessions` sessions, with priority for followers. Clients without a session use full fetches.
 
-    Kafka splits its cache into eight shards. This class follows the rules of one (FetchSessionCacheShard).
+    Kafka splits its cache into eight shards. This class behaves like a single shard (FetchSessionCacheShard).
     """
 
     def __init__(self, max_sessions: int, clock: Clock, seed: int | None = None) -> None:
@@ -79,7 +80,8 @@ class FetchSessionCache:
         self.partitions = 0
         # In the order of last use.
         self._sessions: dict[int, FetchSession] = {}
-        # Sorted eviction keys of the sessions that any new session may evict, and of those that a follower's may.
+        # Sorted eviction keys. Any new session may evict the sessions in the first list, and a follower's new session
+        # may evict those in the second.
         self._evictable_by_all: list[tuple[bool, int, int]] = []
         self._evictable_by_privileged: list[tuple[bool, int, int]] = []
 
@@ -152,9 +154,10 @@ class FetchSessionCache:
         asked: Mapping[RowKey, FetchRow],
         forgotten: Iterable[RowKey],
     ) -> FetchSession | None:
-        """Applies an incremental request and returns its session, or None if that became empty and was closed.
+        """Applies an incremental fetch request to its session, and returns the session.
 
-        Raises KafkaError FETCH_SESSION_ID_NOT_FOUND, INVALID_FETCH_SESSION_EPOCH, FETCH_SESSION_TOPIC_ID_ERROR.
+        If no partition remains, closes the session and returns None. Raises KafkaError FETCH_SESSION_ID_NOT_FOUND,
+        INVALID_FETCH_SESSION_EPOCH, FETCH_SESSION_TOPIC_ID_ERROR.
         """
         session = self._sessions.get(session_id)
         if session is None:

@@ -9,13 +9,16 @@ from pykbroker.replica.partition import Partition
 
 UNKNOWN = -1
 
-# A topic is known by its id from Fetch v13 on, by its name before.
+# Fetch v13 and later identify a topic by its id. Earlier versions use its name.
 TopicKey = Uuid | str
 RowKey = tuple[TopicKey, int]
 
 
 class FetchRow:
-    """One requested partition, with the offsets last sent to the client. `name` is the topic's, or None if unknown."""
+    """One requested partition, with the offsets last sent to the client.
+
+    `name` is the topic name, or None if unknown.
+    """
 
     __slots__ = (
         "current_leader_epoch",
@@ -64,9 +67,9 @@ class FetchRow:
         self.idle = None
 
     def tell(self, high_watermark: int, log_start_offset: int, *, is_error: bool) -> bool:
-        """Stores the offsets being sent.
+        """Stores the offsets being sent to the client (CachedPartition.maybeUpdateResponseData).
 
-        Returns True on a change or error (CachedPartition.maybeUpdateResponseData).
+        Returns True if they have changed or there is an error, so that the response must include this partition.
         """
         is_news = is_error or high_watermark != self.high_watermark or log_start_offset != self.log_start_offset
         self.high_watermark = -1 if is_error else high_watermark
@@ -77,8 +80,8 @@ class FetchRow:
 class FetchedPartition(NamedTuple):
     """The fetch result for one partition.
 
-    `aborted` is None unless read_committed. `diverging` is (epoch, end offset). `must_answer` ends the fetch's wait.
-    `partition` is None if there is nothing to wait for.
+    `aborted` is None unless the fetch is read_committed. `diverging` is (epoch, end offset). If `must_answer`, the
+    fetch must respond without waiting for more bytes. `partition` is None if there is nothing to wait for.
     """
 
     row: FetchRow

@@ -62,7 +62,8 @@ class FollowerProgress:
         if offset >= leader_end:
             self.last_caught_up = max(self.last_caught_up, now)
         elif offset >= self.last_fetch_leader_end:
-            # Reaching the log end as of the previous fetch counts too, or no follower would catch up under steady load.
+            # The follower also counts as caught up if it has reached the log end offset from its previous fetch.
+            # Otherwise no follower would catch up under steady load.
             self.last_caught_up = max(self.last_caught_up, self.last_fetch)
         self.log_start_offset = log_start_offset
         self.log_end_offset = offset
@@ -71,7 +72,10 @@ class FollowerProgress:
         self.broker_epoch = broker_epoch
 
     def reset(self, leader_end: int, now: float, *, is_new_leader: bool, is_in_sync: bool) -> None:
-        """Resets the state for a new leader epoch. Only an ISR member counts as caught up, giving it time to fetch."""
+        """Resets the state for a new leader epoch.
+
+        An ISR member counts as caught up now, so that it has time to fetch. Any other follower does not.
+        """
         self.last_caught_up = now if is_in_sync else -inf
         if is_new_leader:
             self.log_start_offset = self.log_end_offset = self.last_fetch_leader_end = UNKNOWN
@@ -82,5 +86,8 @@ class FollowerProgress:
             self.last_fetch = now if is_in_sync else -inf
 
     def is_caught_up(self, leader_end: int, now: float, max_lag: float) -> bool:
-        """Returns whether the follower is at the log end, or was within `max_lag` seconds (replica.lag.time.max.ms)."""
+        """Returns whether the follower is at the log end, or was there in the last `max_lag` seconds.
+
+        `max_lag` is replica.lag.time.max.ms.
+        """
         return self.log_end_offset == leader_end or now - self.last_caught_up <= max_lag

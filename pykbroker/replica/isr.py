@@ -1,7 +1,7 @@
 """The ISR of a partition that this broker leads: expansion, shrinking and the committed offset. No I/O.
 
-The leader proposes a change with AlterPartition, and it takes effect when the controller accepts it. Until then the
-high watermark waits for the larger of both sets, the maximal ISR.
+The leader proposes a change with AlterPartition, and the change takes effect when the controller accepts it. Until then
+the high watermark waits for all replicas in the old or the proposed ISR, which together are the maximal ISR.
 (kafka.cluster.Partition's PartitionState; KIP-497, KIP-841, KIP-903, KIP-966)
 """
 
@@ -53,7 +53,10 @@ class PendingExpandIsr(NamedTuple):
 
 
 class PendingShrinkIsr(NamedTuple):
-    """A proposed ISR shrink. The replicas still count until the controller accepts it, because it may be rejected."""
+    """A proposed ISR shrink.
+
+    The high watermark still waits for the removed replicas, because the controller may reject the proposal.
+    """
 
     out_of_sync_replicas: frozenset[int]
     sent: LeaderAndIsr
@@ -111,7 +114,10 @@ class InSyncReplicas:
     def __init__(
         self, peers: Peers, propose: "Callable[[PendingPartitionChange], None]", leader_epoch: int = -1
     ) -> None:
-        """`leader_epoch` is the partition's previous epoch, which may equal that of the first image."""
+        """`leader_epoch` is the partition's epoch before this broker became leader.
+
+        `take_over` may get the same epoch.
+        """
         self._peers = peers
         self._propose = propose
         self.followers: dict[int, FollowerProgress] = {}
@@ -222,7 +228,8 @@ class InSyncReplicas:
     def expand(self, follower: FollowerProgress, high_watermark: int, epoch_start_offset: int) -> None:
         """Proposes adding `follower` once it has reached the high watermark and the start of this leader epoch.
 
-        The latter matters because the previous leader may have committed beyond our high watermark.
+        The epoch's start matters because the previous leader may have committed records beyond this broker's high
+        watermark.
         """
         state = self.state
         if not isinstance(state, CommittedPartitionState) or follower.id in state.isr:
@@ -259,9 +266,10 @@ class InSyncReplicas:
         return LeaderAndIsr(self.leader_epoch, self.partition_epoch, tuple((id_, self._epoch_of(id_)) for id_ in isr))
 
     def _epoch_of(self, broker_id: int) -> int:
-        """Returns the broker epoch for a proposal, or -1, which skips the controller's check.
+        """Returns the broker epoch to put in an ISR proposal, or -1, which makes the controller skip its epoch check.
 
-        That is safe for an ISR member that has not fetched yet, because its restart would bump the partition epoch.
+        Skipping is safe for an ISR member that has not fetched yet, because a restart of that broker would bump the
+        partition epoch.
         """
         if broker_id == self._peers.node_id:
             return self._peers.broker_epoch

@@ -41,7 +41,10 @@ class IsrLoop:
         self._wake.set()
 
     async def _shrink(self) -> None:
-        """Removes a replica 1 to 1.5 times replica.lag.time.max.ms after it was last caught up."""
+        """Periodically removes lagging replicas from the ISRs.
+
+        A replica is removed between 1 and 1.5 times replica.lag.time.max.ms after it was last caught up.
+        """
         while True:
             await trio.sleep(self._replication.peers.max_lag / 2)
             for partition in self._replicas:

@@ -29,7 +29,7 @@ DEBUGGING_REPLICA = -2
 
 
 def is_supported(timestamp: int, version: int) -> bool:
-    """Returns whether this ListOffsets version supports the timestamp. Only special ones are negative."""
+    """Returns whether this ListOffsets version supports the timestamp. A negative timestamp has a special meaning."""
     return timestamp >= 0 or version >= MIN_VERSION.get(timestamp, version + 1)
 
 

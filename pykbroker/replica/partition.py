@@ -107,7 +107,8 @@ class Partition:
         self._is_alone = False
         self.in_sync: InSyncReplicas | None = None
         self.listeners: list[HighWatermarkListener] = []
-        # Delayed operations that wait for the high watermark, the log end and the low watermark, respectively.
+        # Delayed operations. `waiters` wait for the high watermark, `end_waiters` for the log end offset, and
+        # `low_watermark_waiters` for the low watermark.
         self.waiters: set[Waiter] = set()
         self.end_waiters: set[Waiter] = set()
         self.low_watermark_waiters: set[Waiter] = set()
@@ -170,7 +171,10 @@ class Partition:
         return self.image.isr if self.in_sync is None else self.in_sync.state.isr
 
     def check_leader(self, current_leader_epoch: int = NO_EPOCH, *, only_leader: bool = True) -> None:
-        """Raises FENCED_LEADER_EPOCH, UNKNOWN_LEADER_EPOCH, NOT_LEADER_OR_FOLLOWER. -1 skips the epoch (KIP-320)."""
+        """Checks the request's leader epoch and, if `only_leader`, that this broker is the leader (KIP-320).
+
+        An epoch of -1 is not checked. Raises FENCED_LEADER_EPOCH, UNKNOWN_LEADER_EPOCH, NOT_LEADER_OR_FOLLOWER.
+        """
         if current_leader_epoch not in (NO_EPOCH, self.leader_epoch):
             is_old = current_leader_epoch < self.leader_epoch
             raise KafkaError(
@@ -184,8 +188,9 @@ class Partition:
             )
 
     def check_follower(self, replica_id: int, current_leader_epoch: int) -> None:
-        """Raises UNKNOWN_LEADER_EPOCH if `replica_id` is not a follower, or NOT_LEADER_OR_FOLLOWER if the request has
-        no epoch (Partition.followerReplicaOrThrow).
+        """Raises KafkaError if `replica_id` is not a follower of this partition (Partition.followerReplicaOrThrow).
+
+        The code is UNKNOWN_LEADER_EPOCH if the request has a leader epoch, else NOT_LEADER_OR_FOLLOWER.
         """
         if replica_id in self.image.replicas and replica_id != self.node_id:
             return
@@ -269,13 +274,13 @@ class Partition:
 
     @property
     def is_short_of_replicas(self) -> bool:
-        """Like is_under_min_isr, but also counts a replica whose addition to the ISR is pending."""
+        """Returns whether the ISR is below min.insync.replicas even with any replica whose addition is pending."""
         return self.in_sync is not None and self.in_sync.is_maximal_under_min(self.log.config.min_insync_replicas)
 
     def _advance_high_watermark(self) -> bool:
-        """Advances the leader's high watermark, except below min.insync.replicas (KIP-966).
+        """Advances the leader's high watermark, and returns whether it moved.
 
-        Returns whether it moved.
+        It does not move while the ISR is smaller than min.insync.replicas (KIP-966).
         """
         log = self.log
         end = log.log_end_offset

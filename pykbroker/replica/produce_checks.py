@@ -29,11 +29,11 @@ _LAST_ATTRIBUTES_BYTE = ATTRIBUTES_OFFSET + 1
 
 
 def check_first_batches(request: ProduceQuery, version: int) -> bool:
-    """Fails the whole request if a partition's first batch is corrupt, or transactional without a transactional id.
+    """Checks the first batch of every partition in the request (RequestUtils.hasTransactionalRecords).
 
-    Returns True if every entry is one non-transactional batch that needs no check_one_batch
-    (RequestUtils.hasTransactionalRecords). Raises KafkaError: CORRUPT_MESSAGE, UNKNOWN_SERVER_ERROR,
-    TRANSACTIONAL_ID_AUTHORIZATION_FAILED.
+    Returns True if every partition has exactly one non-transactional batch, so that `check_one_batch` can be skipped.
+    The whole request fails if a first batch is corrupt, or is transactional although the request has no transactional
+    id. Raises KafkaError: CORRUPT_MESSAGE, UNKNOWN_SERVER_ERROR, TRANSACTIONAL_ID_AUTHORIZATION_FAILED.
     """
     are_plain = version >= ZSTD_FROM_VERSION
     for _, rows in request.topics:

@@ -39,7 +39,10 @@ class ProducerIdManager:
         return self._next - 1
 
     async def reserve(self) -> None:
-        """Waits for a new block if needed, though other callers may use it up first. Raises KafkaError like next()."""
+        """Waits for a new block of ids if the current block is used up. Other callers may use up the new block first.
+
+        Raises KafkaError COORDINATOR_LOAD_IN_PROGRESS, which is retriable.
+        """
         if self._next == self._end:
             if self._request is None:
                 await self._allocate()

@@ -44,18 +44,18 @@ class ReplicaManager:
         self.logs = logs
         self.clock = clock
         self._config_for = config_for
-        # Partitions that fetches wait for at the moment, counted once per fetch.
+        # The number of partitions that fetches are waiting for. A partition counts once for each waiting fetch.
         self.waiting_rows = 0
         self.stats = BrokerTopicStats()
         self._partitions: dict[TopicPartition, Partition] = {}
-        # The hot path finds a partition without building a TopicPartition.
+        # Topic name → partition index → partition, so that the hot path need not build a TopicPartition.
         self._by_name: dict[str, dict[int, Partition]] = {}
         self._offline: set[TopicPartition] = set()
         # Partitions that are offline until another process closes a file of an earlier log with the same name.
         self._blocked: dict[TopicPartition, tuple[TopicIdPartition, PartitionImage]] = {}
         self._is_loaded = False
         self._topics: TopicsImage = EMPTY_TOPICS
-        # Created with the first partition that has other replicas. on_replication starts its loops.
+        # Created when the first partition with other replicas appears. `on_replication` then starts its tasks.
         self.replication: Replication | None = None
         self.replication_settings: Callable[[], ReplicationSettings] | None = None
         self.on_replication: Callable[[Replication], None] = _ignore
@@ -138,7 +138,7 @@ class ReplicaManager:
                 self._blocked[tp] = key, image
             else:
                 logger.error("%s", self._partitions[tp].log.storage_error(error))
-        except Exception:  # our bug; the partition stays offline until its metadata changes
+        except Exception:  # A bug in this broker. The partition stays offline until its metadata changes.
             self._set_offline(tp)
             verify.report_unforeseen(logger, "Cannot apply the metadata of %s: %r", tp, image)
 
@@ -266,7 +266,10 @@ class ReplicaManager:
         return None if topic is None else topic.name
 
     def partition(self, tp: TopicPartition) -> Partition:
-        """Raises KafkaError UNKNOWN_TOPIC_OR_PARTITION, NOT_LEADER_OR_FOLLOWER, KAFKA_STORAGE_ERROR."""
+        """Returns the local partition.
+
+        Raises KafkaError UNKNOWN_TOPIC_OR_PARTITION, NOT_LEADER_OR_FOLLOWER, KAFKA_STORAGE_ERROR.
+        """
         partition = self._partitions.get(tp)
         if partition is None:
             raise self.missing(*tp)
@@ -331,7 +334,7 @@ class ReplicaManager:
         return None if partition.log.high_watermark >= end else committed(partition, end)
 
     def _led(self, tp: TopicPartition, leader_epoch: int) -> Partition:
-        """Raises KafkaError."""
+        """Returns the partition if this broker leads it in `leader_epoch`. Otherwise raises KafkaError."""
         partition = self.partition(tp)
         if leader_epoch != partition.leader_epoch or not partition.is_leader:
             raise KafkaError(

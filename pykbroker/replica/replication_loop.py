@@ -16,7 +16,10 @@ if TYPE_CHECKING:
 
 
 class ReplicationLoop:
-    """`where` returns a broker's current endpoint. `connect` opens a channel to an endpoint with a given client id."""
+    """Runs the replication tasks.
+
+    `where` returns a broker's current endpoint. `connect` opens a channel to an endpoint with a given client id.
+    """
 
     def __init__(
         self,

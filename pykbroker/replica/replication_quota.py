@@ -20,7 +20,10 @@ class ReplicationQuota:
         self._windows[-1][1] += count
 
     def rest(self, now: float) -> float:
-        """Returns the seconds to wait before calling again, or 0. At most one window, because the rate may change."""
+        """Returns the seconds to wait before calling again, or 0 if the quota is not exceeded.
+
+        The wait is at most one window long, because the rate may change meanwhile.
+        """
         self._forget(now)
         total = sum(count for _, count in self._windows)
         if not total:

@@ -14,10 +14,10 @@ WRITERS: Final = 8  # writer threads per disk, as many as Kafka has I/O threads
 
 
 async def append_when_written(partition: Partition, checked: Checked, now_ms: int, append: Callable[[], T]) -> T:
-    """Calls append(), which adds `checked` to the partition.
+    """Calls `append`, which adds the validated batch `checked` to the partition.
 
-    On a slow disk, a thread first writes the bytes, one append per partition at a time. Raises KafkaError
-    KAFKA_STORAGE_ERROR.
+    On a slow disk, a thread first writes the batch's bytes. Only one such write per partition runs at a time. Raises
+    KafkaError KAFKA_STORAGE_ERROR.
     """
     log = partition.log
     if not log.disk.is_slow and log.active.ahead is None:
@@ -26,7 +26,7 @@ async def append_when_written(partition: Partition, checked: Checked, now_ms: in
         log.writing = trio.StrictFIFOLock()
     async with log.writing:
         if not partition.is_leader or partition.log is not log:
-            return append()  # do not write ahead: the log's files may belong to another log by now
+            return append()  # Skip the write in a thread, because the log's files may belong to another log by now.
         try:
             return await _append(log, checked, partition.leader_epoch, now_ms, append)
         except OSError as error:

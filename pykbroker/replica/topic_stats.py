@@ -6,7 +6,7 @@ from pykbroker.diagnostics.events.connections import MAX_NAME_LENGTH
 from pykbroker.protocol.apis import API_TABLE, ApiKey
 from pykbroker.request import NODE, RequestContext
 
-MAX_FLOWS = 5000  # pairs of client and topic, in each direction
+MAX_FLOWS = 5000  # Limit on the (client id, topic) pairs that are tracked, separately for producers and for consumers.
 
 
 class TopicStats:
@@ -50,7 +50,10 @@ class Flow:
 
 
 class Flows(OrderedDict[tuple[str, str], Flow]):
-    """Flows by (client id, topic). Beyond MAX_FLOWS the oldest is dropped, and restarts at 0 if it returns."""
+    """Traffic counters by (client id, topic).
+
+    Beyond MAX_FLOWS entries, the oldest is dropped. Its counters restart at 0 if that client uses the topic again.
+    """
 
     def count(self, ctx: RequestContext, topic: str, records: int, size: int) -> None:
         if ctx.principal == NODE:

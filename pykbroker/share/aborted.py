@@ -19,8 +19,8 @@ def without_aborted(
 ) -> tuple[list[AcquiredRecords], int]:
     """Returns `acquired` without the aborted records, and the remaining record count.
 
-    Advances the start offset immediately. Kafka waits for the next acknowledgement, which never comes if all in-flight
-    records are aborted.
+    The start offset moves past the aborted records immediately. Kafka moves it only at the next acknowledgement, which
+    never comes if all in-flight records are aborted.
     """
     if not fetched.aborted or not acquired:
         return acquired, count

@@ -26,7 +26,8 @@ class AcknowledgeType(IntEnum):
     RENEW = 4  # KIP-1222
 
 
-# REJECT is not listed, because its state depends on the group (Limits.given_up).
+# The record state that each acknowledgement type leads to. REJECT is missing, because its state depends on whether the
+# group has a dead letter queue (`Limits.given_up`).
 _RESULTS = {
     AcknowledgeType.GAP: RecordState.ARCHIVED,
     AcknowledgeType.ACCEPT: RecordState.ACKNOWLEDGED,
@@ -48,7 +49,7 @@ class Acknowledgement(NamedTuple):
 def acknowledge(
     partition: "SharePartition", member_id: str, acknowledgements: list[Acknowledgement], now: float
 ) -> StateUpdate:
-    """Applies all acknowledgements or none, whereas Kafka keeps the renewals that precede an error.
+    """Applies all acknowledgements, or none if one is invalid. Kafka keeps the lock renewals that precede an error.
 
     Raises KafkaError INVALID_RECORD_STATE, INVALID_REQUEST.
     """

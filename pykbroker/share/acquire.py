@@ -13,7 +13,8 @@ if TYPE_CHECKING:
     from pykbroker.share.in_flight import Limits
     from pykbroker.share.share_partition import SharePartition
 
-# Records with a lower delivery count are never throttled as suspected poison records.
+# From this delivery count on, a record may be suspected of crashing its consumers (a poison record), and is then
+# delivered in smaller groups.
 MIN_THROTTLED_DELIVERY_COUNT = 2
 
 
@@ -75,7 +76,10 @@ class _Acquisition:
         return without_aborted(partition, self.fetched, self.acquired, self.count)
 
     def _make_room(self, last: int) -> int:
-        """Sets `room` and returns the last offset to acquire. At the in-flight limit, only released records fit."""
+        """Sets `room` to the number of records that may be acquired, and returns the last offset to acquire.
+
+        If the partition is at its limit of in-flight records, only released records can be acquired.
+        """
         partition, wanted = self.partition, self.wish.max_records
         self.room = min(wanted, self.limits.record_locks - partition.in_flight_count)
         if self.room <= 0 and self.wish.fetch_offset <= partition.end_offset:
@@ -84,7 +88,11 @@ class _Acquisition:
         return last
 
     def _base_offset(self, first: int) -> int:
-        """Returns the offset to start at: that of the in-flight batch with `first`, else at least the start offset."""
+        """Returns the offset at which acquiring starts.
+
+        That is the first offset of the in-flight batch that contains `first`. If there is no such batch, it is `first`
+        or the share partition's start offset, whichever is higher.
+        """
         floor = self.partition.cached.floor(first)
         if floor is not None and floor.last_offset >= first:
             return floor.first_offset
@@ -106,7 +114,7 @@ class _Acquisition:
                     break
             is_throttled = self._is_throttled(batch, first, last)
             if is_throttled and self.count:
-                return  # throttled records are delivered on their own
+                return  # Suspected poison records are delivered without other records.
             before = self.count
             self._acquire_batch(batch, first, last, is_throttled)
             if is_throttled and self.count > before:
@@ -142,8 +150,8 @@ class _Acquisition:
     def _take_offsets(self, batch: InFlightBatch, first: int, last: int) -> None:
         """Acquires records offset by offset.
 
-        Often redelivered records go out in ever smaller groups, and alone on the last attempt, so that a poison record
-        does not use up the attempts of the others.
+        A record that has been redelivered many times is delivered in ever smaller groups, and alone on its last
+        attempt. A poison record thus does not use up the delivery attempts of other records.
         """
         limit, throttled_from = self.limits.delivery_count, self._throttled_from
         most: int | None = self.room - self.count if self.wish.is_record_limit else None

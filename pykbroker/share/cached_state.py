@@ -55,7 +55,7 @@ class CachedState:
         return [self._batches[key] for key in keys[bisect_left(keys, first) : bisect_right(keys, last)]]
 
     def overlapping(self, first: int, last: int) -> list[InFlightBatch]:
-        """Returns the batches that overlap the range, and possibly one batch before it."""
+        """Returns the batches that overlap the range. The result may also start with one batch before the range."""
         floor = self.floor(first)
         return self.between(first if floor is None else floor.first_offset, last)
 

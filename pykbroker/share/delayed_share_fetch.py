@@ -26,7 +26,7 @@ from pykbroker.share.start_offset import move_to_log_start
 LOG = logging.getLogger("pykbroker.share")
 _CONSUMER = -1
 _NO_EPOCH = -1
-FEW = 100  # partitions handled in about a millisecond; larger fetches yield to other tasks
+FEW = 100  # This many partitions take about a millisecond. A fetch with more partitions yields to other tasks.
 _random = Random()  # picks the partition that gets the remainder of max.bytes
 
 Answer = dict[RowKey, PartitionData]
@@ -52,10 +52,10 @@ class _Read(NamedTuple):
 
 
 class DelayedShareFetch:
-    """One share fetch. `rows` are its share partitions in serving order, and `errors` the unavailable ones.
+    """One share fetch. `rows` holds its share partitions in serving order, and `errors` the unavailable partitions.
 
-    `is_wanted` returns whether the member's session is still current. If not, nothing is acquired, because nothing
-    would release it.
+    `is_wanted` returns whether the member's share session is still current. If it is not, no records are acquired,
+    because they would not be released when the session ends.
     """
 
     def __init__(
@@ -132,9 +132,10 @@ class DelayedShareFetch:
     # -- fetches of many partitions
 
     async def _run_many(self, deadline: float | None) -> Answer:
-        """Like run(), but yields to other tasks.
+        """Runs a fetch of many partitions, yielding to other tasks in between.
 
-        It therefore registers as a waiter before reading, and re-reads each partition just before acquiring.
+        Because those tasks may change the partitions, the fetch registers as a waiter before it reads. It also reads
+        each partition again just before acquiring records.
         """
         if deadline is not None:
             with self._listening():
@@ -174,7 +175,10 @@ class DelayedShareFetch:
         return answer
 
     async def _read_in_turns(self, use: Callable[[_Read], bool]) -> bool:
-        """Like _read, but yields to other tasks and passes each read to `use`. Stops and returns True if `use` does."""
+        """Reads the partitions, yielding to other tasks in between, and passes each read to `use`.
+
+        Stops and returns True as soon as `use` returns True.
+        """
         turn = Turn(self._manager.clock.monotonic)
         rows = []
         for led in self._rows.values():

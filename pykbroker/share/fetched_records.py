@@ -24,7 +24,7 @@ from pykbroker.record.damage import CorruptBatch
 from pykbroker.record.reader import iterate_records
 from pykbroker.system import read_at
 
-CHUNK = 256 * 1024  # bytes
+CHUNK = 256 * 1024  # bytes per read from a segment file
 
 
 class Batch(NamedTuple):
@@ -75,9 +75,10 @@ class FetchedRecords:
 def read_records(
     regions: Iterable[Region], in_flight_until: int, max_records: int, aborted: Iterable[Aborted] = ()
 ) -> FetchedRecords:
-    """Reads whole batches until `max_records` past `in_flight_until`, the last offset delivered before.
+    """Reads whole batches, until they include `max_records` records after `in_flight_until`.
 
-    Raises OSError, or KafkaError if the first batch is corrupt.
+    `in_flight_until` is the last offset that was delivered before. Raises OSError, or KafkaError if the first batch is
+    corrupt.
     """
     data = bytearray()
     batches: list[Batch] = []
@@ -101,9 +102,9 @@ def _is_enough(batches: list[Batch], in_flight_until: int, max_records: int) -> 
 
 
 def _find_batches(data: bytearray, batches: list[Batch], *, with_markers: bool) -> bool:
-    """Adds the newly complete batches in `data`.
+    """Appends to `batches` the batches in `data` that have become complete.
 
-    Returns False at a corrupt one, or raises KafkaError if it is first.
+    Returns False if it finds a corrupt batch. Raises KafkaError if the corrupt batch is the first one.
     """
     position = batches[-1].position + batches[-1].size if batches else 0
     try:

@@ -1,4 +1,4 @@
-"""A share group's effective configs: its overrides, else the broker's defaults. (ShareGroupConfigProvider)"""
+"""A share group's effective configs: its own settings, or else the broker's defaults. (ShareGroupConfigProvider)"""
 
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Final

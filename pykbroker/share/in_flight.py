@@ -102,7 +102,10 @@ class InFlightState:
         return True
 
     def start_transition(self, state: RecordState, limits: Limits) -> bool:
-        """Like try_update, but the change stays pending until complete_transition()."""
+        """Starts a state change, which stays pending until `complete_transition`.
+
+        Returns False if it is not allowed.
+        """
         before = _Before(self.state, self.member_id, limits)
         if not self.try_update(state, limits):
             return False
@@ -188,7 +191,10 @@ class InFlightBatch:
         return self.offsets
 
     def split(self, locks: AcquisitionLocks) -> None:
-        """Switches to one state per offset. Each offset's lock inherits the deadline and expiry of the batch's lock."""
+        """Switches to one state per offset.
+
+        Each offset's lock gets the deadline of the batch's lock, and counts as expired if that lock has expired.
+        """
         state = self.state
         if state is None:
             return

@@ -10,7 +10,10 @@ from pykbroker.share.share_partition import SharePartition, StateUpdate
 
 
 class LedPartition:
-    """A replica.partition.Waiter that wakes share fetches. `failure` is the error from reading the state, if any."""
+    """A share partition that this broker leads. Implements `replica.partition.Waiter`, to wake waiting share fetches.
+
+    `failure` is the error from reading the persisted state, if any.
+    """
 
     __slots__ = ("_on_lost", "failure", "partition", "share", "writes", "writing")
 

@@ -48,9 +48,10 @@ class AcquisitionLocks:
         return lock
 
     def add_part(self, whole: AcquisitionLock, offset: int) -> AcquisitionLock:
-        """Returns a lock for one offset of `whole`.
+        """Returns a lock for one offset of the lock `whole`.
 
-        If `whole` has expired, so has the new lock, and it does not fire. In Kafka it fires again but releases nothing.
+        If `whole` has expired, the new lock counts as expired too, and its expiry is not handled again. Kafka handles
+        it again, but releases no records.
         """
         if not whole.has_expired:
             return self.add(offset, offset, whole.deadline)

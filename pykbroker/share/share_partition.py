@@ -35,9 +35,9 @@ class Status(Enum):
 
 
 class GapWindow:
-    """The range in which the persisted state has gaps of offsets that were never delivered.
+    """An offset range in which the persisted state has gaps, which are offsets that were never delivered.
 
-    It applies until a record after `end_offset` is acquired.
+    The window is dropped once a record after its `end_offset` is acquired.
     """
 
     __slots__ = ("end_offset", "start_offset")
@@ -156,7 +156,8 @@ class SharePartition:
         self.end_offset = 0
         self.state_epoch = 0
         self.gap: GapWindow | None = None
-        # Whether records may be available before `end_offset`.
+        # Whether a record before `end_offset` may be available, so that `next_fetch_offset` must search the in-flight
+        # batches.
         self.looks_for_next_offset = False
         # Completed records from `start_offset` on, used to compute the group's lag (KIP-1226).
         self.delivery_complete_count = 0
@@ -218,7 +219,7 @@ class SharePartition:
         return self.gap is not None and self.gap.end_offset == self.end_offset
 
     def gap_given_out_before(self, offset: int) -> None:
-        """Shrinks the gap window to start at `offset`. Unlike Kafka's, it never grows again on a redelivery."""
+        """Moves the start of the `GapWindow` up to `offset`. Unlike in Kafka, a redelivery never moves it back."""
         if self.gap is None:
             return
         if self.has_gap and offset <= self.gap.end_offset:
@@ -263,7 +264,7 @@ class SharePartition:
         return self.end_offset - self.start_offset + 1 if self.cached else 0
 
     def can_acquire(self) -> bool:
-        """Returns whether a released record is available or the in-flight limit has room."""
+        """Returns whether a released record is available, or fewer records are in flight than the limit allows."""
         return self.next_fetch_offset() != self.end_offset + 1 or self.in_flight_count < self.limits().record_locks
 
     def count_from_start(self, first: int, last: int) -> int:

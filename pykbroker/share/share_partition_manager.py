@@ -105,7 +105,11 @@ class SharePartitionManager:
         return led
 
     def remove(self, led: LedPartition) -> None:
-        """Removes and fences a share partition after a loss of leadership, a persister error or its last session."""
+        """Removes and fences a share partition.
+
+        Called when leadership is lost, when the persister returns an error, or when the group's last share session
+        ends.
+        """
         group_id, topic = led.share.key
         key = (topic.topic_id, topic.partition)
         if self.find(group_id, key) is led:
@@ -196,7 +200,8 @@ class SharePartitionManager:
                 led = group[topic]
                 self._write(led, release_acquired(led.share, key.member_id))
         if len(session.rows) > MANY:
-            rows, session.rows = session.rows, {}  # swapped out, because a request may still be reading the session
+            # Replace the dict instead of clearing it, because a request may still be reading it.
+            rows, session.rows = session.rows, {}
             self._start(partial(in_thread, partial(_free_gradually, rows)))
         return True
 
@@ -217,7 +222,8 @@ class SharePartitionManager:
         led.writes.append((update, pending))
         if led.writing is None:
             led.writing = Pending()
-            if led.share.status is Status.FENCED:  # removed while its dead letters were written
+            # The share partition was removed while its dead letters were being written.
+            if led.share.status is Status.FENCED:
                 self._retiring[led.share.key] = led.writing
             self._start(partial(self._write_all, led))
         return pending

@@ -65,7 +65,7 @@ def next_epoch(epoch: int) -> int:
 
 
 class _Connected:
-    """The session that a connection opened last. It is stale once that session is removed or replaced."""
+    """The share session that a connection opened last. This entry is stale once that session is removed or replaced."""
 
     __slots__ = ("is_stale", "key")
 
@@ -128,7 +128,8 @@ class ShareSessionCache:
             raise KafkaError(ErrorCode.SHARE_SESSION_LIMIT_REACHED)
         before = len(session.rows)
         session.rows.update(added)
-        if len(forgotten) > len(session.rows):  # a request may list millions of partitions to forget
+        # Iterate over the smaller collection, because a request may list millions of partitions to forget.
+        if len(forgotten) > len(session.rows):
             forgotten = [key for key in session.rows if key in forgotten]
         for key in forgotten:
             session.rows.pop(key, None)

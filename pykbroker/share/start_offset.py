@@ -47,7 +47,10 @@ def _is_first_done(partition: "SharePartition") -> bool:
 
 
 def _last_done(partition: "SharePartition") -> tuple[int, int]:
-    """Returns the last offset of the leading completed records (-1 if none), and their count from the start offset."""
+    """Finds the run of completed records at the start of the in-flight records.
+
+    Returns its last offset (-1 if there is no such run), and the number of its records from the start offset on.
+    """
     last, count = -1, 0
     gap_start = partition.gap.start_offset if partition.gap is not None and partition.has_gap else None
     for batch in partition.cached:
@@ -88,7 +91,7 @@ def move_to_log_start(partition: "SharePartition", log_start_offset: int) -> Non
     partition.start_offset = log_start_offset
     partition.delivery_complete_count -= done
     if partition.gap is not None:
-        # Kafka does not move the gap's start, and so fetches the deleted offset forever.
+        # Move the gap's start too. Kafka does not, and so fetches the deleted offset forever.
         partition.gap.start_offset = max(partition.gap.start_offset, log_start_offset)
     partition.end_offset = max(partition.end_offset, log_start_offset)
     advance_start_offset(partition)
@@ -116,7 +119,10 @@ def archive_deleted(partition: "SharePartition") -> None:
 
 
 def archive_stale(partition: "SharePartition", fetch_offset: int, base_offset: int) -> None:
-    """Archives the available records from `fetch_offset` to just before `base_offset`, which compaction removed."""
+    """Archives the available records from `fetch_offset` to `base_offset` (exclusive).
+
+    These records no longer exist, because compaction removed them.
+    """
     if not partition.cached or fetch_offset >= base_offset:
         return
     floor = partition.cached.floor(fetch_offset)
@@ -137,7 +143,7 @@ def archive_records(
 ) -> bool:
     """Archives the records from `first` to `last` that are in state `initial`, and returns whether there were any.
 
-    If `counts`, adds them to delivery_complete_count.
+    If `counts` is true, their number is added to `delivery_complete_count`.
     """
     found, done = False, 0
     for batch in batches:

@@ -9,7 +9,10 @@ if TYPE_CHECKING:
 
 
 class GroupSettings:
-    """Base class of group settings. Of the broker defaults, only assignment intervals are dynamic (KIP-1263)."""
+    """Base class of group settings.
+
+    The assignment intervals are the only broker defaults that can change at runtime (KIP-1263).
+    """
 
     __slots__ = ("_config", "_current", "_image")
 

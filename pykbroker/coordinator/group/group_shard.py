@@ -48,7 +48,8 @@ EXPIRATION_TIMER: Final = ("expiration", "")
 LEGACY_OFFSET_COMMIT: Final = 0
 FIRST_DESCRIBE_VERSION_WITH_NOT_FOUND: Final = 6
 _MINUTE_MS: Final = 60_000
-# Offsets to check for expiration in one slice (a few milliseconds), and the seconds between slices.
+# Offsets are checked for expiration in slices of this many, which take a few milliseconds. The next slice starts
+# `_EXPIRATION_PAUSE` seconds later.
 _EXPIRATION_SLICE: Final = 2000
 _EXPIRATION_PAUSE: Final = 0.02
 
@@ -143,7 +144,7 @@ class GroupShard:
 
     def replay(self, offset: int, producer_id: int, record: CoordinatorRecord) -> None:
         key = record.key
-        value: Any = record.value  # its class depends on the key's class
+        value: Any = record.value  # typed as Any, because the value's class depends on the key's class
         if isinstance(key, OffsetCommitKey):
             self._replay_offset(offset, producer_id, key, value)
         elif isinstance(key, GroupMetadataKey):
@@ -233,7 +234,10 @@ class GroupShard:
     # -- expiration and deletion
 
     def expire_offsets(self) -> Outcome[None]:
-        """Returns tombstones for expired offsets and for empty groups without offsets, for one slice of the groups."""
+        """Checks the next slice of the groups.
+
+        Returns tombstones for expired offsets and empty groups without offsets.
+        """
         if not self._expiring:
             self._expiring = self.groups.ids()[::-1]
         out: Outcome[None] = Outcome()
@@ -286,7 +290,7 @@ class GroupShard:
         return [*self._writer.delete_all(group_id), *self._remove_group(group)]
 
     def _remove_group(self, group: "Group") -> list[CoordinatorRecord]:
-        """Returns the group's tombstones, and cancels the timer that would affect a new group with the same id."""
+        """Returns the group's tombstones. Also cancels its timer, which could affect a new group with the same id."""
         if group.group_type == STREAMS:
             self.streams.timers.forget_group(group.group_id)
         return group_tombstones(group)

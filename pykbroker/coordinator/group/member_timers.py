@@ -27,7 +27,7 @@ def session_timer(group: "Group", member_id: str) -> tuple[str, str, str]:
         return heartbeat_timer(group.group_id, member_id)
     if isinstance(group, ConsumerGroup):
         return consumer.SESSION, group.group_id, member_id
-    # The code of the other types is loaded with their first group.
+    # Import lazily, so that the code of a group type is loaded only when such a group exists.
     if group.group_type == STREAMS:
         from pykbroker.coordinator.group.streams.timers import SESSION
 
@@ -38,7 +38,7 @@ def session_timer(group: "Group", member_id: str) -> tuple[str, str, str]:
 
 
 def rebalance_timers(group: "Group", member_id: str) -> Iterator[RebalanceTimer]:
-    """Yields the rebalance timers that can wait for the member, running or not. Share groups have none."""
+    """Yields the rebalance timers that apply to the member, whether or not they are running. Share groups have none."""
     group_id = group.group_id
     if isinstance(group, ClassicGroup):
         if group.members[member_id].awaiting_join is None:

@@ -83,7 +83,8 @@ class GroupCoordinatorService:
         self._config = config
         self._offsets_partitions = offsets_partitions
         self._partitions: int | None = None
-        # The fast path for offset commits encodes its batch in advance, so it cannot compress or linger.
+        # The fast path for offset commits encodes its batch in advance, so it is off if compression or a linger time is
+        # set.
         self.takes_plain_commits = not (
             config.offsets_topic_compression_codec or config.group_coordinator_append_linger_ms > 0
         )
@@ -123,7 +124,10 @@ class GroupCoordinatorService:
             )
 
     def partition_for(self, group_id: str) -> int:
-        """Returns the group's offsets topic partition. The partition count is cached, so that groups never move."""
+        """Returns the partition of `__consumer_offsets` that stores the group.
+
+        The topic's partition count is cached, so that groups do not move if partitions are added.
+        """
         if self._partitions is None:
             self._partitions = self._offsets_partitions()
         return partition_for_id(group_id, self._partitions or self._config.offsets_topic_num_partitions)
@@ -138,7 +142,10 @@ class GroupCoordinatorService:
     def _answer(
         self, group_id: str, operation: "Callable[[GroupShard], Outcome[T]]", refused: Callable[[int], T]
     ) -> "NowOrLater[T]":
-        """Works like `_write`, but synchronously if possible. `refused` builds the response for an error code."""
+        """Runs an operation on the group's shard, and returns the response synchronously if possible.
+
+        `refused` builds the response for an error code.
+        """
         try:
             outcome, waiter = self.runtime.begin(self.partition_for(group_id), operation)
         except KafkaError as error:
@@ -232,7 +239,7 @@ class GroupCoordinatorService:
     ) -> frozenset[str] | None:
         """Hashes a large subscription in a thread, so that the heartbeat finds the hash cached.
 
-        Returns `names` as a set, or None if there are only a few. Raises KafkaError.
+        Returns `names` as a set, or None if the subscription is too small to need this. Raises KafkaError.
         """
         if len(names) <= MANY_TOPICS:
             return None

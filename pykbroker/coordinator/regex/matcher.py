@@ -11,13 +11,14 @@ from typing import Final, NamedTuple
 from pykbroker.coordinator.regex.characters import Predicate, is_word
 from pykbroker.coordinator.regex.syntax import InvalidPattern, Node, parse
 
-# Limits the states of all repetitions together, since all can be active at once. The pattern's length limits the rest.
+# Limit on the automaton states that all repetitions create together, because all of them can be active at once. The
+# number of other states is limited by the pattern's length.
 MAX_REPEATED: Final = 2000
 # Limits the total number of states in all cached sets.
 _MAX_REMEMBERED: Final = 20_000
 _FAILED: Final = -1
 
-# What can be on either side of a position: the start or end of the text, or one kind of character.
+# The kinds of neighbor that a position in the text can have: the text's start or end, or a kind of character.
 _EDGE: Final = "edge"
 _NEWLINE: Final = "newline"
 _WORD: Final = "word"
@@ -113,7 +114,7 @@ class _Automaton:
         return self._end in self._closure(situation, _EDGE)
 
     def _step(self, at: int, char: str) -> int:
-        """Returns the number of the situation that follows `at` after `char`."""
+        """Returns the index of the `_Situation` that is reached from the one with index `at` by consuming `char`."""
         kind = self._kind(char)
         nexts = frozenset(
             state.nexts[0]
@@ -137,7 +138,10 @@ class _Automaton:
         return number
 
     def _kind(self, char: str) -> str:
-        """Classifies a character for position assertions. If the pattern has none, all characters are alike."""
+        """Classifies a character for position assertions such as word boundaries.
+
+        If the pattern has no such assertion, all characters get the same kind.
+        """
         if not self._asks_for_positions:
             return _OTHER
         return _NEWLINE if char == "\n" else _WORD if is_word(char) else _OTHER

@@ -32,9 +32,10 @@ class InvalidPattern(ValueError):
 
 
 class Node(NamedTuple):
-    """A node of the tree.
+    """A node of the syntax tree.
 
-    `kind` is "chars" (predicate), "position" (what), "concat", "branch" or "repeat" (low, high).
+    `kind` is "chars", "position", "concat", "branch" or "repeat". A "chars" node uses `predicate`, a "position" node
+    uses `what`, and a "repeat" node uses `low` and `high`.
     """
 
     kind: str

@@ -38,7 +38,7 @@ class Persister(Protocol):
     ) -> "InitializeShareGroupStateResponse": ...
 
     async def read_state(self, request: "ReadShareGroupStateRequest") -> "ReadShareGroupStateResponse":
-        """Reads the state for a partition's leader. Stores its leader epoch, which fences older leaders."""
+        """Reads the state on behalf of a partition's leader, and stores that leader's epoch to fence older leaders."""
 
     async def write_state(self, request: "WriteShareGroupStateRequest") -> "WriteShareGroupStateResponse": ...
 

@@ -144,7 +144,10 @@ class ShareCoordinatorService:
         return ()
 
     def partition_for(self, key: SharePartitionKey) -> int:
-        """Returns the state topic partition for `key`. The partition count is cached, so that keys never move."""
+        """Returns the partition of `__share_group_state` that stores `key`.
+
+        The topic's partition count is cached, so that keys do not move if partitions are added.
+        """
         if self._partitions is None:
             self._partitions = self._topic_partitions()
         return partition_for_id(str(key), self._partitions or self._config.share_coordinator_state_topic_num_partitions)
@@ -282,7 +285,10 @@ class ShareCoordinatorService:
         answer: Callable[[P, T | None], R],
         refuse: Callable[[int, int, str], R],
     ) -> "Iterable[tuple[Uuid, list[R]]]":
-        """Starts `operation` for every partition, then waits for all. A duplicate partition gets the last result."""
+        """Starts `operation` for every partition, then waits for all results.
+
+        A partition that is listed twice gets the result of its last entry.
+        """
         if not group_id:
             return []
         begun: dict[Uuid, dict[int, Callable[[], Awaitable[R]]]] = {}
@@ -298,7 +304,8 @@ class ShareCoordinatorService:
         for topic_id, rows in begun.items():
             answers = []
             for partition in list(rows):
-                answers.append(await rows.pop(partition)())  # pop, to free a huge request gradually
+                # Pop each entry, so that the memory of a huge request is freed gradually.
+                answers.append(await rows.pop(partition)())
                 count += 1
                 await pause_after(count)
             answered.append((topic_id, answers))

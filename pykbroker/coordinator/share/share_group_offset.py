@@ -73,8 +73,9 @@ class ShareGroupOffset(NamedTuple):
 class SharePartitionState(NamedTuple):
     """A share partition's state plus the shard's bookkeeping for it.
 
-    `leader_epoch` and `state_epoch` are the highest seen, used for fencing. `updates` counts update records, and a
-    snapshot resets it only if it has reached the limit. `snapshot_offset` is the log offset of the latest snapshot.
+    `leader_epoch` and `state_epoch` are the highest seen, and are used for fencing. `updates` counts the ShareUpdate
+    records. A snapshot resets that count only if the count has reached the limit of updates per snapshot.
+    `snapshot_offset` is the log offset of the latest snapshot.
     """
 
     offset: ShareGroupOffset

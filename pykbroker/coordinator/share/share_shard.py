@@ -180,7 +180,10 @@ class ShareCoordinatorShard:
         return out
 
     def last_redundant_offset(self) -> Outcome[int]:
-        """Returns the offset below which the log can be pruned, or no response (ShareCoordinatorOffsetsManager)."""
+        """Returns the offset below which the log can be pruned (ShareCoordinatorOffsetsManager).
+
+        The outcome's response is None if nothing can be pruned.
+        """
         snapshots = (state.snapshot_offset for _, state in self.table.items() if state.snapshot_offset != NO_OFFSET)
         offset = min(snapshots, default=self._last_tombstone)
         return Outcome(offset if offset > 0 else None)
@@ -190,7 +193,7 @@ class ShareCoordinatorShard:
     def _record(
         self, key: SharePartitionKey, state: SharePartitionState, asked: WritePartition, leader_epoch: int
     ) -> CoordinatorRecord:
-        """Returns a ShareUpdate record, or a ShareSnapshot once the update limit is reached."""
+        """Returns a ShareUpdate record, or a ShareSnapshot if the limit of updates per snapshot is reached."""
         current, new = state.offset, from_wire(asked.state_batches)
         start, complete_count = _later_start(current, asked)
         if state.updates < self._updates_per_snapshot:

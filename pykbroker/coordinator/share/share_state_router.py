@@ -55,7 +55,8 @@ class RemoteCoordinators(Protocol):
 class ShareStateRouter:
     """Implements Persister. `leader_of` returns the leader of a state topic partition, if that is another broker.
 
-    A partition without a reachable coordinator goes to the local one, which returns the retriable NOT_COORDINATOR.
+    If a partition's coordinator is unreachable, its request goes to the local coordinator, which returns the retriable
+    error NOT_COORDINATOR.
     """
 
     def __init__(

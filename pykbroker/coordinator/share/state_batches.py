@@ -8,7 +8,10 @@ KEEP_START_OFFSET: Final = -1
 
 
 class PersisterStateBatch(NamedTuple):
-    """The delivery state of an inclusive offset range. The field order defines how batches sort and which one wins."""
+    """The delivery state of an inclusive offset range.
+
+    Do not reorder the fields: their order defines how batches sort, and which of two overlapping batches wins.
+    """
 
     first_offset: int
     last_offset: int

@@ -53,7 +53,10 @@ class AddPartitionsManager(BrokerQueue[_Entry]):
         *,
         adds: bool,
     ) -> Pending[Errors]:
-        """Returns an error code for each partition that is not in the transaction. With `adds`, adds them first."""
+        """Returns an error code for each partition that is not in the transaction.
+
+        If `adds` is true, missing partitions are added to the transaction first.
+        """
         entry = _Entry(broker_id, transactional_id, producer, tuple(partitions), adds, Pending())
         before = self._latest.get((broker_id, transactional_id))
         if before is not None:
@@ -102,7 +105,9 @@ class AddPartitionsManager(BrokerQueue[_Entry]):
         if error.code != ErrorCode.UNSUPPORTED_VERSION:
             self._refuse(entries, error.code)
             return
-        for entry in entries:  # the coordinator is too old to verify, so its clients add their partitions themselves
+        # The coordinator is too old to verify transactions. Report no errors, because its clients add their partitions
+        # themselves.
+        for entry in entries:
             entry.pending.try_complete({})
 
     def _refuse(self, entries: list[_Entry], code: int) -> None:

@@ -102,7 +102,8 @@ def _is_renewed(current: TransactionMetadata, producer: ProducerIdentity) -> boo
 def _require_same_end(current: TransactionMetadata, commit: bool, is_retry: bool) -> None:
     """Checks that the request retries a completed commit or abort.
 
-    Raises CONCURRENT_TRANSACTIONS if it is still in progress, and INVALID_TXN_STATE on a mismatch.
+    Raises CONCURRENT_TRANSACTIONS if that commit or abort is still in progress, and INVALID_TXN_STATE if the request
+    does not match it.
     """
     if current.state == (PREPARE_COMMIT if commit else PREPARE_ABORT):
         raise KafkaError(ErrorCode.CONCURRENT_TRANSACTIONS)

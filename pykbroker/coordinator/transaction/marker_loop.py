@@ -1,6 +1,7 @@
 """Writes commit and abort markers, then completes the transaction (TransactionMarkerChannelManager).
 
-`step` writes local markers immediately, for a few milliseconds. `run` handles the rest, retries and remote markers.
+`step` writes local markers immediately, and stops after a few milliseconds. `run` writes the remaining local markers,
+sends the remote ones and retries failures.
 """
 
 import logging

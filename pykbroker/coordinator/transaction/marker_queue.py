@@ -42,7 +42,10 @@ class MarkerQueue(BrokerQueue[_Entry]):
         return pending
 
     def choose(self, entries: list[_Entry]) -> tuple[list[_Entry], list[_Entry]]:
-        """Selects one distinct marker per producer, because the response identifies only producer and partition."""
+        """Selects the entries for the next request, so that all entries of a producer have the same marker.
+
+        The response identifies only the producer and the partition, so it could not distinguish two markers.
+        """
         chosen: list[_Entry] = []
         left: list[_Entry] = []
         markers: dict[int, Marker] = {}
@@ -94,6 +97,7 @@ class MarkerQueue(BrokerQueue[_Entry]):
 
 def _error(code: int) -> KafkaError:
     if code == ErrorCode.UNKNOWN_TOPIC_OR_PARTITION:
-        # The partition exists in our metadata, so the leader's metadata is older or newer. Return a retriable error.
+        # The partition exists in this broker's metadata, so the two brokers' metadata differs. Return a retriable
+        # error.
         return KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "the leader does not know the partition")
     return KafkaError(code)

@@ -117,7 +117,10 @@ class TransactionCoordinatorService:
         return ()
 
     def partition_for(self, transactional_id: str) -> int:
-        """Returns the id's state topic partition. The partition count is cached, so that ids never move."""
+        """Returns the partition of `__transaction_state` that stores the transactional id.
+
+        The topic's partition count is cached, so that ids do not move if partitions are added.
+        """
         if self._partitions is None:
             self._partitions = self._topic_partitions()
         return partition_for_id(transactional_id, self._partitions or self._config.transaction_state_log_num_partitions)
@@ -183,9 +186,9 @@ class TransactionCoordinatorService:
         *,
         adds: bool,
     ) -> Mapping[TopicPartition, int]:
-        """Returns an error code for each partition that is not in the transaction. With `adds`, adds them first.
+        """Returns an error code for each partition that is not in the transaction. Never raises.
 
-        The coordinator may be local or remote. Never raises.
+        If `adds` is true, missing partitions are added first. The coordinator may be local or remote.
         """
         coordinator = self._coordinator_of(transactional_id)
         if coordinator is None:
@@ -277,7 +280,7 @@ class TransactionCoordinatorService:
     def ended(self, transactional_id: str) -> tuple[TransactionMetadata, int, bool] | None:
         partition = self.partition_for(transactional_id)
         if not self.runtime.is_active(partition):
-            return None  # the coordinator that loads the partition writes the markers
+            return None  # The coordinator that loads the partition next will write the markers.
         shard = self.runtime.shard(partition)
         metadata = shard.ended(transactional_id)
         if metadata is None:

@@ -10,7 +10,8 @@ from typing import Final, NamedTuple
 
 from pykbroker.ids import TopicPartition
 
-# State ids as stored in the log. Kafka's two in-memory states are pending transitions here.
+# State ids as stored in the log. Kafka has two more states (Dead, PrepareEpochFence) that it keeps only in memory. Here
+# a pending transition takes their place.
 EMPTY: Final = 0
 ONGOING: Final = 1
 PREPARE_COMMIT: Final = 2
@@ -45,7 +46,7 @@ NO_EPOCH: Final = -1
 NO_TIMESTAMP: Final = -1
 # Timeout of two-phase commit transactions, which never time out (KIP-939).
 NEVER_MS: Final = 2**31 - 1
-# The highest epoch given to a client. The next one is reserved for fencing that client.
+# The highest producer epoch that a client gets. The epoch above it is reserved for fencing that client.
 LAST_EPOCH: Final = 32766
 # First client transaction version that bumps the epoch with every transaction (KIP-890).
 EPOCH_BUMP: Final = 2

@@ -48,7 +48,10 @@ class ShardCallbacks(Protocol):
         """Returns the finalized level of transaction.version."""
 
     def new_producer_id(self) -> int:
-        """Returns an unused producer id. After NoProducerId, the service reserves ids and retries the operation."""
+        """Returns an unused producer id, or raises NoProducerId.
+
+        On that exception the service reserves more ids and retries the operation.
+        """
 
     def end_transaction(self, transactional_id: str) -> None:
         """Schedules the transaction's markers, to be written once its PREPARE record is committed."""
@@ -83,7 +86,8 @@ class TransactionShard:
         # transactional id → (start timestamp, start on the monotonic clock) of its open transaction. Timeouts use the
         # monotonic time, so that a suspend or a wall clock change does not affect them.
         self._begun: dict[str, tuple[int, float]] = {}
-        # The record value being written and its metadata. Replay needs this because records lack `last_epoch`.
+        # The record value being written, and the metadata that it encodes. Replay uses this metadata, because the
+        # record has no field for `last_epoch`.
         self._decided: tuple[Message, TransactionMetadata] | None = None
 
     # -- replay
@@ -105,7 +109,8 @@ class TransactionShard:
     def on_loaded(self) -> list[Outcome[Any]]:
         """Treats the whole log as committed, starts the timers and resumes unfinished commits and aborts.
 
-        As in Kafka's TransactionStateManager: a new leader's high watermark may lag behind acknowledged writes.
+        Records above the high watermark count too, because a new leader's high watermark may lag behind acknowledged
+        writes. Kafka's TransactionStateManager does the same.
         """
         self.timeline.commit(self.timeline.offset)
         now = self._clock.monotonic()
@@ -191,9 +196,9 @@ class TransactionShard:
     def init_producer_id(
         self, transactional_id: str, timeout_ms: int, expected: ProducerIdentity | None
     ) -> Outcome[ProducerIdentity]:
-        """Returns the producer's id and epoch, or NO_IDENTITY if it must retry while a transaction is aborted.
+        """Returns the producer's id and epoch. Raises KafkaError, NoProducerId.
 
-        Raises KafkaError, NoProducerId.
+        Returns NO_IDENTITY if an open transaction must be aborted first. The client must then retry.
         """
         if self._is_pending(transactional_id):
             raise KafkaError(ErrorCode.CONCURRENT_TRANSACTIONS)

@@ -62,9 +62,9 @@ def filter_batch(
 ) -> Filtered:
     """Returns the batch `data` with only the records that `select` picks.
 
-    `payload` is the result of records_of(), if the caller has it. Retained tombstones and markers of empty transactions
-    get the delete horizon `new_horizon_ms` unless they have one. Raises InvalidRecord, Undecompressable,
-    TooLargeDecompressed.
+    `payload` is the result of `records_of`, if the caller has it. If the batch retains a tombstone or the marker of an
+    empty transaction, its delete horizon is set to `new_horizon_ms`, unless it already has one. Raises InvalidRecord,
+    Undecompressable, TooLargeDecompressed.
     """
     if retention == Retention.DELETE:
         return Filtered(None, header, 0, 0)

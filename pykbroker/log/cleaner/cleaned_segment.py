@@ -1,6 +1,6 @@
-"""A segment that the cleaner is writing. Its files end in .cleaned until the swap. (createNewCleanedSegment)
+"""A segment that the cleaner is writing. (createNewCleanedSegment)
 
-Runs in the cleaner's thread. No other thread uses these files.
+Its file names end in .cleaned until it replaces the old segments. Only the cleaner's thread uses these files.
 """
 
 import os
@@ -44,7 +44,7 @@ class CleanedSegment:
         return segment_path(self.directory, self.base_offset, suffix + CLEANED)
 
     def append(self, data: Buffer, last_offset: int, max_timestamp: int) -> None:
-        """Raises OSError."""
+        """Appends a batch. Raises OSError."""
         if max_timestamp > self._largest_timestamp:
             self._largest_timestamp, self._offset_of_largest = max_timestamp, last_offset
         if self._since_index_entry > self._interval and not self._offset_index.is_full:
@@ -80,7 +80,7 @@ class CleanedSegment:
 
     @waiting_for_held_files()
     def discard(self) -> None:
-        """Raises OSError."""
+        """Deletes the segment's files. Raises OSError."""
         self._close()
         for suffix in SUFFIXES:
             self._files.unlink(self.path(suffix))

@@ -20,7 +20,10 @@ class _Ongoing:
 
 
 class CleanedTransactions:
-    """Must be given every batch once, in order. Calls `keep_aborted` for each entry of the new transaction index."""
+    """Tracks transactions during a cleaning. The caller must pass in every batch once, in offset order.
+
+    Calls `keep_aborted` for each entry of the new transaction index.
+    """
 
     def __init__(self, aborted: Iterable[AbortedTransaction]) -> None:
         """`aborted` must include every aborted transaction that overlaps the offsets to be read."""

@@ -378,7 +378,10 @@ def _all(_: BatchHeader, spans: list[Span]) -> Sequence[Span]:
 
 
 def _is_last_of_producer(header: BatchHeader, producers: Mapping[int, LastRecord]) -> bool:
-    """Returns whether the batch must be kept to preserve its producer's last sequence or, for a marker, epoch."""
+    """Returns whether the batch must be kept to preserve its producer's state.
+
+    The producer's last data batch preserves its sequence. If it has no data batch, a marker preserves its epoch.
+    """
     last = producers.get(header.producer_id) if header.has_producer_id else None
     if last is None:
         return False

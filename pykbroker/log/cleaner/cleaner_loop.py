@@ -50,7 +50,7 @@ class CleanerLoop:
             while True:
                 config = self._config()
                 self._changed = trio.Event()
-                if self._has_news():  # rare: a log was deleted or truncated
+                if self._has_news():  # This is rare, and means that a log was deleted or truncated.
                     await write_checkpoint(self.logs, checkpoints.CLEANER_OFFSET)
                 while self._running < config.log_cleaner_threads and (found := self.next_log()) is not None:
                     nursery.start_soon(self.clean, found)
@@ -128,9 +128,10 @@ class CleanerLoop:
             logger.exception("Cleaning of %s failed, marking it as uncleanable", log.topic_partition)
 
     def _has_news(self) -> bool:
-        """Returns whether any log's first dirty offset changed since the last call, so the checkpoint is stale.
+        """Returns whether the cleaner's checkpoint is stale, because a first dirty offset changed since the last call.
 
-        A deleted or truncated log counts, because new data under its name must be treated as dirty.
+        Deleting or truncating a log counts as a change, because new data under that log's name must be treated as
+        dirty.
         """
         offsets = {log: log.cleaning.first_dirty_offset for log in self.logs.all()}
         known = {log.topic_partition: offset for log, offset in offsets.items() if offset is not None}

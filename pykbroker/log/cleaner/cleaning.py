@@ -78,7 +78,10 @@ class Cleaning:
         )
 
     def steps(self) -> Steps:
-        """Yields the jobs of the cleaning. It and the jobs raise CleaningAborted, OSError, KafkaError, CorruptIndex."""
+        """Yields the jobs of the cleaning.
+
+        This generator and its jobs may raise CleaningAborted, OSError, KafkaError or CorruptIndex.
+        """
         log, found = self._log, self._found
         began = log.clock.monotonic()
         round_ = self._round()

@@ -1,7 +1,7 @@
 """The inverse of the offset map: whether an offset holds the latest record of its key.
 
-The map has every key of the range that it was built from. In that range a record is retained exactly if its offset is
-in the map, so the cleaner need not read keys.
+The offset map has every key of the offset range that it was built from. A record in that range is therefore retained if
+and only if its offset is in the map, so the cleaner need not read its key.
 """
 
 from pykbroker.log.cleaner.offset_map import OffsetMap
@@ -21,7 +21,10 @@ class LatestRecords:
         self._window = b""
 
     def among(self, first: int, last: int) -> bytes | None:
-        """Returns a byte per offset from `first` to `last`: 1 if it is its key's latest, else 0. None if unknown."""
+        """Returns one byte per offset from `first` to `last`, or None if the answer is unknown for this range.
+
+        The byte is 1 if the offset holds the latest record of its key, else 0.
+        """
         if first < self._first or last > self._map.latest_offset or last - first >= self._size:
             return None
         start = first - self._window_start

@@ -27,7 +27,10 @@ def legacy_records(data: bytes) -> list[Record]:
 
 
 def filter_legacy(data: bytes, stays: Callable[[Record], bool]) -> Filtered:
-    """Returns the message set with only the records for which `stays` is true. Raises as legacy_records() does."""
+    """Returns the message set with only the records for which `stays` is true.
+
+    Raises CorruptBatch, InvalidRecord, Undecompressable, TooLargeDecompressed.
+    """
     records = legacy_records(data)
     kept = [record for record in records if stays(record)]
     if not kept:

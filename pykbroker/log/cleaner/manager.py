@@ -18,9 +18,9 @@ class Range(NamedTuple):
 
 
 class LogToClean(NamedTuple):
-    """A cleaning candidate.
+    """A log that may be cleaned.
 
-    `is_urgent` means max.compaction.lag.ms has passed. `first_uncleanable` is a base offset.
+    `is_urgent` means that max.compaction.lag.ms has passed. `first_uncleanable` is the base offset of a segment.
     """
 
     log: UnifiedLog
@@ -63,7 +63,7 @@ def filthiest(logs: Iterable[UnifiedLog], now_ms: int) -> LogToClean | None:
 
 
 def to_clean(log: UnifiedLog, now_ms: int) -> LogToClean:
-    """Raises OSError."""
+    """Returns the log's cleanable range and sizes. Raises OSError."""
     offsets = cleanable_range(log, now_ms)
     rest = segments_between(log, offsets.first_uncleanable, log.active.base_offset)
     first_uncleanable = (rest[0] if rest else log.active).base_offset

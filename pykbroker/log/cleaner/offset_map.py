@@ -1,7 +1,7 @@
-"""Maps each key to its latest offset in bounded memory: 24 bytes per entry, MD5 and offset. (SkimpyOffsetMap)
+"""Maps each key to its latest offset in bounded memory. (SkimpyOffsetMap)
 
-Collisions of the 128-bit hash are ignored. A dict, limited to a quarter of the memory, is in front of the hash table.
-If all keys fit in the dict, no MD5 is computed and the table is never allocated.
+A hash table entry takes 24 bytes: the key's MD5 and the offset. MD5 collisions are ignored. Keys go into a dict first,
+which may use a quarter of the memory. If all keys fit in the dict, no MD5 is computed and the table is never allocated.
 """
 
 from collections.abc import Collection, Iterable, Sequence
@@ -128,9 +128,9 @@ class OffsetMap:
 
 
 def map_for(memory: int, load_factor: float, most_keys: int) -> OffsetMap:
-    """Returns a map with the capacity that Kafka's has for `memory` bytes and `load_factor`, capped at `most_keys`.
+    """Returns a map that holds as many keys as Kafka's would with `memory` bytes and `load_factor`.
 
-    Raises ValueError if not even one key fits.
+    The capacity is at most `most_keys`. Raises ValueError if not even one key fits.
     """
     allowed = int(memory // ENTRY_SIZE * load_factor)
     if allowed < 1:

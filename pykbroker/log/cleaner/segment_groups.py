@@ -17,7 +17,7 @@ class Sizes(NamedTuple):
 
 
 def group_sizes(segments: Sequence[Sizes], segment_bytes: int, index_bytes: int) -> list[list[Sizes]]:
-    """Groups consecutive segments so that each group fits the segment and index size limits and 2³¹ offsets."""
+    """Groups consecutive segments so that each group stays within the size limits and spans at most 2³¹ offsets."""
     groups: list[list[Sizes]] = []
     log = offset_index = time_index = 0
     for segment in segments:
@@ -28,7 +28,8 @@ def group_sizes(segments: Sequence[Sizes], segment_bytes: int, index_bytes: int)
             log <= segment_bytes
             and offset_index <= index_bytes
             and time_index <= index_bytes
-            # An empty segment always fits. Otherwise one would be left over every 2³¹ offsets.
+            # An empty segment always fits into the group. Otherwise an empty segment would remain for every 2³¹
+            # offsets.
             and (not segment.log or segment.last_offset - groups[-1][0].base_offset <= INT32_MAX)
         )
         if fits:

@@ -1,7 +1,8 @@
 """Replaces segments with their cleaned versions, so that a crash leaves either all old or all new ones.
 
 The new files are renamed from .cleaned to .swap, which marks them complete. Then the old files become .deleted, and the
-new ones get their final names. leftovers.tidy or Kafka finishes an interrupted swap. (LocalLog.replaceSegments)
+new ones get their final names. If this is interrupted, the next startup finishes it (`leftovers.tidy`), and so would
+Kafka. (LocalLog.replaceSegments)
 """
 
 import os

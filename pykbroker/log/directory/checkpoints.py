@@ -59,7 +59,7 @@ def write_offsets(files: Files, path: str, offsets: Mapping[TopicPartition, int]
 
 
 def read_offsets(files: Files, path: str) -> dict[TopicPartition, int]:
-    """Raises CorruptCheckpoint."""
+    """Returns the offset of each partition in the file. Raises CorruptCheckpoint."""
     return dict(read_entries(files, path, _parse_offset))
 
 

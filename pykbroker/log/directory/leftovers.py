@@ -1,4 +1,4 @@
-"""Cleans up files left by an interrupted deletion, compaction or checkpoint, here or in Kafka. (LogLoader)"""
+"""Cleans up files that this broker or Kafka left in an interrupted deletion, compaction or checkpoint (LogLoader)."""
 
 import os
 from collections.abc import Iterable
@@ -30,8 +30,9 @@ def base_offset_of(name: str) -> int | None:
 def tidy(files: Files, directory: str, config: LogConfig) -> list[str]:
     """Removes leftover files and orphaned indexes, and finishes an interrupted swap. Returns the remaining names.
 
-    A .swap segment is complete and gets its final name, since the segments it replaces may already be .deleted. A .swap
-    segment at or after a .cleaned file is removed instead, because the originals still exist. Raises OSError.
+    A .swap segment is complete and gets its final name, because the segments that it replaces may already be .deleted.
+    But if a .cleaned file has the same or a lower base offset, the original segments still exist, and the .swap segment
+    is removed. Raises OSError.
     """
     names = sorted(os.listdir(native(directory)))
     if any(name.endswith(LEFTOVER_SUFFIXES) and not name.endswith(RAFT_DELETED) for name in names):

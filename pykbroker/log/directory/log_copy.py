@@ -70,7 +70,8 @@ class LogCopy:
             with _at(log.directory):
                 log.roll(log.clock.wall_ms())
         sealed = log.segments[:-1]
-        was_cut = log.truncations != self._truncations  # if so, copied segments may have been rewritten
+        # After a truncation, segments that were already copied may have been rewritten.
+        was_cut = log.truncations != self._truncations
         self._truncations = log.truncations
         self._drop([base for base, segment in self._copied.items() if was_cut or segment not in sealed])
         missing = [segment for segment in sealed if segment.base_offset not in self._copied]
@@ -107,7 +108,8 @@ class LogCopy:
             log.producer_state.take_snapshot()
             names = [name for name in sorted(os.listdir(native(log.directory))) if _is_of_the_whole_log(name)]
         for name in (f"{active.base_offset:020d}.log", *names):
-            is_needed = not name.endswith(producer_state.SUFFIX)  # recovery rebuilds torn snapshots
+            # Producer snapshots need no fsync, because recovery rebuilds a torn one.
+            is_needed = not name.endswith(producer_state.SUFFIX)
             for _ in copy_file(log.files, f"{log.directory}/{name}", f"{self.directory}/{name}", sync=is_needed):
                 pass
         self.end_offset = log.log_end_offset

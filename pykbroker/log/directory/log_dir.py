@@ -19,7 +19,8 @@ from pykbroker.system.paths import native
 
 META_PROPERTIES = "meta.properties"
 CLEAN_SHUTDOWN = ".kafka_cleanshutdown"
-# Hashes of the client files that `serve --tls` and `--user` wrote, so that files edited by the user are kept.
+# This file has the hashes of the client files that `serve --tls` and `--user` wrote. A client file with another hash
+# was edited by the user, and is not overwritten.
 CLIENT_FILES = "client-files.sha256"
 # Files that `serve --tls` and `--user` put in the data directory: the certificate, its CA, and client configs.
 FOR_CLIENTS = frozenset(

@@ -21,7 +21,7 @@ class LogDirectory:
         self.clean_epoch = clean_epoch
         self.is_online = True
         self.is_cordoned = False  # a cordoned directory gets no new logs
-        # Whether logs were renamed to -delete or -stray without an fsync, so a power failure could undo it.
+        # Whether a log was renamed to -delete or -stray since the last fsync. A power failure could undo such a rename.
         self.has_unsynced_names = False
         self.checkpoints = OffsetCheckpoints(files, path)
         self.closed = ClosedLogs(files, path)

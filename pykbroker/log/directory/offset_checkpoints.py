@@ -24,7 +24,10 @@ logger = getLogger(__name__)
 
 
 class CheckpointWrite:
-    """A checkpoint write with its content captured at creation. Call it in a thread, then written() on the loop."""
+    """A checkpoint write whose content is captured when the object is created.
+
+    Call the object in a thread, then call `written` on the event loop.
+    """
 
     def __init__(self, owner: "OffsetCheckpoints", name: str, logs: Iterable[UnifiedLog]) -> None:
         present = list(logs)
@@ -53,7 +56,8 @@ class OffsetCheckpoints:
         # For each file, the partitions that it lists or is about to list, including deleted ones.
         self._known: dict[str, frozenset[TopicPartition]] = {}
         self._starts: dict[TopicPartition, int] = {}
-        # For each file, the number of the last write prepared and of the last completed. `_writing` guards `_written`.
+        # Sequence numbers of writes, by file. `_chosen` has the last prepared write and `_written` the last completed
+        # write. The lock `_writing` guards `_written`.
         self._chosen: Counter[str] = Counter()
         self._written: Counter[str] = Counter()
         self._writing = RLock()

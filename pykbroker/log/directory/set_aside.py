@@ -24,7 +24,7 @@ class SetAside:
     def __init__(self, files: Files, clock: Clock) -> None:
         self._files = files
         self._clock = clock
-        # Renamed directories of deleted logs: (monotonic seconds when to remove, path).
+        # The renamed directories of deleted logs, as (removal time in monotonic seconds, path).
         self.doomed: list[tuple[float, str]] = []
         # Directories whose files have not all moved yet: old path → (new path, file.delete.delay.ms).
         self._unfinished: dict[str, tuple[str, int]] = {}
@@ -41,12 +41,16 @@ class SetAside:
             self._moved(target, delay_ms)
 
     def resume(self, path: str, tp: TopicPartition) -> bool:
-        """Resumes a move that an earlier run left unfinished. Returns whether `path` had the marker file."""
+        """Resumes moving a log's files out of `path`, if the broker's previous run left that unfinished.
+
+        Returns whether `path` had the marker file that indicates such a move.
+        """
         if not (system.FILES_CAN_BE_HELD and os.path.exists(native(f"{path}/{MARK}"))):
             return False
         name = os.path.basename(self._files.read_bytes(f"{path}/{MARK}").decode(errors="replace"))
         if log_dir.is_deleted_directory(name):
-            name = log_dir.deleted_name(tp)  # use a new name, because this startup removes the old target
+            # Use a new name, because this startup removes the directory that the files were being moved to.
+            name = log_dir.deleted_name(tp)
         elif not name.endswith(log_dir.STRAY_SUFFIX):
             name = log_dir.stray_name(tp)  # the marker is corrupt, so keep the data as a stray log
         self._unfinished[path] = os.path.join(os.path.dirname(path), name), 0

@@ -75,9 +75,9 @@ class SparseIndex:
         return self.without_preallocated_tail(data) if is_preallocated else data
 
     def without_preallocated_tail(self, data: bytearray) -> bytearray:
-        """Strips the preallocated zeros, keeping whole an entry that itself ends in zero bytes.
+        """Strips the preallocated zeros from the end of `data`. Zero bytes that belong to the last entry are kept.
 
-        Not for trimmed files, where an all-zero entry means timestamp 0 at the base offset.
+        Do not use this on a trimmed file, in which an all-zero entry is real: timestamp 0 at the base offset.
         """
         size = self.layout.size
         used = len(data.rstrip(b"\0"))
@@ -126,7 +126,7 @@ class SparseIndex:
     def checked_last(self) -> tuple[int, int] | None:
         """Returns the last entry. Raises CorruptIndex if the file is missing, ends mid-entry, or was not trimmed.
 
-        An untrimmed file may lack its final entries.
+        A file that was not trimmed counts as corrupt because its final entries may never have been written.
         """
         try:
             size = self._files.size_of(self.path)
@@ -146,7 +146,10 @@ class SparseIndex:
         return self.entry(found - 1) if found else None
 
     def down_from(self, key: int, field: int) -> Iterator[tuple[int, int]]:
-        """Yields the entries whose `field` is at most `key`, last first. Checks each, as a corrupt file is unsorted."""
+        """Yields the entries whose `field` is at most `key`, last first.
+
+        Each entry is compared with `key`, because a corrupt file may be unsorted.
+        """
         found = bisect_right(range(len(self)), key, key=lambda index: self.entry(index)[field])
         for index in range(found - 1, -1, -1):
             entry = self.entry(index)

@@ -30,7 +30,7 @@ class TransactionIndex:
 
     @property
     def entries(self) -> list[AbortedTransaction]:
-        """Raises CorruptIndex for a torn file or an unknown version."""
+        """Returns all entries. Raises CorruptIndex for a torn file or an unknown version."""
         if self._entries is None:
             self._entries = self._load()
         return self._entries

@@ -125,7 +125,7 @@ def scan(file: ByteFile, base_offset: int, *, start: int = 0) -> Iterator[FoundB
 
 
 def _batch_at(file: ByteFile, position: int, base_offset: int, last_offset: int) -> FoundBatch:
-    """Raises _Bad."""
+    """Parses the batch at `position`. Raises `_Bad` if it is invalid."""
     head = file.read(position, HEADER_SIZE)
     left = file.size - position
     if left >= HEADER_SIZE and not any(head):
@@ -163,7 +163,8 @@ def _parse(file: ByteFile, head: bytes, position: int, size: int) -> FoundBatch:
     last = legacy.last_offset_at(head, 0)
     has_timestamp = magic == 1 and len(head) >= LEGACY_TIMESTAMP_OFFSET + 8
     timestamp = _INT64.unpack_from(head, LEGACY_TIMESTAMP_OFFSET)[0] if has_timestamp else -1
-    # Use the last offset as the base offset: a compressed set's first offset requires decompression.
+    # Report the last offset as the base offset too, because finding a compressed set's first offset requires
+    # decompression.
     return FoundBatch(file, position, size, magic, last, last, timestamp, None)
 
 

@@ -70,7 +70,10 @@ class Checkpoints:
         others: set[TopicPartition],
         facts: ClusterFacts | None,
     ) -> None:
-        """Compares the checkpoints with the checked logs. `others` are future replicas and unreadable partitions."""
+        """Compares the checkpoints with the checked logs.
+
+        `others` are the partitions that exist but were not checked: future replicas and unreadable partitions.
+        """
         for name, lines in self._files.items():
             for tp, line in lines.items():
                 result = results.get(tp)

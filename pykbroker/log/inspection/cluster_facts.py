@@ -15,7 +15,10 @@ class TopicFacts(NamedTuple):
 
 
 class ClusterFacts(NamedTuple):
-    """Topics and this node's last registration. If it never registered, there are no ids and the epoch is -1."""
+    """The cluster's topics and this node's last broker registration.
+
+    If the node never registered, it has no directory ids and its broker epoch is -1.
+    """
 
     topics: Mapping[str, TopicFacts]
     directory_ids: tuple[Uuid, ...]

@@ -1,4 +1,4 @@
-"""Checks one log directory: its own files and every partition. raft.inspection checks the raft-specific files."""
+"""Checks one log directory: its own files and every partition. `raft.inspection` checks the Raft files."""
 
 import os
 from typing import NamedTuple
@@ -39,7 +39,10 @@ class Contents(NamedTuple):
 
 
 class DirectoryCheck:
-    """Checks one log directory. If `is_clean` (after a clean shutdown), nothing may need recovery."""
+    """Checks one log directory.
+
+    `is_clean` means that the last shutdown was clean. A file that needs recovery is then a defect.
+    """
 
     def __init__(self, path: str, report: Report, *, is_deep: bool, readers: list[BatchReader]) -> None:
         self.path = path
@@ -98,7 +101,7 @@ class DirectoryCheck:
     def check_metadata_partition(self, replay: BatchReader, recovery_point: int) -> PartitionResult:
         """Raises OSError."""
         tp = self.contents.partitions[METADATA_DIRECTORY]
-        # Kafka leaves the metadata log open, and rebuilds its indexes at each start.
+        # Kafka does not close the metadata log at a clean shutdown, and rebuilds its indexes at each start.
         place = PartitionToCheck(
             f"{self.path}/{METADATA_DIRECTORY}",
             tp,

@@ -12,7 +12,10 @@ from pykbroker.record.reader import Record, iterate_records
 
 
 def dump_batches(path: str, base_offset: int, records: str, options: DumpOptions) -> Iterator[Row]:
-    """Yields a line per batch, record or corrupt range. `records` is as in kinds.Recognised. Raises OSError."""
+    """Yields a line per batch, record or corrupt range. Raises OSError.
+
+    `records` names the record decoder, or is "" for plain keys and values.
+    """
     shows_records = options.records if options.records is not None else bool(records)
     count = 0
     with ByteFile(path) as file:

@@ -10,8 +10,8 @@ from pykbroker.record.reader import iterate_records
 class OffsetIndexCheck:
     """Checks that each offset index entry has a batch's last offset and start position.
 
-    Older Kafka versions wrote one entry for several batches: the first one's position and the last one's offset. Such
-    entries are accepted, unless there is only one, which suggests corruption.
+    Older Kafka versions wrote one entry for several batches: the first batch's position and the last batch's offset.
+    Such entries are accepted, unless the index has exactly one of them, which suggests corruption.
     """
 
     def __init__(self, content: IndexContent) -> None:
@@ -59,7 +59,10 @@ class OffsetIndexCheck:
 
 
 class TimeIndexCheck:
-    """Checks that each time index entry has the largest timestamp so far, and the offset of its batch or record."""
+    """Checks each time index entry against the batches.
+
+    An entry must have the largest timestamp so far, and the offset of the batch or record with that timestamp.
+    """
 
     def __init__(self, content: IndexContent) -> None:
         self.flaws = list(content.flaws)

@@ -1,4 +1,4 @@
-"""Parses .index, .timeindex and .txnindex files, and finds the flaws that show without reading the segment."""
+"""Parses .index, .timeindex and .txnindex files, and finds the flaws that can be detected without the segment."""
 
 from collections.abc import Iterator
 from struct import Struct

@@ -67,7 +67,8 @@ def check_partition(place: PartitionToCheck, report: Report, readers: list[Batch
     log_start = max(place.log_start_offset, bases[0] if bases else 0)
     epochs_from = log_start
     if epoch_lines and not place.is_clean:
-        # After a crash the log start offset checkpoint may be stale, but epochs are truncated immediately.
+        # After a crash the checkpointed log start offset may be too low. The epoch file is truncated immediately, so
+        # its first entry is more recent.
         epochs_from = max(log_start, epoch_lines[0].start_offset)
     epochs = EpochCheck(f"{place.directory}/{leader_epochs.FILE_NAME}", epoch_lines, epochs_from, report)
     if not bases:
@@ -113,7 +114,9 @@ def _topic_id(place: PartitionToCheck, report: Report) -> Uuid | None:
 def _epochs(place: PartitionToCheck, names: list[str], has_segments: bool, report: Report) -> list[EpochLine]:
     path = f"{place.directory}/{leader_epochs.FILE_NAME}"
     if leader_epochs.FILE_NAME not in names:
-        return []  # normal if no leader ever wrote to the log; otherwise EpochCheck reports the missing epochs
+        # Having no epochs is normal if no leader ever wrote to the log. Otherwise EpochCheck reports the missing
+        # epochs.
+        return []
     severity = Severity.DEFECT if place.is_clean or not has_segments else Severity.RECOVERY
     try:
         entries = read_checkpoint(Files().read_bytes(path), parse_epoch_line)
@@ -155,7 +158,10 @@ def _is_expected(name: str) -> bool:
 
 
 def _check_snapshot_names(place: PartitionToCheck, names: list[str], end_offset: int, report: Report) -> None:
-    """Reports producer snapshots beyond the log end. Mid-segment snapshots from earlier shutdowns are harmless."""
+    """Reports producer snapshots beyond the log end.
+
+    A snapshot in the middle of a segment is not reported, because an earlier shutdown may have left it.
+    """
     severity = Severity.DEFECT if place.is_clean else Severity.RECOVERY
     for name in names:
         if not _SNAPSHOT.fullmatch(name):

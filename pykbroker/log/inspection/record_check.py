@@ -1,4 +1,7 @@
-"""Checks that records can be decoded: always for internal topics and control batches, optionally for all."""
+"""Checks that records can be decoded.
+
+Internal topics and control batches are always checked. Other records are checked only on request.
+"""
 
 from pykbroker.errors import KafkaError, MalformedFrame
 from pykbroker.log.inspection.batches import FoundBatch

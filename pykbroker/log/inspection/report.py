@@ -34,7 +34,10 @@ class Finding(NamedTuple):
 
 
 class Report:
-    """Counts findings and passes them to a callback, limited per file and kind since a bad disk can cause millions."""
+    """Counts findings and passes them to a callback.
+
+    Only a limited number per file and kind is passed on, because a bad disk can cause millions.
+    """
 
     PER_FILE_AND_KIND = 20
 

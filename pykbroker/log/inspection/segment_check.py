@@ -40,7 +40,10 @@ class SegmentToCheck(NamedTuple):
 
     @property
     def severity(self) -> Severity:
-        """Returns the severity of a recoverable flaw: a defect if the segment is flushed, as recovery skips it."""
+        """Returns the severity of a flaw that recovery could repair.
+
+        In a flushed segment such a flaw is a defect, because recovery skips that segment.
+        """
         return Severity.DEFECT if self.is_flushed else Severity.RECOVERY
 
     def path(self, suffix: str) -> str:

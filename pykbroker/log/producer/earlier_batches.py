@@ -1,7 +1,8 @@
 """Recovers each producer's earlier batches after a crash, so that retries of them are detected as duplicates.
 
-A snapshot has only the last batch. Kafka therefore returns OUT_OF_ORDER_SEQUENCE_NUMBER to a client that retries
-several in-flight batches, which is fatal for many clients. This module reads the earlier ones from the log's tail.
+A producer snapshot has only each producer's last batch. Kafka therefore returns OUT_OF_ORDER_SEQUENCE_NUMBER to a
+client that retries several in-flight batches, which is fatal for many clients. This module reads the batches before the
+last one from the end of the log.
 """
 
 from collections import defaultdict
@@ -12,7 +13,7 @@ from pykbroker.log.producer.state import ProducerStateManager
 from pykbroker.log.segment import BatchAt, LogSegment
 from pykbroker.record.batch import increment_sequence
 
-# Five batches of the default maximum size.
+# How much of the log's end is searched: enough for five batches of the default maximum size.
 TAIL_BYTES = 5 << 20
 
 

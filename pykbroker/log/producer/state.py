@@ -20,7 +20,11 @@ SUFFIX = ".snapshot"
 
 
 class ProducerStateManager:
-    """A log's producer state: checked before an append, updated after it, saved on a roll and a clean shutdown."""
+    """The producer state of a log.
+
+    It is checked before each append and updated afterwards. A snapshot is saved when a segment rolls and at a clean
+    shutdown.
+    """
 
     def __init__(
         self,
@@ -225,7 +229,10 @@ class ProducerStateManager:
         self._delete_snapshots(lambda found: found >= offset)
 
     def remove_stray_snapshots(self, segment_offsets: set[int]) -> None:
-        """Deletes snapshots that are not at a base offset, except the newest after all (removeStraySnapshots)."""
+        """Deletes the snapshots that are not at a segment's base offset (removeStraySnapshots).
+
+        The newest snapshot is kept if its offset is above all base offsets.
+        """
         found = self.snapshots
         newest = found[-1] if found and found[-1] > max(segment_offsets) else None
         self._discard_snapshots(lambda offset: offset not in segment_offsets and offset != newest)

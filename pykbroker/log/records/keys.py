@@ -106,9 +106,10 @@ def _alike(data: bytes, count: int) -> Keys | None:
 
 
 def _columns(data: bytes, start: int, count: int, offsets: tuple[bytes, ...]) -> tuple[list[bytes], bool, int] | None:
-    """Returns (keys, are tombstones, end position) for `count` records of identical layout, else None.
+    """Returns (keys, whether they are tombstones, end position) if `count` records have the same layout, else None.
 
-    `offsets` has the expected bytes of the offset deltas, one sequence per varint byte.
+    `offsets` has the expected bytes of the offset deltas. Its first item holds the first varint byte of every record,
+    and its second item, if any, the second byte.
     """
     size, size_end = _short_varint(data, start)
     length = size_end - start + (size >> 1)

@@ -1,7 +1,7 @@
 """Fast-path validation for the most common batch: uncompressed, CreateTime, no other attributes.
 
-The result must equal that of validate_and_stamp. For any other batch it returns None, so only the validator rejects or
-rewrites batches. tests/log/records/test_plain_batch.py compares the two.
+The result must equal that of `validator.validate_and_stamp`. For any other batch the fast path returns None, so only
+the full validator rejects or rewrites batches. tests/log/records/test_plain_batch.py compares both validators.
 """
 
 from struct import Struct

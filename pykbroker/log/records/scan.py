@@ -1,7 +1,7 @@
 """The slow record parser, which reproduces the errors of Kafka's iterators exactly.
 
-Used when `walk` returns None. The error then depends on which of its three readers Kafka would use, and on which fault
-that reader meets first.
+It is used when the fast parser in `walk.py` returns None. Kafka has three record readers. The error depends on which
+reader Kafka would use, and on which fault that reader finds first.
 """
 
 from collections.abc import Callable, Iterator

@@ -1,6 +1,7 @@
 """Finds the byte range of each record in a batch, and the fields that decide whether compaction keeps it.
 
-The cleaner copies retained records as bytes. This parser is slower than `keys`, and is also its fallback.
+The cleaner copies retained records as bytes. This parser is slower than the one in `keys.py`, and also handles the
+batches that `keys.py` cannot.
 """
 
 from typing import Final
@@ -23,7 +24,7 @@ HAS_VALUE: Final = 6
 def record_spans(data: bytes, count: int, wanted: bytes | None = None) -> list[Span]:
     """Returns the spans of the `count` records in `data`. Raises InvalidRecord.
 
-    If `wanted` is given, records whose byte in it is 0 are skipped without parsing.
+    `wanted`, if given, has one byte per record. A record whose byte is 0 is skipped without parsing.
     """
     if count < 0:
         raise InvalidRecord(f"Found invalid record count {count} in a batch of {len(data)} bytes of records")

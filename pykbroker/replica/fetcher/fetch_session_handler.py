@@ -19,7 +19,10 @@ Key = tuple[Uuid, int]
 
 
 class FetchPlan(NamedTuple):
-    """The session part of a Fetch request. If `is_empty`, there is nothing to fetch or forget, so none is sent."""
+    """The session fields of a Fetch request.
+
+    If `is_empty`, there is nothing to fetch or forget, so no request is sent.
+    """
 
     session_id: int
     session_epoch: int
@@ -44,7 +47,10 @@ class FetchSessionHandler:
     def plan(
         self, everything: Iterable[Key], changed: set[Key], wanted: Callable[[Key], PartitionFetchParams | None]
     ) -> FetchPlan:
-        """Plans the next request. `changed` holds the partitions to re-check. wanted() returns None to skip one."""
+        """Plans the next request. `changed` holds the partitions to check again.
+
+        `wanted` returns a partition's fetch parameters, or None if the partition must not be fetched.
+        """
         if self.is_full:
             found = ((key, wanted(key)) for key in everything)
             self.partitions = {key: one for key, one in found if one is not None}

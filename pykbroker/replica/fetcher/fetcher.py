@@ -95,7 +95,10 @@ class LeaderRequest(NamedTuple):
 
 
 class Fetcher:
-    """Fetches from one leader. Calls `on_work` when a request may be due, and `on_failed` for a dropped partition."""
+    """Fetches from one leader.
+
+    Calls `on_work` when a request may be due, and `on_failed` when it stops fetching a partition after an error.
+    """
 
     def __init__(self, leader_id: int, fetcher_id: int, environment: Environment) -> None:
         self.leader_id = leader_id
@@ -115,7 +118,7 @@ class Fetcher:
         # Names of the partitions dropped during the current response, by outcome.
         self._given_up: dict[Outcome, list[str]] = {}
         self._is_busy = False
-        # Whether the last request got no response. Used to log that only once.
+        # Whether the last request got no response. Used to log an unreachable leader only once.
         self._is_cut_off = False
         # Whether the throttle excluded a partition, in which case the fetcher retries after a backoff.
         self._is_held_back = False
@@ -274,11 +277,12 @@ class Fetcher:
                 self._pause_after_refusal(now)
             return
         now_ms = self._environment.clock.wall_ms()
-        with self._environment.truncation.truncations():  # a partition is truncated or appended to, never both
+        # Safe, because one response either truncates a partition or appends to it, never both.
+        with self._environment.truncation.truncations():
             for key, row in rows.items():
                 follower, sent = self.followers.get(key), self.session.partitions[key]
                 if follower is None or not follower.is_ready(now) or not is_answer_to(sent, follower):
-                    continue  # re-added or truncated since the request
+                    continue  # the partition was added again or truncated since the request
                 self._take(key, follower, row, now, now_ms)
         self._report_given_up()
 

@@ -63,7 +63,7 @@ class ReplicaFetcherManager:
         self.remove([partition])
 
     def resume(self, partition: "Partition") -> None:
-        """Undoes one pause(). The caller add()s a partition that is still a follower."""
+        """Undoes one call of `pause`. If the partition is still a follower, the caller must then call `add`."""
         self._paused -= Counter([key_of(partition)])
 
     def slow_down(self, before_append: BeforeAppend | None) -> None:

@@ -42,7 +42,7 @@ class Outcome(Enum):
     GOES_ON = "goes on"
     RETRIED = "retried"  # after replica.fetch.backoff.ms
     FAILED = "failed"  # not fetched until the leader epoch changes
-    FENCED = "fenced"  # like FAILED, but metadata with a newer epoch is expected
+    FENCED = "fenced"  # not fetched until the expected metadata with a newer leader epoch arrives
 
 
 class Truncation(Protocol):
@@ -233,8 +233,8 @@ class Follower:
     def looked_up(self, offset: int, error_code: int) -> Outcome:
         """Applies the ListOffsets result for `lookup`.
 
-        The leader's log may end before ours after an unclean election, or start after our end if this broker was down
-        for long.
+        The leader's log may end before the local log does, after an unclean election. It may also start after the end
+        of the local log, if this broker was down for a long time.
         """
         if error_code:
             return self._refused_lookup(error_code)
@@ -243,7 +243,7 @@ class Follower:
         except KafkaError as error:
             logger.error("Cannot follow %s: %s", self.name, error)
             return Outcome.FAILED
-        except Exception:  # as in take()
+        except Exception:  # one partition's failure must not stop the other partitions
             logger.exception("Cannot follow %s", self.name)
             return Outcome.FAILED
 

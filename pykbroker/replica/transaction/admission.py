@@ -100,7 +100,7 @@ class Admissions:
             if ErrorCode.CONCURRENT_TRANSACTIONS not in errors.values():
                 break
             await Pending[None]().wait_until(self._clock.monotonic() + self._backoff)
-            # A marker may have invalidated the guards during the wait.
+            # Get the guards again, because a marker may have invalidated them during the wait.
             found = self._start(sequences)
             to_ask = [tp for tp, admission in found.items() if admission.guard is not None]
             errors = await self._ask(to_ask)

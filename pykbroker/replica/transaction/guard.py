@@ -9,10 +9,9 @@ NO_SEQUENCE: Final = -1
 
 
 class Verification:
-    """One producer's pending verification.
+    """One producer's pending verification. The object itself is the guard.
 
-    The object itself is the guard. No batch above `lowest_sequence` may be appended first. `started_ms` is monotonic
-    time.
+    The producer's first appended batch may not have a sequence above `lowest_sequence`. `started_ms` is monotonic time.
     """
 
     __slots__ = ("bumps_epochs", "epoch", "lowest_sequence", "started_ms")

@@ -43,7 +43,10 @@ class TransactionalProduce:
     async def admitted(
         cls, broker: "Services", ctx: "RequestContext", request: "ProduceQuery", topics: "Topics"
     ) -> "TransactionalProduce":
-        """Verifies the request's batches. Raises KafkaError INVALID_PRODUCER_ID_MAPPING for several producers."""
+        """Verifies the request's transactional batches.
+
+        Raises KafkaError INVALID_PRODUCER_ID_MAPPING if they come from more than one producer.
+        """
         support = produce_support(ctx.api_version)
         headers = _transactional_headers(broker, ctx, topics)
         producers = {ProducerIdentity(header.producer_id, header.producer_epoch) for header in headers.values()}

@@ -1,7 +1,7 @@
 """Ensures that transactional records are appended only if the coordinator knows the transaction (KIP-890).
 
-The producer holds a guard while the coordinator verifies its first batch. A marker or that batch removes the guard, so
-a late verification cannot reopen a finished transaction, which would hang forever.
+The producer holds a guard while the coordinator verifies its first batch. Appending that batch or a marker removes the
+guard. A late verification therefore cannot reopen a finished transaction, which would then stay open forever.
 (VerificationGuard, VerificationStateEntry, UnifiedLog.maybeStartTransactionVerification)
 """
 
@@ -20,9 +20,10 @@ if TYPE_CHECKING:
 def start_verification(
     partition: "Partition", producer_id: int, epoch: int, sequence: int, *, bumps_epochs: bool, now_ms: int
 ) -> Verification | None:
-    """Returns the guard to append with after verification, or None if the transaction is already open.
+    """Starts a verification, and returns the guard that the append must present afterwards.
 
-    `now_ms` is monotonic time. Raises KafkaError INVALID_PRODUCER_EPOCH.
+    Returns None if the transaction is already open. `now_ms` is monotonic time. Raises KafkaError
+    INVALID_PRODUCER_EPOCH.
     """
     partition.check_leader()
     state = partition.log.producer_state

@@ -21,11 +21,10 @@ from pykbroker.share.share_partition import SharePartitionKey, StateRow
 LOG = logging.getLogger("pykbroker.share")
 
 ATTEMPTS: Final = 5
-# The first backoff is twice the minimum.
+# The backoff doubles with each failure, so the first one is twice this value.
 MIN_BACKOFF_SECONDS: Final = 1.0
 MAX_BACKOFF_SECONDS: Final = 30.0
 JITTER: Final = 0.2
-# Retriable errors.
 _RETRIABLE: Final = frozenset(
     (
         ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
@@ -42,7 +41,8 @@ _RETRIABLE: Final = frozenset(
     )
 )
 
-# Returns a local leader's whole batches from the one that holds the offset, or b"" at the end. Raises KafkaError.
+# Reads whole batches from a partition that this broker leads, starting with the batch that holds the offset. Returns
+# b"" at the log end. Raises KafkaError.
 ReadLog: TypeAlias = Callable[[TopicPartition, int], bytes]
 
 
@@ -67,7 +67,10 @@ class Creation(NamedTuple):
 
 
 class Append(NamedTuple):
-    """A step that appends a batch. `parts` holds each range in it, with the offset after its last included record."""
+    """A step that appends a batch of dead letters.
+
+    `parts` lists the ranges that the batch covers, each with the offset after its last record in the batch.
+    """
 
     destination: Destination
     batch: bytearray

@@ -55,7 +55,10 @@ class LetterBatch:
         self._count = 0
 
     def add(self, headers: bytes, key: bytes | None, value: bytes | None) -> bool:
-        """Adds a dead letter, or returns False if the batch is full. Omits a key and value too large for any batch."""
+        """Adds a dead letter, or returns False if the batch is full.
+
+        If the key and value would not fit even in an empty batch, the dead letter is added without them.
+        """
         size = len(self._out)
         self._append(headers, key, value)
         if len(self._out) > self._max_bytes:

@@ -39,7 +39,10 @@ def int_hash(value: int) -> int:
 
 
 def java_order(keys: Iterable[T], hash_of: Callable[[T], int], table: int) -> list[T]:
-    """Returns `keys` (distinct, in insertion order) as a HashMap with `table` buckets iterates them."""
+    """Returns `keys` in the iteration order of a Java HashMap with `table` buckets.
+
+    `keys` must be distinct and in insertion order.
+    """
     mask = table - 1
 
     def bucket(key: T) -> int:

@@ -85,7 +85,8 @@ class _Spreading:
         self.kept = kept
         self.targets = targets
         self.hash_of = hash_of
-        # `sharing` is the desired number of members per partition, `quotas` the number of partitions per member.
+        # `sharing` is the desired number of members per partition. `quotas` holds the number of partitions for each
+        # member.
         self.sharing = -(-len(members) // len(targets)) if targets else 0
         each = self.sharing * len(targets) / len(members)
         self.quotas = {member: ceil(each * (n + 1)) - ceil(each * n) for n, member in enumerate(members)}
@@ -121,8 +122,8 @@ class _Spreading:
     def _assign_remaining(self) -> None:
         """Assigns partitions round-robin to members below their quota.
 
-        As in Kafka, a partition can get fewer members than desired: if all remaining members already have it, or if the
-        round wraps around and counts a member twice.
+        As in Kafka, a partition can get fewer members than desired. That happens if all remaining members already have
+        the partition, or if the round-robin wraps around and counts a member twice.
         """
         unfilled = sorted(member for member, quota in self.quotas.items() if len(self.kept[member]) < quota)
         position, gave = 0, False

@@ -57,7 +57,10 @@ class _Quota:
         self._divide()
 
     def used(self, count: int) -> None:
-        """Notes that a member now has `count` tasks. If that fills its quota, recomputes the quota for the others."""
+        """Notes that a member now has `count` tasks.
+
+        If that fills its quota, recomputes the quota of the other members.
+        """
         if count == self.per_member:
             self._members -= 1
             self._tasks -= count
@@ -105,7 +108,10 @@ class _Assignment:
     # -- active tasks
 
     def assign_active(self) -> None:
-        """Assigns each active task to its previous owner, else to a member with its state, else by lowest load."""
+        """Assigns each active task, preferably to its previous owner.
+
+        The second choice is a member that has the task's state, and the third is the least loaded member.
+        """
         tasks = sorted(self._active, key=_by_partition)
         tasks = [task for task in tasks if not self._keep_active(task, self._had_active.get(task))]
         tasks = [task for task in tasks if not self._keep_active(task, _least_loaded(self._had_standby.get(task)))]
@@ -151,7 +157,10 @@ class _Assignment:
                     break
 
     def _keep_standby(self, task: TaskId) -> bool:
-        """Tries to assign a standby to the task's previous owner, else to a member with its state. Returns success."""
+        """Tries to assign a standby to the task's previous owner, or else to a member that has the task's state.
+
+        Returns whether the standby was assigned.
+        """
         member = self._had_active.get(task)
         if member is None or member.process.has(task) or not self._has_room(member):
             member = _least_loaded(self._had_standby.get(task), without=task)
@@ -190,7 +199,10 @@ class _Assignment:
 
 
 def _standby_ranks(member: StreamsSpecMember) -> dict[TaskId, tuple[bool, int]]:
-    """Ranks the member for each task whose state it has. Lower is better: standbys first, then higher offsets."""
+    """Returns the member's rank for each task whose state it has. The lowest rank is preferred.
+
+    A member that holds the task as a standby ranks first. Among equals, a higher state offset ranks first.
+    """
     ranks = {}
     for task in _ids(member.held.standby):
         ranks[task] = False, -member.offsets.get(task.subtopology_id, {}).get(task.partition, 0)
@@ -207,7 +219,7 @@ def _by_rank(candidates: list[tuple[tuple[bool, int], _Member]]) -> list[_Member
 def _least_loaded(members: list[_Member] | None, without: TaskId | None = None) -> _Member | None:
     """Returns the least loaded member, skipping processes that already have the task `without`.
 
-    A later member wins only if both its process load and its own task count are lower.
+    A member replaces an earlier one in the list only if both its process load and its own task count are lower.
     """
     least = None
     for member in members or ():

@@ -110,7 +110,10 @@ class ClassicGroup:
         )
 
     def awaits(self, member: ClassicMember) -> bool:
-        """Returns whether the member is expected to return: static and Streams members stop without LeaveGroup."""
+        """Returns whether the member is expected to rejoin after it stops.
+
+        That applies to static members and Kafka Streams members, which stop without sending LeaveGroup.
+        """
         return member.is_static or self.protocol_name == "stream"
 
     def static_member_id(self, instance_id: str | None) -> str | None:
@@ -189,7 +192,10 @@ class ClassicGroup:
         return new
 
     def elect_joined_leader(self) -> bool:
-        """Ensures that the leader has rejoined, electing another member if needed. Returns False if none has."""
+        """Ensures that the leader is a member that has rejoined, electing a new leader if needed.
+
+        Returns False if no member has rejoined.
+        """
         if self.leader_id is None:
             return False
         if self.members[self.leader_id].awaiting_join is not None:
@@ -220,7 +226,7 @@ class ClassicGroup:
     def select_protocol(self) -> str:
         """Returns the protocol with the most votes among those that all members support.
 
-        As in Kafka, a protocol that a member lists twice is miscounted, and so is skipped if there is an alternative.
+        As in Kafka, a protocol is not a candidate if a member lists it twice, unless there is no other candidate.
         """
         common = set.intersection(*({name for name, _ in member.protocols} for member in self.members.values()))
         candidates = {name for name in common if self.supported[name] == len(self.members)} or common

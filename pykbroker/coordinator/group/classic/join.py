@@ -43,7 +43,10 @@ _MAX_STRING: Final = 32767
 
 
 class Join:
-    """One JoinGroup request and its reply. `protocols` can be passed in if a thread has already converted them."""
+    """One JoinGroup request and its reply.
+
+    The caller passes `protocols` if a thread has already converted the request's protocol list.
+    """
 
     __slots__ = (
         "address",
@@ -101,7 +104,7 @@ class Joiner:
         if not self._has_room(group, member_id):
             group.remove(member_id)
             out.reply(join.reply, join_error("", ErrorCode.GROUP_MAX_SIZE_REACHED))
-            # The others may have been waiting only for this member. (Kafka lets them wait for the timeout.)
+            # The other members may have been waiting only for this one. Kafka lets them wait until the timeout.
             self._rebalancer.maybe_complete(group, out)
         elif not group.supports(join.request.protocol_type, [name for name, _ in join.protocols]):
             out.reply(join.reply, join_error(member_id, ErrorCode.INCONSISTENT_GROUP_PROTOCOL))
@@ -117,7 +120,8 @@ class Joiner:
         if group.state == EMPTY:
             return True
         if group.state == PREPARING_REBALANCE:
-            # Count only members that have rejoined, so that a lowered size limit rejects the last to rejoin.
+            # Count only the members that have rejoined. If the size limit was lowered, the last members to rejoin are
+            # then rejected.
             return (member is not None and member.awaiting_join is not None) or group.waiting < self._max_size
         return member is not None or len(group.members) < self._max_size
 
@@ -139,7 +143,10 @@ class Joiner:
             self._add(group, member_id, join, out)
 
     def _expect(self, group: ClassicGroup, member_id: str, session_timeout_ms: int) -> None:
-        """Registers a pending member, which must rejoin with `member_id`. Evicts the oldest at MAX_PENDING_JOIN."""
+        """Registers a pending member, which must rejoin with `member_id`.
+
+        If the group already has MAX_PENDING_JOIN pending members, the oldest one is evicted.
+        """
         if len(group.pending_join) >= MAX_PENDING_JOIN:
             oldest = next(iter(group.pending_join))
             group.remove(oldest)
@@ -201,7 +208,8 @@ class Joiner:
         return group.state == STABLE and member.member_id == group.leader_id
 
     def _update(self, group: ClassicGroup, member: ClassicMember, join: Join, out: Outcome[Any]) -> None:
-        # Fail any earlier JoinGroup of this member, from an abandoned connection, so it does not wait forever.
+        # The member may have an earlier JoinGroup on a connection that it abandoned. Fail that request, or it would
+        # wait forever.
         self._rebalancer.reply_join(group, member, join_error(member.member_id, ErrorCode.REBALANCE_IN_PROGRESS), out)
         group.set_protocols(member, join.protocols)
         member.rebalance_timeout_ms = join.rebalance_timeout_ms
@@ -253,7 +261,8 @@ class Joiner:
                 answer = joined(group, member.member_id, with_members=leads)
                 answer.skip_assignment = leads
             else:
-                # Report the old leader id, because an older client would compute an assignment if it were leader.
+                # Report the old leader id. An older client that saw itself as the leader would compute a new
+                # assignment.
                 answer = joined(group, member.member_id, with_members=False)
                 answer.leader = leader_id or ""
             self._rebalancer.reply_join(group, member, answer, done)

@@ -80,7 +80,10 @@ class ClassicGroups:
         reply: "Reply[JoinGroupResponse]",
         protocols: Protocols | None = None,
     ) -> Outcome[None]:
-        """Handles JoinGroup. Errors go to `reply`, except that a consumer group raises KafkaError."""
+        """Handles JoinGroup and sends any error to `reply`.
+
+        If the group is a consumer group, errors raise KafkaError.
+        """
         out: Outcome[None] = Outcome()
         group_id = request.group_id
         existing = self._groups.get(group_id)
@@ -100,7 +103,7 @@ class ClassicGroups:
         return out
 
     def _join_new_group(self, replaced: "Group | None", group_id: str, join: Join, out: Outcome[None]) -> None:
-        """Creates a group and stores it without members, so that its record precedes its offsets."""
+        """Creates a group and writes its record without members, so that the record precedes the group's offsets."""
         group = ClassicGroup(group_id, self._clock.wall_ms())
         self._groups.put(group)
         if replaced is not None:
@@ -119,7 +122,10 @@ class ClassicGroups:
     # -- SyncGroup
 
     def sync(self, request: SyncGroupRequest, reply: Reply[SyncGroupResponse]) -> Outcome[None]:
-        """Handles SyncGroup. Errors go to `reply`, except that a consumer group raises KafkaError."""
+        """Handles SyncGroup and sends any error to `reply`.
+
+        If the group is a consumer group, errors raise KafkaError.
+        """
         existing = self._groups.get(request.group_id)
         if isinstance(existing, ConsumerGroup) and not existing.is_empty:
             return self.consumer_side.sync(existing, request, reply)
@@ -156,7 +162,8 @@ class ClassicGroups:
         if group.state == PREPARING_REBALANCE:
             raise KafkaError(ErrorCode.REBALANCE_IN_PROGRESS)
         self.rebalancer.synced(group, member.member_id)
-        # Fail any earlier SyncGroup of this member, from an abandoned connection, so it does not wait forever.
+        # The member may have an earlier SyncGroup on a connection that it abandoned. Fail that request, or it would
+        # wait forever.
         self.rebalancer.reply_sync(member, SyncGroupResponse(error_code=ErrorCode.REBALANCE_IN_PROGRESS), out)
         if group.state == STABLE:
             answer = SyncGroupResponse(

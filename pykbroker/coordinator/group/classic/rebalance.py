@@ -161,7 +161,10 @@ class Rebalancer:
             self._schedule(join_timer(group.group_id), group.rebalance_timeout_ms)
 
     def on_initial_delay(self, group: ClassicGroup, out: Outcome[Any]) -> None:
-        """Extends the initial delay if new members joined, up to the rebalance timeout. Otherwise ends the join."""
+        """Handles the end of the initial rebalance delay.
+
+        If new members have joined, extends the delay, up to the rebalance timeout. Otherwise ends the join phase.
+        """
         if not group.new_member_added or not group.initial_remaining_ms:
             self.complete(group, out)
             return

@@ -50,7 +50,10 @@ def _check_join(request: "ConsumerGroupHeartbeatRequest") -> None:
 
 
 def check_room(group: ConsumerGroup, member_id: str, instance_id: str | None, max_size: int) -> None:
-    """Raises KafkaError GROUP_MAX_SIZE_REACHED if the group is full. Existing and returning static members pass."""
+    """Raises KafkaError GROUP_MAX_SIZE_REACHED if the group is full.
+
+    Existing members and returning static members are always accepted.
+    """
     if len(group.members) >= max_size and member_id not in group.members and group.static_member(instance_id) is None:
         raise KafkaError(
             ErrorCode.GROUP_MAX_SIZE_REACHED,
@@ -59,7 +62,10 @@ def check_room(group: ConsumerGroup, member_id: str, instance_id: str | None, ma
 
 
 def check_epoch(member: ConsumerMember, epoch: int, reported: Partitions | None) -> None:
-    """Raises KafkaError FENCED_MEMBER_EPOCH for a wrong epoch. Allows the previous one, in case a response was lost."""
+    """Raises KafkaError FENCED_MEMBER_EPOCH if the member sent a wrong epoch.
+
+    The member's previous epoch is allowed, because the response with the new epoch may have been lost.
+    """
     if epoch in (0, member.epoch):
         return
     if epoch < member.epoch and epoch == member.previous_epoch and _owns_all(member, reported):

@@ -42,7 +42,8 @@ class ConsumerGroup(ModernGroup[ConsumerMember]):
     def __init__(self, group_id: str, timeline: Timeline) -> None:
         super().__init__(group_id, timeline)
         self.patterns: TimelineDict[str, ResolvedPattern] = TimelineDict(timeline)
-        self.has_partition_metadata = False  # has an obsolete record from Kafka before 4.1, to be deleted
+        # Whether the log has an obsolete partition metadata record from Kafka before 4.1, which must be deleted.
+        self.has_partition_metadata = False
         self.static_members: dict[str, str] = {}  # instance id → member id
         self.partition_epochs: dict[tuple[Uuid, int], int] = {}  # partition → epoch of its owner
         self.regex_counts: dict[str, int] = {}  # pattern → how many members subscribe to it
@@ -94,7 +95,10 @@ class ConsumerGroup(ModernGroup[ConsumerMember]):
         return max(votes, key=lambda name: (votes[name], name)) if votes else None
 
     def with_member(self, updated: ConsumerMember) -> list[ConsumerMember]:
-        """Returns all members with `updated` applied. It replaces any static member with the same instance id."""
+        """Returns all members, with `updated` in place of its old version.
+
+        `updated` also replaces a static member with the same instance id.
+        """
         replaced = self.static_members.get(updated.instance_id or "")
         rows = [member for _, member in self.members.items() if member.member_id not in (updated.member_id, replaced)]
         at = next((i for i, key in enumerate(self.members) if key in (updated.member_id, replaced)), len(rows))
@@ -102,7 +106,7 @@ class ConsumerGroup(ModernGroup[ConsumerMember]):
         return rows
 
     def supports_classic(self, protocol_type: str, names: Collection[str]) -> bool:
-        """Returns whether a classic member may join: one of its protocols must be common to all classic members."""
+        """Returns whether a classic member may join. All classic members must support one of its protocols."""
         if protocol_type != CONSUMER:
             return False
         if self.is_empty:

@@ -109,7 +109,11 @@ class ConsumerGroups:
     def _response(
         self, group_id: str, request: "ConsumerGroupHeartbeatRequest", old: ConsumerMember, new: ConsumerMember
     ) -> "ConsumerGroupHeartbeatResponse":
-        """Builds the response. Includes the assignment if it changed, or if the request is a join or a full one."""
+        """Builds the response.
+
+        It includes the assignment if that changed, or if the request is a join or a full request (one that resends all
+        fields).
+        """
         from pykbroker.protocol.messages.consumer_group_heartbeat import (
             Assignment,
             ConsumerGroupHeartbeatResponse,
@@ -127,9 +131,9 @@ class ConsumerGroups:
         return response
 
     def _group(self, group_id: str, create: bool, out: Outcome[Any]) -> ConsumerGroup:
-        """Returns the group. A new one is stored only when its records are replayed.
+        """Returns the consumer group. Raises KafkaError GROUP_ID_NOT_FOUND.
 
-        Raises KafkaError GROUP_ID_NOT_FOUND.
+        A new group is added to the shard only when its records are replayed.
         """
         existing = self.groups.get(group_id)
         if isinstance(existing, ConsumerGroup):
@@ -175,7 +179,7 @@ class ConsumerGroups:
             check_released(existing, member_id, instance_id)
         member = existing._replace(member_id=member_id, epoch=0, previous_epoch=0)
         group_id = group.group_id
-        # Keep the old member's timers in case this write fails. Otherwise they fire without effect.
+        # Keep the old member's timers, because this write may fail. If it succeeds, the timers fire without effect.
         out.records.extend(member_tombstones(group_id, existing.member_id))
         out.records.append(member_metadata_record(group_id, member))
         out.records.append(target_assignment_record(group_id, member_id, group.target(existing)))
@@ -190,7 +194,10 @@ class ConsumerGroups:
         new: ConsumerMember,
         out: Outcome[Any],
     ) -> tuple[ConsumerMember, bool, int, Partitions]:
-        """Updates the member and the target assignment. Returns (member, changed, target epoch, target)."""
+        """Updates the member and the target assignment.
+
+        Returns (member, whether its subscription changed, assignment epoch, the member's target assignment).
+        """
         changed, epoch = self.change(ctx, group, old, new, out)
         target_epoch, target = self.targets.update(group, new, epoch, out)
         return new, changed, target_epoch, target
@@ -217,7 +224,7 @@ class ConsumerGroups:
     def _prefers_another_assignor(self, group: ConsumerGroup, old: ConsumerMember, new: ConsumerMember) -> bool:
         """Returns whether the member's change of assignor changes the group's preferred assignor.
 
-        On a tie, Kafka 4.4.0 instead bumps the epoch at every heartbeat of some members.
+        Kafka 4.4.0 differs: if assignors are tied, it bumps the group epoch at every heartbeat of some members.
         """
         if old.assignor == new.assignor:
             return False
@@ -324,7 +331,8 @@ class ConsumerGroups:
         out.records.extend(pattern_tombstone(group.group_id, regex) for regex in sorted(unused))
         epoch = group.epochs.group + 1
         out.records.append(group_epoch_record(group.group_id, epoch, self._hash(group, left)))
-        # no heartbeat will advance the assignment epoch; timestamp 0 lets the next member skip the interval
+        # The group becomes empty, so no heartbeat will advance the assignment epoch. Timestamp 0 lets the next member
+        # get an assignment without waiting for the assignment interval.
         if not left:
             out.records.append(target_epoch_record(group.group_id, epoch, 0))
         logger.info("Bumped epoch of group %s to %d after removing members %s", group.group_id, epoch, sorted(gone))

@@ -23,7 +23,10 @@ class ClassicMetadata(NamedTuple):
 
 
 class ConsumerMember(NamedTuple):
-    """A member. `owned` is its assignment and `revoking` is pending revocation. `regex` is "" if unset."""
+    """A member of a consumer group.
+
+    `owned` is its assignment, and `revoking` holds the partitions that it must revoke. `regex` is "" if unset.
+    """
 
     member_id: str
     epoch: int = 0
@@ -49,7 +52,7 @@ class ConsumerMember(NamedTuple):
         return self.state == MemberState.STABLE and self.epoch == assignment_epoch
 
     def moved_to(self, epoch: int) -> "ConsumerMember":
-        """Returns the member in `epoch`. The current epoch becomes the previous one, even if they are equal."""
+        """Returns a copy of the member with `epoch`. Its old epoch becomes its previous epoch, even if unchanged."""
         return self._replace(epoch=epoch, previous_epoch=self.epoch)
 
     def assignment_epoch(self, topic_id: Uuid, partition: int) -> int | None:

@@ -1,6 +1,8 @@
-"""Online migration: a classic group is upgraded when a new-protocol member joins, and downgraded when the last leaves.
+"""Converts a running group between the classic and the consumer protocol (KIP-848).
 
-Controlled by group.consumer.migration.policy. Kafka: convertToConsumerGroup, convertToClassicGroup (KIP-848).
+A classic group is upgraded when a member with the consumer protocol joins. It is downgraded when the last such member
+leaves. group.consumer.migration.policy controls both.
+Kafka: convertToConsumerGroup, convertToClassicGroup.
 """
 
 import logging
@@ -124,7 +126,7 @@ class Migration:
     # -- consumer to classic
 
     def downgrade_without(self, group: ConsumerGroup, leaving: list[ConsumerMember], out: Outcome[Any]) -> bool:
-        """Downgrades the group if only classic members remain after `leaving`. Returns whether it did."""
+        """Downgrades the group if only classic members remain without the `leaving` members. Returns whether it did."""
         gone = {member.member_id for member in leaving}
         left = [member for _, member in group.members.items() if member.member_id not in gone]
         if not left or not all(member.uses_classic for member in left) or not self._allows_downgrade(group, len(left)):
@@ -152,7 +154,10 @@ class Migration:
         *,
         rebalance: bool,
     ) -> None:
-        """Downgrades the group as `joining` replaces a static member. `out.records` must hold that replacement."""
+        """Downgrades the group when the classic member `joining` replaces the static member `replaced`.
+
+        `out.records` must already hold the records of that replacement.
+        """
         others = [member for _, member in group.members.items() if member.member_id != replaced.member_id]
         rows = [(member, group.targets.get(member.member_id) or {}) for member in others]
         rows.append((joining, group.target(joining)))
@@ -179,8 +184,9 @@ class Migration:
         assignments = {member.member_id: member.assignment for member in classic.members.values()}
         record = classic_group_record(classic, assignments)
         if rebalance and isinstance(record.value, GroupMetadataValue):
-            # If the coordinator moves during the rebalance, this unknown generation forces all members to rejoin. In
-            # Kafka they would keep their old partitions and leave the rest unassigned.
+            # Store a generation that no member has. If the coordinator moves during the rebalance, all members must
+            # then rejoin. In Kafka they would keep their old partitions, and the other partitions would stay
+            # unassigned.
             record.value.generation += SKIPPED_GENERATIONS
         out.records.append(record)
         out.replay = False

@@ -1,7 +1,8 @@
 """Regex subscriptions: validated immediately, resolved to topics in the background, and stored as records.
 
-All regexes of a group are resolved together, to cause only one rebalance, and at most every ten seconds. With an
-authorizer, they match only topics that the member whose heartbeat started the resolution may describe.
+All regexes of a group are resolved together, to cause only one rebalance. That happens at most every ten seconds. A
+member's heartbeat starts the resolution. With an authorizer, the regexes match only topics that this member may
+describe.
 Kafka: maybeUpdateRegularExpressions, TopicRegexResolver.
 """
 
@@ -34,7 +35,8 @@ if TYPE_CHECKING:
 
 PATTERNS: Final = "consumer patterns"
 _MIN_INTERVAL_MS: Final = 10_000
-# Regex matching runs in slices: maximum matches per slice, maximum seconds per slice, seconds between slices.
+# Regex matching runs in slices. A slice ends after `_SLICE` matches or `_BUDGET` seconds, and the next one starts
+# `_PAUSE` seconds later.
 _SLICE: Final = 1000
 _BUDGET: Final = 0.003
 _PAUSE: Final = 0.002
@@ -74,7 +76,7 @@ class _Resolution:
         for regex, topics in self.found.items():
             try:
                 matches = compile_pattern(regex)
-            except InvalidPattern:  # Kafka wrote this record, and supports more regex syntax
+            except InvalidPattern:  # Apache Kafka, which supports more regex syntax, stored this pattern.
                 continue
             for name in names:
                 if matches(name) and (self._may_see is None or self._may_see(name)):

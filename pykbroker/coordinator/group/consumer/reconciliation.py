@@ -49,7 +49,7 @@ def reconcile(member: ConsumerMember, step: Step) -> ConsumerMember:
 
 
 def _still_owns(revoking: OwnedPartitions, step: Step) -> bool:
-    """Returns whether the member still owns any of `revoking`. Assumes so if it reported nothing."""
+    """Returns whether the member still owns any partition in `revoking`. True if its heartbeat omits its partitions."""
     if step.reported is None:
         return True
     return any(not rows.isdisjoint(revoking.get(topic_id, {})) for topic_id, rows in step.reported.items())
@@ -80,7 +80,7 @@ def _advanced(member: ConsumerMember, step: Step) -> ConsumerMember:
         target = step.target.get(topic_id, NONE) if topic_id in step.subscribed else NONE
         has = member.owned.get(topic_id)
         missing = target
-        if has:  # skipped for most topics of a large subscription: nothing to keep or revoke
+        if has:  # Skip topics in which the member has no partition, which is most of a large subscription.
             if has.keys() == target:
                 owned[topic_id] = has
                 continue
@@ -88,7 +88,7 @@ def _advanced(member: ConsumerMember, step: Step) -> ConsumerMember:
             _put(revoking, topic_id, {partition: epoch for partition, epoch in has.items() if partition not in target})
             missing = target.difference(has)
         if missing:
-            free = {  # unowned, or being revoked from this same member
+            free = {  # The partitions that no member owns, or that are being revoked from this same member.
                 partition: step.target_epoch
                 for partition in sorted(missing)
                 if (topic_id, partition) not in everybodys or (own and partition in own.get(topic_id, NONE))

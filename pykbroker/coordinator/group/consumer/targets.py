@@ -53,7 +53,10 @@ class Targets:
     def update(
         self, group: ConsumerGroup, member: ConsumerMember, epoch: int, out: Outcome[Any]
     ) -> tuple[int, Partitions]:
-        """Returns (assignment epoch, the member's target), after reassigning if due. `epoch` is the group epoch."""
+        """Computes a new target assignment if one is due. Returns (assignment epoch, the member's target).
+
+        `epoch` is the group epoch.
+        """
         epochs = group.epochs
         now_ms = self._clock.wall_ms()
         interval = self._settings.assignment_interval_ms(group.group_id)

@@ -61,7 +61,7 @@ class MemberTimers:
             self._cancel(name, group_id, member_id)
 
     def rebalance_epoch(self, group_id: str, member_id: str) -> int | None:
-        """Removes and returns the member epoch for which an expired rebalance timer was set."""
+        """Returns the member epoch in which an expired rebalance timer was set, and forgets that epoch."""
         return self._rebalance_epochs.pop((group_id, member_id), None)
 
     def _schedule(self, name: str, group_id: str, member_id: str, timeout_ms: int) -> None:

@@ -56,7 +56,7 @@ class DelayedAssignments:
         records: Callable[[Any, int], list[CoordinatorRecord]],
         out: Outcome[Any],
     ) -> None:
-        """Runs `compute` in a thread, then writes `records(result, group epoch)`."""
+        """Runs `compute` in a thread, then writes the records that `records(result, group epoch)` returns."""
         out.computation = Computation(compute, partial(self._store, group, group.epochs.group, records))
 
     def _store(

@@ -33,7 +33,8 @@ class ModernGroup(Generic[M]):
         self.members: TimelineDict[str, M] = TimelineDict(timeline)
         self.targets: TimelineDict[str, Partitions] = TimelineDict(timeline)
         self._epochs: TimelineDict[str, Epochs] = TimelineDict(timeline)
-        # (topics image, resulting group epoch) of the last metadata hash check, to skip repeated checks.
+        # The topics image of the last metadata hash check, and the group epoch after it. The check is skipped while
+        # both are unchanged.
         self.refreshed_for: tuple[TopicsImage, int] | None = None
 
     @property

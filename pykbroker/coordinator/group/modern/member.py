@@ -10,7 +10,7 @@ from pykbroker.ids import Uuid
 LEAVE: Final = -1
 LEAVE_STATIC: Final = -2
 
-# Above this many topics, members with equal subscriptions share one set.
+# If a subscription has more topics than this, members with equal subscriptions use the same set object.
 MANY_TOPICS: Final = 100
 
 # topic id → partitions
@@ -36,7 +36,7 @@ class ManyTopics(frozenset[str]):
 def prepared(names: Collection[str]) -> ManyTopics:
     topics = ManyTopics(names)
     topics.in_order = sorted(names if len(names) == len(topics) else topics)
-    hash(topics)  # a frozenset caches its hash
+    hash(topics)  # compute the hash now, because a frozenset caches it
     return topics
 
 
@@ -46,5 +46,5 @@ def in_order(topics: frozenset[str]) -> list[str]:
 
 
 def shared(topics: frozenset[str], others: Iterable[frozenset[str]]) -> frozenset[str]:
-    """Returns an equal set from `others`, else `topics`. Sharing one object makes comparisons cheap."""
+    """Returns the set in `others` that equals `topics`, or else `topics`. Identical objects are cheap to compare."""
     return next((other for other in others if other == topics), topics)

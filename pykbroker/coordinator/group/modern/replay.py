@@ -1,6 +1,6 @@
 """Replay logic shared by consumer, share and streams groups (GroupMetadataManager.replay).
 
-Records are not validated, because a compacted log can contain sequences that never occurred.
+Records are not validated, because compaction can leave a sequence of records that no coordinator would write.
 """
 
 import logging
@@ -28,9 +28,11 @@ NO_EPOCH = -1
 
 
 class GroupReplay(Generic[G]):
-    """Replays the records of one group type. Their class names start with `prefix`, and the rest selects the step.
+    """Replays the records of one group type.
 
-    With `replaces_simple_groups`, a record may replace a simple group that an earlier offset commit created.
+    The names of the record classes start with `prefix`, and the rest of the name selects the replay step. If
+    `replaces_simple_groups`, a record may replace a simple group (one with offsets but no members) that an earlier
+    offset commit created.
     """
 
     def __init__(
@@ -85,7 +87,10 @@ def member_metadata(new_member: Callable[[str], Any], with_metadata: Callable[[A
 def current_assignment(
     new_member: Callable[[str], Any], with_current_assignment: Callable[[Any, Any], Any], **nothing: object
 ) -> Step:
-    """Returns the replay step for current assignment records. A tombstone sets the member fields in `nothing`."""
+    """Returns the replay step for current assignment records.
+
+    On a tombstone, the member's fields are reset to the values given as the keyword arguments `nothing`.
+    """
 
     def step(group: Any, key: Any, value: Any) -> None:
         member = group.members.get(key.member_id)

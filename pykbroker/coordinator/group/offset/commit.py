@@ -89,7 +89,10 @@ class OffsetWriter:
     # -- OffsetCommit
 
     def commit(self, api_version: int, request: OffsetCommitRequest) -> Outcome[OffsetCommitResponse]:
-        """Handles OffsetCommit. Topics must exist and have name and id set. Raises KafkaError for group errors."""
+        """Handles OffsetCommit. Each topic must exist and have both its name and its id set.
+
+        Raises KafkaError for an error that applies to the whole group.
+        """
         self._validate(api_version, request, self._written(request))
         now_ms = self._clock.wall_ms()
         expires = NO_EXPIRATION
@@ -152,7 +155,7 @@ class OffsetWriter:
         group = self._groups.get(request.group_id)
         if group is None:
             if request.generation_id_or_member_epoch < 0:
-                return  # replaying the first commit creates a simple group
+                return  # The group does not exist yet. Replaying this commit creates it, without members.
             if api_version >= FIRST_VERSION_WITH_GROUP_NOT_FOUND:
                 raise KafkaError(ErrorCode.GROUP_ID_NOT_FOUND, f"Group {request.group_id} not found.")
             raise KafkaError(ErrorCode.ILLEGAL_GENERATION)
@@ -368,7 +371,10 @@ class OffsetWriter:
 
 
 def expiration_base(group: "Group", offset: OffsetAndMetadata) -> int | None:
-    """Returns the timestamp at which retention starts, or None if it cannot expire now (OffsetExpirationCondition)."""
+    """Returns the timestamp from which the offset's retention time counts (OffsetExpirationCondition).
+
+    Returns None if the offset cannot expire in the group's current state.
+    """
     if not isinstance(group, ClassicGroup):
         return offset.commit_timestamp
     if group.protocol_type is None:

@@ -19,7 +19,10 @@ from pykbroker.protocol.messages.offset_fetch import (
 
 
 class OffsetReader:
-    """Reads committed offsets. With `require_stable`, reads the latest offsets that have no open transaction."""
+    """Reads committed offsets.
+
+    With `require_stable`, it reads the latest offsets, except those that an open transaction may still change.
+    """
 
     __slots__ = ("_groups", "_table")
 

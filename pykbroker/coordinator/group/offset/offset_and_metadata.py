@@ -24,5 +24,8 @@ class OffsetAndMetadata(NamedTuple):
     record_offset: int = -1
 
     def is_of(self, topic_id: Uuid) -> bool:
-        """Returns whether the offset belongs to `topic_id`, not to an older topic of that name. Zero ids match."""
+        """Returns whether the offset belongs to `topic_id`, and not to an older topic of the same name.
+
+        Also returns True if either topic id is zero (unknown).
+        """
         return self.topic_id == topic_id or self.topic_id == ZERO_UUID or topic_id == ZERO_UUID

@@ -6,7 +6,9 @@ from pykbroker.coordinator.group.offset.offset_and_metadata import OffsetAndMeta
 from pykbroker.coordinator.timeline import Timeline, TimelineDict
 from pykbroker.ids import TopicPartition, Uuid
 
-OFFSETS_PER_SLICE = 5000  # offsets to scan before yielding (a few milliseconds); a deleted offset counts as ten
+# Offsets to scan before yielding to other tasks, which takes a few milliseconds. Deleting an offset counts as scanning
+# ten.
+OFFSETS_PER_SLICE = 5000
 GroupOffsets = TimelineDict[TopicPartition, OffsetAndMetadata]
 
 
@@ -47,7 +49,10 @@ class Offsets:
 
 
 class GroupOffsetTable:
-    """Offsets built by replay. Plain commits apply immediately, and transactional ones at their commit marker."""
+    """The offsets of a shard's groups, built by replay.
+
+    An ordinary commit applies immediately. A transactional commit applies when its commit marker is replayed.
+    """
 
     __slots__ = ("_open", "_pending", "_timeline", "offsets")
 

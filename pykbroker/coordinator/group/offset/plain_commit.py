@@ -58,7 +58,7 @@ class PlainCommit:
 
 @lru_cache(maxsize=1024)
 def _start(group_id: str, topic: str, partition: int, offset_delta: int) -> tuple[bytes, TopicPartition]:
-    """Encodes the record up to its value. Cached, because groups commit the same partitions repeatedly."""
+    """Encodes the part of a record before its value. Cached, because groups commit the same partitions repeatedly."""
     out = bytearray()
     append_record(out, (offset_key(group_id, topic, partition), bytes(_VALUE.size - 1), (), 0), offset_delta, 0)
     return bytes(out[: -_VALUE.size]), TopicPartition(topic, partition)

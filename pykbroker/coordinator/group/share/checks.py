@@ -45,7 +45,10 @@ def check_share_room(group: "ShareGroup", member_id: str, max_size: int) -> None
 
 
 def check_share_epoch(member: "ShareMember", epoch: int) -> None:
-    """Raises KafkaError FENCED_MEMBER_EPOCH for a wrong epoch. Allows the previous one, in case a response was lost."""
+    """Raises KafkaError FENCED_MEMBER_EPOCH if the member sent a wrong epoch.
+
+    The member's previous epoch is allowed, because the response with the new epoch may have been lost.
+    """
     if epoch in (0, member.epoch) or (epoch < member.epoch and epoch == member.previous_epoch):
         return
     if epoch > member.epoch:

@@ -20,7 +20,8 @@ from pykbroker.metadata.topics import TopicsImage
 class ShareGroup(ModernGroup[ShareMember]):
     """A share group. Its lookup indexes include uncommitted changes.
 
-    `settled` caches the (states, topics image, subscribed topics) for which nothing was left to initialize.
+    `settled` holds the (states, topics image, subscribed topics) of the last check that found no partition to
+    initialize. The check is skipped while they are unchanged.
     """
 
     __slots__ = ("_assigned", "_states", "settled", "subscribers")
@@ -60,7 +61,7 @@ class ShareGroup(ModernGroup[ShareMember]):
         return topic in self.subscribers
 
     def topics_with(self, updated: ShareMember) -> frozenset[str]:
-        """Returns the topics that any member subscribes to, with `updated` applied."""
+        """Returns the topics that any member subscribes to, using `updated` in place of that member's old version."""
         old = self.members.get(updated.member_id)
         if old is not None and old.topics == updated.topics:
             return frozenset(self.subscribers)

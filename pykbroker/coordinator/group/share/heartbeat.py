@@ -52,7 +52,8 @@ if TYPE_CHECKING:
 logger = logging.getLogger(__name__)
 
 SHARE_SESSION: Final = "share session"
-NEVER_ASSIGNED: Final = 0  # assignment timestamp that lets the next member skip the assignment interval
+# With this assignment timestamp, the next member gets an assignment without waiting for the assignment interval.
+NEVER_ASSIGNED: Final = 0
 
 
 class ShareHeartbeat(NamedTuple):
@@ -133,7 +134,7 @@ class ShareGroups:
         return response
 
     def _group(self, group_id: str, *, create: bool) -> ShareGroup:
-        """Returns the share group. A new one is stored only when its records are replayed."""
+        """Returns the share group. A new group is added to the shard only when its records are replayed."""
         existing = self._groups.get(group_id)
         if isinstance(existing, ShareGroup):
             return existing
@@ -213,7 +214,7 @@ class ShareGroups:
         metadata_hash = self.hasher.group_hash(group.topics_without(member.member_id))
         epoch = group.epochs.group + 1
         out.records.append(group_epoch_record(group_id, epoch, metadata_hash))
-        if len(group.members) == 1:  # last member: no heartbeat will advance the assignment epoch
+        if len(group.members) == 1:  # The last member is leaving, so no heartbeat will advance the assignment epoch.
             out.records.append(target_epoch_record(group_id, epoch, NEVER_ASSIGNED))
         self._timers.cancel((SHARE_SESSION, group_id, member.member_id))
         timeout = TIMER_RETRY_MS if is_timed_out else self.settings.session_timeout_ms(group_id)

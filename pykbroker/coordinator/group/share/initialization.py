@@ -57,7 +57,8 @@ class ShareInitialization:
     ) -> "InitializeShareGroupStateRequest | None":
         """Returns a request to initialize the new partitions of subscribed topics, or None if there are none.
 
-        The state epoch is the group epoch. Partitions added to a known topic start at offset 0, to skip no records.
+        The request's state epoch is the group epoch. Partitions that were added to an initialized topic start at offset
+        0, so that none of their records are skipped.
         """
         states, topics = group.states or SharePartitionStates(), self._image().topics
         known = group.settled
@@ -66,7 +67,8 @@ class ShareInitialization:
         now_ms, retry_ms = self._clock.wall_ms(), self._settings.initialize_retry_ms
         found = states.uninitialized(names, topics, now_ms, retry_ms)
         if not found:
-            if not states.initializing:  # a pending initialization may need a retry, so do not cache then
+            # Cache the result only if no initialization is pending, because a pending one may need a retry.
+            if not states.initializing:
                 group.settled = states, topics, names
             return None
         out.records.append(self.begin_record(group, found))
@@ -116,7 +118,7 @@ class ShareInitialization:
 def initialize_request(
     group_id: str, epoch: int, offsets: Mapping[Uuid, Mapping[int, int]]
 ) -> "InitializeShareGroupStateRequest":
-    """Builds the request from each partition's start offset. With -1, share.auto.offset.reset decides."""
+    """Builds the request from each partition's start offset. For an offset of -1, share.auto.offset.reset applies."""
     from pykbroker.protocol.messages.initialize_share_group_state import (
         InitializeShareGroupStateRequest,
         InitializeStateData,

@@ -68,7 +68,11 @@ class ShareOffsets:
         self._initialization = initialization
 
     def basis(self, group_ids: Iterable[str]) -> object:
-        """Returns the state that offset and initialization operations read, for CoordinatorRuntime.write_large."""
+        """Returns the state that the offset and initialization operations read.
+
+        `CoordinatorRuntime.write_large` retries an operation if this state changes while the operation runs in a
+        thread.
+        """
         groups = [self._groups.get(group_id) for group_id in group_ids]
         shares = [
             (group.is_empty, group.epochs.group, group.states) for group in groups if isinstance(group, ShareGroup)
@@ -168,7 +172,7 @@ class ShareOffsets:
     def _delete_everything(
         self, group: ShareGroup, states: SharePartitionStates
     ) -> tuple[Partitions, CoordinatorRecord]:
-        """Returns all partitions to delete, including unfinished deletions, and the record that marks them."""
+        """Returns all partitions to delete, including unfinished deletions, and the record marking them as deleting."""
         doomed = merge(states.initialized, states.initializing)
         halfway: dict[Uuid, TopicState] = {}
         for topic_id in states.deleting:
@@ -220,7 +224,10 @@ def _alter_row(
 
 
 def _deletable(states: SharePartitionStates, topic: "TopicImage | None") -> frozenset[int] | None:
-    """Returns the topic's partitions to delete, including an unfinished deletion, or None if there are none."""
+    """Returns the topic's partitions to delete, or None if there are none.
+
+    If an earlier deletion of the topic's state is unfinished, returns all of the topic's partitions.
+    """
     if topic is None:
         return None
     if topic.id in states.initialized:

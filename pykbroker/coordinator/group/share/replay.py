@@ -22,7 +22,10 @@ def _target_assignment(group: ShareGroup, key: Any, value: Any) -> None:
 
 
 def share_replay(clock: "Clock") -> GroupReplay[ShareGroup]:
-    """Returns the replay of share groups. The retry interval of a pending initialization starts at replay time."""
+    """Returns the GroupReplay for share groups.
+
+    The retry interval of a pending initialization counts from the time at which its record is replayed.
+    """
 
     def states(group: ShareGroup, key: Any, value: Any) -> None:
         group.states = None if value is None else states_of(value, clock.wall_ms())

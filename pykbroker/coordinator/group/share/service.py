@@ -91,7 +91,8 @@ class ShareGroupService:
     ) -> T | None:
         """Runs an operation that rewrites the groups' partition state, in a thread if that state is large.
 
-        The groups must share a shard. `rows` is the size of the change. Raises KafkaError, not mapped for clients.
+        The groups must be in the same shard. `rows` is the size of the change. Raises KafkaError, which the caller must
+        map to an error for clients.
         """
         runtime, partition = self._groups.runtime, self._groups.partition_for(group_ids[0])
         if rows + runtime.shard(partition).shares.offsets.topic_count(group_ids) <= SLICE:
@@ -260,7 +261,10 @@ class ShareGroupService:
     async def describe_offsets(
         self, group_id: str, topics: "Iterable[DescribeShareGroupOffsetsRequestTopic] | None"
     ) -> "list[DescribeShareGroupOffsetsResponseTopic]":
-        """Describes the offsets of `topics`, or of all initialized topics if None. Raises KafkaError for the group."""
+        """Describes the offsets of `topics`, or of all initialized topics if `topics` is None.
+
+        Raises KafkaError for an error that applies to the whole group.
+        """
         wanted: dict[Any, list[int]] = {}
         unknown: list[DescribeShareGroupOffsetsResponseTopic] = []
         if topics is None:

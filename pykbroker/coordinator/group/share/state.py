@@ -32,7 +32,10 @@ _NONE: Final[TopicStates] = MappingProxyType({})
 
 
 class SharePartitionStates(NamedTuple):
-    """A group's partitions by state and topic id. Only `initialized` ones are assigned. Deletion is per topic."""
+    """A group's partitions by state and topic id.
+
+    Only `initialized` partitions are assigned to members. A deletion always applies to a whole topic.
+    """
 
     initializing: TopicStates = _NONE
     initialized: TopicStates = _NONE
@@ -87,7 +90,10 @@ def merge(old: TopicStates, new: TopicStates) -> dict[Uuid, TopicState]:
 
 
 def without(states: TopicStates, gone: Partitions) -> dict[Uuid, TopicState]:
-    """Removes the `gone` partitions and any topic that this empties. Other empty topics stay, as in Kafka."""
+    """Removes the partitions in `gone`, and each topic that thereby becomes empty.
+
+    As in Kafka, other topics are kept even if they have no partitions.
+    """
     left: dict[Uuid, TopicState] = {}
     for topic_id, state in states.items():
         if topic_id not in gone:

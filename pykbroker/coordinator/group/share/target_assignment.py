@@ -29,7 +29,7 @@ class ShareAssignorInput(NamedTuple):
 
 
 def assignor_input(group: ShareGroup, updated: ShareMember | None = None) -> ShareAssignorInput:
-    """Returns the assignor's input for the group, with the `updated` member applied."""
+    """Returns the assignor's input for the group, using `updated` in place of that member's old version."""
     members = dict(group.members.items())
     if updated is not None:
         members[updated.member_id] = updated

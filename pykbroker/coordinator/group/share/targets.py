@@ -50,7 +50,10 @@ class ShareTargets:
         self.delayed = DelayedAssignments(SHARE_ASSIGNMENT, clock, timers, groups)
 
     def update(self, group: ShareGroup, member: ShareMember, epoch: int, out: Outcome[Any]) -> tuple[int, Partitions]:
-        """Returns (assignment epoch, the member's target), after reassigning if due. `epoch` is the group epoch."""
+        """Computes a new target assignment if one is due. Returns (assignment epoch, the member's target).
+
+        `epoch` is the group epoch.
+        """
         epochs = group.epochs
         interval = self._settings.assignment_interval_ms(group.group_id)
         too_soon = epochs.assigned_at and age_ms(epochs.assigned_at, self._clock.wall_ms()) < interval

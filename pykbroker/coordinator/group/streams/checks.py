@@ -74,7 +74,10 @@ def _check_changelogs(topology: "Topology") -> None:
 
 
 def check_room(group: StreamsGroup, request: "StreamsGroupHeartbeatRequest", max_size: int) -> None:
-    """Raises KafkaError GROUP_MAX_SIZE_REACHED if the group is full. Existing and returning static members pass."""
+    """Raises KafkaError GROUP_MAX_SIZE_REACHED if the group is full.
+
+    Existing members and returning static members are always accepted.
+    """
     is_known = request.member_id in group.members or request.instance_id in group.static_members
     if len(group.members) >= max_size and not is_known:
         raise KafkaError(
@@ -84,7 +87,10 @@ def check_room(group: StreamsGroup, request: "StreamsGroupHeartbeatRequest", max
 
 
 def check_epoch(member: StreamsMember, request: "StreamsGroupHeartbeatRequest") -> None:
-    """Raises KafkaError FENCED_MEMBER_EPOCH for a wrong epoch. Allows the previous one, in case a response was lost."""
+    """Raises KafkaError FENCED_MEMBER_EPOCH if the member sent a wrong epoch.
+
+    The member's previous epoch is allowed, because the response with the new epoch may have been lost.
+    """
     epoch = request.member_epoch
     if epoch in (0, member.epoch):
         return

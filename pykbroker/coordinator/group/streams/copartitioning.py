@@ -19,7 +19,7 @@ class Unconfigurable(Exception):
 
 
 class PartitionCounts(Protocol):
-    """Partition counts of existing topics, and in `decided` those of topics to be created."""
+    """Provides the partition counts of existing topics. `decided` holds the counts of topics to be created."""
 
     decided: dict[str, int]
 
@@ -28,9 +28,9 @@ class PartitionCounts(Protocol):
 
 
 def enforce_copartitioning(rows: Iterable[Subtopology], counts: PartitionCounts) -> None:
-    """Gives repartition topics without a fixed partition count that of the topics they are joined with.
+    """Gives each repartition topic the partition count of the topics that it is joined with.
 
-    Raises Unconfigurable.
+    A repartition topic with a fixed partition count keeps it. Raises Unconfigurable.
     """
     rows = list(rows)
     sources = [topic for row in rows for topic in row.repartition_sources]
@@ -50,7 +50,8 @@ def _names(row: Subtopology, group: CopartitionGroup) -> frozenset[str]:
             )
         )
     except IndexError:
-        raise KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR) from None  # Kafka's error for its IndexOutOfBoundsException
+        # Kafka throws IndexOutOfBoundsException here, which gives this error code.
+        raise KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR) from None
 
 
 def _index(index: int) -> int:

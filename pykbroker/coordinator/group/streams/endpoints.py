@@ -19,9 +19,9 @@ if TYPE_CHECKING:
 def endpoint_partitions(
     group: StreamsGroup, updated: StreamsMember, topology: ConfiguredTopology, topics: "TopicsImage"
 ) -> list[EndpointToPartitions]:
-    """Returns the partitions served by each member with an endpoint, `updated` last. Endpoints may repeat.
+    """Returns the partitions that each member with an endpoint serves. The member `updated` comes last.
 
-    Raises KafkaError if the topology is not configured yet.
+    Several members may have the same endpoint. Raises KafkaError if the topology is not configured yet.
     """
     members = group.with_member(updated)
     del members[updated.member_id]
@@ -33,7 +33,8 @@ def endpoint_partitions(
 def _row(member: StreamsMember, topology: ConfiguredTopology, topics: "TopicsImage") -> EndpointToPartitions:
     endpoint = member.user_endpoint
     if topology.subtopologies is None or endpoint is None:
-        raise KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR)  # Kafka's error for its NoSuchElementException
+        # Kafka throws NoSuchElementException here, which gives this error code.
+        raise KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR)
     held = member.held
     replicas = {
         key: held.standby.get(key, frozenset()) | held.warmup.get(key, frozenset())

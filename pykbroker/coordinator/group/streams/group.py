@@ -27,11 +27,12 @@ _NOBODY: Final[frozenset[str]] = frozenset()
 
 
 class StreamsEpochs(NamedTuple):
-    """The epochs of a streams group. `assigned_at` is in wall-clock milliseconds.
+    """The epochs of a streams group.
 
-    `validated` is the epoch of the topology whose topics are ready, or -1. `configs` were used for the last target
-    assignment. `description` and `failed_description` are the topology epochs whose description a Kafka plugin stored
-    or rejected, or -1. Only Kafka uses those two.
+    `assigned_at` is in wall-clock milliseconds. `validated` is the epoch of the topology whose topics are ready, or -1.
+    `configs` holds the configs of the last target assignment. `description` is the topology epoch whose description a
+    Kafka plugin stored, and `failed_description` the one that it rejected, or -1. This broker does not use these last
+    two fields.
     """
 
     group: int = 1
@@ -162,7 +163,10 @@ class StreamsGroup:
         return self.targets.get(self.replaced_by(member) or member.member_id)
 
     def with_member(self, updated: StreamsMember | None) -> dict[str, StreamsMember]:
-        """Returns all members with `updated` applied. It replaces any static member with the same instance id."""
+        """Returns all members, with `updated` in place of its old version.
+
+        `updated` also replaces a static member with the same instance id.
+        """
         rows = dict(self.members.items())
         if updated is not None:
             rows[updated.member_id] = updated

@@ -148,7 +148,7 @@ class StreamsGroups:
         return out
 
     def _group(self, request: "StreamsGroupHeartbeatRequest", out: Outcome[Any]) -> StreamsGroup:
-        """Returns the group. A new one is stored only when its records are replayed.
+        """Returns the streams group. A new group is added to the shard only when its records are replayed.
 
         Raises KafkaError GROUP_ID_NOT_FOUND, GROUP_MAX_SIZE_REACHED.
         """
@@ -187,7 +187,7 @@ class StreamsGroups:
     ) -> StreamsMember:
         """Replaces a returning static member, which keeps its tasks under the new member id.
 
-        The old member's timers are kept in case this write fails. Otherwise they fire without effect.
+        The old member's timers are kept, because this write may fail. If it succeeds, the timers fire without effect.
         """
         member = existing._replace(member_id=member_id, epoch=0, previous_epoch=0)
         out.records.extend(member_tombstones(group.group_id, existing.member_id))
@@ -205,7 +205,10 @@ class StreamsGroups:
         configured: Configured | None,
         out: Outcome[Any],
     ) -> Topology:
-        """Returns the group's topology, set by its first member. Raises KafkaError INVALID_REQUEST on an update."""
+        """Returns the group's topology, which its first member sets.
+
+        Raises KafkaError INVALID_REQUEST if the request tries to update the topology.
+        """
         known = group.topology
         if request.topology is None:
             if known is None:
@@ -244,7 +247,10 @@ class StreamsGroups:
         changed: bool,
         out: Outcome[Any],
     ) -> tuple[int, int]:
-        """Returns (group epoch, assignment epoch), after a bump if a member, topic, topology or config changed."""
+        """Bumps the group epoch if a member, topic, topology or config changed.
+
+        Returns (group epoch, assignment epoch).
+        """
         old = group.epochs
         new = old._replace(
             metadata_hash=configured.metadata_hash,
@@ -358,7 +364,10 @@ class StreamsGroups:
 
 
 def _updated(member: StreamsMember, ctx: "RequestContext", request: "StreamsGroupHeartbeatRequest") -> StreamsMember:
-    """Returns the member updated from the request. Omitted fields are kept, except the endpoint on a join."""
+    """Returns the member updated from the request.
+
+    Fields that the request omits keep their values, except that a join without an endpoint clears the endpoint.
+    """
     topology, endpoint, tags = request.topology, request.user_endpoint, request.client_tags
     if tags is not None and len({row.key for row in tags}) < len(tags):
         raise KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR)  # Kafka's error for duplicate tag keys
@@ -392,7 +401,10 @@ def _reported(request: "StreamsGroupHeartbeatRequest") -> Tasks | None:
 
 
 def _needs_new_assignment(old: StreamsMember, new: StreamsMember, request: "StreamsGroupHeartbeatRequest") -> bool:
-    """Returns whether the member's change requires a new assignment. A static member's new address does not."""
+    """Returns whether the member's change requires a new assignment.
+
+    A static member's change of address does not require one.
+    """
     if request.instance_id is None:
         return new != old
     fields = ("topology_epoch", "rack_id", "client_tags", "process_id")
@@ -400,7 +412,10 @@ def _needs_new_assignment(old: StreamsMember, new: StreamsMember, request: "Stre
 
 
 def _has_other_tasks(group: StreamsGroup, member: StreamsMember) -> bool:
-    """Returns whether a member of a stable group differs from its target, e.g. by a newer Kafka's warm-up tasks."""
+    """Returns whether a member of a stable group holds other tasks than its target assignment.
+
+    For example, a newer Kafka version may have given it warm-up tasks.
+    """
     target = group.target(member) or Tasks()
     return member.held.without_epochs() != target and group.state == STABLE
 

@@ -64,7 +64,8 @@ class _Counts:
     def require(self, name: str) -> int:
         count = self.get(name)
         if count is None:
-            raise KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR)  # Kafka's error for its IllegalStateException
+            # Kafka throws IllegalStateException here, which gives this error code.
+            raise KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR)
         return count
 
 
@@ -74,7 +75,10 @@ def _in_order(topology: Topology) -> list[Subtopology]:
 
 
 def _repartition_counts(rows: list[Subtopology], counts: _Counts) -> dict[str, int]:
-    """Returns each repartition topic's partition count: as requested, else the maximum of its writer's inputs."""
+    """Returns each repartition topic's partition count.
+
+    If the topology specifies none, it is the largest count among the input topics of the subtopology that writes it.
+    """
     decided = {topic.name: topic.partitions for row in rows for topic in row.repartition_sources if topic.partitions}
     while True:
         waits = progress = False

@@ -24,7 +24,11 @@ class Endpoint(NamedTuple):
 
 
 class StreamsMember(NamedTuple):
-    """A member. `held` is its assignment and `revoking` is pending revocation. Threads share a `process_id`."""
+    """A member of a streams group.
+
+    `held` is its assignment, and `revoking` holds the tasks that it must revoke. Members that are threads of the same
+    process have the same `process_id`.
+    """
 
     member_id: str
     epoch: int = 0

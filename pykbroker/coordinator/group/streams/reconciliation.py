@@ -26,9 +26,10 @@ class Step(NamedTuple):
 
 
 class _Difference:
-    """Compares a member's held and target tasks of one role.
+    """Compares a member's held and target tasks of one role (active, standby or warm-up).
 
-    The member keeps `kept`, revokes `surplus` and receives `free`. `waits` is true if others must still release tasks.
+    The member keeps the tasks in `kept`, revokes those in `surplus` and receives those in `free`. `waits` is true if
+    other members must still release tasks.
     """
 
     __slots__ = ("free", "held", "kept", "surplus", "waits")
@@ -110,9 +111,10 @@ def _moved(member: StreamsMember, epoch: int, step: Step, group: StreamsGroup) -
 
 
 class _Taken:
-    """Checks whether a task in the member's target is still blocked by another holder.
+    """Checks whether a task in the member's target is blocked because it is still held elsewhere.
 
-    The member's own copy in another role does not block it, except that an active task blocks a warm-up.
+    A task that the member itself holds in another role is not blocked. The exception is that the member cannot warm up
+    a task that it holds as active.
     """
 
     __slots__ = ("_active", "_group", "_process", "_standby", "_warmup")

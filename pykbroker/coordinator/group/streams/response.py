@@ -72,7 +72,7 @@ def status_rows(
     wanted_tags: list[str],
     version: int,
 ) -> list[StatusRow]:
-    """Returns the response's status list: `statuses` plus topology, shutdown and missing tag statuses."""
+    """Returns `statuses` for the response, plus any status about the topology, a shutdown or missing tags."""
     if topology.problem is not None:
         statuses.append(topology.problem)
     if group.shutdown_requested_by is not None:

@@ -44,7 +44,7 @@ def assignor_input(
     topology: ConfiguredTopology,
     configs: tuple[tuple[str, str], ...],
 ) -> StreamsAssignorInput:
-    """Returns the assignor's input for the group, with the `updated` member applied."""
+    """Returns the assignor's input for the group, using `updated` in place of that member's old version."""
     members = group.with_member(updated)
     targets = {member_id: group.target(member) for member_id, member in members.items()}
     standby_replicas = int(dict(configs).get("num.standby.replicas", 0))

@@ -60,7 +60,7 @@ class StreamsTargets:
         statuses: "Statuses",
         out: Outcome[Any],
     ) -> tuple[int, Tasks]:
-        """Returns (assignment epoch, the member's target), after reassigning if due.
+        """Computes a new target assignment if one is due. Returns (assignment epoch, the member's target).
 
         `epochs` is the current (group epoch, assignment epoch).
         """

@@ -31,7 +31,7 @@ class StreamsTimers:
         self._schedule((SESSION, group_id, member_id), timeout_ms)
 
     def after_step(self, group_id: str, member: StreamsMember) -> None:
-        """Starts the rebalance timer if the member must revoke tasks, else cancels it."""
+        """Starts the rebalance timer if the member must revoke tasks. Otherwise cancels that timer."""
         key = (REBALANCE, group_id, member.member_id)
         if member.state == MemberState.UNREVOKED_TASKS:
             self._rebalance_epochs[key[1:]] = member.epoch
@@ -41,7 +41,7 @@ class StreamsTimers:
             self._rebalance_epochs.pop(key[1:], None)
 
     def rebalance_epoch(self, group_id: str, member_id: str) -> int | None:
-        """Removes and returns the member epoch for which an expired rebalance timer was set."""
+        """Returns the member epoch in which an expired rebalance timer was set, and forgets that epoch."""
         return self._rebalance_epochs.pop((group_id, member_id), None)
 
     def await_members(self, group_id: str, delay_ms: int) -> None:

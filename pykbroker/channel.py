@@ -22,8 +22,8 @@ class NodeChannel(Protocol):
     async def send_frame(self, api_key: int, version: int, body: bytes, *, timeout: float) -> memoryview:
         """Sends an encoded request and returns the undecoded response body. Used for Fetch and Envelope.
 
-        The view is valid until the next request on this channel, which another task may send at the caller's next
-        checkpoint. Raises NodeUnreachable, MalformedFrame.
+        The returned memoryview is valid only until the next request on this channel. Another task may send that request
+        as soon as the caller awaits. Raises NodeUnreachable, MalformedFrame.
         """
 
     async def api_versions(self, *, timeout: float) -> Mapping[int, tuple[int, int]]:
@@ -39,5 +39,5 @@ class NodeChannel(Protocol):
         """Drops the connection. The request in flight raises NodeUnreachable, and the next request reconnects."""
 
 
-# Creates a channel from (address, client id), without connecting yet.
+# The type of a function that takes (address, client id) and returns a channel that is not connected yet.
 Connect: TypeAlias = "Callable[[Endpoint | tuple[str, int], str], NodeChannel]"

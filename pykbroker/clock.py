@@ -31,13 +31,13 @@ class Clock(Protocol):
 
 
 class SystemClock:
-    """The time of this process. All instances share it.
+    """The clock of this process. All instances share one state.
 
-    Monotonic time does not pass while the process is suspended, as on most systems while the machine sleeps. Sessions
-    therefore do not expire during a time in which the broker could not receive heartbeats.
+    Monotonic time stands still while the process is suspended, as it does on most systems while the machine sleeps.
+    Sessions therefore do not expire while the broker cannot receive heartbeats.
     """
 
-    # Not a method, to save a Python call: each request reads the time several times.
+    # A function and not a method, which saves one Python call. Each request reads the time several times.
     monotonic: ClassVar[Callable[[], float]] = staticmethod(time.monotonic)
     left_out: ClassVar[float] = 0.0
     advancement: ClassVar[Advancement | None] = None
@@ -55,7 +55,7 @@ class SystemClock:
 
     @classmethod
     def follow(cls, advancement: Advancement | None) -> None:
-        """Makes the clock run ahead of the machine by the current value of `advancement`."""
+        """Makes this clock run ahead of the machine's clock, by as much as a test has advanced it (`advancement`)."""
         cls.advancement = advancement
         ahead = (0.0 if advancement is None else advancement.advanced_seconds) - cls.left_out
         cls.monotonic = staticmethod(lambda: time.monotonic() + ahead)

@@ -15,7 +15,7 @@ class KafkaError(Exception):
 
 
 class MalformedFrame(Exception):
-    """Bytes from the wire or from disk that do not follow the schema. `position`: the offset, -1 if unknown."""
+    """Bytes from the wire or from disk violate the schema. `position` is the byte offset, or -1 if unknown."""
 
     def __init__(self, message: str, position: int = -1) -> None:
         super().__init__(message if position < 0 else f"{message} at byte {position}")
@@ -59,10 +59,10 @@ class NodeUnreachable(Exception):
 
 
 def drop_traceback(error: BaseException | None) -> None:
-    """Detaches a handled error, and the errors that led to it, from their frames.
+    """Removes the tracebacks of a handled error and of the errors that caused it.
 
-    A frame that refers to its own error is a reference cycle. Its buffers would stay until the next garbage
-    collection, and an idle broker has none.
+    A stack frame that refers to its own error forms a reference cycle. The frame's buffers would stay in memory until
+    the next garbage collection, which never runs in an idle broker.
     """
     while error is not None:
         error.__traceback__ = None

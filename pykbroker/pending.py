@@ -150,7 +150,7 @@ async def in_turns(rows: Iterable[T]) -> list[T]:
 
 
 async def give_way() -> None:
-    """Yields to the event loop. Callers resume one per scheduler round, so other tasks wait for only one of them."""
+    """Yields to the event loop. Only one caller resumes per scheduler round, so many callers cannot starve others."""
     try:
         queue = _GIVE_WAY.get()
     except LookupError:
@@ -182,7 +182,7 @@ class Turn:
 
 async def in_thread(function: Callable[[], T]) -> T:
     """Runs a long computation that touches no shared state in a thread, while the event loop continues."""
-    # An error raised through Trio's frame is part of a reference cycle, which would keep the buffers of `function`.
+    # Return an error as a value. Raised through Trio, it would form a reference cycle that keeps buffers alive.
     results: list[outcome.Outcome[T]] = []
     with SHORT_TURNS:
         await trio.to_thread.run_sync(lambda: results.append(outcome.capture(function)))
@@ -197,7 +197,10 @@ async def compute(function: Callable[[], T], rows: int) -> T:
 
 
 def compute_or_return(function: Callable[[], T], rows: int) -> NowOrLater[T]:
-    """Works like compute(), for synchronous handlers: returns a coroutine only if a thread is needed."""
+    """Returns the result of `function`.
+
+    If `rows` exceeds MANY, returns a coroutine that runs it in a thread instead.
+    """
     return in_thread(function) if rows > MANY else function()
 
 

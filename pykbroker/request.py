@@ -8,7 +8,7 @@ if TYPE_CHECKING:
     from pykbroker.quota.quota_managers import Usage
 
 ANONYMOUS = "User:ANONYMOUS"
-# The principal of a node's internal requests. No client can have this name, and authorizers allow it everything.
+# The principal of a node's internal requests. No client can have this name. All its requests are authorized.
 NODE = "Node:"
 # The security protocol of a request in an Envelope. Only the forwarding broker knows the client's real protocol.
 FORWARDED = ""

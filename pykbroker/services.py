@@ -67,7 +67,7 @@ class StreamsTopics(Protocol):
     """Creates the internal topics of streams groups in the background (AutoTopicCreationManager)."""
 
     def create(self, ctx: "RequestContext", topics: "Mapping[str, ConfiguredInternalTopic]", remember_ms: int) -> None:
-        """Starts creating the topics, except those in progress or those that failed in the last `remember_ms`."""
+        """Starts creating the topics. Skips those being created, and those that failed in the last `remember_ms`."""
 
     def errors(self, names: Iterable[str]) -> dict[str, str]:
         """Returns the error message for each of the topics whose creation failed recently."""

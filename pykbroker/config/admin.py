@@ -22,7 +22,7 @@ _INT_RANGE = range(-(1 << 31), 1 << 31)
 
 
 class Row(Protocol):
-    """A resource in an AlterConfigs or IncrementalAlterConfigs request. Only the latter has config_operation."""
+    """A resource in an AlterConfigs or IncrementalAlterConfigs request. AlterConfigs has no `config_operation`."""
 
     resource_type: int
     resource_name: str
@@ -47,9 +47,10 @@ class ConfigAdmin:
     def preprocess_incremental(
         self, rows: Sequence[Row], *, validate_only: bool, may_alter_loggers: bool = True
     ) -> Errors:
-        """Validates an IncrementalAlterConfigs request, applies logger changes, and returns the local results.
+        """Validates an IncrementalAlterConfigs request, and applies its changes of log levels.
 
-        `may_alter_loggers` is whether the client is authorized for that. The controller authorizes all other changes.
+        Returns the results of the resources that are not to be forwarded. `may_alter_loggers` is whether the client is
+        authorized to change log levels. The controller authorizes all other changes.
         """
 
         def answer(row: Row) -> bool:

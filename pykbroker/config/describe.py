@@ -129,7 +129,7 @@ def level_synonyms(levels: BrokerLevels, name: str) -> list[Synonym]:
         default = getattr(BrokerConfig, attribute(asked_name), None) if asked_name in BROKER else None
         if default is not None:
             found.append(Synonym(asked_name, to_text(default), ConfigSource.DEFAULT_CONFIG))
-    # As in Kafka, the list starts at `name` itself: log.retention.hours alone is not listed for log.retention.ms.
+    # As in Kafka, the list starts at `name`. It is empty if `name` has no value, even if a synonym has one.
     return list(dropwhile(lambda synonym: synonym.name != name, found))
 
 
@@ -160,7 +160,7 @@ def _overridden(name: str, overrides: Mapping[str, str]) -> ConfigEntry:
 
 
 def _names(table: Mapping[str, Row], texts: Mapping[str, str]) -> Iterable[str]:
-    """Returns the names to describe: all public configs, and any others that were set."""
+    """Returns the names to describe: all public configs, plus any internal or unknown configs that were set."""
     return dict.fromkeys([*(name for name, row in table.items() if not row[4] & INTERNAL), *texts])
 
 

@@ -31,7 +31,7 @@ class BrokerLevels(NamedTuple):
 
 
 class DynamicBrokerConfig:
-    """Tracks the current config. Must subscribe to the metadata publisher before any component that reads from it."""
+    """Tracks the current config. It must subscribe to metadata updates before any component that reads the config."""
 
     def __init__(self, static: BrokerConfig, node_id: int, image: MetadataImage | None = None) -> None:
         """Starts from the `static` config and the initial metadata `image`.
@@ -54,7 +54,8 @@ class DynamicBrokerConfig:
 
     def log_config(self, topic: str) -> "LogConfig":
         config = self.topic_config(topic)
-        if config.internal_segment_bytes is not None:  # Kafka's tests set this to get segments below 1 MiB
+        # Kafka's tests use this config to get segments smaller than 1 MiB.
+        if config.internal_segment_bytes is not None:
             config.segment_bytes = config.internal_segment_bytes
         return config
 
@@ -90,7 +91,7 @@ class DynamicBrokerConfig:
 
 
 def levels_of(static: BrokerConfig, image: MetadataImage, node_id: int) -> BrokerLevels:
-    """Returns the config levels of one broker, without the stored values that why_ignored() rejects."""
+    """Returns a broker's config values at each precedence level, omitting those that why_ignored() rejects."""
     return BrokerLevels(
         broker=accepted(image.configs.broker(node_id), per_broker=True),
         cluster=accepted(image.configs.broker(CLUSTER_DEFAULT), per_broker=False),

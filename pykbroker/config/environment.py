@@ -13,9 +13,9 @@ PREFIX = "KAFKA_"
 # Bitnami's image uses this prefix for settings. The other images use plain KAFKA_.
 BITNAMI_PREFIX = "KAFKA_CFG_"
 CLUSTER_ID = "CLUSTER_ID"
-# The supervisor sets this for its brokers, so that they do not repeat its warnings about the shared settings.
+# The supervisor warns about the settings once, and sets this variable so that its brokers do not repeat the warnings.
 SETTINGS_REPORTED_VARIABLE = "PYKBROKER_SETTINGS_TOLD"
-# Bitnami's names for CLUSTER_ID. They have lower precedence, because they may be set for a client of another cluster.
+# Bitnami's names for CLUSTER_ID. CLUSTER_ID takes precedence, because these may be meant for another cluster's client.
 OTHER_CLUSTER_IDS = ("KAFKA_CLUSTER_ID", "KAFKA_KRAFT_CLUSTER_ID")
 
 # KAFKA_* variables that are not broker settings: they are meant for start scripts or for client programs.
@@ -48,7 +48,7 @@ _NOT_SETTINGS = frozenset(
     }
 )
 _NOT_SETTINGS_PREFIXES = ("KAFKA_JMX_", "KAFKA_JVM_", "KAFKA_LOG4J_", "KAFKA_TOOLS_", "KAFKA_SERVICE_")
-# The images' start scripts turn these into settings: see sources/image_security.py.
+# The start scripts of Kafka's container images turn these variables into settings: see sources/image_security.py.
 _IMAGE_SECURITY = (
     r"KAFKA_(SSL_.*_(FILENAME|CREDENTIALS)|(CLIENT_(USERS|PASSWORDS)|(BROKER|INTER_BROKER|CONTROLLER)_(USER|PASSWORD)"
     r"|CERTIFICATE_PASSWORD|TLS_(TYPE|TRUSTSTORE_FILE|(.+_)?CLIENT_AUTH))(_FILE)?)"

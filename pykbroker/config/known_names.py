@@ -104,7 +104,8 @@ def is_per_broker(name: str) -> bool:
 def is_effective_without_definition(name: str) -> bool:
     """Returns whether a config takes effect although Kafka has no definition for its name.
 
-    These are pykbroker's own settings, and those of the authorizer, a listener, a SASL mechanism or a config provider.
+    That is true for pykbroker's own settings. It is also true for the settings of the authorizer, a listener, a SASL
+    mechanism or a config provider.
     """
     if name == CREATE_TOPICS or name in _OF_AUTHORIZER:
         return True

@@ -12,7 +12,7 @@ _MILLISECONDS = {".hours": 3_600_000, ".minutes": 60_000}
 
 
 def broker_value(broker: BrokerConfig, synonyms: tuple[str, ...]) -> Any:
-    """Returns the value of the first of `synonyms` that has one. Converts hours and minutes to milliseconds."""
+    """Returns the value of the first config in `synonyms` that has a value. Converts hours and minutes to ms."""
     for name in synonyms:
         value = broker.get(name)
         if value is None:
@@ -26,7 +26,7 @@ def broker_value(broker: BrokerConfig, synonyms: tuple[str, ...]) -> Any:
 
 
 class _Derived(ConfigValues):
-    """Values that fall back to broker configs."""
+    """The base class of topic and group configs, whose values default to those of broker configs."""
 
     @classmethod
     def synonyms(cls) -> Mapping[str, tuple[str, ...]]:
@@ -54,7 +54,9 @@ class _Derived(ConfigValues):
     @classmethod
     @cache
     def _inheritance(cls) -> tuple[dict[str, Any], dict[str, list[str]]]:
-        """Returns the values inherited from a default broker, and the configs that inherit each broker attribute."""
+        """Returns two dicts: the values inherited if the broker has only defaults, and the inheriting configs of each
+        broker attribute.
+        """
         plain = BrokerConfig()
         heirs: dict[str, list[str]] = {}
         for name, sources in cls.synonyms().items():

@@ -39,7 +39,7 @@ class ListenerConfig:
     def get_for(self, mechanism: str, name: str) -> Any:
         """Like get(), but prefers the SASL mechanism's override `MECHANISM.CONFIG`.
 
-        Raises ConfigError if that override is invalid, because it is first validated here.
+        Raises ConfigError if the override is invalid. No earlier step validates such overrides.
         """
         own = self.text(f"{mechanism}.{name}")
         if own is None:

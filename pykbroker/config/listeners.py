@@ -33,9 +33,10 @@ def controller_listeners(config: "BrokerConfig") -> list[Endpoint]:
 
 
 def advertised_listeners(config: "BrokerConfig") -> dict[str, tuple[str, int]] | None:
-    """Returns the advertised (host, port) by client listener, or None if advertised.listeners is not set.
+    """Returns the advertised (host, port) of each client listener, or None if advertised.listeners is not set.
 
-    A listener with no entry or no host is omitted. It advertises the address that the client connected to.
+    Omits a listener that has no entry there, or an entry without a host. Such a listener advertises the address that
+    the client connected to.
     """
     if config.advertised_listeners is None:
         return None
@@ -50,7 +51,7 @@ def advertised_endpoints(config: "BrokerConfig") -> list[Endpoint]:
 
 
 def advertised_controllers(config: "BrokerConfig") -> dict[str, tuple[str, int]]:
-    """Returns the (host, port) in advertised.listeners for each controller listener that has a host there."""
+    """Returns the (host, port) of each controller listener for which advertised.listeners gives a host."""
     controllers = controller_listener_names(config)
     told = advertised_endpoints(config)
     return {e.listener: (e.host, e.port) for e in told if e.host and e.listener in controllers}

@@ -1,7 +1,7 @@
-"""The redaction rule of all outputs: logs, error messages, the commands, the page, the HTTP API and the test kit.
+"""Hides secrets in all outputs: logs, error messages, the commands, the web page, the HTTP API and the test kit.
 
-Secret are the values of password settings and of unknown settings, the credentials and the query of a URL, and the
-bytes fields of messages. Responses of the Kafka protocol follow Kafka's own rule, in config/describe.py.
+These count as secrets: the values of password settings and of unknown settings, the credentials and the query of a URL,
+and the bytes fields of messages. Kafka protocol responses follow Kafka's own rule, in config/describe.py.
 """
 
 import re
@@ -15,14 +15,14 @@ HIDDEN = "[hidden]"
 # Kafka has no definition of these settings, but they are known to be harmless.
 _HARMLESS_SETTINGS = frozenset(("super.users", "allow.everyone.if.no.acl.found", "config.providers", "create.topics"))
 _HARMLESS_OF_PROVIDERS = r"config\.providers\.[^.]+\.(class|param\.allowed\.paths|param\.allowlist\.pattern)"
-# All other bytes are hidden, so that the secrets of a future API are too.
+# The bytes fields that may be shown. All other bytes fields are hidden, so a future API cannot leak secrets.
 _HARMLESS_BYTES = frozenset(("metadata", "member_metadata", "assignment", "member_assignment", "user_data", "metrics"))
 _PUNCTUATION = "'\"`:;,.)"
 
 
 def is_secret_setting(name: str) -> bool:
-    """Returns true for an unknown setting too, as Kafka does: it may be a plugin's password, or a misspelled one."""
-    # The definitions are too large to load for --help.
+    """Returns whether a setting's value must be hidden. As in Kafka, an unknown setting may be a password too."""
+    # Imported here, because loading the config definitions would slow down --help.
     from pykbroker.config.definitions import CLIENT_METRICS, GROUP, TOPIC
     from pykbroker.config.known_names import definition_of
     from pykbroker.config.types import PASSWORD
@@ -37,7 +37,7 @@ def redact_setting(name: str, value: str) -> str:
     """Returns the value of a setting as it may be shown."""
     if is_secret_setting(name):
         return HIDDEN
-    # The end of the value is known here, so a URL's password may even contain spaces.
+    # Unlike in a message, the URL ends where the value ends, so its password may even contain spaces.
     start, separator, rest = value.partition("://")
     return start + separator + _redact_url(rest)
 
@@ -65,7 +65,7 @@ def _redact_url(url: str) -> str:
 
 
 def redact_field(field: "FieldSchema", value: Any, name: object) -> Any:
-    """Returns the value of a message's field as it may be shown. `name` is the field "name" next to it, or None."""
+    """Returns a message field's value with secrets hidden. `name` is the value of the sibling field "name", if any."""
     if value is None:
         return None
     if field.type == "bytes":
@@ -77,7 +77,7 @@ def redact_field(field: "FieldSchema", value: Any, name: object) -> Any:
 
 def redacted_json(message: "Message", version: int) -> dict[str, Any]:
     """Returns the JSON form of a message without its secrets."""
-    # Both modules are too large to load at start-up.
+    # Imported here, because loading these modules would slow down startup.
     from pykbroker.protocol.json_form import to_json
     from pykbroker.protocol.schema import schemas
 

@@ -34,7 +34,7 @@ class InvalidValue(ValueError):
 
 
 class InvalidList(InvalidValue):
-    """An invalid list value. Kafka's message for it is only the reason (ConfigDef.ValidList)."""
+    """An invalid list value. As in Kafka, the message has only the reason, without the name (ConfigDef.ValidList)."""
 
     def __init__(self, name: str, value: list[str], reason: str) -> None:
         super().__init__(name, value, reason)

@@ -61,7 +61,7 @@ def check_coordinator_at_start(config: "BrokerConfig") -> None:
 
 
 def _check_order(config: "BrokerConfig", lower: str, higher: str) -> None:
-    """Raises ConfigError if config `lower` exceeds config `higher`. The message starts with the one that was set."""
+    """Raises ConfigError if config `lower` exceeds config `higher`. The message first names the config that was set."""
     low, high = config.get(lower), config.get(higher)
     if higher in config.texts and lower not in config.texts:
         require(low <= high, f"{higher}={high}: must not be less than {lower}={low}")
@@ -139,7 +139,8 @@ def _bounds(kind: str, rest: str) -> tuple[str, str, str]:
 def clamp_intervals(config: "BrokerConfig") -> "BrokerConfig":
     """Returns `config` with each assignment interval clamped to its minimum and maximum.
 
-    pykbroker's default ignores these bounds, and they may have changed since a dynamic value was set.
+    An interval can be out of bounds if it is pykbroker's default, or if the bounds changed after it was set
+    dynamically.
     """
     capped: dict[str, str] = {}
     for kind in _KINDS:

@@ -14,7 +14,7 @@ from pykbroker.protocol.error_codes import ErrorCode
 if TYPE_CHECKING:
     from pykbroker.config.broker_config import BrokerConfig
 
-# Group configs bounded by group.<kind>.min.<rest> and group.<kind>.max.<rest> (where defined), in Kafka's check order.
+# The group configs that a broker config such as group.consumer.min.X or .max.X limits, in the order of Kafka's checks.
 _BOUNDED = (
     "consumer.heartbeat.interval.ms",
     "consumer.session.timeout.ms",

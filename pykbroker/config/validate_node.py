@@ -21,7 +21,7 @@ RACK_AWARE = "org.apache.kafka.common.replica.RackAwareReplicaSelector"
 STANDARD_AUTHORIZER = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
 # ZooKeeper-based authorizers. They have the same ACL model, so the StandardAuthorizer is used instead.
 OLD_AUTHORIZERS = ("kafka.security.authorizer.AclAuthorizer", "kafka.security.auth.SimpleAclAuthorizer")
-# Minimum values. Kafka's definitions allow lower ones, but Kafka then fails at startup.
+# Minimum values of configs. Kafka's validators accept lower values, but Kafka then fails at startup.
 _MINIMUMS = {
     "broker.heartbeat.interval.ms": 1,
     "metadata.log.segment.ms": 1,

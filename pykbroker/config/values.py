@@ -15,7 +15,10 @@ def attribute(name: str) -> str:
 
 
 class ConfigValues:
-    """Typed config values as attributes. The class holds the defaults, and an instance the overrides. Do not mutate."""
+    """Typed config values as read-only attributes.
+
+    Defaults are class attributes, and overrides are set per instance.
+    """
 
     TABLE: ClassVar[Mapping[str, Row]]
     texts: Mapping[str, str]

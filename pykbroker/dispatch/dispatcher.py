@@ -1,4 +1,4 @@
-"""The state that all connections of one node share: its APIs, its quotas and its tap."""
+"""The state that all connections of one node share: the APIs, the quotas and the tap, which records requests."""
 
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING

@@ -41,7 +41,7 @@ def begin_metered(
     frame: memoryview,
     received_at: float,
 ) -> Answer | Later:
-    """Calls `begin`, which is Session.begin, and counts what the request uses."""
+    """Starts a request by calling `begin` (Session.begin), and counts its bytes and time against the quotas."""
     usage = Usage(quotas)
     usage.go_on()
     answer = begin(session, frame, received_at, usage)
@@ -82,7 +82,7 @@ class MeteredRequest:
 
     @property
     def throttle_time(self) -> float:
-        """Seconds after the response in which nothing is read from the client."""
+        """The seconds for which the broker reads nothing from the client after sending the response."""
         return self._usage.throttle_ms / 1000
 
     async def finish(self) -> Answer:
@@ -101,7 +101,7 @@ class MeteredRequest:
 
     @types.coroutine
     def _measured(self, work: Coroutine[Any, Any, Answer]) -> Generator[Any, Any, Answer]:
-        """Awaits `work`, and counts only the time in which it runs."""
+        """Awaits `work`, and counts the time that it runs, but not the time that it waits."""
         usage = self._usage
         sent = None
         while True:

@@ -28,7 +28,7 @@ Answer = bytearray | tuple[list[Any], int] | None
 
 
 class Later(Protocol):
-    """A request whose response is not ready yet. network.connection.Suspended explains the members."""
+    """A request whose response is not ready yet. Its members are documented in network.connection.Suspended."""
 
     @property
     def keeps_frame(self) -> bool: ...
@@ -44,7 +44,7 @@ class Named(Protocol):
 
 
 class Suspended:
-    """A request whose handler has returned a coroutine, which has not started."""
+    """A request whose handler has returned a coroutine. The coroutine does not start until finish() is called."""
 
     __slots__ = ("_api", "_coroutine", "_ctx", "_frame", "_request", "_session", "keeps_frame")
 
@@ -109,7 +109,7 @@ class LargeRequest:
     async def _finish(self) -> Answer:
         api, ctx, frame = self._api, self._ctx, self._frame
         handle = api.handle_large or api.handle
-        messages: list[Any] = []  # the only references to request and response, so that they can be freed in steps
+        messages: list[Any] = []  # holds the only references to the request and response, to free them gradually
         try:
             messages += (await in_thread(partial(api.request_class.decode, frame, ctx.api_version, self._position)))[:1]
             messages.append(await eventually(handle(self._broker, ctx, messages[0])))
@@ -154,7 +154,10 @@ class FirstRequest:
 
 
 def encode_answer(api: ServedApi, ctx: RequestContext, response: Any) -> Answer:
-    """Returns the frame of a response. A bytearray is a whole frame already, except for length and correlation id."""
+    """Returns the frame of a response.
+
+    A bytearray `response` is already encoded, and lacks only its length and correlation id.
+    """
     if isinstance(response, bytearray):
         PREFIX.pack_into(response, 0, len(response) - 4, ctx.correlation_id)
         return response
@@ -185,7 +188,7 @@ def _length(part: Any) -> int:
 def encode_error(
     session: Named, api: ServedApi, ctx: RequestContext, frame: memoryview, request: Any, error: Exception
 ) -> Answer:
-    """Logs the error and returns the error response. Raises MalformedFrame if Kafka has none for this API."""
+    """Logs the error and returns the error response. Raises MalformedFrame if this API has no error response."""
     if isinstance(error, KafkaError):
         LOG.debug("%s from %s: %s", request_name(api, ctx), session.name, error)
         drop_traceback(error)
@@ -221,7 +224,10 @@ def _encode_or_fail(
 def _encode_and_free(
     session: Named, api: ServedApi, ctx: RequestContext, frame: memoryview, messages: list[Any]
 ) -> Answer:
-    """Encodes the response and frees `messages` (request, response). Runs in a thread, so they must not change."""
+    """Encodes the response, then frees `messages` (request, response).
+
+    Runs in a thread: do not modify them meanwhile.
+    """
     answer = _encode_or_fail(session, api, ctx, frame, *messages)
     free_gradually(messages)
     return answer

@@ -81,9 +81,9 @@ class SaslSession(Session):
             if key != ApiKey.SASL_HANDSHAKE and now >= self._ends:
                 raise AuthenticationFailed("its session has ended, and it has not logged in again")
             if key != ApiKey.SASL_HANDSHAKE or not login.may_renew(now):
-                return super().begin(frame, now)  # the handler rejects it
+                return super().begin(frame, now)  # its handler rejects a SaslHandshake that is too early
         elif key == ApiKey.API_VERSIONS and login.step is Step.VERSIONS_OR_HANDSHAKE:
-            self.apis[key].load()  # the next step depends on the response
+            self.apis[key].load()  # load it now, because the response is needed synchronously below
             answer = super().begin(frame, now)
             if isinstance(answer, bytearray) and answer[8:10] == b"\0\0":  # the response's error code is NONE
                 login.step = Step.HANDSHAKE
@@ -136,7 +136,7 @@ class SaslSession(Session):
         return bytearray(_INT32.pack(len(answer)) + answer)
 
     def _take_identity(self) -> None:
-        """Updates the principal. A client that reauthenticates must finish that before any other request."""
+        """Updates the principal. While a client reauthenticates, it may not send any other request."""
         login = self._login
         if login.step is not Step.LOGGED_IN:
             self._ends = NOT_YET

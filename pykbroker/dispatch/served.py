@@ -92,13 +92,14 @@ SERVED: Final[Mapping[ApiKey, str]] = {
     ApiKey.STREAMS_GROUP_TOPOLOGY_DESCRIPTION_UPDATE: "streams_group_topology_description_update",
     ApiKey.UNREGISTER_CONTROLLER: FORWARDED,
 }
-# Always served, but advertised only if the cluster has client metrics subscriptions, because clients that see these
-# APIs call them. Kafka advertises them only if it has a plugin that receives the metrics.
+# The client telemetry APIs. They are always served, but advertised only if the cluster has client metrics
+# subscriptions, because a client calls them as soon as it sees them. Kafka advertises them only if it has a plugin that
+# receives the metrics.
 TELEMETRY: Final[Mapping[ApiKey, str]] = {
     ApiKey.GET_TELEMETRY_SUBSCRIPTIONS: "get_telemetry_subscriptions",
     ApiKey.PUSH_TELEMETRY: "push_telemetry",
 }
-# Kafka advertises Produce 0–2 for old librdkafka, although it rejects them (KIP-896, KAFKA-18659).
+# Kafka rejects Produce versions 0–2, but advertises them because old librdkafka needs that (KIP-896, KAFKA-18659).
 _ADVERTISED_FROM = {ApiKey.PRODUCE: 0}
 
 
@@ -166,7 +167,7 @@ class ServedApi:
         self.response_class: type[Message]
 
     def load(self) -> None:
-        """Imports the messages, the handler and its NEEDS, which would otherwise block the event loop later."""
+        """Imports the message classes, the handler and the modules in its `NEEDS`, so that no import blocks later."""
         messages = import_module(f"pykbroker.protocol.messages.{self.info.module}")
         self.request_class = getattr(messages, f"{self.name}Request")
         self.response_class = getattr(messages, f"{self.name}Response")
@@ -195,7 +196,7 @@ class ServedApi:
 
 
 def _single_variant(broker: Services, response: Any) -> None:
-    """The default `variant` of a handler: each distinct request has a single cached response."""
+    """The default for a handler's `variant` function (see response_cache.py): one cached response per request."""
 
 
 async def _forward(broker: Services, ctx: RequestContext, request: Any) -> Any:

@@ -48,11 +48,12 @@ _INT16 = struct.Struct(">h")
 _ANSWERS = (bytearray, RawResponse, Message)  # what handle_frame returns besides None and coroutines
 
 Serve = Callable[[], Answer | Later]
-Intercept = Callable[["Session", memoryview, float], Answer | Later]  # is called instead of Session.begin
+# A function that the dispatcher calls instead of Session.begin.
+Intercept = Callable[["Session", memoryview, float], Answer | Later]
 
 
 class RequestTap(Protocol):
-    """The dispatcher's view of capture.tap.Tap."""
+    """The methods of capture.tap.Tap, which records requests, that the dispatcher uses."""
 
     def sample(self, session: "Session", frame: memoryview, received_at: float, serve: Serve) -> Answer | Later: ...
     def watch(self, session: "Session", frame: memoryview, received_at: float, serve: Serve) -> Answer | Later: ...
@@ -114,7 +115,7 @@ class Session:
         self._dispatcher = dispatcher
         self.is_intercepted = False  # the interceptor has seen the current request
         self._close_listeners: tuple[Callable[[], None], ...] = ()
-        self.untapped: frozenset[int] = frozenset()  # the APIs that bypass the tap
+        self.untapped: frozenset[int] = frozenset()  # the APIs whose requests the tap does not record
         self.client_id: str | None = None
         self._client_id_bytes = b""
         self._last: tuple[int, int, int] | None = None  # API key, version, correlation id
@@ -125,7 +126,7 @@ class Session:
         self.local_host, self.local_port = local
         self.principal = principal
         self.name = f"connection from {self.client_host}:{self.client_port} on {listener_name}"
-        # A cached response may depend on these and on the request's body.
+        # Together with the request body, these values form the key of a cached response.
         self._who = listener_name, security_protocol, principal, client[0], local
 
     @property
@@ -151,7 +152,7 @@ class Session:
         """Accepts a frame of any size: clients need not authenticate here."""
 
     def admit(self, start: memoryview, size: int) -> None:
-        """Rejects a large frame by its first bytes, before the rest is received. Raises MalformedFrame."""
+        """Checks the first bytes of a large frame before the rest is received. Raises MalformedFrame to reject it."""
         if len(start) < 2:
             return
         (key,) = _INT16.unpack_from(start)
@@ -162,9 +163,9 @@ class Session:
             raise MalformedFrame(f"{api.name} request of {size} bytes, more than {MAX_CONTROL_REQUEST_BYTES}")
 
     def begin(self, frame: memoryview, received_at: float, usage: "Usage | None" = None) -> "Answer | Later":
-        """Starts a request. Returns the response frame, None for no response, or a Later.
+        """Starts a request. Returns the response frame, None for no response, or a `Later` if the response must wait.
 
-        The caller must await a Later's finish() next, in any case, and must close the connection on MalformedFrame.
+        The caller must always await finish() of a `Later` next. On MalformedFrame, it must close the connection.
         """
         if self._dispatcher.has_detour and usage is None:
             if self._dispatcher.intercept is not None and not self.is_intercepted:
@@ -184,7 +185,7 @@ class Session:
             return self._unsupported(api, version, correlation_id, frame)
         self._last = key, version, correlation_id
         if not api.loaded:
-            # Session.begin and not self.begin: a subclass has checked this request already.
+            # Call Session.begin, not self.begin, so that a subclass does not check this request twice.
             return FirstRequest(api, partial(Session.begin, self, frame, received_at, usage))
         if key not in self.untapped and self._dispatcher.tap is not None:
             serve = partial(Session.begin, self, frame, received_at, usage)
@@ -253,7 +254,7 @@ class Session:
         self._close_listeners += (listener,)
 
     def closed(self) -> None:
-        """Notifies the listeners that the connection has closed, so that they release what its client held."""
+        """Calls the close listeners, so that they release the resources that this connection's client held."""
         listeners, self._close_listeners = self._close_listeners, ()
         for listener in listeners:
             listener()

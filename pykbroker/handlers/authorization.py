@@ -47,7 +47,7 @@ def may(
 ) -> bool:
     """Returns whether the operation is allowed.
 
-    A denial is logged only if `is_asked_for`, meaning that the request names the resource.
+    Pass `is_asked_for` as true if the request names the resource. Only then is a denial logged.
     """
     authorizer = node.authorizer
     return authorizer is None or authorizer.authorize(ctx, operation, resource_type, name, is_asked_for=is_asked_for)
@@ -68,7 +68,7 @@ def refusal(resource_type: ResourceType) -> KafkaError:
 def may_cluster(node: Guarded, ctx: RequestContext, operation: AclOperation, *, is_asked_for: bool = False) -> bool:
     """Returns whether the operation is allowed on the cluster.
 
-    By default a denial is not logged, because most callers then check each resource.
+    By default a denial is not logged, because most callers fall back to checking each resource.
     """
     return may(node, ctx, operation, ResourceType.CLUSTER, CLUSTER_NAME, is_asked_for=is_asked_for)
 
@@ -79,7 +79,7 @@ def require_cluster(node: Guarded, ctx: RequestContext, operation: AclOperation)
 
 
 def require_acls(node: Guarded, ctx: RequestContext, operation: AclOperation) -> "StandardAuthorizer":
-    """Authorizes a request that reads or changes ACLs. Raises KafkaError; SECURITY_DISABLED without an authorizer."""
+    """Authorizes a request that reads or changes ACLs. Raises KafkaError, also if no authorizer is configured."""
     if node.authorizer is None:
         raise KafkaError(ErrorCode.SECURITY_DISABLED, "No Authorizer is configured.")
     require_cluster(node, ctx, operation)

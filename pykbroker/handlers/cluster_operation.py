@@ -13,7 +13,7 @@ Handle = Callable[[Any, RequestContext, Any], Any]
 
 
 def guarded(handler: Any) -> Handle:
-    """Returns the module's handle(), wrapped to raise KafkaError(CLUSTER_AUTHORIZATION_FAILED) for denied clients."""
+    """Returns the handler module's handle(), wrapped to raise KafkaError(CLUSTER_AUTHORIZATION_FAILED) on denial."""
     operation: str | None = getattr(handler, "CLUSTER_OPERATION", None)
     handle: Handle = handler.handle
     if operation is None:

@@ -12,7 +12,8 @@ from pykbroker.request import RequestContext
 from pykbroker.services import Services
 
 Endpoint = tuple[int, str, int, str | None]  # node id, host, port, rack
-_RANDOM: Final = Random()  # a private generator, so that an in-process broker leaves the test's global one alone
+# A private generator, so that a broker inside a test does not disturb the state of the global `random`.
+_RANDOM: Final = Random()
 
 
 class Node(NamedTuple):
@@ -84,7 +85,7 @@ def is_reachable(ctx: RequestContext, registration: BrokerRegistration | None) -
 
 
 def offline_replicas(ctx: RequestContext, image: MetadataImage, partition: PartitionImage) -> list[int]:
-    """Returns the replicas whose broker is fenced, unknown or lacks the listener, or whose directory is offline."""
+    """Returns the offline replicas: their broker is fenced, unknown or without this listener, or their disk failed."""
     return [
         replica
         for replica in partition.replicas

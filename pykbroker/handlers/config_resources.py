@@ -52,7 +52,7 @@ def left_over(resources: Sequence[R], done: Container[int]) -> tuple[list[int], 
 async def without_denied(
     node: Guarded, ctx: RequestContext, resources: dict[Key, R], refused: list[tuple[Key, KafkaError]]
 ) -> dict[Key, R]:
-    """Returns the resources that the client may alter. Appends the others to `refused`."""
+    """Returns the resources that the client may alter. Appends the denied resources to `refused`."""
     if node.authorizer is None:
         return resources
     allowed: dict[Key, R] = {}

@@ -27,8 +27,8 @@ _MALFORMED = (
     "This most likely occurs because of a request being malformed by the client library or the message was sent to an "
     "incompatible broker. See the broker logs for more details."
 )
-# Limit on configs per response, not counting the first mention of each topic. A request can repeat a resource or name
-# groups that do not exist, at up to about 300 configs each.
+# The maximum number of configs in a response. It stops requests that repeat a resource or name nonexistent groups, each
+# of which adds up to about 300 configs. The first entry for each topic does not count.
 MAX_ROWS = 200_000
 TURN = 20  # resources described before yielding; takes about 10 ms
 _INT_RANGE = range(-(1 << 31), 1 << 31)
@@ -53,7 +53,7 @@ async def describe_configs(
 ) -> DescribeConfigsResponse:
     results: list[DescribeConfigsResult] = []
     topics: set[str] = set()
-    # Requested keys → configs, shared by all topics that have no overrides.
+    # Caches the result for each set of requested keys. All topics without overrides share it.
     plain: dict[frozenset[str], list[DescribeConfigsResourceResult]] = {}
     rows = 0
     for number, resource in enumerate(request.resources, 1):

@@ -39,7 +39,10 @@ class Node(Guarded, Protocol):
 
 
 def may_ask(ctx: RequestContext) -> bool:
-    """Returns whether the client is authenticated, other than by a token. For an Envelope the broker checked this."""
+    """Returns whether the client has authenticated by some means other than a delegation token.
+
+    For a forwarded request, the forwarding broker has already checked this.
+    """
     if isinstance(ctx.principal, TokenPrincipal) or ctx.security_protocol == "PLAINTEXT":
         return False
     return ctx.security_protocol != "SSL" or ctx.principal != ANONYMOUS

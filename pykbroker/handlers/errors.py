@@ -29,7 +29,7 @@ def error_response(response_class: "type[Message]", request: Any, error: KafkaEr
 def shorten_messages(response: Struct) -> bool:
     """Truncates error messages that are too long for a protocol string. Returns whether any was truncated.
 
-    Kafka fails to send such a response. We send it, because its other entries are still valid.
+    Kafka sends no response in that case. pykbroker does, because the response's other entries are still valid.
     """
     shortened = False
     for field in response.__slots__:

@@ -46,7 +46,7 @@ async def has_hidden(broker: Services, ctx: RequestContext, names: Iterable[str]
 async def hide_unauthorized_groups(
     broker: Services, ctx: RequestContext, groups: list[G], topics: Callable[[G], Iterable[str]], hide: Callable[[G], G]
 ) -> list[G]:
-    """Returns `groups`, with hide(group) replacing each group that uses a topic that the client may not describe."""
+    """Returns `groups`. If the client may not describe one of a group's topics, hide(group) replaces that group."""
     if broker.authorizer is None:
         return groups
     shown: list[G] = []

@@ -1,6 +1,4 @@
-"""Helpers that keep very large requests and responses from stalling the event loop, including through garbage
-collection.
-"""
+"""Helpers that keep very large requests and responses, and their garbage collection, from stalling the event loop."""
 
 import gc
 import threading
@@ -82,7 +80,7 @@ def free_gradually(messages: list[Any]) -> None:
 
 
 def empty(*collections: list[Any] | dict[Any, Any]) -> None:
-    """Empties lists and dicts in small steps, like free_gradually() does for messages."""
+    """Empties lists and dicts in small steps, so that freeing their entries does not hold the GIL for long."""
     for rows in collections:
         while rows:
             if isinstance(rows, list):

@@ -19,8 +19,8 @@ class Throttled(Protocol):
 class Mutations:
     """The mutation quota of one request.
 
-    From version `strict_since`, mutations over the quota are rejected. Older clients do not know that error and are
-    throttled instead.
+    From request version `strict_since`, mutations over the quota fail with THROTTLING_QUOTA_EXCEEDED. Older clients do
+    not know that error, and are throttled instead.
     """
 
     __slots__ = ("_controller", "_ctx", "_quota")
@@ -35,14 +35,17 @@ class Mutations:
             )
 
     def begin(self) -> Charge:
-        """Starts a new attempt, discarding earlier charges, and returns the function that charges partitions."""
+        """Starts a new attempt at the request.
+
+        Returns a function that counts partitions against the quota, from zero.
+        """
         if self._quota is None:
             return free
         self._quota.restart()
         return self._quota.record
 
     def settle(self, response: Throttled) -> None:
-        """Commits the charges of the last attempt and sets the response's throttle time."""
+        """Takes the partitions that the last attempt counted from the quota, and sets the response's throttle time."""
         if self._quota is not None:
             response.throttle_time_ms = self._quota.settle(self._controller.clock.monotonic())
             if self._ctx.usage is not None:

@@ -17,7 +17,8 @@ from typing import Final
 MAX_CACHED_REQUEST_BYTES: Final = 1024
 _MAX_RESPONSE_BYTES: Final = 64 * 1024
 _MAX_CACHE_BYTES: Final = 1024 * 1024  # for all requests and responses of one API
-_TTL_SECONDS: Final = 1.0  # seconds; limits how long other changes, such as this host's addresses, stay unnoticed
+# Maximum age of a cached response. Bounds the delay for changes outside `basis`, such as this host's addresses.
+_TTL_SECONDS: Final = 1.0
 
 
 class ResponseCache:
@@ -43,7 +44,7 @@ class ResponseCache:
         return None if answer is None else answer[:]
 
     def keep(self, question: object, answer: bytearray) -> None:
-        """Caches a response under the basis that was last passed to find()."""
+        """Caches a response. It stays valid for the `basis` value that was last passed to find()."""
         if len(answer) > _MAX_RESPONSE_BYTES:
             return
         self._size += len(answer) + MAX_CACHED_REQUEST_BYTES

@@ -134,7 +134,7 @@ class Acknowledging:
     async def results(self) -> dict[RowKey, KafkaError | None]:
         """Returns each partition's error, or None on success.
 
-        Partitions without acknowledgements are included only if another partition had some.
+        A partition without acknowledgements is listed only if the request acknowledged records in some other partition.
         """
         results: dict[RowKey, KafkaError | None] = dict(self._errors)
         for count, (key, pending) in enumerate(self._pending.items(), 1):

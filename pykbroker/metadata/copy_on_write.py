@@ -1,4 +1,4 @@
-"""A mapping that is copied on its first change only, so that images share what did not change."""
+"""A copy-on-write mapping, which lets successive metadata images share their unchanged parts."""
 
 from collections.abc import Mapping
 from typing import Generic, TypeVar

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 ELR_VERSION = "eligible.leader.replicas.version"
 GROUP_VERSION = "group.version"
-# kraft.version is stored in control records of the metadata log, never among an image's finalized levels.
+# kraft.version is stored in control records of the metadata log. FeaturesImage never contains it.
 KRAFT_VERSION = "kraft.version"
 SHARE_VERSION = "share.version"
 STREAMS_VERSION = "streams.version"

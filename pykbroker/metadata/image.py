@@ -73,7 +73,10 @@ class ConfigsImage:
         data: Mapping[tuple[int, str], Mapping[str, str]],
         known_subscriptions: Mapping[str, Mapping[str, str]] | None = None,
     ) -> None:
-        """`known_subscriptions` is reused from an earlier image. If None, it is computed on first use."""
+        """`known_subscriptions` holds an earlier image's client metrics subscriptions.
+
+        If None, they are found later.
+        """
         self._data = data
         self.known_subscriptions = known_subscriptions
 
@@ -156,15 +159,16 @@ class DelegationTokenImage(NamedTuple):
     expiration_timestamp: int
 
 
-# A quota's entity: (type, name) pairs in order of type; name None is the default entity.
+# A quota's entity: (type, name) pairs, sorted by type. A name of None means the default entity.
 QuotaEntity = tuple[tuple[str, str | None], ...]
 
 
 class MetadataImage(NamedTuple):
-    """`offset` is the last record replayed, `epoch` the raft epoch that wrote it; both -1 when empty.
+    """The cluster metadata at one offset of the metadata log.
 
-    scram: (mechanism, user) → credential. client_quotas: entity → quota name → value.
-    delegation_tokens: token id → token.
+    `offset` and `epoch` are those of the last replayed record, or -1 in an empty image. `scram` maps (mechanism, user)
+    to a credential. `client_quotas` maps an entity to its quota values by name. `delegation_tokens` maps a token id to
+    its token.
     """
 
     cluster_id: str

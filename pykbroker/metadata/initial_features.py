@@ -50,9 +50,10 @@ def parse_levels(texts: Iterable[str]) -> dict[str, int]:
 def initial_levels(
     release: int | None, chosen: Mapping[str, int], *, has_dynamic_quorum: bool, unstable: bool
 ) -> dict[str, int]:
-    """Returns each feature's level in write order, including kraft.version and features at level 0.
+    """Returns each feature's level, in the order in which they are written. Includes kraft.version and level 0.
 
-    `release` is a metadata.version, or None for the highest. `chosen` holds the user's levels. Raises InvalidFeature.
+    `release` is a metadata.version, or None for the highest. `chosen` holds the levels that the user gave. Raises
+    InvalidFeature.
     """
     for name in chosen:
         if name not in FEATURES and name != METADATA_VERSION:

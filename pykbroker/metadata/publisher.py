@@ -10,7 +10,8 @@ from pykbroker.metadata.delta import MetadataDelta, full_delta
 from pykbroker.metadata.image import MetadataImage
 
 logger = getLogger(__name__)
-# A subscriber's steps. Each yields None, or a slow function that must run, usually in a thread, before the next step.
+# The steps of a subscriber's update. A step yields None, or a slow function. That function must run, usually in a
+# thread, before the next step.
 Steps: TypeAlias = Iterator[Callable[[], None] | None]
 
 
@@ -67,7 +68,7 @@ class MetadataPublisher:
         return self._image
 
     def subscribe(self, subscriber: Subscriber) -> None:
-        """Adds a subscriber. It first gets the current image as a full delta, after any queued updates."""
+        """Adds a subscriber. After any queued updates, it receives the whole current image as its first delta."""
         self._add(self._join(subscriber))
 
     def publish(self, delta: MetadataDelta, image: MetadataImage) -> None:

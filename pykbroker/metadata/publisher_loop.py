@@ -11,7 +11,7 @@ TIME_SLICE_SECONDS = 0.01
 
 
 class PublisherLoop:
-    """Drives a MetadataPublisher. publish() works for up to TIME_SLICE_SECONDS, and this task does the rest."""
+    """Drives a MetadataPublisher. publish() delivers for up to TIME_SLICE_SECONDS, and run() delivers the rest."""
 
     def __init__(self, publisher: MetadataPublisher, clock: Clock) -> None:
         self._publisher = publisher

@@ -1,4 +1,4 @@
-"""Records → registrations of brokers and controllers (BrokerRegistration, ControllerRegistration)."""
+"""Builds the registrations of brokers and controllers from records (BrokerRegistration, ControllerRegistration)."""
 
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, Protocol
@@ -78,8 +78,8 @@ def has_online_directory(broker: BrokerRegistration, partition: "PartitionImage"
         return True
     if directory == DIRECTORY_LOST:
         return False
-    # A broker registered before 3.7-IV2 lists no directories. All count as online, or it would have halted
-    # (KAFKA-16162).
+    # A broker that registered before 3.7-IV2 lists no directories. Its directories all count as online, because such a
+    # broker halts when a directory fails (KAFKA-16162).
     return not broker.directories or directory in broker.directories
 
 

@@ -13,8 +13,8 @@ RECOVERING = 1
 class PartitionImage(NamedTuple):
     """The state of one partition as decided by the controller (PartitionRegistration).
 
-    `directories` is parallel to `replicas`; all DIRECTORY_MIGRATING below metadata.version 3.7-IV2.
-    `elr` and `last_known_elr` are the eligible leader replicas of KIP-966.
+    `directories` holds the log directory of each entry in `replicas`. Below metadata.version 3.7-IV2, every directory
+    is DIRECTORY_MIGRATING. `elr` and `last_known_elr` are the eligible leader replicas of KIP-966.
     """
 
     replicas: tuple[int, ...]

@@ -36,8 +36,8 @@ from pykbroker.observability.metrics import NetworkMetrics
 from pykbroker.observability.repeats import once
 
 LOG = logging.getLogger("pykbroker.network")
-FLUSH_AT = 256 * 1024  # buffered response bytes that end a turn early; file regions do not count
-MAX_REASON_LENGTH = 500  # characters logged of the reason for closing a connection
+FLUSH_AT = 256 * 1024  # a connection's turn ends once this many response bytes are buffered, excluding files
+MAX_REASON_LENGTH = 500  # the logged reason for closing a connection is cut to this many characters
 SLOW = 0.05  # seconds; requests that block the event loop for longer are reported
 
 READING, HANDLING, WAITING, WRITING, MUTED = range(5)
@@ -119,7 +119,7 @@ class SharedState:
 
 
 class Connection:
-    """A client connection. The sweep reads `state` and `last_active` (seconds) to decide whether to close it."""
+    """A client connection. sweep.py reads `state` and `last_active` (in seconds) to decide whether to close it."""
 
     __slots__ = (
         "_begun",
@@ -151,7 +151,7 @@ class Connection:
         self._writer = ResponseWriter(transport)
         self._scope = trio.CancelScope()
         self._seat: ConnectionSlot | None = None
-        # State that a turn hands to the connection's task: a delayed request, a wait for memory, more input, EOF.
+        # What take_turn() leaves for the connection's task: a delayed request, a wait for memory, more input or EOF.
         self._begun: Suspended | None = None
         self._granted: trio.Event | None = None
         self._has_more = False
@@ -227,7 +227,7 @@ class Connection:
                 LOG.debug("Closed %s: %s", self.name, self.why_closed)
             if loop is not None and self._seat is not None:
                 loop.leave(self._seat)
-                self._seat = None  # breaks the reference cycle between seat and connection
+                self._seat = None  # breaks the reference cycle with the turn loop's ConnectionSlot
             self._buffer.close(self._shared.clock.monotonic())
             self._transport.close()
             self._session.closed()
@@ -273,7 +273,8 @@ class Connection:
     async def _take_turns(self) -> None:
         """Serves the connection when there is no turn loop. Trio's scheduler decides which task runs between turns."""
         while True:
-            monotonic = self._shared.clock.monotonic  # SystemClock replaces it when time jumps
+            # Read it each time, because SystemClock replaces this function when time jumps.
+            monotonic = self._shared.clock.monotonic
             began = monotonic()
             state = self.take_turn(began)
             self.held_the_loop(monotonic() - began)
@@ -361,7 +362,7 @@ class Connection:
             buffer.grow()
             return True
         self._granted = trio.Event()
-        # A method of `self` here would form a reference cycle, keeping closed connections until garbage collection.
+        # Do not use a method of `self`: the reference cycle would keep closed connections in memory.
         claim.wake = self._granted.set
         self._has_more = True
         return False
@@ -402,7 +403,7 @@ class Connection:
 
     @types.coroutine
     def _watched(self, work: Coroutine[Any, Any, T]) -> Generator[Any, Any, T]:
-        """Awaits `work` and charges the time of each of its steps to this connection."""
+        """Awaits `work`, and adds the time that it runs to this connection's usage, for fair scheduling."""
         monotonic = self._shared.clock.monotonic
         sent = None
         while True:
@@ -434,7 +435,7 @@ class Connection:
             unread.remove(self)
 
     def _tell_malformed(self, error: MalformedFrame) -> None:
-        """Logs a malformed frame, at DEBUG if a `why` rule will report the cause. Controllers have no such rules."""
+        """Logs a malformed frame. Uses DEBUG if a diagnostic rule will report the cause, which controllers never do."""
         start = bytes(self._buffer.peek()[:8]) if isinstance(error, FrameTooLarge) else b""
         is_noted = JOURNAL.get() is not None if isinstance(error, VersionRemoved) else self._note_mistake(start)
         level = logging.DEBUG if is_noted else logging.INFO
@@ -445,7 +446,7 @@ class Connection:
             LOG.log(level, "Closed %s: %s", self.name, reason, extra=once(self._session.client_host, reason))
 
     def _note_mistake(self, start: bytes) -> bool:
-        """Records a wrong-protocol event for the `why` rules if `start` shows one. Returns whether it did."""
+        """Returns whether the first bytes, `start`, are of a wrong protocol. If so, notifies the diagnostic rules."""
         if JOURNAL.get() is None or (mistake := guess_mistake(self._session.caller, start)) is None:
             return False
         note(mistake)

@@ -1,8 +1,8 @@
 """Sends a slice of a segment file as part of a response, with sendfile or pread.
 
 sendfile avoids a copy but needs its own system call. pread copies the bytes, but they can be sent together with the
-headers. tools/bench measures the threshold. A thread reads data that is not in the page cache, so that the event loop
-does not block on the disk.
+headers. tools/bench measures the size from which sendfile is faster. Data that is not in the page cache is read in a
+thread, so that the event loop does not block on the disk.
 """
 
 from collections.abc import Awaitable, Callable

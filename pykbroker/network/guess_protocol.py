@@ -26,7 +26,8 @@ def guess_mistake(caller: Caller, start: bytes) -> SpokeHttp | SpokeTls | SpokeP
         return SpokeHttp(caller)
     if not caller.security_protocol.endswith("SSL"):
         return SpokeTls(caller) if protocol.startswith("TLS") else None
-    if len(start) < _REQUEST.size or start[0]:  # no TLS record begins with 0, and every request below 16 MiB does
+    # A TLS record never begins with a zero byte, whereas every Kafka request below 16 MiB does.
+    if len(start) < _REQUEST.size or start[0]:
         return None
     size, key, version, _, length = _REQUEST.unpack_from(start)
     if key not in API_TABLE or version < 0 or not -1 <= length <= size - 10:

@@ -14,7 +14,7 @@ def has_names(text: str) -> bool:
 
 
 def by_address(text: str) -> dict[str, int]:
-    """Returns the limits by IP address, expanding each name to all its addresses. Raises BindError if it has none."""
+    """Returns the limits by IP address, for all addresses of each name. Raises BindError if a name does not resolve."""
     found = {}
     for host, count in parse_overrides(text).items():
         try:

@@ -1,4 +1,4 @@
-"""Accepts connections on the addresses of one Kafka listener, a task for each. Kafka: Acceptor (SocketServer)."""
+"""Accepts the connections of one Kafka listener, and starts a task for each. Kafka: Acceptor (SocketServer)."""
 
 import errno
 import logging
@@ -20,11 +20,11 @@ from pykbroker.system import ports
 
 LOG = logging.getLogger("pykbroker.network")
 BACKLOG = 1024  # minimum listen backlog; the kernel caps it at somaxconn
-_BURST = 64  # connections accepted between two checkpoints
+_BURST = 64  # connections accepted before yielding to other tasks
 _OUT_OF_RESOURCES = frozenset((errno.EMFILE, errno.ENFILE, errno.ENOBUFS, errno.ENOMEM))
 _NO_SUCH_FAMILY = frozenset((errno.EADDRNOTAVAIL, errno.EAFNOSUPPORT))  # the machine has no IPv6
 _ATTEMPTS = 100  # attempts to find a port that is free on all addresses of a host name
-_RETRY_AFTER = 0.1  # seconds, when the process has no file descriptors left
+_RETRY_AFTER = 0.1  # seconds before accepting again when the process has no file descriptors left
 
 
 class Address(NamedTuple):

@@ -1,8 +1,8 @@
 """Limits the total size of the request buffers of all connections. Sans-I/O. KIP-72.
 
-A connection reserves memory here before it enlarges its buffer. It is not read while it waits, so TCP slows its client
-down. To guarantee progress, one claim at a time may exceed the limit. If that client stalls in the middle of a frame,
-to_close() selects a connection to close.
+A connection reserves memory here before it enlarges its buffer. While it waits for memory, its socket is not read, so
+TCP slows the client down. To guarantee progress, one connection at a time may exceed the limit. If its client stalls in
+the middle of a frame, to_close() selects a connection to close.
 """
 
 from collections import deque
@@ -12,7 +12,8 @@ from pykbroker.network.buffer_pool import SMALL
 from pykbroker.verify import check
 
 DEFAULT_LIMIT = 256 * 1024 * 1024  # used if queued.max.request.bytes is unlimited, which is the default
-MEMORY_WAIT_TIMEOUT = 10.0  # seconds of waiting for memory before the oldest incomplete frame's connection is closed
+# If a connection waits this many seconds for memory, the connection with the oldest incomplete frame is closed.
+MEMORY_WAIT_TIMEOUT = 10.0
 
 
 class Claim:
@@ -33,7 +34,7 @@ class Claim:
 
 
 class MemoryBudget:
-    """Keeps the sum of all claims within `limit` bytes, except for one overdrawn claim and for hold()."""
+    """Keeps the sum of all claims within `limit` bytes. One claim at a time may exceed it, and so may hold()."""
 
     def __init__(self, limit: int = DEFAULT_LIMIT) -> None:
         self.limit = limit
@@ -52,7 +53,8 @@ class MemoryBudget:
     def take(self, claim: Claim, size: int, now: float) -> bool:
         """Grants `size` more bytes and returns True, or queues the claim and returns False. See Claim.wake."""
         check(claim.waiting_for == 0, "a claim waits for one grant at a time")
-        if self.has_room(size) or self._overdrawn is claim:  # the overdrawn claim may grow until its frame is complete
+        # A claim that is already over the limit may keep growing until its frame is complete.
+        if self.has_room(size) or self._overdrawn is claim:
             self._grant(claim, size, now)
             return True
         claim.waiting_for = size
@@ -81,7 +83,7 @@ class MemoryBudget:
         self._after_shrinking(claim, now)
 
     def to_close(self, now: float) -> Claim | None:
-        """Returns the claim to close because others have waited for MEMORY_WAIT_TIMEOUT, or None."""
+        """Returns the claim whose connection must close once another claim has waited MEMORY_WAIT_TIMEOUT, or None."""
         if not self._queue or now - self._queue[0].waiting_since < MEMORY_WAIT_TIMEOUT:
             return None
         large = (claim for claim in self._holders if claim.held > SMALL and now - claim.since >= MEMORY_WAIT_TIMEOUT)

@@ -88,7 +88,7 @@ class SocketChannel:
 
     async def send_frame(self, api_key: int, version: int, body: bytes, *, timeout: float) -> memoryview:
         try:
-            self._turn.acquire_nowait()  # avoids a task switch when uncontended, as it is for fetchers
+            self._turn.acquire_nowait()  # avoids a task switch if the lock is free, as it is for replica fetchers
         except trio.WouldBlock:
             await self._turn.acquire()
         try:
@@ -168,7 +168,7 @@ class SocketChannel:
 
     async def _receive(self, transport: Transport) -> memoryview:
         """Receives a frame and returns a view of it without the length prefix. Raises MalformedFrame, OSError."""
-        if VERIFY:  # overwrite the previous response to expose use of a stale view
+        if VERIFY:  # Overwrite the previous response, so that tests notice code that still uses it.
             self._buffer[:] = b"\xdd" * len(self._buffer)
         await transport.wait_readable()
         have = await _receive_at_least(transport, self._buffer, 0, 4)

@@ -28,7 +28,7 @@ LOG = logging.getLogger("pykbroker.network")
 
 
 class Login(NamedTuple):
-    """The client-side security settings for one listener. `tls` is None without TLS, `mechanism` without SASL."""
+    """The client-side security settings for one listener. `tls` or `mechanism` is None if TLS or SASL is not used."""
 
     tls: ssl.SSLContext | None
     mechanism: str | None

@@ -13,7 +13,7 @@ from pykbroker.network.memory_budget import Claim, MemoryBudget
 from pykbroker.verify import ENABLED as VERIFY
 
 _INT32 = Struct(">i")
-_MAX_COPIED_BYTES = 16 * 1024  # an idle connection copies a partial frame up to this size and releases its buffer
+_MAX_COPIED_BYTES = 16 * 1024  # an idle connection copies a partial frame this small out of its pooled buffer
 _GROWTH = 4
 LEARNED_LIMIT = 2 * 1024 * 1024  # the largest buffer allocated in advance, based on the previous frame
 
@@ -21,7 +21,8 @@ LEARNED_LIMIT = 2 * 1024 * 1024  # the largest buffer allocated in advance, base
 class ReceiveBuffer:
     """A connection's receive buffer.
 
-    Call order: growth() → claim → grow(); space() → recv_into → received(n); next_frame() until None; settle(); park().
+    Call growth(), claim that many bytes from the budget, and call grow(). Receive into space() and call received().
+    Then call next_frame() until it returns None, followed by settle() and park().
     """
 
     __slots__ = ("_budget", "_claim", "_last_large", "_max_frame", "_pool", "_rest", "_view", "end", "needed", "start")
@@ -36,7 +37,7 @@ class ReceiveBuffer:
         self._last_large = 0  # length of the last large frame with its prefix, used to predict the next one
         self.start = 0
         self.end = 0
-        self.needed = 0  # length of the incomplete frame at `start` with its prefix, 0: not known yet
+        self.needed = 0  # length of the incomplete frame at `start`, including its prefix, or 0 if not known yet
 
     @property
     def pending(self) -> int:
@@ -96,13 +97,13 @@ class ReceiveBuffer:
         return view[start + 4 : stop]
 
     def lend_back(self, now: float) -> None:
-        """Releases the buffer while a response is delayed, unless many unhandled bytes remain in it."""
+        """Releases the buffer while a response is delayed, unless it still holds many bytes of later requests."""
         left = self.end - self.start
         if not left:
             self.settle(now)
         elif left <= _MAX_COPIED_BYTES:
             self._swap(memoryview(bytearray(left)))
-            if self._claim.held:  # otherwise the next large frame would seem to have its memory already
+            if self._claim.held:  # a leftover claim would let the next large frame skip the memory budget
                 self._budget.release(self._claim, now)
 
     def settle(self, now: float) -> None:
@@ -112,7 +113,8 @@ class ReceiveBuffer:
             return
         left = self.end - self.start
         if VERIFY:
-            view[: self.start] = b"\xdd" * self.start  # overwrite handled frames to expose use of a stale view
+            # Overwrite the handled frames, so that tests notice code that still uses them.
+            view[: self.start] = b"\xdd" * self.start
         if left:
             if len(view) < SMALL:
                 self._swap(self._pool.take(SMALL))
@@ -128,10 +130,7 @@ class ReceiveBuffer:
                 self._budget.release(self._claim, now)
 
     def park(self, now: float) -> None:
-        """Charges an incomplete frame to the budget before the connection idles.
-
-        Copies a small one out of the buffer.
-        """
+        """Prepares for idling: counts an incomplete frame against the budget, or copies it out if it is small."""
         view = self._view
         if view is None:
             return

@@ -48,7 +48,7 @@ class BoundListener:
 
     @property
     def is_exposed(self) -> bool:
-        """Whether other machines may reach it."""
+        """Whether other machines may be able to reach this listener."""
         return any(not is_loopback(one.getsockname()[0]) for one in self.sockets)
 
     def warn_of_exposure(self) -> None:
@@ -237,8 +237,8 @@ def _open_tls(factory: "SslFactory") -> Callable[[socket.socket], Transport]:
 def _size_buffers(listening: "Sequence[socket.socket]", config: "BrokerConfig") -> None:
     """Sets the buffer sizes of the listening sockets, which accepted connections inherit.
 
-    Kafka's default size is ignored, because nearly every server.properties contains it. The kernel's auto-tuning makes
-    large requests up to twice as fast.
+    A size equal to Kafka's default counts as unset, because nearly every server.properties contains it. The kernel then
+    tunes the size itself, which makes large requests up to twice as fast.
     """
     for name, option in _BUFFERS.items():
         size = config.get(name)

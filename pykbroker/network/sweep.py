@@ -46,7 +46,10 @@ class Sweep:
             self.once(now)
 
     def _leave_out_advance(self, advanced_seconds: float, now: float) -> float:
-        """Returns the seconds that a test has advanced the clock since the last sweep, which are not idle time."""
+        """Returns the seconds by which a test has advanced the clock since the last sweep.
+
+        They do not count as idle.
+        """
         jump, self._advanced_seconds = advanced_seconds - self._advanced_seconds, advanced_seconds
         for connection in self._connections:
             connection.last_active = min(connection.last_active + jump, now)

@@ -17,11 +17,12 @@ from pykbroker.network.file_region import FileCutShort, FileRegion, read_piece
 from pykbroker.network.transport import Bytes, set_options
 
 _HEADER: Final = 5  # bytes in a TLS record header: type, version, length
-_START: Final = 256  # bytes that hold the header of a request sent without TLS
+_START: Final = 256  # first bytes kept, enough for the header of a Kafka request that was sent without TLS
 _RECORD: Final = 16 * 1024  # maximum payload bytes of a TLS record
 _MAX_FEED_BYTES: Final = 32 * 1024  # bytes passed to OpenSSL at a time, because its buffers never shrink
 _OVERHEAD: Final = 256  # bytes that encryption may add to a record
-_GROUP: Final = 32  # records passed to OpenSSL at a time; also the limit for records without data
+# Records passed to OpenSSL at a time. It also limits how many records without application data are read in a row.
+_GROUP: Final = 32
 # Bytes to encrypt (about 0.1 ms) before other tasks run. Also the read size for file regions.
 _MAX_TURN_BYTES: Final = 256 * 1024
 _PIECES_OF_A_FILE: Final = 4  # reads of a file region between yields to the event loop, even for a fast client
@@ -30,8 +31,8 @@ _PIECES_OF_A_FILE: Final = 4  # reads of a file region between yields to the eve
 class TlsWork:
     """State shared by the TLS connections of a listener.
 
-    The lock `turn` lets other tasks run before each handshake step. A step takes a millisecond, and thousands may be
-    pending.
+    Each handshake step takes the lock `turn`, so that other tasks run between steps. A step takes a millisecond, and
+    thousands of steps may be pending.
     """
 
     __slots__ = ("received", "turn")
@@ -97,7 +98,8 @@ class TlsTransport:
 
         Raises AuthenticationFailed, OSError, trio.ClosedResourceError.
         """
-        start = await self._receive_more() if self._tls.server_side else b""  # saves memory if no data comes
+        # A server waits for the first bytes before it starts OpenSSL's handshake, so silent clients use less memory.
+        start = await self._receive_more() if self._tls.server_side else b""
         while True:
             is_done = await self._take_step(start)
             while self._outgoing.pending or self._sealed:

@@ -1,10 +1,9 @@
 """Serves all connections from one task, because waking a task per connection costs as much as a tiny request.
 
-Each pass gives a turn (turns.py) to the connections with input, sends their responses and lets other tasks run. A
-connection's own task wakes only when it has to wait for something.
-
-The loop has its own edge-triggered epoll for reads, because Trio re-arms a socket for every wait. Writes wait through
-Trio. Without epoll (outside Linux), each connection is served by its own task.
+In each pass, the loop gives each connection with input a turn to handle its requests (see turns.py). It then sends the
+responses and lets other tasks run. A connection's own task wakes only when it has to wait for something. The loop has
+its own edge-triggered epoll for reads, because Trio re-arms a socket for every wait. Writes wait through Trio. Without
+epoll (outside Linux), each connection is served by its own task.
 """
 
 from typing import TYPE_CHECKING, Any, Final, Protocol
@@ -20,7 +19,7 @@ if TYPE_CHECKING:
     from pykbroker.system.epoll import Epoll
 
 _MAX_EVENTS = 1024  # maximum epoll events per pass
-# Seconds to keep polling for requests before yielding. A round trip through Trio costs as much as one or two requests.
+# Seconds to keep polling for requests before yielding to Trio. Yielding costs as much as one or two requests.
 _POLL_AGAIN_SECONDS: Final = 0.0003
 
 # Results of a turn. IDLE: all input is handled. MORE: the time slice ran out. WAITS: the task must take over.
@@ -83,7 +82,7 @@ class TurnLoop:
 
     @property
     def newcomers(self) -> int:
-        """Clients that have sent something and not had a turn yet."""
+        """The number of clients that have sent data but have not been served yet."""
         return self._turns.newcomers
 
     def join(self, client: Client) -> ConnectionSlot:
@@ -124,10 +123,10 @@ class TurnLoop:
                 try:
                     await trio.lowlevel.wait_readable(own)
                 except trio.ClosedResourceError:
-                    pass  # _ask() woke it
+                    pass  # _ask() raises this error on purpose, to wake the loop
                 self._is_asleep = False
             ends = self._clock.monotonic() + _POLL_AGAIN_SECONDS
-            # Poll again only after several requests. After a single one, another is rarely ready.
+            # Poll again only if several connections were served. With a single one, a new request is rarely ready yet.
             while self._give_turns() > 1 and self._clock.monotonic() < ends:
                 pass
 

@@ -1,8 +1,8 @@
 """Fair scheduling of connections: the one that used the least time recently is served next. Sans-I/O.
 
-A turn, and likewise a pass of turns, ends after the request during which SLICE runs out. Then the responses are sent
-and other tasks run. A client therefore waits for at most one pass and one other request, under any load. Kafka uses
-threads and leaves this to the OS.
+A turn serves one connection, and a pass is a series of turns. Each ends when SLICE seconds are over and the current
+request is done. After a pass, the responses are sent and other tasks run. A client therefore waits for at most one pass
+and one other request, under any load. Kafka uses threads and leaves scheduling to the OS.
 """
 
 from math import log2
@@ -11,7 +11,7 @@ from typing import Final, Generic, TypeVar
 
 # The time slice in seconds. A pass has about 50 µs of overhead, and a client waits for at most two passes.
 SLICE: Final = 0.003
-HALF_LIFE: Final = 0.5  # seconds after which the time that a connection used counts half
+HALF_LIFE: Final = 0.5  # half-life, in seconds, of a connection's recorded usage
 # The minimum usage of a connection in seconds, so that new connections do not overtake long-waiting ones.
 _MIN_SECONDS: Final = 0.0005
 _FIRST_STEP: Final = 0.0002  # initial estimate, in seconds, for one step of a connection's task
@@ -21,8 +21,8 @@ _MAX_LOG2_SECONDS: Final = 8.0  # caps log2 of the usage in seconds; reached onl
 class Account:
     """The event loop time that one connection has used, with exponential decay.
 
-    `last_turn` and `last_step` are the durations of its latest turn and of the latest step of its task. `rank` is log2
-    of the usage plus the half-lives elapsed on the clock, so decay changes neither ranks nor the queue order.
+    `last_turn` and `last_step` are the durations of its latest turn and of the latest step of its task. `rank` is
+    log2(usage) + now / HALF_LIFE. That sum stays constant as the usage decays, so the queue never needs reordering.
     """
 
     __slots__ = ("last_step", "last_turn", "rank")
@@ -85,7 +85,11 @@ class Turns(Generic[T]):
         return self._waiting.pop()
 
     def took(self, who: T, seconds: float, now: float, goes_on: bool = False) -> None:
-        """Records a finished turn. If the connection's task `goes_on`, its expected time is deducted from this pass."""
+        """Records a finished turn.
+
+        `goes_on` means that the connection's own task continues the work. This pass is then shortened by the time that
+        the task is expected to take.
+        """
         if goes_on:
             self._pass_ends -= who.last_step
         who.last_turn = seconds

@@ -28,7 +28,10 @@ class UnreadResponses:
         self._held: dict[Reader, int] = {}  # longest-waiting connection first
 
     def add(self, reader: Reader, size: int) -> None:
-        """Adds an unsent response and closes other connections while over the limit. A single one may exceed it."""
+        """Tracks an unsent response.
+
+        Closes other connections until the total is within the limit or only this one is left.
+        """
         self._held[reader] = size
         self.size += size
         while self.size > self.limit and len(self._held) > 1:

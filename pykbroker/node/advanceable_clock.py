@@ -22,10 +22,10 @@ class _Append(NamedTuple):
 
 
 class AdvanceableClock(trio.abc.Clock):
-    """The clock of a kit's brokers and of their event loop.
+    """The clock of a test kit's brokers and of their event loop.
 
-    Clients give their records the machine's time. To compute a record's age, the clock remembers how far it had been
-    advanced at each append.
+    Clients stamp their records with the machine's time, which does not advance. To compute a record's age, the clock
+    therefore remembers how far it had been advanced at each append.
     """
 
     def __init__(self) -> None:
@@ -50,7 +50,7 @@ class AdvanceableClock(trio.abc.Clock):
 
     def note_append(self, topic_id: Uuid, partition: int, end_offset: int) -> None:
         appends = self._appends.setdefault((topic_id, partition), [])
-        # One entry covers all appends before the first advance. A truncated log reuses its offsets.
+        # Until the first advance, one entry is enough. Also drop entries for offsets that a truncation has removed.
         while appends and (not self.advanced_seconds or appends[-1].end_offset >= end_offset):
             appends.pop()
         appends.append(_Append(end_offset, round(self.advanced_seconds * 1000), self.wall_ms()))
@@ -60,7 +60,7 @@ class AdvanceableClock(trio.abc.Clock):
         at = bisect_right(appends, offset, key=lambda append: append.end_offset)
         if at == len(appends):
             return timestamp
-        # The arrival time is the limit, because timestamps that the broker assigned already include the advance.
+        # Cap the result at the arrival time, because a timestamp that the broker assigned is already advanced.
         return max(timestamp, min(timestamp + appends[at].advanced_ms, appends[at].wall_ms))
 
     # trio.abc.Clock
@@ -76,7 +76,7 @@ class AdvanceableClock(trio.abc.Clock):
 
 
 class ProcessClock(AdvanceableClock):
-    """Advances SystemClock and the loop's clock. Used for a broker that was started without a kit."""
+    """Advances SystemClock and the event loop's clock. Used for a broker that was not started by the test kit."""
 
     def __init__(self, loop: "LoopClock") -> None:
         super().__init__()

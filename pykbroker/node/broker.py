@@ -277,7 +277,7 @@ class Broker:
         return None if broker is None or broker.fenced else self._reachable(broker)
 
     def _reachable(self, broker: "BrokerRegistration") -> Endpoint | None:
-        """Returns a broker's inter-broker endpoint, with localhost for this machine's name, which may not resolve."""
+        """Returns a broker's inter-broker endpoint. This machine's name may not resolve, so it becomes localhost."""
         endpoint = broker.endpoint(inter_broker_listener(self._static))
         if endpoint is not None and endpoint.host == self._host_name:
             return endpoint._replace(host="localhost")
@@ -332,7 +332,7 @@ class Broker:
     def _on_directory_failure(self, path: str) -> None:
         self.replicas.on_directory_failure(path)
         if self._lifecycle is None:
-            return  # called from the thread that loads or closes the logs
+            return  # the logs are still loading or already closing, in another thread
         failed = [directory.id for directory in self.logs.directories if directory.path == path]
         if path == self._shared.metadata_directory.path:
             self._fail(f"the directory of the metadata log, {path}, has failed")
@@ -463,7 +463,7 @@ class Broker:
             await self._publishing.settled()
 
     async def _live(self, part: Callable[[], Awaitable[None]]) -> None:
-        """Runs a lifecycle step, and stops the broker on KafkaError, such as when another has taken its id."""
+        """Runs a lifecycle step. Stops the broker on KafkaError, for example if another broker has taken its id."""
         try:
             await part()
         except KafkaError as error:
@@ -546,7 +546,7 @@ class Broker:
     def _follow_metadata(self) -> None:
         """Subscribes the components to metadata.
 
-        Replicas come first, because an elected coordinator appends immediately.
+        Replicas come first, because a new coordinator appends to its replica immediately.
         """
         self._shared.publisher.subscribe(self.replicas)
         self._shared.publisher.subscribe(self.replicas.directories)
@@ -576,7 +576,7 @@ class Broker:
         )
 
     def _registered_endpoints(self) -> list[Endpoint]:
-        """Returns the endpoints to register with the controller. Clients get theirs from endpoint_for()."""
+        """Returns the endpoints to register with the controller. The addresses for clients come from endpoint_for()."""
         advertised = self._advertised or {}
         endpoints = []
         for bound in self._bound:

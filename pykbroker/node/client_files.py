@@ -70,7 +70,7 @@ def write_all(secured: Secured, addresses: str) -> list[str]:
 
 
 def _suits_kcat(secured: Secured, addresses: str) -> bool:
-    """Returns whether kcat would read the credentials from a file unchanged. Its format has no way to quote."""
+    """Returns whether kcat would read the credentials correctly from its config file, which has no quoting."""
     return not any(
         "\\:" in value or "\\=" in value or len(f"{name}={value}".encode()) > _MAX_KCAT_LINE_BYTES
         for name, value in librdkafka(secured, addresses).items()
@@ -146,7 +146,7 @@ def to_paste(secured: Secured, addresses: str) -> list[str]:
 
 
 def _login(secured: Secured, user: str | None = None) -> tuple[str, str, str] | None:
-    """Returns (SASL mechanism, user, password), or None without users. Without TLS, SCRAM protects the password."""
+    """Returns (SASL mechanism, user, password), or None if there are no users. Without TLS, it chooses SCRAM."""
     name = next(iter(secured.users), None) if user is None else user
     return None if name is None else ("PLAIN" if secured.has_tls else "SCRAM-SHA-256", name, secured.users[name])
 

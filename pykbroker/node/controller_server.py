@@ -85,8 +85,8 @@ class ControllerServer:
     def _folds_names(self) -> bool:
         """Returns whether any data directory is case-insensitive. The controller checks this when it creates topics.
 
-        Other brokers are assumed to have the same kind of file system. Otherwise they reject a colliding name
-        themselves.
+        Other brokers are assumed to have the same kind of file system. If only another broker's is case-insensitive,
+        that broker rejects a colliding topic name itself.
         """
         if self._is_folding is None:
             paths = {self._shared.metadata_directory.path, *(each.path for each in self._shared.logs.directories)}
@@ -152,9 +152,9 @@ class ControllerServer:
         self._stopped.set()
 
     async def finish_shutdown(self) -> None:
-        """Waits until the active brokers have fetched all metadata, including that this broker is fenced.
+        """Waits until the active brokers have fetched all metadata, including the record that fences this broker.
 
-        They could not learn it later, while the only controller is down.
+        After this node stops, the cluster has no controller from which they could fetch that record.
         """
         if self._server is None:
             return

@@ -6,7 +6,7 @@ import trio
 
 from pykbroker.clock import SystemClock
 
-# The most seconds that one event loop iteration may count. Any more is treated as a suspension of the process.
+# If one event loop iteration takes more than this many seconds, the process is assumed to have been suspended.
 MAX_ITERATION_SECONDS = 1.0
 
 
@@ -31,7 +31,7 @@ class LoopClock(trio.abc.Clock):
         return now
 
     def expect_jump(self, seconds: float) -> None:
-        """Announces that a test advances the clock by `seconds`, so that this is not taken for a suspension."""
+        """Announces that a test advances the clock by `seconds`, so that the jump is not mistaken for a suspension."""
         self._asked_at += seconds
 
     def _after_a_pause(self, now: float) -> float:

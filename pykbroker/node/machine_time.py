@@ -9,7 +9,7 @@ from contextlib import contextmanager
 
 class Machine:
     def __init__(self) -> None:
-        # freezegun replaces the functions that it finds in modules, but not those in instances.
+        # freezegun patches module attributes but not instance attributes, so store the real functions here.
         freezegun = sys.modules.get("freezegun.api")
         self.monotonic: Callable[[], float] = freezegun.real_monotonic if freezegun else time.monotonic
         self._time_ns: Callable[[], int] = freezegun.real_time_ns if freezegun else time.time_ns

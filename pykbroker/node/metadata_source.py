@@ -17,13 +17,16 @@ class MetadataSource(Protocol):
         """Opens ports and files, and registers their cleanup with `opened`. Raises CANNOT_START."""
 
     async def start(self, system: "trio.Nursery") -> None:
-        """Starts its tasks in `system` and waits until SharedServer.image is up to date. Raises CANNOT_START."""
+        """Starts the source's tasks in the nursery `system`. Returns once SharedServer.image is up to date.
+
+        Raises one of the errors in CANNOT_START.
+        """
 
     @property
     def link(self) -> "ControllerLink": ...
 
     async def finish_shutdown(self) -> None:
-        """Waits until the other brokers no longer need this node to learn that its broker is fenced."""
+        """Waits until the other brokers know that this broker is fenced, if only this node can tell them."""
 
     def close(self) -> None:
         """Closes the source after a graceful shutdown, once its tasks have ended."""

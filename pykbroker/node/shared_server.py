@@ -89,7 +89,7 @@ def _fail(reason: str) -> None:
 
 
 class SharedServer:
-    """The state shared by a node's broker and controller. It opens the directories of `logs` but does not load them."""
+    """The state shared by a node's broker and controller. It opens the log directories, but does not load the logs."""
 
     def __init__(
         self, config: "BrokerConfig", clock: Clock, logs: LogManager, connect: "Connect | None" = None
@@ -99,7 +99,7 @@ class SharedServer:
         self.logs = logs
         self.node_id = config.node_id
         self.cluster_id = ""
-        self.is_new = False  # this start formatted all directories
+        self.is_new = False  # true if all directories were formatted during this startup
         # Called with a one-line reason when the node has to stop itself.
         self.fail: Callable[[str], None] = _fail
         self._connect = connect

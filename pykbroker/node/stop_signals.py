@@ -9,7 +9,7 @@ import trio
 from pykbroker import system
 from pykbroker.system import terminal
 
-# Seconds within which a second signal is ignored, because some launchers forward one that the terminal already sent.
+# A second signal within this many seconds is ignored. Some launchers forward a signal that the terminal also sent.
 DUPLICATE_SIGNAL_SECONDS = 0.5
 
 
@@ -17,8 +17,8 @@ DUPLICATE_SIGNAL_SECONDS = 0.5
 def stop_signals() -> "Iterator[AsyncIterator[str]]":
     """Yields an iterator of stop signal names. The first signal requests a graceful shutdown, and a second forces it.
 
-    SIGHUP is ignored under nohup. It never forces the shutdown, because both the kernel and the shell send it. If a
-    signal has arrived, all stop signals stay ignored after the block, so that cleanup can finish.
+    SIGHUP is ignored under nohup. A second SIGHUP never forces the shutdown, because the kernel and the shell each send
+    one. If a signal has arrived, all stop signals stay ignored after the `with` block, so that cleanup can finish.
     """
     numbers = [
         number
@@ -27,7 +27,7 @@ def stop_signals() -> "Iterator[AsyncIterator[str]]":
     ]
     wishes: _StopRequests | None = None
     system.block_signals(numbers)  # block the signals so that none is lost while handlers change
-    # Trio restores the handlers that it finds, so the signals are ignored after the receiver closes.
+    # Set SIG_IGN first. Trio restores these handlers when its receiver closes, so later signals are ignored.
     handlers = {number: signal.signal(number, signal.SIG_IGN) for number in numbers}
     try:
         with trio.open_signal_receiver(*numbers) as received:

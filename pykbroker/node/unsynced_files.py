@@ -4,7 +4,7 @@ from pykbroker.log.files import Files
 
 
 class UnsyncedFiles(Files):
-    """Never waits for the disk, so a node with these files commits its metadata without a worker thread."""
+    """A file system that never calls fsync. A node that uses it commits its metadata without a worker thread."""
 
     def fsync(self, fd: int) -> None:
         return

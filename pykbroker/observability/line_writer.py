@@ -136,10 +136,7 @@ def _writer(descriptor: int) -> LineWriter:
 
 
 def unblock() -> None:
-    """Makes writes non-blocking.
-
-    Call it before the event loop starts but after the last fork, as writes use threads.
-    """
+    """Makes writes non-blocking by using threads. Call it after the last fork and before the event loop starts."""
     if LineWriter.may_block:
         LineWriter.may_block = False
         atexit.register(flush)

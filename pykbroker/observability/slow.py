@@ -10,10 +10,7 @@ QUIET = 10.0  # minimum seconds between two reports
 
 
 class SlowReports:
-    """Counts event loop stalls, and logs the longest one since the last report.
-
-    Call it with the cause and the seconds.
-    """
+    """Counts event loop stalls, and logs the longest one since the last report. Call the instance for each stall."""
 
     __slots__ = ("_clock", "_reported_at", "_since", "_time_jumps", "_worst", "count")
 

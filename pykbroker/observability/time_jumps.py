@@ -41,8 +41,7 @@ class TimeJumps:
     def explain_delay(self) -> bool:
         """Logs any time jump since the last call.
 
-        Returns whether the process has just been suspended, in which case the caller need not look for another cause of
-        a delay.
+        Returns whether the process was just suspended. If so, that explains any delay that the caller noticed.
         """
         seen, now = self._seen, self._read()
         self._seen = now
@@ -71,7 +70,7 @@ class TimeJumps:
         return now.awake - self._stood_still_at < SHORTEST_STOP
 
     def will_explain(self, seconds: float) -> bool:
-        """Returns whether a delay of `seconds` used little CPU, so that explain_delay() will report a suspension."""
+        """Returns whether explain_delay() will report a delay of `seconds`, with little CPU use, as a suspension."""
         return seconds >= 2 * SHORTEST_STOP and _is_idle(self._seen, self._read(), seconds)
 
 

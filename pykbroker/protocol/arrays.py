@@ -127,7 +127,7 @@ def write_tags(out: bytearray, known: list[tuple[int, bytearray]], unknown: Tags
 
 
 def replace_tags(out: bytearray, unknown: Tags) -> None:
-    """Replaces the tag count 0 that was just written with the unknown tagged fields."""
+    """Writes the unknown tagged fields, replacing the tag count of 0 that was just written."""
     del out[-1]
     write_tags(out, [], unknown)
 

@@ -12,7 +12,7 @@ from pykbroker.protocol.message_classes import persisted_class
 from pykbroker.protocol.primitives import Buffer, read_int16
 from pykbroker.protocol.record_types import RECORD_TYPES
 
-# Keys have one schema version each; their first int16 is the record type.
+# Each key has only one schema version. The int16 at the start of a key is the record type, not a version.
 KEY_VERSION = 0
 _int16 = Struct(">h")
 

@@ -2,7 +2,7 @@
 
 from pykbroker.errors import MalformedFrame
 
-# Limit per array in a request. Kafka allows a million, but here that many entries would take seconds and gigabytes.
+# Maximum elements of an array in a request. Kafka allows a million, which Python would need seconds and gigabytes for.
 MAX_ELEMENTS = 100_000
 MAX_TAGS = 10_000  # tagged fields per struct, as in Kafka
 

@@ -9,7 +9,7 @@ PREFIX = 4
 
 
 class FrameReader:
-    """Cuts a byte stream into frames (without their int32 length). Holds no more than was fed."""
+    """Splits a byte stream into frames, without their int32 length prefix. It never allocates ahead of the data."""
 
     def __init__(self, max_size: int = 104857600) -> None:
         """`max_size`: the longest frame accepted, in bytes, without the length prefix."""

@@ -43,7 +43,7 @@ def murmur2(data: bytes) -> int:
 def partition_for_id(text: str, partitions: int) -> int:
     """Returns the partition of __consumer_offsets, __transaction_state or __share_group_state for an id.
 
-    Kafka uses the absolute value here (Utils.abs), not the lower 31 bits as it does for keys.
+    Kafka takes the absolute value of the id's hash (Utils.abs). For record keys it takes the lower 31 bits instead.
     """
     value = java_string_hash(text)
     return 0 if value == -_POSITIVE - 1 else abs(value) % partitions

@@ -144,7 +144,7 @@ def _struct_plan(message: str, struct: str, version: int) -> _Plan:
 
 
 def _converters(schema: MessageSchema, field: FieldSchema, version: int) -> tuple[Converter, Converter]:
-    """Returns the (value → JSON, JSON → value) converters for a non-null value. The second raises ValueError."""
+    """Returns the (value → JSON, JSON → value) converters for a non-null value. JSON → value raises ValueError."""
     if field.struct is not None:
         plan = _struct_plan(schema.name, field.struct, version)
         show: Converter = plan.show

@@ -136,7 +136,7 @@ def read_length(buf: Buffer, pos: int) -> tuple[int, int]:
 
 
 def read_string_length(buf: Buffer, pos: int) -> tuple[int, int]:
-    """Like read_length(), but enforces Kafka's limit for strings."""
+    """Reads a raw compact string length: the size plus one, or 0 for null. Rejects sizes above MAX_STRING."""
     value, pos = read_uvarint(buf, pos)
     if value > MAX_STRING + 1:
         raise MalformedFrame(f"string of {value - 1} bytes", pos)

@@ -5,7 +5,7 @@ from typing import Final
 
 from pykbroker.quota.rate import Rate, Windows
 
-_FIRST_SWEEP: Final = 1000  # number of tracked addresses at which idle ones are first removed
+_FIRST_SWEEP: Final = 1000  # idle addresses are not removed until this many addresses are tracked
 
 
 class ConnectionRates:

@@ -1,4 +1,4 @@
-"""controller_mutation_rate: partitions that a client may have created and deleted per second (KIP-599).
+"""controller_mutation_rate: how many partitions a client may create or delete per second (KIP-599).
 
 Kafka: ControllerMutationQuotaManager, StrictControllerMutationQuota, PermissiveControllerMutationQuota.
 """

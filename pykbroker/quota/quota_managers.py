@@ -57,7 +57,7 @@ class Usage:
     def settle(
         self, principal: str, client_id: str | None, produced: int = 0, consumed: int = 0, *, is_answered: bool = True
     ) -> None:
-        """Records the bytes and the time of a finished request, only once.
+        """Counts a finished request's bytes and time against the quotas. Further calls do nothing.
 
         The time is not counted if the request gets no response.
         """
@@ -75,7 +75,7 @@ class Usage:
     def settle_fetch(self, principal: str, client_id: str | None, size: int) -> bool:
         """Records a fetch response of `size` bytes before it is sent.
 
-        Returns True if the client is throttled. It then gets an empty response, and the bytes are not counted.
+        Returns True if the client is throttled. The client then gets an empty response, and the bytes are not counted.
         """
         quotas, now = self._quotas, self._quotas.clock.monotonic()
         self.pause()

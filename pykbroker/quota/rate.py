@@ -24,7 +24,10 @@ def milliseconds(seconds: float) -> int:
 
 
 class Rate:
-    """A rate over sliding windows. An idle client may use the allowance of all but one window in a single burst."""
+    """A rate over sliding windows.
+
+    After idling, a client may use the quota of all windows but one in a single burst.
+    """
 
     __slots__ = ("_samples", "_total", "_windows")
 
@@ -46,7 +49,7 @@ class Rate:
             samples.append([now, now, value])
 
     def throttle_time(self, limit: float, now: float) -> float:
-        """Returns the seconds without usage after which the rate has dropped to `limit`."""
+        """Returns for how many seconds the client must pause until its rate drops to `limit`."""
         samples, (number, seconds) = self._samples, self._windows
         while samples and now - samples[0][1] >= number * seconds:
             self._total -= samples.popleft()[2]
@@ -61,7 +64,7 @@ class Rate:
 
 
 class TokenBucket:
-    """Holds at most the allowance of all windows, and refills at the quota's rate. It may be overdrawn."""
+    """A token bucket that refills at the quota's rate, up to the quota of all windows. Its balance may be negative."""
 
     __slots__ = ("_filled_at", "_tokens", "_windows")
 

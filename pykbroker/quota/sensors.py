@@ -6,7 +6,7 @@ from typing import Final, Generic, Protocol, TypeVar
 from pykbroker.metadata.image import QuotaEntity
 
 _MAX_CACHED_CLIENTS: Final = 10_000  # size of the cache of quota lookups
-_FIRST_SWEEP: Final = 1000  # number of sensors at which idle ones are first removed
+_FIRST_SWEEP: Final = 1000  # idle sensors are not removed until there are this many sensors
 _NOTHING: Final[Mapping[str, float]] = {}
 
 

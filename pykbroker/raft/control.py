@@ -1,4 +1,4 @@
-"""Control batches of the metadata log and its snapshots: leader change, header and footer, kraft version, voters."""
+"""Builds and reads control batches: leader changes, snapshot headers and footers, kraft.version and voters."""
 
 import struct
 from collections.abc import Sequence
@@ -33,7 +33,7 @@ def control_batch(
 ) -> bytearray:
     """Builds a control batch from (ControlRecordType, message) pairs.
 
-    Each message is encoded in its `version`, or 0.
+    A message's `version` field (default: 0) selects its encoding.
     """
     entries = [
         SimpleRecord(_KEY.pack(0, kind), bytes(message.encode(_version(message))), (), timestamp)

@@ -79,9 +79,9 @@ def read_bootstrap(directory: str) -> "list[Message] | None":
 class Formatter(NamedTuple):
     """Formats the directories of one node.
 
-    `voters` is None for a static quorum, or one that the node joins later. `levels` are the feature levels,
-    metadata.version first. `credentials` are UserScramCredentialRecords. `listener` is the controller listener name.
-    Only controllers store these.
+    `voters` is None if the quorum is static, or if the node joins a dynamic quorum later. `levels` are the feature
+    levels, metadata.version first. `credentials` are UserScramCredentialRecords. `listener` is the controller listener
+    name. Only a controller writes these values to disk.
     """
 
     node_id: int

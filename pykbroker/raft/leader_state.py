@@ -29,7 +29,7 @@ class Observer:
         self.leader_end_at_fetch = -1
 
     def fetched(self, offset: int, leader_end: int, now_ms: int) -> None:
-        """Records a fetch from `offset` and updates the time at which the observer was last caught up."""
+        """Records a fetch from `offset`, and updates the last time at which the observer had the whole log."""
         if offset >= leader_end:
             self.last_caught_up_ms = max(self.last_caught_up_ms, now_ms)
         elif 0 < self.leader_end_at_fetch <= offset:
@@ -94,7 +94,7 @@ class LeaderState:
         fetch.complete(None)
 
     def _make_room(self, now_ms: int) -> None:
-        """Evicts the least recently seen observer at the limit. Each new directory id leaves a stale entry."""
+        """Evicts the least recently seen observer if the table is full. Reformatted brokers leave stale entries."""
         if len(self._observers) >= MAX_OBSERVERS and len(self.observers(now_ms)) >= MAX_OBSERVERS:
             del self._observers[min(self._observers, key=lambda key: self._observers[key].last_fetch_ms)]
 

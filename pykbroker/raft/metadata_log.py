@@ -53,12 +53,12 @@ class MetadataLog:
         self.high_watermark = log.log_end_offset
         self.bytes_since_snapshot = 0
         self.quorum = control.Quorum()
-        # False if the voters are only in the bootstrap snapshot, which is not replicated.
+        # False if the voters are recorded only in the bootstrap snapshot. Other nodes never fetch that snapshot.
         self.voters_are_in_log = False
         self._log = log
         self._clock = clock
         self._last_timestamp = 0
-        # The newest segment whose name is known to be on disk.
+        # The newest segment whose directory entry is known to be synced to disk.
         self._durable_segment = -1
         self._is_closed = False
         self._snapshots: list[SnapshotId] | None = None
@@ -85,7 +85,7 @@ class MetadataLog:
         position = self.start_offset
         newest = self.latest_snapshot()
         if newest == snapshot.BOOTSTRAP_ID:
-            self._load_snapshot(newest)  # only loads the voters; its records are appended to the log later
+            self._load_snapshot(newest)  # loads only the voters; the bootstrap records are appended to the log later
             newest = None
         if newest is not None:
             position = newest.end_offset
@@ -117,7 +117,7 @@ class MetadataLog:
                 return self._cut_behind(position)
             for header, at in iterate_batches(data):
                 if header.next_offset <= position:
-                    continue  # the read begins with the batch that holds the offset
+                    continue  # skip the records before the wanted offset, because reads return whole batches
                 if header.base_offset > position:
                     return self._cut_behind(position)
                 if not crc_is_valid(data, at):
@@ -186,7 +186,7 @@ class MetadataLog:
         self._append_control(records)
 
     def upgrade_quorum(self, kraft_version: int, voters: "VotersRecord") -> None:
-        """Appends a kraft.version upgrade, committed once synced (LeaderState.maybeAppendUpgradedKRaftVersion)."""
+        """Appends a kraft.version upgrade, which sync() commits (LeaderState.maybeAppendUpgradedKRaftVersion)."""
         self._append_control(self._change_quorum(control.Quorum(kraft_version, voters)))
 
     def _change_quorum(self, quorum: control.Quorum) -> "list[tuple[int, Message]]":
@@ -219,7 +219,7 @@ class MetadataLog:
         return batch
 
     def append_batch(self, batch: bytearray) -> int:
-        """Appends a batch from batch_of(), with no other append in between. Raises KafkaError KAFKA_STORAGE_ERROR."""
+        """Appends a batch that batch_of() built after the previous append. Raises KafkaError(KAFKA_STORAGE_ERROR)."""
         self._append(batch)
         return self.end_offset - 1
 

@@ -140,7 +140,10 @@ class Observer:
     # Requests
 
     def _whom(self) -> Address:
-        """Returns the controller to fetch from. After a failure, alternates between the leader and the others."""
+        """Returns the controller to fetch from.
+
+        After a failure, alternates between the leader and other controllers.
+        """
         if self.leader is not None and self._failures % 2 == 0:
             return self.leader
         others = [each for each in self._asked if each != self.leader] or self._asked
@@ -225,7 +228,7 @@ class Observer:
         download = self._download
         rows = [row for topic in response.topics for row in topic.partitions]
         if response.error_code or not rows or download is None:
-            # Kafka 4.3.1 returns -1 for any partition error, so start again with a Fetch.
+            # Kafka 4.3.1 reports any partition error as error code -1. The cause is unknown, so restart with a Fetch.
             self._give_up_download()
             return self._refused(response.error_code, where, now)
         row = rows[0]
@@ -268,7 +271,7 @@ class Observer:
         return True
 
     def _address_of(self, voter_id: int, advertised: Mapping[int, Address]) -> Address | None:
-        """Returns the configured address in a static quorum, because the voter's certificate may name only that."""
+        """Returns a voter's address. Prefers the configured address, which may be the only one in its certificate."""
         if self._log.quorum.kraft_version:
             return advertised.get(voter_id) or self._voters.get(voter_id)
         return self._voters.get(voter_id) or advertised.get(voter_id)

@@ -133,7 +133,7 @@ class ObserverLog(MetadataLog):
     # Committed records
 
     def committed(self) -> Iterator[LoadedBatch]:
-        """Yields the batches committed since the last call, after a snapshot if the log no longer reaches back.
+        """Yields the batches committed since the last call. If some were deleted from the log, yields a snapshot first.
 
         Raises MalformedFrame, KafkaError, OSError.
         """
@@ -147,7 +147,7 @@ class ObserverLog(MetadataLog):
             yield batch
 
     def durable_snapshot_job(self, write: "Callable[[], SnapshotId]") -> "Callable[[], SnapshotId]":
-        """Wraps `write` so that the log is synced first, because recovery skips the log below a snapshot."""
+        """Wraps `write` so that it syncs the log first. Recovery assumes that the log before a snapshot is on disk."""
         sync = self.sync_job()
 
         def job() -> SnapshotId:

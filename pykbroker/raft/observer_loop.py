@@ -48,7 +48,10 @@ class ObserverLoop:
         self._failure: Exception | None = None
 
     async def run(self, task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED) -> None:
-        """Follows the quorum. Reports started once all committed metadata is published. Raises one of FATAL."""
+        """Follows the quorum. Calls task_status.started() once all committed metadata is published.
+
+        Raises one of the errors in FATAL.
+        """
         self._failure = None
         try:
             async with trio.open_nursery() as nursery:

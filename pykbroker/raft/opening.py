@@ -1,4 +1,4 @@
-"""Opens the metadata log of a log directory, formatting it where it is new (KafkaMetadataLog.createLog, Formatter)."""
+"""Opens the metadata log, and creates it in a new log directory (KafkaMetadataLog.createLog, Formatter)."""
 
 import os
 from typing import TYPE_CHECKING
@@ -53,7 +53,7 @@ def open_metadata_log(
 
 
 def open_observer_log(folder: str, *, files: "Files", clock: "Clock", config: "BrokerConfig") -> "ObserverLog":
-    """Like open_metadata_log, but for a broker-only node, whose log is a copy and starts empty.
+    """Opens the metadata log of a broker-only node. That log is a copy of the controller's, and starts empty.
 
     Raises MetadataLost, OSError, CorruptCheckpoint, CorruptPartitionMetadata.
     """
@@ -91,7 +91,7 @@ def _load(directory: str, files: "Files", clock: "Clock", config: "BrokerConfig"
 
 
 def metadata_log_config(config: "BrokerConfig") -> TopicConfig:
-    """Returns the log's config from metadata.log.segment.*. Retention is off, because MetadataLog.trim deletes."""
+    """Returns the log's config from metadata.log.segment.*. Retention is off: MetadataLog.trim() deletes segments."""
     topic = TopicConfig({"retention.ms": "-1", "retention.bytes": "-1"})
     # Assigned directly to bypass validation: the internal override may be below the minimum of segment.bytes.
     topic.segment_bytes = config.internal_metadata_log_segment_bytes or config.metadata_log_segment_bytes

@@ -1,7 +1,7 @@
-"""Validates requests that a single voter gets from nodes that assume more voters (KafkaRaftClient, KIP-595, KIP-853).
+"""Validates requests from nodes that wrongly assume several voters (KafkaRaftClient, KIP-595, KIP-853).
 
-A request with an older epoch gets the current epoch back, and all others are rejected. A higher epoch in a request does
-not raise ours, because no other node has a vote.
+A request with an older epoch gets the current epoch back. Every other request is rejected. A higher epoch in a request
+does not raise this node's epoch, because this node is the only voter.
 """
 
 from collections.abc import Iterable, Sequence

@@ -46,7 +46,8 @@ def _new_voters(
 ) -> "VotersRecord | None":
     """Returns the VotersRecord to append, or None if the log needs none (appendStartOfEpochControlRecords)."""
     known = log.quorum.voters
-    if known is None:  # a node that was formatted to join a dynamic quorum starts its own instead
+    # If the node was formatted to join a dynamic quorum, it starts its own quorum as the only voter instead.
+    if known is None:
         return first_voters(node_id, directory_id, endpoints) if log.quorum.kraft_version else None
     (voter,) = known.voters
     told = _voter_endpoints(endpoints) or voter.endpoints
@@ -80,7 +81,7 @@ def _only_voter(
 
 
 def check_voters(log: MetadataLog, node_id: int, state: QuorumState | None) -> None:
-    """Raises NotTheOnlyVoter when the log or the file names other voters than this node."""
+    """Raises NotTheOnlyVoter if the log or the quorum-state file names any voter other than this node."""
     if log.quorum.voters is not None:
         voters = sorted(voter.voter_id for voter in log.quorum.voters.voters)
     else:

@@ -28,7 +28,7 @@ HEADER_BYTES = 16 * 1024
 
 
 class SnapshotId(NamedTuple):
-    """`end_offset` is the first offset not in the snapshot. `epoch` is that of the last record in it."""
+    """Identifies a snapshot. `end_offset` is the first offset after it, and `epoch` is its last record's epoch."""
 
     end_offset: int
     epoch: int

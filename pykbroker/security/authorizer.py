@@ -56,8 +56,8 @@ class Verdict(NamedTuple):
 class StandardAuthorizer:
     """The ACL authorizer. It caches results until an ACL changes, because requests repeat the same few checks.
 
-    As the first subscriber of the metadata publisher, it indexes ACL changes in steps, without blocking the event loop.
-    Otherwise the next authorize() call indexes them.
+    If it is the metadata publisher's first subscriber, it indexes ACL changes in steps, without blocking the event
+    loop. If it is not subscribed, the next authorize() call indexes them.
     """
 
     def __init__(
@@ -246,8 +246,8 @@ class StandardAuthorizer:
     def _prefixes_of(self, resource_type: int, name: str) -> Iterator[str]:
         """Yields the ACL prefixes that `name` starts with, longest first.
 
-        Binary search finds the last prefix that sorts at or before `name`. If that does not match, any remaining match
-        is within their common prefix.
+        Binary search finds the last prefix that sorts at or before `name`. If `name` does not start with that prefix,
+        the search continues with the characters that the two have in common at the start.
         """
         prefixes = self._sorted_prefixes.get(resource_type)
         if prefixes is None:
@@ -283,7 +283,7 @@ def _covers_operation(acl: "AclImage", operation: int) -> bool:
 
 
 def _is_covered(pattern: tuple[int, str], denied: set[tuple[int, str]]) -> bool:
-    """Returns whether a DENY pattern covers `pattern`, with the same literal name or with a prefix of it."""
+    """Returns whether `denied` has a pattern with the same literal name as `pattern`, or with a prefix of that name."""
     pattern_type, name = pattern
     if pattern_type == PatternType.LITERAL:
         if name == WILDCARD:

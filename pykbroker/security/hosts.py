@@ -21,7 +21,7 @@ def matches_host(pattern: str, host: str) -> bool:
 
 @lru_cache(maxsize=1024)
 def _range(pattern: str) -> IPv4Network | IPv6Network | None:
-    """Parses a CIDR range. Returns None if it is invalid, which an older Kafka version may have stored."""
+    """Parses a CIDR range. Returns None for an invalid range, such as one that an older Kafka version has stored."""
     try:
         return ip_network(pattern, strict=False)
     except ValueError:

@@ -3,9 +3,10 @@
 import sys
 from typing import Final
 
-# Whether a program can bind one address of a port that another has bound on all addresses, and so take its clients.
+# Whether a program can bind one address of a port that another program has bound on all addresses. The first program
+# would then receive the other's clients.
 ALLOWS_OVERLAPPING_BINDS: Final = sys.platform != "linux"
-# Whether a bound, non-listening socket reserves its port against other programs, yet lets a broker listen on it.
+# Whether a socket that is bound but not listening keeps other programs off its port, while a broker can still use it.
 CAN_RESERVE_PORTS: Final = sys.platform == "linux"
 WHY_FORBIDDEN: Final = (
     "another program has exclusive use of the port, or Windows reserves it "

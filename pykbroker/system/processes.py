@@ -66,7 +66,7 @@ else:
 
 
 def descriptors_below(folders: Iterable[str]) -> list[int]:
-    """Returns this process's descriptors of files in these folders, also of deleted ones. Only Linux reports any."""
+    """Returns this process's descriptors of files in `folders`, including deleted files. Empty except on Linux."""
     prefixes = tuple(os.path.join(os.path.realpath(folder), "") for folder in folders)
     descriptors = []
     for number in os.listdir("/proc/self/fd") if os.path.isdir("/proc/self/fd") else ():

@@ -5,7 +5,7 @@ import threading
 from types import TracebackType
 from typing import Final
 
-# The GIL switch interval, in seconds, while such a thread runs. Python's default would delay each wake-up of the loop.
+# The GIL switch interval, in seconds, while a CPU-bound thread runs. Python's default would delay the event loop.
 BUSY_SWITCH_INTERVAL: Final = 0.0005
 
 

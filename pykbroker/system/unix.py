@@ -140,7 +140,7 @@ def open_files_limit() -> int:
     if sys.platform == "darwin":
         import ctypes
 
-        # macOS accepts and reports any limit, but enforces kern.maxfilesperproc. Only this call includes that cap.
+        # macOS accepts and reports any limit, but enforces kern.maxfilesperproc. Only getdtablesize() reflects that.
         limit = min(limit, int(ctypes.CDLL(None).getdtablesize()))
     return limit
 

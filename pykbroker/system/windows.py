@@ -253,7 +253,10 @@ _calls = count()
 
 
 def times_waited() -> int:
-    """Returns a higher number on each call, so every slow write counts as a disk wait. Windows has no such counter."""
+    """Stands in for the thread's count of blocking waits, which Windows lacks.
+
+    Returns a higher number on each call, so that every slow write counts as a wait for the disk.
+    """
     return next(_calls)
 
 

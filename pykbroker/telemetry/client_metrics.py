@@ -24,7 +24,7 @@ class ClientMetrics:
     def __init__(self, max_clients: int = MAX_CLIENTS, max_rows: int = MAX_ROWS) -> None:
         self._max_clients = max_clients
         self._max_rows = max_rows
-        # Both the clients and the rows of each are in the order of their last push.
+        # The clients, and each client's values, are ordered by their last push.
         self._clients: dict[Uuid, _Rows] = {}
         self._size = 0
 
@@ -62,7 +62,7 @@ class ClientMetrics:
         self._size -= len(self._clients.pop(instance_id, {}))
 
     def _make_room(self) -> None:
-        """Evicts the oldest values over the limit. Keeps their clients, so that no push is logged as first twice."""
+        """Evicts the oldest values above the limit. Keeps the client ids, so that no client is logged as new twice."""
         surplus = self._size - self._max_rows
         if surplus <= 0:
             return

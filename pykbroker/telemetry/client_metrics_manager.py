@@ -57,7 +57,7 @@ class ClientInformation(NamedTuple):
 
 
 class Subscription(NamedTuple):
-    """The metric name prefixes and push interval of one client instance. `id` changes whenever they do."""
+    """The metric name prefixes and push interval of one client instance. `id` changes whenever either changes."""
 
     instance_id: Uuid
     id: int
@@ -74,7 +74,7 @@ class _SubscriptionConfig(NamedTuple):
 
 
 class _Instance:
-    """The state of a client instance. It is recreated when the subscription configs change, which `version` counts."""
+    """The state of a client instance. It is recreated if its `version` of the subscription configs is outdated."""
 
     __slots__ = (
         "asked_at",
@@ -104,7 +104,10 @@ class _Instance:
         return True
 
     def may_push(self, now_ms: float) -> bool:
-        """Returns whether a push is allowed now, and records it. The first may come early, as clients add jitter."""
+        """Returns whether a push is allowed now, and records it.
+
+        A first push may be early, because clients add jitter.
+        """
         if self.asked_at <= self.pushed_at and now_ms - self.pushed_at < self.subscription.push_interval_ms:
             return False
         self.pushed_at = now_ms

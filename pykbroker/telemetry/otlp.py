@@ -13,7 +13,7 @@ from pykbroker.errors import MalformedFrame
 from pykbroker.protocol.primitives import read_uvarint, read_uvarlong
 
 MAX_ROWS: Final = 16_384
-# Attributes are repeated for each metric, so without these limits a small payload could expand to gigabytes.
+# Attributes are copied into every metric. These limits keep a small payload from expanding to gigabytes.
 MAX_ATTRIBUTES: Final = 16
 MAX_TEXT: Final = 256
 
@@ -32,9 +32,9 @@ class Metric(NamedTuple):
 
 
 def read_metrics(payload: bytes) -> list[Metric]:
-    """Returns the first MAX_ROWS data points of a payload. Raises ValueError if it is corrupt.
+    """Returns the first MAX_ROWS data points of a payload. Raises ValueError if the payload is corrupt.
 
-    A histogram yields two: its count and its sum. Call this in a thread for large payloads.
+    A histogram yields two data points: its count and its sum. Call this in a thread for large payloads.
     """
     try:
         return list(islice(_resources(payload), MAX_ROWS))

@@ -14,7 +14,8 @@ Settings = dict[str, Setting]
 LISTENERS, ADVERTISED = "listeners", "advertised.listeners"
 _HOST_SIGNS = frozenset("0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ%._:-")
 _DEFAULT_PORT = "9092"
-# wurstmeister's image replaces this with a command's output. pykbroker advertises the address the client connected to.
+# wurstmeister's image replaces this placeholder with a host name that a command prints. pykbroker instead advertises
+# the address that the client connected to.
 _COMMAND = "_{HOSTNAME_COMMAND}"
 
 
@@ -40,7 +41,10 @@ def adapt(settings: Settings, *, runs_here: bool = True) -> list[str]:
 
 
 def _take_old_names(settings: Settings) -> None:
-    """Converts host.name, port and their advertised.* forms (before Kafka 3.0, and in some images) to listeners."""
+    """Converts the old settings host.name, port and their advertised.* forms to `listeners` settings.
+
+    Kafka had these settings before 3.0, and some images still use them.
+    """
     if LISTENERS in settings or ADVERTISED in settings:
         return
     host = settings.get("advertised.host.name") or settings.get("host.name")
@@ -57,7 +61,7 @@ def _take_old_names(settings: Settings) -> None:
 
 
 def _derive_listeners(settings: Settings) -> None:
-    """Derives `listeners` from advertised.listeners if only the latter is set."""
+    """Derives `listeners` from `advertised.listeners`, if `listeners` is not set."""
     advertised = settings.get(ADVERTISED)
     if advertised is None or advertised.source == COMMAND_LINE or LISTENERS in settings:
         return
@@ -66,23 +70,24 @@ def _derive_listeners(settings: Settings) -> None:
     if len(found) < len(entries):
         return  # the validation of advertised.listeners reports the malformed entry
     if len(found) == 1 and found[0].name.upper() == "PLAINTEXT" and not is_variable(advertised):
-        # Kafka's default PLAINTEXT listener uses port 9092. Only the container images bind the advertised port.
+        # The setting is not from an image's variable, so behave like plain Kafka, which listens on port 9092.
         found = [found[0]._replace(port=_DEFAULT_PORT)]
     listeners = ",".join(_opened(*entry) for entry in found)
     settings[LISTENERS] = Setting(LISTENERS, listeners, advertised.source)
 
 
 def _opened(name: str, host: str, port: str) -> str:
-    """Returns the `listeners` entry for an advertised address. It binds all interfaces, as the images do.
+    """Returns the `listeners` entry for an advertised address.
 
-    A loopback or unresolvable host binds only localhost, except in a container, whose ports are forwarded from outside.
+    The listener binds all interfaces, as in Kafka's images. If the host is a loopback address or does not resolve, the
+    listener binds only localhost. That exception does not apply in a container, whose ports are forwarded.
     """
     is_private = hosts.is_loopback(host) or not (host == _COMMAND or hosts.is_known(host))
     return f"{name}://{'localhost' if is_private and not hosts.is_container() else ''}:{port}"
 
 
 def _refuse_strange_hosts(settings: Settings) -> None:
-    """Raises ConfigError if a listener's host is not this machine, because other nodes must reach the broker there."""
+    """Raises ConfigError if a listener's host is not this machine. Other nodes need it, so it cannot be replaced."""
     listeners = settings.get(LISTENERS)
     if listeners is None or listeners.source == COMMAND_LINE:
         return
@@ -119,7 +124,8 @@ def _replace_strange_hosts(settings: Settings) -> list[str]:
 def _remove_unknown_advertised_hosts(settings: Settings, ports: dict[str, str], moved: dict[str, str]) -> list[str]:
     """Removes unresolvable or replaced hosts from advertised.listeners, and returns warnings.
 
-    Clients then get the address that they connected to. An entry with a different port is a proxy's, and is kept.
+    Clients then get the address that they connected to. If an entry's port differs from its listener's port, the entry
+    is assumed to name a proxy, and is kept.
     """
     advertised = settings.get(ADVERTISED)
     if advertised is None or advertised.source == COMMAND_LINE:

@@ -20,7 +20,7 @@ _UNITS = {"k": 10, "m": 20, "g": 30, "t": 40}
 
 
 def hint(setting: Setting, reason: str) -> str:
-    """Returns a suggestion to append to the error message. It is empty if there is none, or the value is a secret."""
+    """Returns a suggestion to append to an error message, or "" if there is no suggestion or the value is secret."""
     text = setting.value.strip()
     if redact_setting(setting.name, text) != text:
         return ""
@@ -57,9 +57,10 @@ def _number(name: str, text: str) -> str:
 
 
 def check_directories(setting: Setting, settings: Mapping[str, Setting]) -> list[str]:
-    """Raises ConfigError for a directory name that is surely a mistake, such as ${DATA}, which Kafka would create.
+    """Raises ConfigError for a directory name that is surely a mistake, such as a literal ${DATA}.
 
-    If such a directory already exists, it is used, and a warning is returned.
+    Kafka would create a directory with that name. If the directory already exists, returns a warning instead of
+    raising.
     """
     remarks = []
     for path in filter(None, re.split(r"\s*,\s*", setting.value.strip())):

@@ -29,7 +29,7 @@ def is_container() -> bool:
 def is_known(host: str) -> bool:
     """Returns whether `host` resolves.
 
-    A name without a dot must be local, because some DNS servers resolve any name.
+    A name without a dot counts only if it resolves to this machine, because some DNS servers resolve any name.
     """
     if host in _EVERYWHERE or is_loopback(host):
         return True

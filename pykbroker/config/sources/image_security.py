@@ -1,7 +1,7 @@
 """Turns the security variables of Kafka's container images into settings.
 
-Apache's and Confluent's images name files in a folder of secrets. Bitnami's has variables for users, and a folder of
-certificates. Its default password, `bitnami`, is never used here.
+In Apache's and Confluent's images, the variables name files in a folder of secrets. Bitnami's image has variables for
+users, and a folder of certificates. pykbroker never uses Bitnami's default password, `bitnami`.
 """
 
 import os
@@ -18,7 +18,7 @@ from pykbroker.config.sources.setting import COMMAND_LINE, Setting, escaped
 from pykbroker.config.sources.text_file import read_text
 
 SECRETS: Final = "/etc/kafka/secrets"
-# Bitnami's image copies the first folder over the second.
+# Bitnami's image copies the files in BITNAMI_MOUNTED over those in BITNAMI_CONFIG.
 BITNAMI_MOUNTED: Final = "/bitnami/kafka/config"
 BITNAMI_CONFIG: Final = "/opt/bitnami/kafka/config"
 _SECRET_FILE: Final = r"KAFKA_SSL_(?:(KEYSTORE|TRUSTSTORE)_FILENAME|(KEY|KEYSTORE|TRUSTSTORE)_CREDENTIALS)"
@@ -38,7 +38,7 @@ def add_security(settings: dict[str, Setting], environ: Mapping[str, str]) -> li
         try:
             add()
         except ConfigError as error:
-            # Options such as --tls and --user replace the listeners and their credentials, so then only warn.
+            # If an option such as --tls or --user has replaced the listeners, the error is only a warning.
             if listeners is None or listeners.source != COMMAND_LINE:
                 raise ConfigError(escaped(str(error))) from None
             image.warnings.append(str(error))
@@ -54,7 +54,7 @@ class _Image:
         self.warnings: list[str] = []
 
     def add_secret_files(self) -> None:
-        """Applies KAFKA_SSL_*_FILENAME and KAFKA_SSL_*_CREDENTIALS, which replace the settings as in the images."""
+        """Applies KAFKA_SSL_*_FILENAME and KAFKA_SSL_*_CREDENTIALS. As in the images, they override the settings."""
         files = [match for name in self._variables if (match := re.fullmatch(_SECRET_FILE, name))]
         if not self._listeners(TLS_PROTOCOLS):
             self._warn_unused([match[0] for match in files], "no listener uses SSL or SASL_SSL")
@@ -208,7 +208,7 @@ class _Image:
             self._add_jaas(listener, mechanism, users, broker if is_between else None)
 
     def _add_jaas(self, listener: str, mechanism: str, users: Mapping[str, str], own: tuple[str, str] | None) -> None:
-        """Sets a listener's JAAS config unless it has one. `own` is this node's user and password as a client."""
+        """Sets a listener's JAAS config, unless it is set. `own` holds the credentials that this node logs in with."""
         options = {f"user_{user}": password for user, password in users.items()}
         if own is not None:
             options |= {"username": own[0], "password": own[1]}
@@ -264,7 +264,7 @@ class _Image:
 
 
 def _read(path: str, failure: str) -> str:
-    """Reads a secret from a file. Raises ConfigError without the path, which may be a misplaced password."""
+    """Reads a secret from a file. Raises ConfigError. The message omits `path`, which may be a misplaced password."""
     try:
         return read_text(path).rstrip("\r\n")
     except ValueError as error:

@@ -23,5 +23,9 @@ def _name(name: str) -> str:
 
 
 def _quoted(text: str) -> str:
-    """Quotes a JAAS value. Escapes braces, to hide ${…} from config providers, and newlines, which end a Java quote."""
+    """Quotes a JAAS value.
+
+    Escapes braces so that config providers do not expand ${…}. Escapes newlines because Java ends a quoted string
+    there.
+    """
     return '"' + re.sub(r'(["\\{])', r"\\\1", text).replace("\n", "\\n").replace("\r", "\\r") + '"'

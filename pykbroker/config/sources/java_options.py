@@ -11,7 +11,7 @@ from pykbroker.system import paths
 
 LOG = logging.getLogger("pykbroker.config")
 JAAS_FILE: Final = "java.security.auth.login.config"
-# The variables that hold JVM options, lowest precedence first, in the order in which Kafka's JVM gets them.
+# The variables that hold JVM options, in the order in which Kafka's JVM gets them. Later variables take precedence.
 _VARIABLES: Final = (
     "JAVA_TOOL_OPTIONS",
     "JDK_JAVA_OPTIONS",
@@ -28,7 +28,7 @@ _VARIABLES: Final = (
 _JVM_VARIABLES: Final = ("JAVA_TOOL_OPTIONS", "JDK_JAVA_OPTIONS", "_JAVA_OPTIONS")
 _QUOTED: Final = r"""(["'])(.*?)\1"""
 _JVM_WORD: Final = r"""(?:[^\s"']+|"[^"]*"|'[^']*')+|(["'])"""
-# One option as Kafka's scripts split it. Quoted whitespace would break Kafka's startup, so here it may group words.
+# Matches one option, split as Kafka's scripts split it. Unlike the scripts, it also accepts whitespace inside quotes.
 _SCRIPT_WORD: Final = r"""(?x)
     (["'])(-D.*?)\1(?!\S)
     | (-D[^\s=]+=)(["'])((?:(?!\4)\S)*\s(?:(?!\4).)*)\4(?!\S)
@@ -111,8 +111,8 @@ def _predefined(name: str) -> str | None:
 
 
 def _options(variable: str, text: str) -> Iterator[str]:
-    """Yields the options in a variable and in the files of options that it names. Raises ValueError."""
-    # On Windows the scripts are batch files, whose quotes the JVM removes.
+    """Yields the JVM options in a variable, including those in option files that it refers to. Raises ValueError."""
+    # On Windows, Kafka's batch files pass quotes on to the JVM, so the JVM's quoting rules apply to all variables.
     for word in _jvm_words(text) if variable in _JVM_VARIABLES or paths.HAS_DRIVES else _script_words(text):
         if word.startswith("@"):
             yield from _argument_file_words(_read(word[1:]))
@@ -136,7 +136,7 @@ def _script_words(text: str) -> Iterator[str]:
 
 
 def _argument_file_words(text: str) -> Iterator[str]:
-    """Splits an @file, which has # comments, and escapes inside quotes."""
+    """Splits the text of a Java @argument file into words. Handles comments, and escapes inside quotes."""
 
     def unquote(match: re.Match[str]) -> str:
         return re.sub(r"\\(?:\r?\n\s*|(.))", lambda escape: _FILE_ESCAPES.get(escape[1], escape[1] or ""), match[2])

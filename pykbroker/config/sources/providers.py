@@ -119,7 +119,7 @@ def _from_properties(path: str, key: str) -> str | None:
 
 
 def _from_directory(path: str, key: str) -> str | None:
-    """Returns the content of the file `key` in `path`, as Kubernetes mounts secrets. Raises ValueError."""
+    """Returns the content of the file `key` in the directory `path`, such as a Kubernetes secret. Raises ValueError."""
     file = os.path.join(path, key)
     if not key or os.path.dirname(key) or not os.path.isfile(file):
         return None

@@ -22,9 +22,9 @@ def adapt_to_single_node(settings: dict[str, Setting]) -> list[str]:
 
 
 def _lower_replication(settings: dict[str, Setting]) -> Iterator[str]:
-    """Lowers replication factors and minimum ISRs to 1, unless a controller listener lets other brokers join.
+    """Lowers replication factors and minimum ISRs to 1, and yields a warning.
 
-    Yields a warning in both cases.
+    If other brokers can join through a controller listener, keeps the values and only warns.
     """
     many = [
         setting

@@ -3,7 +3,7 @@
 import codecs
 import re
 
-# Byte order marks. UTF-32 comes before UTF-16, because its mark starts with the same bytes.
+# Byte order marks. UTF-32 must be tested first, because its mark starts with the bytes of the UTF-16 mark.
 _MARKS = (
     (codecs.BOM_UTF8, "utf-8"),
     (codecs.BOM_UTF32_LE, "utf-32-le"),
@@ -16,7 +16,7 @@ _CONTROLS = frozenset(map(chr, (*range(8), *range(14, 27), *range(28, 32), 127))
 
 
 def decode(raw: bytes) -> tuple[str, set[int]]:
-    """Returns the text, and the numbers of the lines that were decoded as Latin-1, as Java would. Raises ValueError."""
+    """Returns the decoded text, and the numbers of the lines that fell back to Latin-1. Raises ValueError."""
     for mark, encoding in _MARKS:
         if raw.startswith(mark):
             return _checked(_decode(raw[len(mark) :], encoding)), set()
@@ -50,7 +50,7 @@ def _by_lines(raw: bytes) -> tuple[str, set[int]]:
 
 
 def _unmarked_utf16(raw: bytes) -> str:
-    """Detects the byte order of UTF-16 without a BOM from the zero bytes of ASCII characters. Raises ValueError."""
+    """Decodes UTF-16 that has no byte order mark. Zero bytes in ASCII characters show the order. Raises ValueError."""
     pairs = len(raw) // 2
     if raw[1::2].count(0) > pairs * 0.6 and raw[::2].count(0) == 0:
         return "utf-16-le"

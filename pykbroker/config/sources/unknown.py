@@ -61,7 +61,7 @@ def near_miss(setting: Setting) -> str | None:
     if name in BROKER:
         return name
     if name in TOPIC:
-        # A topic config in a file means its broker default. A variable may be for a client that creates a topic.
+        # For a topic config in a file, suggest its broker-level name. In a variable it may be meant for a client.
         return None if is_from_environment else next(iter(TOPIC_SYNONYMS.get(name, ())), None)
     if name in _CLIENTS:
         return None

@@ -81,7 +81,7 @@ def _choose(name: str, text: str, unescaped: str, *, is_continued: bool) -> _Cho
     if name.endswith((".rules", ".pattern")):
         return _choose_for_regex(text)
     if name in _PEM_SETTINGS or (row is not None and row[0] not in (STRING, PASSWORD)):
-        return _Choice(is_escaped=True, is_certain=True)  # the value itself cannot have a backslash
+        return _Choice(is_escaped=True, is_certain=True)  # a valid value of this setting contains no backslash
     if name == "super.users":
         return _choose_for_principals(text, unescaped)
     is_escaped = _is_all_deliberate(text)
@@ -96,7 +96,7 @@ def _choose_for_path(text: str) -> _Choice:
     paths = [path.strip() for path in text.split(",")]
     is_share = any(re.match(r"\\\\[^\\]", path) for path in paths)
     is_literal = is_share or is_unescaped_path(text) or not _is_all_deliberate(text)
-    # A path that exists as it is written may hold the data of an earlier start.
+    # If the path exists with its backslashes taken literally, keep it: it may hold the data of an earlier start.
     return _Choice(not (is_literal or any("\\" in path and os.path.exists(path) for path in paths)), is_certain=True)
 
 
@@ -108,16 +108,16 @@ def _choose_for_jaas(text: str, unescaped: str, *, is_continued: bool) -> _Choic
 
 
 def _choose_for_regex(text: str) -> _Choice:
-    # No distinguished name has a backslash before a letter, so such a rule would never match as it is written.
+    # Read literally, `\\w` would match a backslash before a letter, which no distinguished name contains.
     if re.search(r"(?<!\\)\\\\[A-Za-z]", text):
         return _Choice(is_escaped=True, is_certain=_is_all_deliberate(text))
-    # These match the escapes in a distinguished name: \\, or [^\\] or (\\.|[^,]).
+    # Look for regex parts that match an escape in a distinguished name, such as `\\,`, `[^\\]` or `(\\.|[^,])`.
     matches_escapes = re.search(r'(?<!\\)\\\\(?:[,"<>;\]]|\.\|)|\|\\\\\.', text)
     return _Choice(_is_all_deliberate(text) and not matches_escapes, is_certain=False)
 
 
 def _choose_for_principals(text: str, unescaped: str) -> _Choice:
-    r"""A distinguished name has escapes of its own, such as `\,` and `\\`."""
+    r"""Decides whether a list of principals is escaped. Distinguished names have their own escapes, such as `\,`."""
     if "User\\:" in text:
         return _Choice(is_escaped=True, is_certain=True)
     if "\\" in re.sub(rf"\\\\|{_UNICODE}", "", text):

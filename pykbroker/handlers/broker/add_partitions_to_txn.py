@@ -59,7 +59,7 @@ def error_response(request: AddPartitionsToTxnRequest, error: KafkaError, versio
 
 
 async def _add(broker: Services, ctx: RequestContext, transaction: AddPartitionsToTxnTransaction) -> Errors:
-    """Adds the partitions and returns the errors of those that were not added. Raises KafkaError."""
+    """Adds the partitions to the transaction. Returns an error for each one that was not added. Raises KafkaError."""
     version = ctx.api_version
     hidden: frozenset[str] = frozenset()
     if version < BATCHED_FROM:

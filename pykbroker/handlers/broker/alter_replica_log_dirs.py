@@ -1,4 +1,6 @@
-"""AlterReplicaLogDirs (34): moves a replica to a log directory, or picks one for a future replica (KIP-113)."""
+"""AlterReplicaLogDirs (34): moves a replica to a log directory, or chooses the directory of a replica that does not
+exist yet (KIP-113).
+"""
 
 from functools import partial
 
@@ -48,7 +50,10 @@ def _alter(broker: Services, tp: TopicPartition, path: str) -> int:
 
 
 def _response(codes: dict[TopicPartition, int]) -> AlterReplicaLogDirsResponse:
-    """Builds the response and empties `codes` gradually, because freeing many entries in one step holds the GIL."""
+    """Builds the response.
+
+    Empties `codes` gradually, because freeing all entries at once would stall the event loop.
+    """
     topics: dict[str, list[AlterReplicaLogDirPartitionResult]] = {}
     for tp, code in codes.items():
         topics.setdefault(tp.topic, []).append(AlterReplicaLogDirPartitionResult(tp.partition, code))

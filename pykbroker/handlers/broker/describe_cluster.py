@@ -29,7 +29,7 @@ async def handle(broker: Services, ctx: RequestContext, request: DescribeCluster
     controller = any_alive_broker(image)
     response = DescribeClusterResponse(
         cluster_id=broker.cluster_id,
-        # A controller that is not in the list would confuse the client.
+        # Report the controller id only if that broker is listed, because clients look up its address.
         controller_id=controller if any(row.broker_id == controller for row in rows) else -1,
         brokers=rows,
     )

@@ -37,7 +37,8 @@ async def handle(
     rows = 0
     for group in request.groups:
         response.groups.append(await _describe(broker, ctx, group))
-        rows += 4 * (1 + len(group.topics or ()))  # weighted, because each topic needs a share coordinator lookup
+        # A topic counts as four entries, because it needs a share coordinator lookup.
+        rows += 4 * (1 + len(group.topics or ()))
         if rows >= SLICE:
             rows = 0
             await give_way()

@@ -48,7 +48,7 @@ TOPIC_IDS_FROM = 13
 LEADERS_FROM = 16
 STORAGE_ERROR_FROM = 6
 TOP_LEVEL_ERRORS_FROM = 13
-# Limit on the partitions of all waiting fetches. Each takes about 500 bytes.
+# The maximum total number of partitions in all waiting fetches. Each partition takes about 500 bytes.
 MAX_WAITING_ROWS = 200_000
 # Estimated sizes for quotas: the response header, and the overhead of each partition with records.
 HEADER_BYTES, ROW_BYTES = 16, 56
@@ -87,10 +87,7 @@ async def _fetch_of_many(broker: Services, ctx: RequestContext, frame: bytes, po
 
 
 def rows_of(query: FetchQuery) -> dict[RowKey, FetchRow]:
-    """Returns the requested partitions.
-
-    A duplicate keeps the position of its first entry and the values of its last.
-    """
+    """Returns the requested partitions. A partition listed twice keeps its first position and its last values."""
     return {
         (topic, partition): FetchRow(topic, partition, epoch, offset, last_epoch, max_bytes, log_start)
         for topic, partition, epoch, offset, last_epoch, log_start, max_bytes in query.rows
@@ -115,9 +112,9 @@ def _fetch(
 
 
 class Change:
-    """Waits for a change that may complete a fetch below min.bytes.
+    """Waits for a partition change that may give a waiting fetch its min.bytes.
 
-    Listens from construction until wait_until() ends.
+    It listens to the partitions from its construction until wait_until() ends.
     """
 
     __slots__ = ("_delayed", "_pending")
@@ -218,9 +215,10 @@ class Fetch:
             self.rows = session.rows
 
     def may_read(self, row: FetchRow) -> bool:
-        """Returns whether the client may fetch the partition. A consumer needs READ, a follower CLUSTER_ACTION.
+        """Returns whether the client may fetch the partition.
 
-        An unknown topic id passes, and gets its error from the read.
+        A consumer needs READ, and a follower needs CLUSTER_ACTION. Returns true for an unknown topic id, so that the
+        read reports that error.
         """
         if self.query.replica_id >= 0:
             return may_cluster(self.broker, self.ctx, AclOperation.CLUSTER_ACTION, is_asked_for=True)
@@ -261,7 +259,7 @@ class Fetch:
     async def read_many(self) -> RawResponse:
         """Reads thousands of partitions, yielding to other tasks in between.
 
-        Those tasks may append, so it registers a listener and reads again before it waits.
+        Those tasks may append records. Before the fetch waits, it therefore registers a listener and reads again.
         """
         with GC_TUNING:
             return await self._read_many()
@@ -299,7 +297,10 @@ class Fetch:
 
     @property
     def may_wait(self) -> bool:
-        """Whether the fetch may wait. Above MAX_WAITING_ROWS, fetches return early to limit memory use."""
+        """Whether the fetch may wait.
+
+        To limit memory, it may not if waiting fetches exceed MAX_WAITING_ROWS partitions.
+        """
         return self.broker.replicas.waiting_rows + len(self.rows) <= MAX_WAITING_ROWS
 
     def answer_or_wait(self, result: FetchResult) -> RawResponse | Coroutine[Any, Any, RawResponse]:
@@ -338,7 +339,7 @@ class Fetch:
         return self._encode(*self._told(result))
 
     async def _answer_in_turns(self, result: FetchResult) -> RawResponse:
-        """Like answer(), for thousands of partitions. Encodes and frees them in a thread."""
+        """Builds the response for thousands of partitions. Unlike answer(), it encodes and frees them in a thread."""
         told = self._refusal(result.partitions) or await self._told_in_turns(result.partitions)
 
         def encode() -> RawResponse:
@@ -435,7 +436,9 @@ class Fetch:
         )
 
     def _count_throttled(self, fetched: list[FetchedPartition]) -> None:
-        """Records the bytes sent for throttled replicas in the leader's throttle (sizeOfThrottledPartitions)."""
+        """Counts the bytes sent for throttled replicas against the leader's replication quota
+        (sizeOfThrottledPartitions).
+        """
         replication = self.broker.replicas.replication
         if replication is None:
             return
@@ -457,7 +460,10 @@ class Fetch:
         return RawResponse(parts, size)  # type: ignore[arg-type]  # the codec types Regions as plain objects
 
     def _explained(self, one: FetchedPartition) -> FetchedPartition:
-        """Maps the partition's error to one that this version knows, and adds the current leader where useful."""
+        """Converts the partition's error to a code that the request's version knows.
+
+        Adds the current leader if useful.
+        """
         version = self.ctx.api_version
         if one.error_code == ErrorCode.KAFKA_STORAGE_ERROR and version < STORAGE_ERROR_FROM:
             return one._replace(error_code=ErrorCode.NOT_LEADER_OR_FOLLOWER)
@@ -474,17 +480,17 @@ class Fetch:
 
 
 def do_all(work: Iterable[Callable[[], object]]) -> None:
-    """Runs the jobs and ignores their errors, because the following read reports them."""
+    """Calls each function in `work`. Ignores errors, because the read that follows hits and reports them again."""
     for job in work:
         with suppress(OSError, KafkaError):
             job()
 
 
 def tell(one: FetchedPartition) -> bool:
-    """Records the offsets sent for the partition in its session entry. Returns whether the client needs an update.
+    """Stores the offsets sent for a partition in its fetch session. Returns whether the client needs an update.
 
-    After a diverging epoch a follower truncates and ignores the offsets, so they are sent again. Kafka's
-    CachedPartition does not resend them, and its follower's high watermark lags until it next moves.
+    A follower that gets a diverging epoch truncates its log and ignores the offsets, so they are sent again. Kafka's
+    CachedPartition does not resend them, so Kafka's followers keep a stale high watermark until the leader's changes.
     """
     is_error = one.error_code != 0 or one.diverging is not None
     return one.row.tell(one.high_watermark, one.log_start_offset, is_error=is_error)

@@ -1,4 +1,4 @@
-"""InitProducerId (22): an id for an idempotent producer, an identity for a transactional one. KIP-98, 360, 939."""
+"""InitProducerId (22): assigns a producer id and epoch to an idempotent or transactional producer. KIP-98, 360, 939."""
 
 from typing import TYPE_CHECKING, Final
 

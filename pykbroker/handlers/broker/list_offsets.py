@@ -1,4 +1,4 @@
-"""ListOffsets (2): offsets by timestamp, earliest, latest, of the largest timestamp. KIP-79, KIP-734, KIP-1005."""
+"""ListOffsets (2): looks up the earliest or latest offset, or an offset by timestamp. KIP-79, KIP-734, KIP-1005."""
 
 from pykbroker.errors import KafkaError
 from pykbroker.handlers.authorization import refused_names

@@ -36,7 +36,7 @@ def basis(broker: Services) -> MetadataImage:
 
 
 def variant(broker: Services, response: MetadataResponse | None) -> int:
-    """Returns the controller id that selects a cached response. It is random, to spread clients over the brokers."""
+    """Returns the controller id under which a response is cached. The id is random, to spread clients over brokers."""
     return any_alive_broker(broker.image) if response is None else response.controller_id
 
 
@@ -76,7 +76,7 @@ def is_about_all(ctx: RequestContext, request: MetadataRequest) -> bool:
 def _judged(
     broker: Services, ctx: RequestContext, request: MetadataRequest, image: MetadataImage, names: Iterable[str]
 ) -> Iterator[tuple[str, MetadataResponseTopic | None]]:
-    """Yields each name with an error entry if the client may not describe or auto-create it, otherwise with None."""
+    """Yields (topic name, error entry). The entry is None unless describing or auto-creating the topic is denied."""
     about_all = is_about_all(ctx, request)
     by_id = not about_all and any(topic.topic_id != ZERO_UUID for topic in request.topics or ())
     creates = not about_all and request.allow_auto_topic_creation and broker.config.auto_create_topics_enable
@@ -157,8 +157,8 @@ async def _create_and_tell(
 ) -> MetadataResponse:
     impossible: set[str] = set()
     if missing:
-        # As in Kafka, the response still has UNKNOWN_TOPIC_OR_PARTITION and the client retries. A client that just
-        # deleted the topic must not see it re-created by its own request.
+        # As in Kafka, an auto-created topic is still reported as UNKNOWN_TOPIC_OR_PARTITION, and the client retries.
+        # Otherwise a client that has just deleted the topic would see it again in this response.
         impossible = differ_in_case_alone(await broker.topic_creation.create(ctx, missing), image)
 
     def describe() -> list[MetadataResponseTopic]:

@@ -59,7 +59,7 @@ def handle(broker: Services, ctx: RequestContext, request: OffsetCommitRequest) 
     request.topics = known
     committed = broker.groups.offset_commit(ctx, request)
     if not rows and len(known) == 1:
-        return committed  # nothing to merge with
+        return committed  # there are no error entries to merge into the response
     return _merge_all(rows, use_ids, committed)
 
 
@@ -111,7 +111,7 @@ def error_response(request: OffsetCommitRequest, error: KafkaError, version: int
 def _existing(
     rows: Rows, use_ids: bool, topic: OffsetCommitRequestTopic, image: TopicImage
 ) -> list[OffsetCommitRequestPartition]:
-    """Returns the partitions that exist. Adds an error to `rows` for the others."""
+    """Returns the partitions that exist. Adds an error entry to `rows` for each unknown partition."""
     partitions = image.partitions
     for row in topic.partitions:
         if row.partition_index not in partitions:

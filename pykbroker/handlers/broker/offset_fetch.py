@@ -40,7 +40,7 @@ async def handle(broker: Services, ctx: RequestContext, request: OffsetFetchRequ
 
 
 async def handle_large(broker: Services, ctx: RequestContext, request: OffsetFetchRequest) -> OffsetFetchResponse:
-    """Like handle(), using threads. Raises KafkaError, also for more than MAX_PARTITIONS partitions."""
+    """Returns the offsets for a large request, using threads. Raises KafkaError, also above MAX_PARTITIONS."""
     groups = await in_thread(partial(_limited_groups, request, ctx.api_version))
     rows = await _fetch_all(broker, ctx, groups, request)
     return await in_thread(partial(_response, rows, ctx.api_version))

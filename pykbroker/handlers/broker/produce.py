@@ -146,7 +146,7 @@ async def _produce_in_turns(produce: "Produce", topics: Topics) -> RawResponse |
 
 
 def _count_refusal(partition: Partition, code: int, size: int) -> None:
-    """Updates the metrics for a rejected batch. As in Kafka, errors in WITHOUT_LOG_START do not count as failed."""
+    """Updates the metrics for a rejected batch. As in Kafka, an error in WITHOUT_LOG_START is not a failed request."""
     partition.stats.produces += 1
     if code == ErrorCode.MESSAGE_TOO_LARGE:
         partition.stats.bytes_rejected += size
@@ -207,7 +207,10 @@ class Produce:
         return self.broker.replicas.name_of(topic) if isinstance(topic, Uuid) else topic, rows
 
     def _may_write(self, topic: TopicKey, *, is_asked_for: bool = True) -> bool:
-        """Returns whether the client may write to the topic. An unknown topic id passes and gets its error later."""
+        """Returns whether the client may write to the topic.
+
+        Returns true for an unknown topic id, which fails later.
+        """
         name = self.broker.replicas.name_of(topic) if isinstance(topic, Uuid) else topic
         return name is None or may(self.broker, self.ctx, _WRITE, _TOPIC, name, is_asked_for=is_asked_for)
 
@@ -292,10 +295,7 @@ class Produce:
         return index, error.code, -1, -1, start
 
     def _note(self, error: KafkaError, partition: Partition, records: memoryview) -> None:
-        """Reports a rejected batch to the metrics and the `why` rules.
-
-        Request sampling could miss a single rejection.
-        """
+        """Reports a rejected batch to the metrics and to the diagnostic rules, which otherwise only sample requests."""
         _count_refusal(partition, error.code, len(records))
         if len(records) < HEADER_SIZE:
             return
@@ -324,7 +324,10 @@ class Produce:
         return len(self.topics) - 1, len(self.topics[-1][1])
 
     async def finish(self) -> RawResponse | None:
-        """Completes deferred appends, flushes and replication. Treats acks=0 like handle_frame()."""
+        """Waits for deferred appends, fsyncs and replicas, and returns the response.
+
+        For acks=0, returns None, or raises MalformedFrame if a partition failed.
+        """
         for name, partition, records, where, checked in self.later or ():
             await self._append_later(name, partition, records, where, checked)
         if self.unflushed:

@@ -1,4 +1,4 @@
-"""SaslAuthenticate (36) on a non-SASL or already authenticated connection. sasl_session.py handles authentication."""
+"""SaslAuthenticate (36) on a connection that is not authenticating. Real SASL exchanges go to sasl_session.py."""
 
 from pykbroker.errors import KafkaError
 from pykbroker.protocol.error_codes import ErrorCode

@@ -1,4 +1,4 @@
-"""SaslHandshake (17) on a non-SASL or already authenticated connection. sasl_session.py handles authentication."""
+"""SaslHandshake (17) on a connection that is not authenticating. Real SASL exchanges go to sasl_session.py."""
 
 import logging
 
@@ -20,6 +20,7 @@ def handle(broker: Services, ctx: RequestContext, request: SaslHandshakeRequest)
         who = f"connection from {ctx.client_host}:{ctx.client_port} on {ctx.listener_name}"
         caller = Caller((ctx.client_id or "")[:MAX_NAME_LENGTH], ctx.client_host, ctx.local_port, ctx.security_protocol)
         note(LoginMismatch(caller, request.mechanism[:MAX_NAME_LENGTH], ()))
-        level = logging.WARNING if JOURNAL.get() is None else logging.DEBUG  # with a journal, the `why` rules report it
+        # If diagnostics are running, a diagnostic rule reports this problem, so no warning is needed here.
+        level = logging.WARNING if JOURNAL.get() is None else logging.DEBUG
         LOG.log(level, "Rejected SASL authentication of a %s: %s", who, reason, extra=once(ctx.client_host, reason))
     raise KafkaError(ErrorCode.ILLEGAL_SASL_STATE)

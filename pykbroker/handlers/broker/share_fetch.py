@@ -69,7 +69,7 @@ async def handle(broker: Services, ctx: RequestContext, request: ShareFetchReque
     )
     if fetch.has_acknowledgements:
         await acknowledging.start(request.topics)
-    # A renewal does not fetch, because the fetch could outlast the renewed locks.
+    # A request that renews locks does not fetch, because the locks could expire while the fetch waits.
     answers = [] if is_renew_ack else await fetch.run()
     response = await fetch.respond(answers)
     results = await acknowledging.results()
@@ -169,7 +169,7 @@ class ShareFetch:
         return [await self._fetch(self._rotated(wanted)), refused] if wanted else [refused]
 
     def _rotated(self, wanted: list[TopicIdPartition]) -> list[TopicIdPartition]:
-        """Rotates the partitions by the session epoch, so that max.records does not starve the last ones."""
+        """Rotates the list of partitions by the session epoch, so that the last ones are not starved by max.records."""
         at = max(0, self.request.share_session_epoch) % len(wanted)
         return wanted[at:] + wanted[:at]
 
@@ -179,7 +179,7 @@ class ShareFetch:
         rows: dict[RowKey, LedPartition] = {}
         errors: dict[RowKey, KafkaError] = {}
         for count, topic in enumerate(wanted, 1):
-            await pause_after(8 * count)  # weighted, because each partition may need to load its state
+            await pause_after(8 * count)  # a partition counts as 8 entries, because it may have to load its state
             key = (topic.topic_id, topic.partition)
             try:
                 rows[key] = share.open(self.key.group_id, topic)

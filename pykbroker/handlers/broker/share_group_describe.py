@@ -40,7 +40,7 @@ def _refusal(group_id: str) -> DescribedGroup:
 
 
 def _hidden(group: DescribedGroup) -> DescribedGroup:
-    """Returns the error entry for a group that is assigned topics that the client may not describe."""
+    """Returns the error entry that replaces a group if the client may not describe all its assigned topics."""
     return DescribedGroup(
         group_id=group.group_id, error_code=ErrorCode.TOPIC_AUTHORIZATION_FAILED, error_message=SHOWS_HIDDEN_TOPICS
     )

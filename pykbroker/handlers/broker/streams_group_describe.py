@@ -20,7 +20,7 @@ from pykbroker.protocol.messages.streams_group_describe import (
 from pykbroker.request import RequestContext
 from pykbroker.services import Services
 
-# The topology description status that means that no description is stored.
+# The value of the topology description status for "no description is stored".
 _NOT_STORED: Final = 1
 _SHOWS_HIDDEN_TOPICS: Final = "The described group uses topics that the client is not authorized to describe."
 
@@ -47,7 +47,7 @@ def _refusal(group_id: str) -> DescribedGroup:
 
 
 def _hidden(group: DescribedGroup) -> DescribedGroup:
-    """Returns the error entry for a group whose topology has topics that the client may not describe."""
+    """Returns the error entry that replaces a group if the client may not describe all topics of its topology."""
     return DescribedGroup(
         group_id=group.group_id, error_code=ErrorCode.TOPIC_AUTHORIZATION_FAILED, error_message=_SHOWS_HIDDEN_TOPICS
     )

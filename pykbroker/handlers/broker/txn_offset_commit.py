@@ -69,7 +69,7 @@ async def handle(broker: Services, ctx: RequestContext, request: TxnOffsetCommit
 async def handle_large(
     broker: Services, ctx: RequestContext, request: TxnOffsetCommitRequest
 ) -> TxnOffsetCommitResponse:
-    """Splits a large commit into smaller ones and yields between them. The transaction keeps them atomic."""
+    """Splits a large commit into parts and yields between them. The transaction keeps the whole commit atomic."""
     rows: Rows = {}
     for piece in in_pieces(request, request.topics):
         _merge(rows, (await handle(broker, ctx, piece)).topics)

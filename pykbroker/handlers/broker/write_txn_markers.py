@@ -1,4 +1,7 @@
-"""WriteTxnMarkers (27): writes markers for coordinators, and for admins aborting a transaction. KIP-98, 664, 1228."""
+"""WriteTxnMarkers (27): writes commit or abort markers. KIP-98, 664, 1228.
+
+Transaction coordinators send this request, and so do admin clients that abort a transaction.
+"""
 
 from collections.abc import Iterator
 from typing import NamedTuple
@@ -21,7 +24,7 @@ from pykbroker.protocol.messages.write_txn_markers import (
 from pykbroker.request import RequestContext
 from pykbroker.services import Services
 
-MARKER = 40  # cost of writing one marker, relative to visiting one request entry
+MARKER = 40  # writing one marker takes as long as processing this many request entries
 
 
 class Waiting(NamedTuple):

@@ -47,7 +47,7 @@ def _read(request: AlterClientQuotasRequest) -> tuple[list[Alteration], list[str
 def _response(
     results: dict[QuotaEntity, KafkaError | None], alterations: list[Alteration]
 ) -> AlterClientQuotasResponse:
-    """Builds the response and empties both arguments gradually, because freeing them in one step holds the GIL."""
+    """Builds the response. Empties its arguments gradually, because freeing them at once would stall the event loop."""
     response = AlterClientQuotasResponse(entries=[_row(entity, error) for entity, error in results.items()])
     free_gradually(alterations)
     while results:

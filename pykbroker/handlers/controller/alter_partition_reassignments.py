@@ -44,7 +44,7 @@ async def handle(
 def _response(
     request: AlterPartitionReassignmentsRequest, wanted: list[Wanted], errors: Errors
 ) -> AlterPartitionReassignmentsResponse:
-    """Builds the response and empties both lists gradually, because freeing them in one step holds the GIL."""
+    """Builds the response. Empties its arguments gradually, because freeing them at once would stall the event loop."""
     left = iter(errors)
     response = AlterPartitionReassignmentsResponse(
         allow_replication_factor_change=request.allow_replication_factor_change,

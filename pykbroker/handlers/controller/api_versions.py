@@ -1,4 +1,4 @@
-"""ApiVersions (18) on the controller. Brokers advertise a forwarded API only in versions that both support."""
+"""ApiVersions (18) on the controller. Brokers use it to limit the versions that they advertise for forwarded APIs."""
 
 from pykbroker.controller.apis import SERVED_BY_CONTROLLER
 from pykbroker.controller.controller import Controller

@@ -60,7 +60,7 @@ async def handle(controller: Controller, ctx: RequestContext, request: CreateTop
 async def _allowed(
     controller: Controller, ctx: RequestContext, topics: list[CreatableTopic], refused: list[CreatableTopicResult]
 ) -> list[CreatableTopic]:
-    """Returns the topics that the client may create, and appends errors for the others to `refused`."""
+    """Returns the topics that the client may create. Appends an error to `refused` for each denied topic."""
     if may_cluster(controller, ctx, AclOperation.CREATE):
         return topics
     allowed, denied = await split(controller, ctx, AclOperation.CREATE, ResourceType.TOPIC, topics, attrgetter("name"))
@@ -70,7 +70,7 @@ async def _allowed(
 
 
 async def _hide_configs(controller: Controller, ctx: RequestContext, rows: list[CreatableTopicResult]) -> None:
-    """Removes the configs and counts from the results of topics on which the client lacks DESCRIBE_CONFIGS."""
+    """Hides a topic's configs, partition count and replication factor if the client lacks DESCRIBE_CONFIGS on it."""
     operation = AclOperation.DESCRIBE_CONFIGS
     for count, row in enumerate(rows, 1):
         await pause_after(count)

@@ -52,7 +52,7 @@ async def handle(controller: Controller, ctx: RequestContext, request: DeleteTop
 
 
 class _Selection:
-    """Resolves the requested topics into `ids` (id → name) to delete and `refused` error entries.
+    """Splits the requested topics into those to delete (`ids`, id → name) and error entries (`refused`).
 
     Kafka: ControllerApis.deleteTopics.
     """
@@ -65,7 +65,7 @@ class _Selection:
         self.refused: list[DeletableTopicResult] = []
         self._image = image
         names, ids = self._given(request)
-        # Duplicates are rejected without a lookup, so only unique entries count.
+        # True if any topic is named exactly once. A topic that is named twice is rejected without being looked up.
         self.asks_anything = 1 in names.values() or 1 in ids.values()
         self._repeated_ids = {topic_id for topic_id, count in ids.items() if count > 1}
         for name, count in names.items():

@@ -1,4 +1,4 @@
-"""DescribeDelegationToken (41) on the controller's listener (KIP-48). Kafka advertises it there but fails it."""
+"""DescribeDelegationToken (41) on the controller (KIP-48). Kafka's controller advertises it but returns an error."""
 
 from pykbroker.controller.controller import Controller
 from pykbroker.handlers.delegation_tokens_view import describe_tokens

@@ -39,7 +39,7 @@ async def handle(controller: Controller, ctx: RequestContext, request: ElectLead
 
 
 def _response(outcome: Outcome) -> ElectLeadersResponse:
-    """Builds the response and empties `outcome` gradually, because freeing it in one step holds the GIL."""
+    """Builds the response. Empties `outcome` gradually, because freeing it at once would stall the event loop."""
     response = ElectLeadersResponse(
         replica_election_results=[
             ReplicaElectionResult(topic=topic, partition_result=[PartitionResult(*row) for row in rows])

@@ -23,7 +23,7 @@ _LENGTH = 4
 
 
 async def handle(controller: Controller, ctx: RequestContext, request: EnvelopeRequest) -> EnvelopeResponse:
-    """Executes the forwarded request. Its errors go in the inner response; only envelope errors are raised."""
+    """Executes the forwarded request. That request's errors go into the inner response. Envelope errors are raised."""
     principal = _principal(request.request_principal)
     host = _host(request.client_host_address)
     frame = memoryview(bytes(request.request_data))

@@ -1,4 +1,4 @@
-"""IncrementalAlterConfigs (44) in the controller: operations on the stored configs become records (KIP-339)."""
+"""IncrementalAlterConfigs (44) in the controller: turns the requested changes into metadata records (KIP-339)."""
 
 from functools import partial
 

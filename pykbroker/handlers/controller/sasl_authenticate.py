@@ -1,4 +1,4 @@
-"""SaslAuthenticate (36) on the controller's listener outside authentication, which sasl_session.py handles."""
+"""SaslAuthenticate (36) on a controller connection that is not authenticating. See also sasl_session.py."""
 
 from pykbroker.controller.controller import Controller
 from pykbroker.errors import KafkaError

@@ -36,7 +36,10 @@ class DataCheck:
 
     @property
     def is_clean(self) -> bool:
-        """Returns whether the shutdown was clean. A metadata-only directory does not record that, so it is skipped."""
+        """Returns whether the last shutdown was clean.
+
+        Ignores a metadata-only directory, which has no shutdown marker.
+        """
         others = [each for each in self.directories if set(each.contents.partitions) != {METADATA_DIRECTORY}]
         return all(directory.is_clean for directory in others or self.directories)
 
@@ -165,7 +168,7 @@ class DataCheck:
                 places.setdefault(tp, directory.path)
 
     def _find_missing(self) -> None:
-        """Reports assigned partitions that have no directory, if all of the node's log directories are checked."""
+        """Reports assigned partitions that have no directory. Does nothing unless all log directories are checked."""
         facts, node_id = self.facts, self._node_id()
         if facts is None or len(facts.directory_ids) != len(self.directories):
             return

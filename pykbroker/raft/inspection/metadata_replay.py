@@ -58,7 +58,11 @@ class MetadataReplay:
             self._delta.replay(record)
 
     def _pass_snapshots(self, offset: int) -> None:
-        """Compares with, or restarts from, each snapshot that ends at or before `offset`."""
+        """Handles each snapshot that ends at or before `offset`.
+
+        Compares the snapshot with the replayed image. If there is no replayed image, restarts the replay from the
+        snapshot.
+        """
         while self._to_pass and self._to_pass[0].end_offset <= offset:
             snapshot_id = self._to_pass.pop(0)
             image = self._snapshots[snapshot_id]

@@ -43,7 +43,7 @@ URL: Final = "sasl.oauthbearer.jwks.endpoint.url"
 ALLOWED: Final = "org.apache.kafka.sasl.oauthbearer.allowed.urls"
 _RESPONSE_TIMEOUT: Final = 10.0  # seconds
 _STARTUP_TIMEOUT: Final = 2.0  # seconds that startup waits for the first keys before it continues without them
-# The minimum seconds between two fetches, which a token with an unknown key id can trigger.
+# The minimum seconds between two fetches. It is needed because any token with an unknown key id triggers a fetch.
 _MIN_FETCH_INTERVAL: Final = 1.0
 
 
@@ -100,7 +100,7 @@ class FileKeySet:
 
 
 class HttpKeySet:
-    """A JWKS that a thread fetches every `refresh` seconds, and when a token has an unknown key id.
+    """A JWKS that a thread fetches over HTTP, every `refresh` seconds and whenever a token has an unknown key id.
 
     Failed fetches are retried with exponential backoff.
     """
@@ -162,7 +162,7 @@ class HttpKeySet:
         except HTTPError as error:
             error.close()  # an HTTPError keeps its connection open
             raise
-        # Any client can cause a refresh, so the warnings about unchanged keys are not repeated.
+        # Do not parse an unchanged response again. Any client could otherwise make the warnings fill the log.
         keys = self._keys if self._keys and content == self._content else parse_keys(content)
         self._content = content
         return keys
@@ -177,7 +177,10 @@ def _opener(url: str, jaas_options: Mapping[str, str]) -> OpenerDirector:
 
 
 def _tls_context(jaas_options: Mapping[str, str]) -> ssl.SSLContext:
-    """Uses the JAAS entry's `ssl.*` options or the JVM's trust store, never the listener's. Raises ConfigError."""
+    """Returns the TLS context for fetching the keys. Raises ConfigError.
+
+    It uses the JAAS entry's `ssl.*` options or the JVM's trust store, but never the listener's trust store.
+    """
     texts = {name: text for name, text in jaas_options.items() if name.startswith("ssl.") and name in BROKER}
     texts["ssl.endpoint.identification.algorithm"] = "https"  # Java's HTTP client always checks the host name
     try:
@@ -192,7 +195,7 @@ class _JavaProxy(BaseHandler):
     def __init__(self, properties: Mapping[str, str]) -> None:
         self._properties = properties
         direct = location(properties, "http.nonProxyHosts")
-        # Only an empty list sends requests for the loopback interface to the proxy too.
+        # As in Java, loopback addresses bypass the proxy, unless http.nonProxyHosts is set to an empty string.
         self._direct = [] if direct == "" else ["localhost", "127.*", "::1", *(direct or "").lower().split("|")]
 
     def default_open(self, request: Request) -> None:

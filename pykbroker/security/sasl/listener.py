@@ -170,8 +170,8 @@ def _jaas_scram_users(
 ) -> dict[tuple[str, str], _JaasScramUser]:
     """Returns the SCRAM users in the JAAS configs (user_NAME="password"), by (mechanism, name).
 
-    Deriving a credential is slow, so it is done up front, where its timing cannot reveal which users exist. Unchanged
-    credentials in `known` are reused.
+    Deriving a credential is slow. Doing it during a login would let the response time reveal which users exist, so it
+    is done here. Unchanged credentials in `known` are reused.
     """
     result = {}
     for mechanism, module in mechanisms.items():
@@ -217,7 +217,7 @@ def login_module(config: "ListenerConfig", mechanism: str) -> LoginModule | None
 
 
 def _warn_of_placeholders(config: "ListenerConfig", mechanism: str) -> None:
-    """Warns if a setting refers to a system property, because the placeholder's own text is then the password."""
+    """Warns if a JAAS setting contains ${property}. It is not expanded there, so that text becomes the password."""
     name = f"{mechanism.lower()}.sasl.jaas.config"
     placeholders = re.findall(r"\$\{([^${}]+)\}", config.text(name) or "")
     if placeholders and not system_properties().keys().isdisjoint(placeholders):

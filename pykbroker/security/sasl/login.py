@@ -36,7 +36,7 @@ class Step(Enum):
 
 
 class SaslListener(Protocol):
-    """The current settings of a listener that authentication needs."""
+    """The part of a listener's current settings that is needed for authentication."""
 
     @property
     def name(self) -> str: ...
@@ -91,7 +91,7 @@ class Login:
     def may_renew(self, now: float) -> bool:
         """Returns whether a SaslHandshake may start re-authentication now.
 
-        It never may if the session has no expiry.
+        Always false for a session without expiry.
         """
         return self.ends != FOR_EVER and now - self._renewed_at >= _MIN_REAUTHENTICATION_INTERVAL
 

@@ -15,7 +15,8 @@ if TYPE_CHECKING:
     from pykbroker.config.listener_config import ListenerConfig
 
 LOG = logging.getLogger(__name__)
-# PyJWT options. check() verifies times with the injected clock, and the issuer, since PyJWT 2.10.0 accepts a substring.
+# PyJWT options. PyJWT does not verify the times or the issuer: check() does. The times must be compared with the
+# broker's clock, and PyJWT 2.10.0 wrongly accepts a substring of the issuer.
 _CHECKS: Final[Any] = {
     "require": ["exp", "iat"],
     "verify_exp": False,

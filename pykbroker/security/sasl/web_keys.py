@@ -23,7 +23,10 @@ _ENCRYPTION_ALGORITHMS: Final = ("RSA1_5", "RSA-OAEP", "ECDH-ES", "A128", "A192"
 
 
 class Key(NamedTuple):
-    """A verification key. `algorithms` fit its key type only, because anyone can forge an HMAC with a public key."""
+    """A verification key. `algorithms` lists only those for its key type.
+
+    Otherwise anyone could forge a token by using a public key as an HMAC secret.
+    """
 
     id: str | None
     algorithms: tuple[str, ...]
@@ -34,7 +37,10 @@ class Key(NamedTuple):
 
 
 def parse_keys(content: bytes) -> list[Key]:
-    """Returns the usable keys, and logs why the other signing keys are ignored. Raises ValueError if none is usable."""
+    """Returns the usable keys, and logs why each unusable signing key is ignored.
+
+    Raises ValueError if none is usable.
+    """
     if len(content) > MAX_KEY_SET_BYTES:
         raise ValueError(f"it is larger than {MAX_KEY_SET_BYTES} bytes")
     try:

@@ -39,7 +39,8 @@ _WEAK_DIGESTS: Final = {
     **dict.fromkeys(("1.3.14.3.2.29", _SHA1), "SHA-1"),
 }
 _STRONG_RSA: Final = frozenset(f"1.2.840.113549.1.1.{number}" for number in range(11, 17))
-_STRONG_ARCS: Final = ("1.2.840.10045.4.3.", "2.16.840.1.101.3.4.", "1.3.101.")  # ECDSA with SHA-2, NIST's, EdDSA
+# OID prefixes of ECDSA with SHA-2, of NIST's signature algorithms, and of EdDSA.
+_STRONG_ARCS: Final = ("1.2.840.10045.4.3.", "2.16.840.1.101.3.4.", "1.3.101.")
 _VERSION: Final = 0xA0
 _EXTENSIONS: Final = 0xA3
 _UTC_TIME: Final = 0x17
@@ -52,7 +53,7 @@ class Extension(NamedTuple):
 
 
 class Certificate:
-    """A parsed certificate. `subject` and `issuer` are in the form of RFC 2253; `key_bits` is None if it is fixed."""
+    """A parsed certificate. `subject` and `issuer` are RFC 2253 names. `key_bits` is None for fixed-size key types."""
 
     def __init__(self, encoded: bytes) -> None:
         """Parses DER. Raises ValueError."""
@@ -89,13 +90,16 @@ class Certificate:
         return self.not_before <= now <= self.not_after
 
     def names_as_issuer(self, other: "Certificate") -> bool:
-        """Returns whether the issuer's name and key identifier fit `other`. Does not check the signature."""
+        """Returns whether this certificate names `other` as its issuer, by name and key id. Ignores the signature."""
         if self.issuer.lower() != other.subject.lower():
             return False
         return None in (self._issuer_key_id, other.key_id) or self._issuer_key_id == other.key_id
 
     def as_unrestricted_ca(self) -> bytes:
-        """Returns DER with the same names and key, as a CA without constraints or expiry. Its signature is invalid."""
+        """Returns a DER copy of this certificate that is a CA without constraints or expiry.
+
+        Its signature is invalid.
+        """
         serial, signed_with, issuer, _, subject, key = (field.encoded for field in self._fields[:6])
         always = der.encode(_UTC_TIME, b"700101000000Z"), der.encode(_GENERALIZED_TIME, b"99991231235959Z")
         values = {oid: self.extensions[oid].value for oid in (SUBJECT_KEY_ID,) if oid in self.extensions}
@@ -155,7 +159,7 @@ def _extensions(optional: list[der.Element]) -> dict[str, Extension]:
 
 
 def _weak_digest(signed_with: der.Element) -> str | None:
-    """Returns the name of the signature's digest, unless that is known to be strong."""
+    """Returns the name of the signature's digest if it may be weak, or None if it is known to be strong."""
     oid, parameters = der.algorithm(signed_with)
     if oid == _RSASSA_PSS:
         digests = [der.algorithm(field.only_child())[0] for field in parameters.children() if field.tag == 0xA0]

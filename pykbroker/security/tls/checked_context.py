@@ -21,7 +21,10 @@ class _CheckedSocket(ssl.SSLSocket):
 
 
 class CheckedContext(ssl.SSLContext):
-    """Connections must call do_handshake() or connect with it: the implicit handshake of a read skips `rules`."""
+    """A context that checks `rules` in do_handshake() and connect().
+
+    A connection must call one of these methods, because the implicit handshake of a first read skips the check.
+    """
 
     sslobject_class = _CheckedObject
     sslsocket_class = _CheckedSocket

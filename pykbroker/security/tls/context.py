@@ -118,8 +118,8 @@ def _trust(context: CheckedContext, store: bytes | None) -> list[Certificate]:
     context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
     now = datetime.datetime.now(datetime.UTC)
     if not all(anchor.is_valid_at(now) for anchor in trusted):
-        # OpenSSL would reject an expired anchor, which Java accepts. PeerRules then checks the other dates, but sends
-        # no TLS alert.
+        # Turn off OpenSSL's date check, because Java accepts an expired trusted certificate. PeerRules checks the dates
+        # of the other certificates instead, but cannot send a TLS alert.
         context.verify_flags |= _NO_CHECK_TIME
     try:
         _load_anchors(context, store, anchor_file(trusted, unrestricted=is_server))
@@ -132,7 +132,8 @@ def _load_anchors(context: ssl.SSLContext, store: bytes, anchors: bytes) -> None
     try:
         tempfile.gettempdir()
     except FileNotFoundError:
-        # The ssl module reads trust settings only from a file. On a read-only system, OpenSSL's stricter rules remain.
+        # The ssl module reads trust settings only from a file, and no file can be written here. Load the plain
+        # certificates instead, for which OpenSSL's stricter rules apply.
         context.load_verify_locations(cadata=store.decode())
         return
     with _temporary_file(anchors) as path:
@@ -140,13 +141,16 @@ def _load_anchors(context: ssl.SSLContext, store: bytes, anchors: bytes) -> None
 
 
 def _allow_weak_algorithms(context: ssl.SSLContext) -> None:
-    """Lowers OpenSSL's security level, which SHA-1 requires, but keeps the ciphers. PeerRules sets Java's limits."""
+    """Lowers OpenSSL's security level to allow SHA-1, but keeps the cipher list. PeerRules enforces Java's limits."""
     names = [cipher["name"] for cipher in context.get_ciphers() if cipher["protocol"] != "TLSv1.3"]
     context.set_ciphers(":".join(("@SECLEVEL=0", *names)))
 
 
 def _client_key(own: Sequence[KeyStore], trusted: list[Certificate]) -> list[KeyStore]:
-    """Chooses a client key, preferably one issued by a trusted CA. Python cannot see the CAs that the server names."""
+    """Chooses the client's key, preferring one that a trusted CA has issued.
+
+    Java would choose by the CAs that the server requests, but Python's ssl module does not expose them.
+    """
 
     def rank(store: KeyStore) -> tuple[bool, bool]:
         chain = from_pem(store.chain)
@@ -190,7 +194,7 @@ def _check_strength(context: ssl.SSLContext, chain: list[Certificate], config: "
 
 
 def _load_key(context: ssl.SSLContext, key: bytes, chain: list[Certificate], config: "ListenerConfig") -> None:
-    """Loads a PEM key. The ssl module reads keys only from files, so the key is briefly stored, encrypted."""
+    """Loads a PEM key through an encrypted temporary file, because the ssl module reads keys only from files."""
     encoded = load_pem_private_key(key, None).private_bytes(Encoding.DER, PrivateFormat.PKCS8, NoEncryption())
     if chain[0].key_type == "RSASSA-PSS":
         # `cryptography` loads a PSS key as plain RSA, which OpenSSL rejects for this certificate. Restore its type.

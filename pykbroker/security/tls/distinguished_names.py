@@ -63,7 +63,7 @@ class Rule(NamedTuple):
             return name
         if self.pattern.fullmatch(name) is None:
             return None
-        # Kafka then calls replaceAll(), which also replaces an empty match at the end.
+        # Replace all matches, including an empty match at the end, as Kafka does with Java's replaceAll().
         result, copied, position = "", 0, 0
         while position <= len(name) and (match := self.pattern.search(name, position)):
             result += name[copied : match.start()] + _fill(self.replacement, match)

@@ -1,7 +1,8 @@
 """Translates the syntax of java.util.regex into Python's, for ssl.principal.mapping.rules.
 
-Java's predefined classes and case folding cover only ASCII by default, its flags may change anywhere, and its character
-classes nest and intersect. So each class becomes an expression that matches one character, and each atom gets flags.
+In Java, predefined classes and case folding cover only ASCII by default, flags may change anywhere in a pattern, and
+character classes can nest and intersect. Each character class is therefore translated to an expression that matches one
+character, and each atom gets its own inline flags.
 """
 
 import re
@@ -36,7 +37,8 @@ _PREDICATES: Final[dict[str, Callable[[str], object]]] = {
     "upper": str.isupper,
     "mirrored": unicodedata.mirrored,
 }
-# Each class is (Unicode categories or predicates, extra characters). Python lacks Other_Alphabetic, mostly vowel signs.
+# Each character class is a pair: (Unicode categories or predicates, extra characters). Python has no data for the
+# Unicode property Other_Alphabetic, so its characters, mostly vowel signs, are missing.
 _LOWER: Final = ("lower", "")
 _UPPER: Final = ("upper", "")
 _ALPHABETIC: Final = ("L Nl", "")
@@ -97,7 +99,7 @@ _CONTROLS: Final = {"t": "\t", "n": "\n", "r": "\r", "f": "\f", "a": "\a", "e": 
 
 
 def compile_java(pattern: str) -> re.Pattern[str]:
-    """Returns the pattern that matches what Java's does. Raises ValueError with the reason."""
+    """Compiles a Java regular expression into an equivalent Python pattern. Raises ValueError with the reason."""
     try:
         return re.compile(_Translator(pattern).translate(), re.ASCII)
     except re.error as error:

@@ -64,7 +64,7 @@ def provide_client_certificate(directory: str, name: str, now_ms: int) -> str:
     signer = _known_authority(directory, now)
     if signer is None:
         raise ValueError(f"the CA in {directory} is missing or expires soon: restart the broker to get a new one")
-    # The file name is a hash, so that it changes with the CA, and `name` may contain any character.
+    # The file name is a hash of the CA and `name`. It thus changes with the CA, and is valid for any `name`.
     digest = sha256(_pem(signer.certificate) + name.encode()).hexdigest()
     path = os.path.join(directory, f"client-{digest[:16]}.pem")
     known = _certificate(path)
@@ -137,7 +137,7 @@ def _new_authority(now: datetime.datetime) -> _Signer:
 def _sign(
     signer: _Signer, key: ec.EllipticCurvePrivateKey, name: str, hosts: list[x509.GeneralName], now: datetime.datetime
 ) -> x509.Certificate:
-    """Returns a certificate for CN=`name`. Without `hosts` it is for a client only."""
+    """Returns a certificate for CN=`name`. If `hosts` is empty, it is valid only as a client certificate."""
     lasts = min(_CERTIFICATE_LASTS, signer.certificate.not_valid_after_utc - now)
     issued_by = x509.AuthorityKeyIdentifier.from_issuer_public_key(signer.key.public_key())
     # A broker's certificate also needs clientAuth, because brokers connect to each other.

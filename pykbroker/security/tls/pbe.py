@@ -128,7 +128,7 @@ def _iterations(count: der.Element) -> int:
 
 
 def _secrets(password: str) -> list[bytes]:
-    """Returns the encodings of a password. Programs differ in whether an empty one has a terminator."""
+    """Returns the possible encodings of a password. Some programs encode an empty password with a NUL, some without."""
     terminated = password.encode("utf-16-be") + b"\0\0"
     return [terminated] if password else [terminated, b""]
 

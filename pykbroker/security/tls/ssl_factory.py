@@ -41,8 +41,8 @@ class SslFactory:
     def check(self, config: "ListenerConfig") -> None:
         """Raises ConfigError if reconfigure() would reject `config`.
 
-        Unchanged TLS settings are not checked, so that a store file that was damaged later does not block other
-        updates.
+        Skips the check if the TLS settings are unchanged. A store file that was damaged after loading then cannot block
+        unrelated config updates.
         """
         if config.texts("ssl.") != self._basis[0]:
             self._make(config)

@@ -1,6 +1,7 @@
 """Loads keys and certificates from PEM texts and files, PKCS12 and JKS, and returns them all as PEM.
 
-As in Java, the content decides between JKS and PKCS12, because keytool now writes PKCS12 whatever the configured type.
+As in Java, a file's content, not the configured type, determines whether it is JKS or PKCS12. Current keytool versions
+write PKCS12 by default, even to a file that is configured as JKS.
 """
 
 import base64
@@ -84,7 +85,7 @@ def keys(config: "ListenerConfig") -> list[KeyStore]:
 def trusted_certificates(config: "ListenerConfig", *, for_clients: bool = False) -> bytes | None:
     """Returns the trusted certificates, or None if no trust store is set. Raises ConfigError.
 
-    `for_clients` is true if a listener checks its clients with them.
+    `for_clients` is true if a listener uses them to verify client certificates.
     """
     texts, path = config.get("ssl.truststore.certificates"), config.get("ssl.truststore.location")
     kind, password = str(config.get("ssl.truststore.type")).upper(), config.get("ssl.truststore.password")
@@ -129,7 +130,7 @@ def jvm_trusted_certificates(*, for_clients: bool = False) -> bytes | None:
 
 
 def read_trust_store(setting: str, path: str, kind: str, password: str | None, *, for_clients: bool = False) -> bytes:
-    """Returns the trusted certificate entries of a file, and the own certificate of each key entry.
+    """Returns a store's trusted certificates, plus the first certificate in each private key's chain.
 
     Raises ConfigError, whose message starts with `setting`.
     """
@@ -198,7 +199,7 @@ def _pem_text(setting: str, content: bytes) -> str:
 
 
 def _blocks(pattern: str, text: str) -> list[bytes]:
-    """Returns the PEM blocks in `text`, whose line breaks a setting may have replaced with spaces or escapes."""
+    """Returns the PEM blocks in `text`. Accepts spaces or escapes in place of line breaks, as settings may have."""
     found = re.findall(pattern, text.replace("\\n", "\n"))
     # Keep the line breaks of a legacy OpenSSL encrypted key, because it has header lines.
     return [
@@ -298,7 +299,7 @@ def _pkcs12_keys(setting: str, store: pkcs12.Pkcs12, password: str, key_password
 
 
 def _in_java_order(entries: list[jks.JksEntry]) -> list[jks.JksEntry]:
-    """Sorts keys as the HashMap of aliases in Java's key manager does, so that a listener presents the same one."""
+    """Sorts keys in the HashMap order of Java's key manager, so that a listener presents the same key as Kafka."""
     buckets = 16
     while len(entries) > buckets * 3 // 4:
         buckets *= 2

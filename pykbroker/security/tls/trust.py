@@ -2,7 +2,8 @@
 
 Java trusts every certificate in a trust store, whether it is a root CA, an intermediate CA or the peer's own, and
 ignores its expiry and purpose. It also accepts SHA-1 and RSA keys of 1024 bits. Python has no verification callback, so
-this takes two steps: context.py relaxes OpenSSL's checks, and `PeerRules` rejects what Java rejects of the remainder.
+matching Java takes two steps. First, context.py relaxes OpenSSL's checks. After the handshake, `PeerRules` rejects the
+peers that OpenSSL has accepted but Java would not.
 """
 
 import datetime
@@ -29,8 +30,9 @@ _TLS_PURPOSES: Final = ("1.3.6.1.5.5.7.3.1", "1.3.6.1.5.5.7.3.2")  # serverAuth,
 def anchor_file(trusted: Sequence[Certificate], *, unrestricted: bool) -> bytes:
     """Returns a CA file in which OpenSSL trusts each certificate for TLS, whatever its extended key usage says.
 
-    If `unrestricted` is true, a copy of each CA without constraints comes first, and OpenSSL takes that as the issuer.
-    It does not check a trusted certificate's signature. The originals remain for peers that present one as their own.
+    If `unrestricted` is true, the file starts with a copy of each CA that has no constraints, and OpenSSL uses that
+    copy as the issuer. The copy's invalid signature is harmless, because OpenSSL does not check the signatures of
+    trusted certificates. The originals remain, for peers that present a CA certificate as their own.
     """
     purposes = der.encode(der.SEQUENCE, der.encode(der.SEQUENCE, *map(der.encode_oid, _TLS_PURPOSES)))
     copies = [anchor.as_unrestricted_ca() for anchor in trusted if unrestricted and _issuer_fault(anchor) is None]
@@ -39,7 +41,7 @@ def anchor_file(trusted: Sequence[Certificate], *, unrestricted: bool) -> bytes:
 
 
 def disabled_algorithm(certificate: Certificate, *, is_anchor: bool) -> str | None:
-    """Returns which key or signature of `certificate` Java rejects. An anchor's signature does not matter."""
+    """Describes the key or signature algorithm that Java rejects, if any. A trust anchor's signature is not checked."""
     bits, minimum = certificate.key_bits, _MIN_EC_BITS if certificate.key_type == "EC" else _MIN_BITS
     if bits is not None and bits < minimum:
         key = certificate.curve or f"{bits} bits"
@@ -54,7 +56,7 @@ def disabled_algorithm(certificate: Certificate, *, is_anchor: bool) -> str | No
 
 
 def weaknesses(certificate: Certificate, *, is_anchor: bool) -> list[str]:
-    """Returns what Java accepts in `certificate` but OpenSSL rejects by default."""
+    """Lists the weak algorithms in `certificate` that Java accepts but OpenSSL rejects by default."""
     found = []
     if certificate.key_type != "EC" and (certificate.key_bits or _MIN_STRONG_BITS) < _MIN_STRONG_BITS:
         found.append(f"{certificate.subject} has a weak {certificate.key_type} key ({certificate.key_bits} bits)")
@@ -78,7 +80,7 @@ class PeerRules:
         """
         fingerprint = hashlib.sha256(own).digest()
         if not chain:
-            # OpenSSL stores a session before this check, so a rejected peer could resume it.
+            # OpenSSL caches a TLS session before this check runs, so a rejected peer could try to resume the session.
             if fingerprint not in self._accepted:
                 raise ValueError("it was rejected in the TLS session that is being resumed")
             return
@@ -112,7 +114,7 @@ class PeerRules:
 
 
 def _issuer_fault(anchor: Certificate) -> str | None:
-    """Returns why Java does not let a trusted certificate issue others."""
+    """Returns why Java would not accept the trusted certificate as an issuer, or None if it would."""
     if anchor.version < 3:
         return None
     if not anchor.is_ca:
@@ -123,7 +125,7 @@ def _issuer_fault(anchor: Certificate) -> str | None:
 
 
 def _client_fault(path: list[Certificate], anchor: Certificate) -> str | None:
-    """Returns why Java rejects a client's chain that OpenSSL accepts by default."""
+    """Returns why Java would reject a client's chain although OpenSSL accepts it, or None if Java accepts it too."""
     if len(path) > _MAX_CHAIN_LENGTH:
         return f"its chain has more than {_MAX_CHAIN_LENGTH} certificates"
     if not path[0].allows(DIGITAL_SIGNATURE):

@@ -73,7 +73,7 @@ class Pending(Generic[T]):
         if self._error is not None:
             raise self._error
         if self._value is _WAITING:
-            raise RuntimeError("Pending is not done")
+            raise RuntimeError("the pending operation has not completed yet")
         return cast(T, self._value)
 
     def add_callback(self, callback: Callable[["Pending[T]"], None]) -> None:

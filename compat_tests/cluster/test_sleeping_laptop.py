@@ -57,5 +57,5 @@ def test_nobody_is_fenced_and_nothing_that_was_acknowledged_is_cut_off(tmp_path:
         ]
     told = (tmp_path / "console.stderr").read_text()
     assert "Fencing broker" not in told
-    assert not re.search(r"held for \d{5,} ms", told)
+    assert not re.search(r"blocked for \d{5,} ms", told)
     assert told.count("This process was suspended for about 1") == 4  # three brokers and the controller

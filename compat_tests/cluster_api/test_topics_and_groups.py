@@ -39,7 +39,7 @@ def test_a_topic_is_created_described_and_deleted(api):
 @pytest.mark.parametrize("protocol", ["classic", "consumer"])
 def test_waits_follow_a_group_across_the_brokers(api, protocol):
     topic, group = api.call("create_topic", partitions=3), f"readers-{protocol}"
-    assert "0 of 1 members, nobody knows it" in failure(api, "wait_until_assigned", group=group, timeout=0)
+    assert "0 of 1 members, no such group" in failure(api, "wait_until_assigned", group=group, timeout=0)
     settings = {"group.id": group, "group.protocol": protocol, "client.id": protocol, "enable.auto.commit": False}
     with closing(Consumer({"bootstrap.servers": api.bootstrap, **settings})) as consumer, ThreadPoolExecutor() as pool:
         consumer.subscribe([topic])  # from the end, so it misses the records if the wait returns too early
@@ -64,4 +64,4 @@ def test_wait_until_quiet_sees_writes_to_any_broker(api):
         waited = pool.submit(failure, api, "wait_until_quiet", seconds=30, timeout=30)
         while not waited.done():
             write(api, topic, [2])
-    assert f"still moving: partition {topic}-2" in waited.result()
+    assert f"writes or commits continue on: partition {topic}-2" in waited.result()

@@ -181,7 +181,7 @@ def test_the_end_of_a_topic_with_transactions(cli, topic):
         if end:
             end(60)
     assert cli(f"consume {topic} -e") == "kept\n"
-    assert "An open transaction holds back the last 1 record." in cli.remarks
+    assert "An open transaction hides the last 1 record from read_committed consumers." in cli.remarks
     assert cli(f"consume {topic} -e --isolation-level read_uncommitted") == "kept\naborted\nopen\n"
     assert cli.json(f"save {topic}")["records"] == 1
     producer.abort_transaction(60)

@@ -37,7 +37,7 @@ def test_a_bad_file_writes_nothing(cli):
     Path("word").write_text("hello\n")
     assert "a.jsonl: line 2 is not valid JSON" in cli("produce t a.jsonl", 1)
     assert "line 1 has no field 'x'" in cli("produce t a.jsonl --key x", 1)
-    assert "-k gives the key itself" in cli("produce t word --key me", 1)
+    assert "use -k for a fixed key" in cli("produce t word --key me", 1)
     assert "line 1 has no ':'" in cli("produce t word -K :", 1)
     assert "gone: No such file" in cli("produce t gone", 1)
     assert "not a saved topic" in cli("load a.jsonl", 1)

@@ -11,7 +11,7 @@ from compat_tests.brokers import pykbroker
 from compat_tests.confluent.settings import brokers_at
 from tests.handlers.cluster_asker import eventually
 
-FIRST = r"Client (\S+) \(\S+ \S+\) at 127\.0\.0\.1 pushes metrics, (\d+) at first; its instance id is \S{22}\n"
+FIRST = r"Client (\S+) \(\S+ \S+\) at 127\.0\.0\.1 pushes metrics, (\d+) in its first push; its instance id is \S{22}\n"
 
 
 @pytest.mark.own_broker

@@ -141,12 +141,12 @@ def test_no_order_is_lost_with_a_broker_and_the_shop_gets_no_sentence(page, demo
 @pytest.mark.parametrize(
     ("line", "answer"),
     [
-        ("  START   Billing. ", "billing runs already"),
+        ("  START   Billing. ", "billing is already running"),
         ("stpo shipping", "Did you mean `stop shipping`?"),
         ("stop", "There are shop, billing, inventory, shipping"),
         ("puzzle7", "`puzzle 3`"),
         ("kill broker 9", "`kill broker 3`"),
-        ("mend 1", "nothing to mend"),
+        ("mend 1", "nothing to fix"),
         ("code", "shop.py"),
         ("?", "`stop shipping`"),
     ],

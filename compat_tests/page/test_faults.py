@@ -100,7 +100,7 @@ def test_the_kit_and_the_page_share_their_faults(broker):
         ("faults/on", {"kind": "full_disk", "topic": "orders"}, "full_disk has no 'topic'"),
         ("faults/on", {"kind": "hold", "api": "*", "broker": 7}, "there is no broker 7"),
         ("faults/on", {"kind": "delay", "api": "*", "seconds": -1}, "seconds must be"),
-        ("faults/off", {"id": 999}, "fault 999 is not on the list"),
+        ("faults/off", {"id": 999}, "fault 999 does not exist"),
         ("cluster/broker", {"broker": 1, "action": "pause"}, "stop, kill or start"),
         ("cluster/broker", {"broker": 7, "action": "stop"}, "there is no broker 7"),
     ],

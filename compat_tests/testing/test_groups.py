@@ -34,7 +34,7 @@ def test_consumed_means_that_nothing_is_left(kafka: KafkaBroker, protocol: str) 
     topic, group = kafka.create_topic(partitions=2), f"all-{protocol}"
     for number in range(6):
         kafka.produce(topic, number, partition=number % 2)
-    with pytest.raises(TimeoutError, match=f"group {group}: nobody knows it"):
+    with pytest.raises(TimeoutError, match=f"group {group}: no such group"):
         kafka.wait_until_consumed(group, timeout=0.01)
     with closing(consumer(kafka, group, topic, group_protocol=protocol)) as reader:
         first = [reader.poll(10) for _ in range(3)]

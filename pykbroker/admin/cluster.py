@@ -26,7 +26,7 @@ MAX_REASONS = 10
 class Brokers(ABC):
     """Runs broker calls. It knows only the brokers that this cluster started; Kafka's cluster may have others."""
 
-    none_serving = "no broker serves at the moment"
+    none_serving = "no broker is available at the moment"
 
     @property
     @abstractmethod
@@ -45,7 +45,7 @@ class Brokers(ABC):
     async def call(self, number: int, function: BrokerCall[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T:
         """Runs the function on one broker. Raises BrokerUnavailable, or what the function raises."""
         if number not in self.ids:
-            raise BrokerUnavailable(f"broker {number} was started elsewhere: open that broker's own page")
+            raise BrokerUnavailable(f"broker {number} runs in another process: use that broker's own HTTP port")
         return cast("T", await self._call(number, function, args, kwargs))
 
     async def serving(self) -> list[int]:

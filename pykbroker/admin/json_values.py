@@ -66,7 +66,7 @@ def shape_of(kind: Any) -> Shape:
         return Shape(schema, lambda value, name: kind(**fields.read(value, name)))
     if isinstance(kind, type) and issubclass(kind, Enum):
         return Shape({"enum": [one.value for one in kind]}, lambda value, _: kind(value))
-    raise TypeError(f"{kind} has no form in JSON")
+    raise TypeError(f"{kind} cannot be converted to JSON")
 
 
 def parameters_of(function: Callable[..., Any], skip: int = 0) -> Shape:

@@ -40,7 +40,10 @@ async def move_leader(cluster: Cluster, topic: str, partition: int = 0, to: int 
     controller = cluster.controller_for("moving a leader")
     before = find_partition(controller.image, topic, partition)
     if before.leader == NO_LEADER:
-        raise ValueError(f"{topic}-{partition} has no leader to move: start one of the brokers {list(before.replicas)}")
+        raise ValueError(
+            f"cannot move the leadership of {topic}-{partition}, because it is offline and has no leader: "
+            f"start one of the brokers {list(before.replicas)}"
+        )
     successor = await _successor(cluster, before, to)
     replaced = successor if successor in before.replicas else before.leader
     await _reassign(
@@ -102,7 +105,7 @@ async def _successor(cluster: Cluster, partition: PartitionImage, wanted: int | 
         return wanted
     others = [number for number in serving if number != partition.leader]
     if not others:
-        raise ValueError(f"only broker {partition.leader} runs: start another one first")
+        raise ValueError(f"only broker {partition.leader} is running: start another broker to move the leader to")
     # Replicas in sync come first, and repeated moves cycle through the brokers.
     return min(others, key=lambda number: (number not in partition.isr, number < partition.leader, number))
 

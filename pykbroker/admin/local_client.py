@@ -63,7 +63,7 @@ class LocalClient:
                 self._waiting.remove(scope)
         await self._spread()
         if scope.cancelled_caught:
-            raise KafkaError(ErrorCode.BROKER_NOT_AVAILABLE, "The broker ended before it answered")
+            raise KafkaError(ErrorCode.BROKER_NOT_AVAILABLE, "The broker stopped before it responded")
         return answer
 
     def close(self) -> None:

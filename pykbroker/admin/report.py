@@ -113,7 +113,7 @@ async def about_members(cluster: Cluster, name: str) -> list[str]:
     """Returns a line for each member with the time of its last fetch, or the reason why there are no members."""
     if (group := await describe_group(cluster, name, share_offsets=False)) is None:
         others = ", ".join(shortened(list(map(_name, await describe_groups(cluster)))))
-        return ["nobody knows it" + (others and f" (the groups are: {others})")]
+        return ["no such group" + (others and f" (the groups are: {others})")]
     activities, lines = await activity_of(cluster, group), []
     for member in group.members:
         polled = activities[member.client].polled.values()

@@ -69,7 +69,7 @@ async def wait_until_assigned(cluster: Cluster, group: str, members: int = 1, ti
             return "no member has a partition"
         groups = await describe_groups(cluster) | {group: described}
         idle = list(map(str, unfetched(described, groups.values(), await activity_of(cluster, described))))
-        return f"nobody fetches from {', '.join(shortened(idle))}" if idle else None
+        return f"no consumer fetches from {', '.join(shortened(idle))}" if idle else None
 
     async def is_assigned() -> bool | None:
         return None if await obstacle() else True
@@ -84,7 +84,7 @@ async def wait_until_assigned(cluster: Cluster, group: str, members: int = 1, ti
 async def wait_until_quiet(cluster: Cluster, seconds: float = 0.2, timeout: float = 10.0) -> None:
     """Waits until nothing was written or committed for `seconds`."""
     if not 0 <= seconds <= timeout:
-        raise ValueError(f"{seconds:g} s of quiet do not fit into a timeout of {timeout:g} s")
+        raise ValueError(f"the quiet period of {seconds:g} s must be between 0 and the timeout of {timeout:g} s")
     deadline = MACHINE.monotonic() + timeout
     before = await _progress(cluster)
 
@@ -97,7 +97,7 @@ async def wait_until_quiet(cluster: Cluster, seconds: float = 0.2, timeout: floa
     busy: list[str] | None
     while busy := await cluster.within(seconds, moved):
         if MACHINE.monotonic() + seconds > deadline:
-            raise TimeoutError(f"not within {timeout:g} s: still moving: {', '.join(shortened(busy))}")
+            raise TimeoutError(f"not within {timeout:g} s: writes or commits continue on: {', '.join(shortened(busy))}")
 
 
 async def _progress(cluster: Cluster) -> dict[str, object]:

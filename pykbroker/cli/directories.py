@@ -46,9 +46,11 @@ def need_home(path: str) -> str:
 def data_dir(text: str) -> str:
     """Validates the value of --data-dir, a list as in log.dirs. Raises ArgumentTypeError."""
     if not text.strip(" ,"):
-        raise ArgumentTypeError("no directory is named")
+        raise ArgumentTypeError("the value is empty: give the path of a directory")
     if "," in text and os.path.isdir(text):
-        raise ArgumentTypeError(f"a comma separates two directories, but there is one named {text}: rename it")
+        raise ArgumentTypeError(
+            f"the directory {text} has a comma in its name, but commas separate directories in this option: rename it"
+        )
     return text
 
 

@@ -194,7 +194,7 @@ class Stops:
             heard = heard[-len(STOP_LINE) :] + data
             if STOP_LINE in heard:
                 self._stop("Requested by the supervisor")
-        LOG.warning("standard input has ended: stopping")
+        LOG.warning("standard input was closed: stopping")
         self._node.stop()
         await trio.sleep(CONTROLLED_SHUTDOWN_TIMEOUT)
         if self._has_signal:

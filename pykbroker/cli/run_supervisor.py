@@ -93,8 +93,9 @@ def _check(plan: Plan) -> None:
     more = plan.folder(f"broker-{plan.brokers + 1}")
     if os.path.exists(more):
         raise StartError(
-            f"{more} belongs to a broker that --brokers {plan.brokers} leaves out: its replicas would be missing; "
-            "start as many brokers as before, then stop one with pykbroker cluster stop"
+            f"{more} holds the data of a broker that --brokers {plan.brokers} would not start, so its "
+            "replicas would be missing; start as many brokers as before, "
+            "then stop one with pykbroker cluster stop"
         )
 
 
@@ -181,7 +182,7 @@ async def _serve_http(port: HttpPort, get_cluster: "Callable[[], SupervisedClust
 async def _watch_stdin(console: SupervisorLoop) -> None:
     while await read_input(sys.stdin.fileno()):
         pass
-    LOG.warning("standard input has ended: stopping")
+    LOG.warning("standard input was closed: stopping")
     console.stop()
 
 

@@ -25,9 +25,11 @@ def user(text: str) -> User:
     if not name:
         raise ArgumentTypeError("the name is missing: write NAME:PASSWORD")
     if not _is_line(name):
-        raise ArgumentTypeError(f"{name!r}: a name is one line of text")
+        raise ArgumentTypeError(f"{name!r}: a user name must be one line of text")
     if not colon:
-        raise ArgumentTypeError(f"{name} has no password: write {name}:PASSWORD, or {name}:@FILE with it in a file")
+        raise ArgumentTypeError(
+            f"{name} has no password: write {name}:PASSWORD, or {name}:@FILE to read it from a file"
+        )
     if password.startswith("@"):
         password = _from_file(name, password[1:])
     if not password:

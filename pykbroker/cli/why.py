@@ -55,7 +55,7 @@ def open_main(arguments: list[str]) -> int:
     try:
         card = _find(parser.parse_args(arguments).bootstrap, "a broker elsewhere logs its page's address at the start")
         if card.page is None:
-            raise RequestFailed(f"{card.addresses[0]} runs without a page: start it with --http-port 9080")
+            raise RequestFailed(f"{card.addresses[0]} has no web page: start it with --http-port 9080")
     except RequestFailed as error:
         print(f"{parser.prog}: {one_line(str(error))}", file=sys.stderr)
         return MISUSED
@@ -122,11 +122,17 @@ def _find(wanted: tuple[str, int] | None, elsewhere: str = _ELSEWHERE) -> Card:
     if host in _HERE and len(on_port) == 1:
         return next(iter(on_port.values()))
     if not cards:
-        raise RequestFailed(f"no pykbroker of yours runs on this machine: `pykbroker` starts one; {elsewhere}")
+        raise RequestFailed(
+            f"found no running pykbroker of this user on this machine: `pykbroker` starts one; {elsewhere}"
+        )
     others = ", ".join(sorted(card.addresses[0] for card in cards))
     if wanted is None:
-        raise RequestFailed(f"several brokers run here: choose one of {others} with --bootstrap or --port")
-    raise RequestFailed(f"no pykbroker of yours runs at {host or 'localhost'}:{port}, but at {others}; {elsewhere}")
+        raise RequestFailed(
+            f"several brokers are running on this machine: choose one of {others} with --bootstrap or --port"
+        )
+    raise RequestFailed(
+        f"found no running pykbroker of this user at {host or 'localhost'}:{port}, only at {others}; {elsewhere}"
+    )
 
 
 def _why(client: Client, place: str, options: Namespace) -> int:

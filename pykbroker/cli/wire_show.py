@@ -49,7 +49,7 @@ def parse(arguments: list[str]) -> tuple[list[str], int | None]:
         else:
             names.append(word)
     if len(names) > 1:
-        raise ValueError(f"one name at a time, not {' '.join(names)}")
+        raise ValueError(f"give only one message name, not {' '.join(names)}")
     return names, version
 
 
@@ -87,7 +87,7 @@ def find(name: str) -> list[MessageSchema]:
         return found
     for api, key in removed_apis().items():
         if wanted == api.lower():
-            raise ValueError(f"{api} (API {key}) has no version any more")
+            raise ValueError(f"{api} (API {key}) was removed from Kafka")
     candidates = {known.removesuffix("Request") for known in schemas()}
     near = get_close_matches(name, candidates, n=3)
     raise ValueError(f"no message is called {name}" + (f"; perhaps {', '.join(near)}?" if near else ""))

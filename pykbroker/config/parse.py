@@ -239,7 +239,7 @@ def _tell_what_has_no_effect(config: BrokerConfig, merged: Mapping[str, Setting]
     if others := [name for name in names if name not in old]:
         from pykbroker.config.sources.without_effect import without_effect
 
-        LOG.warning("accepted, but without effect here: %s", without_effect(others))
+        LOG.warning("these settings are accepted, but have no effect in pykbroker: %s", without_effect(others))
 
 
 def _has_no_effect(config: BrokerConfig, name: str) -> bool:

@@ -215,7 +215,7 @@ class LifecycleLoop:
         is_up_to_date = own is None or own.directories or not allows_directories(image.features.metadata_version)
         if is_up_to_date or not self._directory_ids:
             return
-        LOG.info("Registering again, with the log directories")
+        LOG.info("Registering with the controller again to report this broker's log directories")
         try:
             await self._register()
         except KafkaError as error:
@@ -325,7 +325,7 @@ class LifecycleLoop:
         if known is not None and known.epoch > self.broker_epoch:
             raise KafkaError(
                 error.code,
-                f"another process has registered with node.id={self._node_id}: each broker needs one of its own",
+                f"another process has registered with node.id={self._node_id}: each broker needs a unique node.id",
             ) from error
         # If the image does list this broker, the image lags behind the controller, and the next heartbeat checks again.
         if known is None:

@@ -54,7 +54,7 @@ class LocalControllerLink:
         if module is None:
             info = API_TABLE.get(api_key)
             if info is None or "controller" not in info.listeners:
-                raise KafkaError(ErrorCode.INVALID_REQUEST, f"the controller does not execute API {api_key}")
+                raise KafkaError(ErrorCode.INVALID_REQUEST, f"the controller does not handle API {api_key}")
             module = self._modules[api_key] = import_module(f"{HANDLERS}.{info.module}")
         return module
 

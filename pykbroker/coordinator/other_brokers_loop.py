@@ -191,7 +191,8 @@ class QueueSender:
         version = min(last, API_TABLE[request.api_key].max_version)
         if version < max(first, request.lowest):
             raise KafkaError(
-                ErrorCode.UNSUPPORTED_VERSION, f"broker {request.broker_id} supports versions {first}-{last}"
+                ErrorCode.UNSUPPORTED_VERSION,
+                f"broker {request.broker_id} supports only versions {first}-{last} of this API",
             )
         return await channel.send(request.api_key, version, request.message, timeout=self._timeout)
 

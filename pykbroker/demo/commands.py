@@ -38,7 +38,9 @@ def answer(stage: Stage, typed: list[str]) -> Answer:
         yield from _answer(stage, typed)
         stage.tell_failure()
     except (KafkaError, OSError) as error:
-        raise DemoError(f"That failed with {error}. Is a fault on, or a broker down? {stage.link('now')}") from error
+        raise DemoError(
+            f"That failed with {error}. Is a fault active, or a broker down? {stage.link('now')}"
+        ) from error
     finally:
         stage.hang_up()
 

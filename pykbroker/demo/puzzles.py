@@ -38,7 +38,7 @@ def plant(stage: Stage, number: int) -> Answer:
 def mend(stage: Stage, number: int) -> Answer:
     service = stage.programs.get(PUZZLES[number].group)
     if not isinstance(service, Service) or all(service.by_member.values()):
-        raise DemoError(f"There is nothing to mend. `puzzle {number}` plants it.")
+        raise DemoError(f"There is nothing to fix yet. `puzzle {number}` sets up the problem.")
     yield from PUZZLES[number].mend(stage, service)
     ends = stage.offsets(service.topic)
     if not service.runs:

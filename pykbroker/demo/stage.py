@@ -90,7 +90,7 @@ class Stage:
 
     def wait(self, what: str, condition: Callable[[], object]) -> None:
         if not self.comes_true(condition, COMMAND_TIMEOUT):
-            raise DemoError(f"Gave up waiting for {what}. Is a fault on, or a broker down? {self.link('now')}")
+            raise DemoError(f"Gave up waiting for {what}. Is a fault active, or a broker down? {self.link('now')}")
 
     def tell_failure(self) -> None:
         """Raises DemoError, once for each program that has crashed."""
@@ -133,7 +133,7 @@ class Stage:
             reader.assign(list(ends))
             while any((reader.position(key, 1000) or 0) < end for key, end in ends.items()):
                 if time.monotonic() > deadline:
-                    raise DemoError("Gave up reading the orders back.")
+                    raise DemoError("Gave up reading the orders from their topic: timed out.")
                 records = (record for batch in reader.poll(500).values() for record in batch)
                 found |= {order["id"] for record in records if (order := shop.parse(record.value))}
         return found

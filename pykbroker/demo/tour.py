@@ -41,7 +41,7 @@ def stop(stage: Stage, program: Program) -> Answer:
 
 def start(stage: Stage, program: Program) -> Answer:
     if program.runs:
-        raise DemoError(f"{program.name} runs already. `stop {program.name}` stops it.")
+        raise DemoError(f"{program.name} is already running. `stop {program.name}` stops it.")
     if isinstance(program, Service):
         yield f"{program.name} is {words.count(stage.lag(program), 'record')} behind, and starts again."
         yield from _catch_up(stage, program)

@@ -61,7 +61,7 @@ async def _described_groups(channel: NodeChannel) -> list[Any]:
     states = ["Stable", "PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling"]
     listed = (await _ask(channel, ApiKey.LIST_GROUPS, 5, ListGroupsRequest(states_filter=states))).groups
     if len(listed) > _MAX_GROUPS:
-        raise KafkaError(ErrorCode.POLICY_VIOLATION, f"{len(listed)} groups are too many to search")
+        raise KafkaError(ErrorCode.POLICY_VIOLATION, f"too many groups to search: {len(listed)}")
     groups = []
     for at in range(0, len(listed), _GROUPS_PER_REQUEST):
         some = [one for one in listed[at : at + _GROUPS_PER_REQUEST] if one.protocol_type == "consumer"]

@@ -57,7 +57,9 @@ class SaslSession(Session):
         """Applies sasl.server.max.receive.size until authentication or reauthentication is complete."""
         limit = self._listener.max_receive_size
         if self._login.step is not Step.LOGGED_IN and size > limit:
-            raise AuthenticationFailed(f"its login has {size} bytes, more than sasl.server.max.receive.size={limit}")
+            raise AuthenticationFailed(
+                f"the client's authentication request has {size} bytes, more than sasl.server.max.receive.size={limit}"
+            )
 
     def begin(self, frame: memoryview, received_at: float, usage: "Usage | None" = None) -> "Answer | Later":
         # Fast check for a non-SASL request: the SASL API keys are below 256, so their first byte is 0.
@@ -73,13 +75,13 @@ class SaslSession(Session):
         try:
             key, version, correlation_id, _ = HEADER.unpack_from(frame)
         except struct.error:
-            raise AuthenticationFailed("it sends data that is not a SASL request") from None
+            raise AuthenticationFailed("the client sent data that is not a SASL request") from None
         intercept = self._dispatcher.intercept
         if intercept is not None and not self.is_intercepted and (key in _LOGIN or key == ApiKey.API_VERSIONS):
             return intercept(self, frame, now)
         if login.step is Step.LOGGED_IN:
             if key != ApiKey.SASL_HANDSHAKE and now >= self._ends:
-                raise AuthenticationFailed("its session has ended, and it has not logged in again")
+                raise AuthenticationFailed("the client's SASL session has expired, and it has not re-authenticated")
             if key != ApiKey.SASL_HANDSHAKE or not login.may_renew(now):
                 return super().begin(frame, now)  # its handler rejects a SaslHandshake that is too early
         elif key == ApiKey.API_VERSIONS and login.step is Step.VERSIONS_OR_HANDSHAKE:
@@ -100,18 +102,20 @@ class SaslSession(Session):
             if api is not None and key not in _LOGIN and key != ApiKey.API_VERSIONS:
                 note(LoginMismatch(self._caller_of(frame), None, tuple(self._listener.mechanisms)))
             raise AuthenticationFailed(
-                f"it sends {API_TABLE[key].name if key in API_TABLE else f'API {key}'} before it logs in: listener "
-                f"{self.listener_name} takes {', '.join(self._listener.mechanisms)}, so its security.protocol must be "
-                f"{self.security_protocol}"
+                f"the client sent {API_TABLE[key].name if key in API_TABLE else f'API {key}'} before authenticating: "
+                f"listener {self.listener_name} takes {', '.join(self._listener.mechanisms)}, "
+                f"so its security.protocol must be {self.security_protocol}"
             )
         if not api.min_version <= version <= api.max_version:
-            raise MalformedFrame(f"{api.name} v{version}, supported are {api.min_version} to {api.max_version}")
+            raise MalformedFrame(
+                f"{api.name} v{version} is not supported, only versions {api.min_version} to {api.max_version}"
+            )
         api.load()
         ctx, request = self._decode(api, version, correlation_id, frame, now)
         if key != expected:
             message = f"Unexpected Kafka request of type {ApiKey(key).name} during SASL authentication."
             answer = encode_error(self, api, ctx, frame, request, KafkaError(ErrorCode.ILLEGAL_SASL_STATE, message))
-            raise self._refused(f"it sends {api.name} during SASL authentication", answer)
+            raise self._refused(f"the client sent {api.name} during SASL authentication", answer)
         try:
             response = (
                 login.authenticate(request) if key == ApiKey.SASL_AUTHENTICATE else login.handshake(request, version)

@@ -160,7 +160,7 @@ class Session:
         if api is None:
             raise MalformedFrame(f"request of {size} bytes for API key {key}, which is not served")
         if size > MAX_CONTROL_REQUEST_BYTES and key not in _CARRIES_RECORDS:
-            raise MalformedFrame(f"{api.name} request of {size} bytes, more than {MAX_CONTROL_REQUEST_BYTES}")
+            raise MalformedFrame(f"{api.name} request of {size} bytes exceeds the limit of {MAX_CONTROL_REQUEST_BYTES}")
 
     def begin(self, frame: memoryview, received_at: float, usage: "Usage | None" = None) -> "Answer | Later":
         """Starts a request. Returns the response frame, None for no response, or a `Later` if the response must wait.
@@ -285,7 +285,7 @@ class Session:
     def _unsupported(self, api: ServedApi, version: int, correlation_id: int, frame: memoryview) -> Answer:
         """Raises an error that closes the connection, as in Kafka. ApiVersions gets a v0 error response (KIP-511)."""
         if api.info.key != ApiKey.API_VERSIONS:
-            reason = f"{api.name} v{version}, supported are {api.min_version} to {api.max_version}"
+            reason = f"{api.name} v{version} is not supported, only versions {api.min_version} to {api.max_version}"
             if 0 <= version < api.min_version:
                 note(SentRemovedVersion(self._caller_of(frame), api.info.key, version))
                 raise VersionRemoved(reason)

@@ -345,8 +345,8 @@ class LogManager:
             if other.directory.lower() == path.lower() and log_dir.is_another_name(path, other.directory):
                 raise KafkaError(
                     ErrorCode.KAFKA_STORAGE_ERROR,
-                    f"{tp} has no directory of its own: {path} and {other.directory} differ only in case. Delete "
-                    "one of the topics, or move the data to a case-sensitive file system",
+                    f"Cannot create a separate directory for {tp}: {path} and {other.directory} differ only "
+                    "in case. Delete one of the topics, or move the data to a case-sensitive file system",
                 )
 
     def forget_earlier(self, partitions: Collection[TopicPartition]) -> Iterator[Callable[[], None]]:
@@ -415,7 +415,7 @@ class LogManager:
             self.fail(directory, error)
             return
         directory.has_unsynced_names = True
-        logger.warning("Log of %s with topic id %s is not in the metadata: it is kept as %s", tp, log.topic_id, stray)
+        logger.warning("Log of %s with topic id %s is not in the metadata: renamed it to %s", tp, log.topic_id, stray)
 
     def doom(self, log: UnifiedLog, directory: LogDirectory) -> None:
         """Closes a log and schedules its directory for deletion."""

@@ -90,7 +90,12 @@ def load_log(
         log_start_offset = start = segments[0].base_offset
     if end < start:
         # The data up to the checkpointed log start offset was lost. Restart the log, empty, at that offset.
-        logger.warning("%s ends at %d, before its log start offset %d: starting over there", directory, end, start)
+        logger.warning(
+            "%s ends at %d, before its log start offset %d: restarting it as an empty log at that offset",
+            directory,
+            end,
+            start,
+        )
         for segment in segments:
             for path in segment.mark_deleted():
                 files.unlink(path)

@@ -269,7 +269,9 @@ class LogSegment:
             tail = self.batches_from(self.base_offset + last[0] if last else 0, chunk_size=FIND_CHUNK)
             if is_told and all(batch.max_timestamp <= timestamp for batch in tail):
                 return timestamp, offset
-            logger.warning("%s contradicts its segment: reading all batches", self.time_index.path)
+            logger.warning(
+                "Time index %s does not match its segment: scanning all batches instead", self.time_index.path
+            )
             return self._largest_of_batches()
         except KafkaError as error:  # the segment is corrupt, so the index entry is the best value available
             logger.warning("%s cannot be checked against its segment: %s", self.time_index.path, error)
@@ -400,7 +402,11 @@ class LogSegment:
                 continue
             if first is not None and first.base_offset <= last_offset:
                 return chain((first,), batches)
-            logger.warning("%s is wrong about offset %d", self.offset_index.path, last_offset)
+            logger.warning(
+                "Offset index %s has a wrong entry for offset %d: scanning the segment instead",
+                self.offset_index.path,
+                last_offset,
+            )
         return self.batches(0, chunk_size=chunk_size, is_hurried=is_hurried)
 
     def batches_for_timestamp(self, timestamp: int, start_offset: int) -> Iterator[BatchAt]:
@@ -419,7 +425,11 @@ class LogSegment:
             batch = self.find(offset)
             if batch is not None and _is_at(batch, told, offset):
                 return offset
-            logger.warning("%s is wrong about timestamp %d", self.time_index.path, told)
+            logger.warning(
+                "Time index %s has a wrong entry for timestamp %d: scanning the segment instead",
+                self.time_index.path,
+                told,
+            )
         return self.base_offset
 
     def truncate_to(self, offset: int) -> int:

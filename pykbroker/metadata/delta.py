@@ -191,7 +191,7 @@ class MetadataDelta:
         self._seal_topics()
         names = self._parts["names"].read()
         if record.topic_name and record.topic_name not in names:
-            raise ReplayError(f"no topic {record.topic_name} to clear the ELR of")
+            raise ReplayError(f"cannot clear the ELR of unknown topic {record.topic_name}")
         for topic in [names[record.topic_name]] if record.topic_name else list(names.values()):
             cleared = {index: partition_change.clear_elr(old) for index, old in topic.partitions.items()}
             if cleared != topic.partitions:

@@ -107,4 +107,6 @@ def _check_level(name: str, levels: Mapping[str, int]) -> None:
         raise InvalidFeature(f"{name} has no level {level}, only {feature.minimum} to {feature.latest_production}")
     for other, needed in row.needs.items():
         if levels.get(other, 0) < needed:
-            raise InvalidFeature(f"{name}={level} needs {other}={needed} at least, which is {levels.get(other, 0)}")
+            raise InvalidFeature(
+                f"{name}={level} needs {other}={needed} or higher, but {other} is {levels.get(other, 0)}"
+            )

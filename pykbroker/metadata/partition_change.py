@@ -70,5 +70,7 @@ def _directories(directories: Sequence[Uuid], replicas: int) -> tuple[Uuid, ...]
     if directories.count(DIRECTORY_MIGRATING) == len(directories):
         return (DIRECTORY_MIGRATING,) * replicas
     if len(directories) != replicas:
-        raise ValueError(f"{len(directories)} directories for {replicas} replicas")
+        raise ValueError(
+            f"expected one directory per replica, but got {len(directories)} directories for {replicas} replicas"
+        )
     return tuple(directories)

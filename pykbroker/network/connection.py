@@ -356,7 +356,8 @@ class Connection:
         budget = self._shared.budget
         if not self._session.may_stay and budget.used > budget.limit // 2:
             raise AuthenticationFailed(
-                "its authentication request is large, and the remaining memory is reserved for authenticated clients"
+                "the client's authentication request is large, and the remaining memory is reserved for "
+                "authenticated clients"
             )
         if budget.take(claim, buffer.growth(), now):
             buffer.grow()

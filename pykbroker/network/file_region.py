@@ -57,7 +57,7 @@ def read_region(region: FileRegion) -> bytes:
         pieces.append(data)
         missing -= len(data)
     if missing:
-        raise FileCutShort(f"segment file ends {missing} bytes before the region at {region.position}")
+        raise FileCutShort(f"segment file is truncated: it ends {missing} bytes before the region at {region.position}")
     return b"".join(pieces)
 
 
@@ -77,6 +77,8 @@ async def sendfile_region(socket_fd: int, region: FileRegion, wait_writable: Cal
             await wait_writable()
             continue
         if not sent:
-            raise FileCutShort(f"segment file ends {left} bytes before the end of the region at {region.position}")
+            raise FileCutShort(
+                f"segment file is truncated: it ends {left} bytes before the end of the region at {region.position}"
+            )
         position += sent
         left -= sent

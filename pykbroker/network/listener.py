@@ -158,7 +158,7 @@ class Listener:
                 if error.errno in SHORTAGE:
                     make_room()  # closes files, or logs how to raise the limit
                 else:
-                    LOG.warning("Cannot accept on %s: %s", self.name, error)
+                    LOG.warning("Cannot accept connections on %s: %s", self.name, error)
                 await trio.sleep(_RETRY_AFTER)
 
     async def _accept_burst(self, listening: socket.socket, nursery: trio.Nursery, accepting: trio.Nursery) -> None:

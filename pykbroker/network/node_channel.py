@@ -177,7 +177,7 @@ class SocketChannel:
             raise MalformedFrame(f"{self.host}:{self.port} sent a response of {size} bytes, limit {self._max_response}")
         end = 4 + size
         if have > end:
-            raise MalformedFrame(f"{self.host}:{self.port} sends {have - end} bytes after its response")
+            raise MalformedFrame(f"{self.host}:{self.port} sent {have - end} unexpected bytes after its response")
         if end > len(self._buffer):
             larger = memoryview(bytearray(end))
             larger[:have] = self._buffer[:have]

@@ -42,7 +42,9 @@ class Login(NamedTuple):
         assert self.mechanism is not None
         module = login_module(self.config, self.mechanism)
         if module is None:
-            raise AuthenticationFailed(f"{self.mechanism.lower()}.sasl.jaas.config is missing: username and password")
+            raise AuthenticationFailed(
+                f"{self.mechanism.lower()}.sasl.jaas.config is missing: set it, with a username and password"
+            )
         return log_in(self.mechanism, module)
 
 

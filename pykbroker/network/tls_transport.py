@@ -249,7 +249,9 @@ class TlsTransport:
         while position < end:
             data = memoryview(await read_piece(file_fd, min(_MAX_TURN_BYTES, end - position), position))
             if not data:
-                raise FileCutShort(f"segment file ends {end - position} bytes before the end of the region")
+                raise FileCutShort(
+                    f"segment file is truncated: it ends {end - position} bytes before the end of the region"
+                )
             position += len(data)
             while data:
                 try:

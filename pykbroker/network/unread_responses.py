@@ -37,7 +37,11 @@ class UnreadResponses:
         while self.size > self.limit and len(self._held) > 1:
             longest = next(iter(self._held))
             self.remove(longest)
-            LOG.info("Closed %s: it does not read its response (%d bytes unread in total)", longest.name, self.size)
+            LOG.info(
+                "Closed %s because the client does not read its response (%d bytes unread in total)",
+                longest.name,
+                self.size,
+            )
             longest.close("it does not read its response")
 
     def remove(self, reader: Reader) -> None:

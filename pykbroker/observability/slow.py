@@ -33,7 +33,7 @@ class SlowReports:
             return
         worst, slowest = self._worst
         others = f"; {self._since} stalls since the last report" if self._since > 1 else ""
-        LOG.warning("The event loop was held for %d ms by %s%s", round(worst * 1000), slowest, others)
+        LOG.warning("The event loop was blocked for %d ms by %s%s", round(worst * 1000), slowest, others)
         self._reported_at = now
         self._since = 0
         self._worst = (0.0, "")

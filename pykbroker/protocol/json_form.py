@@ -50,10 +50,10 @@ def tags_from_json(value: Any) -> list[tuple[int, bytes]]:
     tags: list[tuple[int, bytes]] = []
     for item in value:
         if not isinstance(item, dict) or item.keys() != {"tag", "hex"} or not isinstance(item["hex"], str):
-            raise ValueError(f"{UNKNOWN_TAGS} wants items of tag and hex")
+            raise ValueError(f"{UNKNOWN_TAGS} must contain objects with the keys tag and hex")
         tag = item["tag"]
         if not isinstance(tag, int) or isinstance(tag, bool) or not 0 <= tag <= MAX_TAG:
-            raise ValueError(f"{UNKNOWN_TAGS}: {tag!r} is no tag")
+            raise ValueError(f"{UNKNOWN_TAGS}: {tag!r} is not a valid tag number")
         tags.append((tag, bytes.fromhex(item["hex"])))
     return tags
 

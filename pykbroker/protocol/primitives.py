@@ -232,7 +232,7 @@ def write_uuid(out: bytearray, value: Uuid) -> None:
 def write_uvarint(out: bytearray, value: int) -> None:
     """Writes an unsigned varint of any size, so it also serves for uvarlong."""
     if value < 0:
-        raise ValueError(f"unsigned varint of {value}")
+        raise ValueError(f"an unsigned varint cannot be negative: {value}")
     while value > 127:
         out.append(value & 127 | 128)
         value >>= 7

@@ -32,10 +32,10 @@ def parse(text: str) -> list[DynamicVoter]:
     for part in filter(None, text.strip().split(",")):
         voter = _parse(part.strip())
         if voter.id in voters:
-            raise InvalidVoters(f"{text}: node {voter.id} is named twice; each voter has its own id")
+            raise InvalidVoters(f"{text}: node {voter.id} is listed twice; each voter needs a unique id")
         voters[voter.id] = voter
     if not voters:
-        raise InvalidVoters("no voter is named: expected ID@HOST:PORT:DIRECTORY_ID, separated by commas")
+        raise InvalidVoters("the list of voters is empty: expected ID@HOST:PORT:DIRECTORY_ID, separated by commas")
     return [voters[number] for number in sorted(voters)]
 
 

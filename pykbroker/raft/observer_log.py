@@ -55,7 +55,8 @@ class ObserverLog(MetadataLog):
         self.high_watermark = newest.end_offset if newest is not None else 0
         if self.start_offset > self.high_watermark:
             raise MetadataLost(
-                f"{self.directory} starts at offset {self.start_offset}, but no snapshot in it reaches there. Delete "
+                f"{self.directory} starts at offset {self.start_offset}, but no snapshot in it covers the "
+                "earlier offsets. Delete "
                 "it: it is only a copy of the controllers' log."
             )
 

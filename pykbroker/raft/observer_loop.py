@@ -102,8 +102,8 @@ class ObserverLoop:
         version = min(own.max_version, high)
         if version < max(own.min_version, low):
             raise NodeUnreachable(
-                f"{request.where[0]}:{request.where[1]} has no version of {own.name} that this node has: it offers "
-                f"{low} to {high}. Is it a Kafka controller (its controller listener)?"
+                f"{request.where[0]}:{request.where[1]} and this node support no common version of "
+                f"{own.name}: the peer offers {low} to {high}. Is it a Kafka controller (its controller listener)?"
             )
         return await channel.send(request.api_key, version, request.message, timeout=request.timeout)
 

@@ -37,7 +37,7 @@ def read(directory: str) -> QuorumState | None:
     try:
         return _parse(json.loads(text))
     except (ValueError, LookupError, TypeError, AttributeError, ArithmeticError, RecursionError) as error:
-        raise QuorumStateError(f"{path} is not a quorum state: {error!r}") from error
+        raise QuorumStateError(f"{path} is not a valid quorum-state file: {error!r}") from error
 
 
 def write(directory: str, state: QuorumState, files: Files | None = None) -> None:

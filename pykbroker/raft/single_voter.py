@@ -89,7 +89,8 @@ def check_voters(log: MetadataLog, node_id: int, state: QuorumState | None) -> N
     if voters and voters != [node_id]:
         names = ", ".join(map(str, voters))
         raise NotTheOnlyVoter(
-            f"{log.directory} belongs to the controllers {names}; this node is {node_id} and runs alone. "
+            f"{log.directory} belongs to the controllers {names}; this node has id {node_id} and is "
+            "configured as the only controller. "
             f"Set node.id to the controller's id, or start it with its quorum."
         )
 

@@ -52,13 +52,13 @@ def parse_message(buf: Buffer, pos: int, size: int) -> Message:
 
 def _read_bytes(view: memoryview, at: int) -> tuple[bytes | None, int]:
     if at + 4 > len(view):
-        raise InvalidRecord("Message ends within a length")
+        raise InvalidRecord("Message is truncated within a length field")
     length: int = _INT32.unpack_from(view, at)[0]
     at += 4
     if length < 0:
         return None, at
     if at + length > len(view):
-        raise InvalidRecord(f"Message announces {length} bytes where {len(view) - at} are left")
+        raise InvalidRecord(f"Message declares {length} bytes, but {len(view) - at} are left")
     return bytes(view[at : at + length]), at + length
 
 

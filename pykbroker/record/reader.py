@@ -60,7 +60,7 @@ def iterate_records(
     """
     size = batch_length_at(buf, pos)
     if size is None or pos + size > len(buf):
-        raise CorruptBatch("The batch goes beyond the buffer")
+        raise CorruptBatch("The batch is truncated: it extends beyond the buffer")
     if buf[pos + MAGIC_OFFSET] < CURRENT_MAGIC:
         return iterate_legacy(buf, pos, size, max_decompressed)
     header = parse_header(buf, pos)
@@ -181,7 +181,7 @@ def _read_bytes(data: bytes, pos: int, end: int) -> tuple[bytes | None, int]:
     if length < 0:
         return None, pos
     if pos + length > end:
-        raise InvalidRecord(f"Invalid record: {length} bytes announced, {end - pos} left")
+        raise InvalidRecord(f"Invalid record: {length} bytes declared, {end - pos} left")
     return data[pos : pos + length], pos + length
 
 

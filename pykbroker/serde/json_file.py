@@ -48,7 +48,7 @@ def json_rows(lines: Iterator[str]) -> Iterator[Row]:
     for line in lines:
         text.write(line.rstrip("\r\n") + "\n")
         if text.tell() > MAX_PIECE:
-            raise ValueError("a JSON document may have 100 MB at most: write one record a line instead")
+            raise ValueError("a JSON document may have 100 MB at most: write one record per line instead")
     try:
         return iter(list(_items(text.getvalue())))
     except (json.JSONDecodeError, RecursionError) as error:

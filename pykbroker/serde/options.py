@@ -31,7 +31,7 @@ class ReadOptions:
             expected = "one character other than a quote or a line end, or the word tab"
             raise ValueError(f"{self.name('delimiter')} must be {expected}, not {delimiter!r:.40}")
         if header_row is not None and header_row < 1:
-            raise ValueError(f"{self.name('header_row')} must be a line number from 1, not {header_row}")
+            raise ValueError(f"{self.name('header_row')} must be a line number, 1 or more, not {header_row}")
 
     @property
     def implies_csv(self) -> bool:

@@ -67,7 +67,7 @@ def choose_partition(
     """
     if record.partition is not None:
         if not 0 <= record.partition < partitions:
-            problem = f"{topic} has no partition {record.partition}: its last is {partitions - 1}"
+            problem = f"{topic} has no partition {record.partition}: its last partition is {partitions - 1}"
             raise KafkaError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, record.explain(problem))
         return record.partition
     if record.key is None or not (record.key or partitioner.hashes_empty_key):

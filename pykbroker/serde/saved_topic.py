@@ -90,7 +90,7 @@ def read(path: Path) -> SavedTopic:
         topic, records = stream(text_lines(in_memory(path.read_bytes())))
         return topic._replace(records=list(records))
     except NotSavedTopic as error:
-        raise ValueError(f"{path} is not as save() writes it: {error}. fill() reads JSON lines and CSV") from None
+        raise ValueError(f"{path} is not a valid file from save(): {error}. fill() reads JSON lines and CSV") from None
     except ValueError as error:
         raise ValueError(f"{path}: {error}") from None
 
@@ -109,7 +109,7 @@ def stream(lines: Iterable[str]) -> tuple[SavedTopic, Iterator[NewRecord]]:
             settings = {key: value if isinstance(value, str) else json.dumps(value) for key, value in own.items()}
             return SavedTopic(name, count, settings, []), _records(numbered, count, has_end="has_end" in head)
         case None if not line.endswith("\n") and _START.startswith(line[: len(_START)]):
-            raise _incomplete(f"it ends within line {number}")
+            raise _incomplete(f"the file is truncated in line {number}")
     raise NotSavedTopic(f"its first line does not name the format {FORMAT!r}")
 
 
@@ -119,12 +119,14 @@ def _records(lines: Iterator[tuple[int, str]], partitions: int, *, has_end: bool
         if fields == _END:
             has_end = False  # records may have been appended by hand, so reading continues
         elif fields is None and not line.endswith("\n"):
-            raise _incomplete(f"it ends within line {number}")
+            raise _incomplete(f"the file is truncated in line {number}")
         else:
             record = _record(fields, number)
             if not 0 <= (record.partition or 0) < partitions:
                 last = partitions - 1
-                raise ValueError(f"line {number} has a record in partition {record.partition}, but the last is {last}")
+                raise ValueError(
+                    f"line {number} has a record in partition {record.partition}, but the last partition is {last}"
+                )
             yield record
     if has_end:
         raise _incomplete(f"its last line, {END_LINE.strip()}, is missing")

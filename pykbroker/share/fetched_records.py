@@ -140,5 +140,6 @@ def _check_offsets(batch: Batch, before: list[Batch]) -> None:
     least = before[-1].last_offset + 1 if before else 0
     if not least <= batch.base_offset <= batch.last_offset:
         raise CorruptBatch(
-            f"A batch has the offsets {batch.base_offset} to {batch.last_offset} where {least} is the least possible"
+            f"A batch has the invalid offsets {batch.base_offset} to {batch.last_offset}: expected ascending "
+            f"offsets from {least} or later"
         )

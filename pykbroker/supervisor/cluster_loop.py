@@ -47,7 +47,7 @@ class _RemoteBrokers(Brokers):
 
     async def _call(self, number: int, function: AsyncFunction, args: Sequence[Any], kwargs: dict[str, Any]) -> Any:
         if (port := self._supervisor.findings.ports.get(number)) is None:
-            raise BrokerUnavailable(f"broker {number} does not serve")
+            raise BrokerUnavailable(f"broker {number} is not serving requests")
         return await send(number, port, function, args, kwargs)
 
 

@@ -355,7 +355,9 @@ def _owned(directory: str, command: str) -> "Iterator[tuple[trio.SocketListener,
         lock = DirectoryLock(directory)
     except (LogDirError, OSError) as error:
         if socket_path.is_answered(directory):
-            raise StartError(f"{directory} is in use: its brokers run already; `{command} status` shows them") from None
+            raise StartError(
+                f"{directory} is in use: its brokers are already running; `{command} status` shows them"
+            ) from None
         raise StartError(str(error)) from error
     try:
         _refuse_single_node(directory)

@@ -50,7 +50,12 @@ class ClientMetrics:
         self._size += len(rows)
         self._make_room()
         if is_first:
-            LOG.info("Client %s pushes metrics, %d at first; its instance id is %s", client, len(metrics), instance_id)
+            LOG.info(
+                "Client %s pushes metrics, %d in its first push; its instance id is %s",
+                client,
+                len(metrics),
+                instance_id,
+            )
         elif LOG.isEnabledFor(logging.DEBUG):
             LOG.debug("Client %s (%s) has pushed %s", client, instance_id, _shown(latest))
 

@@ -295,6 +295,8 @@ def unpack(codec: int, payload: bytes, max_bytes: int) -> "list[Metric]":
     try:
         return read_metrics(bytes(decompress(codec, payload, max_bytes)))
     except TooLargeDecompressed:
-        raise KafkaError(ErrorCode.INVALID_RECORD, f"metrics of more than telemetry.max.bytes={max_bytes}") from None
+        raise KafkaError(
+            ErrorCode.INVALID_RECORD, f"the pushed metrics are larger than telemetry.max.bytes={max_bytes}"
+        ) from None
     except (Undecompressable, ValueError) as error:
         raise KafkaError(ErrorCode.INVALID_RECORD, f"damaged metrics: {error}") from error

@@ -94,7 +94,9 @@ def _fields(data: bytes, at: int, end: int) -> Iterator[tuple[int, int, int]]:
         else:
             raise ValueError(f"unknown type {kind} of a field at byte {start}")
         if tag < 8 or at > end:
-            raise ValueError(f"{'no field has the number 0' if tag < 8 else 'a field ends too late'}, at byte {start}")
+            raise ValueError(
+                f"{'invalid field number 0' if tag < 8 else 'a field extends past its message'}, at byte {start}"
+            )
         yield tag, start, at
 
 

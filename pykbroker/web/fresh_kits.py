@@ -75,9 +75,13 @@ class FreshKits:
             _check_setting(setting, text)
         chosen = Options(**options._asdict())._replace(settings=settings, topics=as_topics(options.topics))
         if not 1 <= options.brokers <= MAX_BROKERS:
-            raise ValueError(f"brokers: a fresh kit starts with 1 to {MAX_BROKERS}")
+            raise ValueError(f"brokers: a test kit must have 1 to {MAX_BROKERS} brokers")
         if len(self._kits) + self._starting >= MAX_KITS:
-            raise HttpError(429, f"{MAX_KITS} kits run already: GET /api/kits lists them, DELETE on its path ends one")
+            raise HttpError(
+                429,
+                f"{MAX_KITS} kits are already running, which is the limit: list them with GET /api/kits, and "
+                "stop one with DELETE on its path",
+            )
         self._starting += 1
         try:
             link = await trio.to_thread.run_sync(ThreadLink, chosen, limiter=self._threads)

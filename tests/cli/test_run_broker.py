@@ -131,7 +131,7 @@ def test_the_end_of_standard_input_stops_it_in_order(tmp_path: Path) -> None:
         assert process.poll() is None
         _, errors = process.communicate(timeout=SECONDS)
     assert process.returncode == 0
-    assert "standard input has ended: stopping" in errors
+    assert "standard input was closed: stopping" in errors
     assert (tmp_path / ".kafka_cleanshutdown").exists()
 
 

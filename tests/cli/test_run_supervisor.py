@@ -49,7 +49,7 @@ def test_what_cannot_be_is_one_line(
 def test_fewer_brokers_than_before_are_refused(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     (tmp_path / "broker-3").mkdir()
     assert serve(tmp_path, "--brokers", "2") == 2
-    assert f"{tmp_path}/broker-3 belongs to a broker that --brokers 2 leaves out" in capsys.readouterr().err
+    assert f"{tmp_path}/broker-3 holds the data of a broker that --brokers 2" in capsys.readouterr().err
 
 
 def test_a_cluster_id_that_is_none(

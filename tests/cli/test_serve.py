@@ -96,7 +96,7 @@ def test_the_environment_tells_the_port_too() -> None:
         (["--host", "localhost:1"], "argument --host: the port has an option of its own: --host localhost --port 1"),
         (["--host", "[::1]:1"], "argument --host: the port has an option of its own: --host [::1] --port 1"),
         (["--ephemeral", "--data-dir", "d"], "argument --data-dir: not allowed with argument --ephemeral"),
-        (["--data-dir="], "argument --data-dir: no directory is named"),
+        (["--data-dir="], "argument --data-dir: the value is empty: give the path of a directory"),
         (["--prot", "1"], "unrecognized arguments: --prot 1; did you mean --port?"),
         (["--verbose"], "unrecognized arguments: --verbose; did you mean --log-level debug?"),
         (["--override", "a=b"], "unrecognized arguments: --override a=b; did you mean --set NAME=VALUE?"),
@@ -162,7 +162,7 @@ def test_two_data_directories_have_a_comma_between_them(
     (tmp_path / "a,b").mkdir()
     with pytest.raises(SystemExit):
         options("--data-dir", "a,b")
-    assert "a comma separates two directories, but there is one named a,b: rename it" in capsys.readouterr().err
+    assert "the directory a,b has a comma in its name, but commas separate directories" in capsys.readouterr().err
 
 
 def test_without_a_home_one_line_says_what_to_do(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -26,7 +26,7 @@ def test_a_password_from_a_file_is_its_line(ending: str, tmp_path: Path, monkeyp
 @pytest.mark.parametrize(
     ("text", "told"),
     [
-        ("alice", "alice has no password: write alice:PASSWORD, or alice:@FILE with it in a file"),
+        ("alice", "alice has no password: write alice:PASSWORD, or alice:@FILE to read it from a file"),
         (":hidden", "the name is missing: write NAME:PASSWORD"),
         ("alice:", "the password of alice is empty: give a password"),
         ("alice:hidden\n", "the password of alice must be one line of text"),
@@ -37,7 +37,7 @@ def test_a_password_from_a_file_is_its_line(ending: str, tmp_path: Path, monkeyp
         ("alice :hidden", f"the name 'alice ' {SPACE}"),
         pytest.param("ä" * 513 + ":hidden", "the name is longer than 1,024 bytes: choose a shorter one", id="name"),
         pytest.param("a:" + "x" * 16385, "the password of a is longer than 16,384 bytes: shorten it", id="password"),
-        ("a\tb:hidden", r"'a\tb': a name is one line of text"),
+        ("a\tb:hidden", r"'a\tb': a user name must be one line of text"),
         (
             "alice:@/no/such/file",
             "the password of alice: its file '/no/such/file' cannot be read: No such file or directory "

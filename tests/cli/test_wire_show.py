@@ -74,8 +74,8 @@ def test_all_names(capsys: pytest.CaptureFixture[str]) -> None:
         (["Fetch", "--version"], "--version needs a number"),
         (["Fetch", "--version", "x"], "--version needs a number, not 'x'"),
         (["Fetch", "--color"], "unknown option --color"),
-        (["Fetch", "Produce"], "one name at a time"),
-        (["StopReplica"], "StopReplica (API 5) has no version any more"),
+        (["Fetch", "Produce"], "give only one message name"),
+        (["StopReplica"], "StopReplica (API 5) was removed from Kafka"),
     ],
 )
 def test_misuse(capsys: pytest.CaptureFixture[str], arguments: list[str], says: str) -> None:

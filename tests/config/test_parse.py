@@ -208,7 +208,8 @@ def test_what_has_no_effect_is_told_once(file: Path, caplog: pytest.LogCaptureFi
     with caplog.at_level(logging.INFO):
         config = load(str(file), {}, [])
     assert [record.getMessage() for record in caplog.records] == [
-        "accepted, but without effect here: num.io.threads (one event loop, no pools of threads); "
+        "these settings are accepted, but have no effect in pykbroker: num.io.threads (one event loop, no "
+        "pools of threads); "
         "port (Kafka 4 has no such setting either)"
     ]
     assert config.texts["port"] == "1"

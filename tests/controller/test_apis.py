@@ -171,4 +171,4 @@ def test_who_looks_for_brokers_is_sent_away(wire: Wire, endpoint_type: int, code
 def test_no_other_controller_joins(wire: Wire) -> None:
     response = wire.ask(ControllerRegistrationRequest(controller_id=3), 0)
     assert response.error_code == ErrorCode.UNSUPPORTED_VERSION
-    assert "quorum of one" in response.error_message
+    assert "single-voter quorum" in response.error_message

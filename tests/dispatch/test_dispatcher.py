@@ -221,14 +221,14 @@ def test_an_api_that_is_not_served(key: int) -> None:
 def test_a_version_that_is_not_served(version: int) -> None:
     raw = bytearray(heartbeat_frame())
     struct.pack_into(">h", raw, 2, version)
-    with pytest.raises(MalformedFrame, match=f"Heartbeat v{version}, supported are 0 to 4"):
+    with pytest.raises(MalformedFrame, match=f"Heartbeat v{version} is not supported, only versions 0 to 4"):
         open_session().begin(memoryview(raw), 0)
 
 
 def test_produce_below_3_is_advertised_but_refused() -> None:
     raw = bytearray(frame(ApiKey.PRODUCE, 3, ProduceRequest(acks=1)))
     struct.pack_into(">h", raw, 2, 2)
-    with pytest.raises(MalformedFrame, match="Produce v2, supported are 3 to"):
+    with pytest.raises(MalformedFrame, match="Produce v2 is not supported, only versions 3 to"):
         open_session(ApiKey.PRODUCE).begin(memoryview(raw), 0)
 
 

@@ -133,8 +133,8 @@ def test_who_does_not_log_in():
     reason, answer = client.refused(ApiKey.HEARTBEAT, HeartbeatRequest(), 4)
     assert answer is None
     assert reason == (
-        "it sends Heartbeat before it logs in: listener SECURE takes PLAIN, LASTING, so its security.protocol must be "
-        "SASL_PLAINTEXT"
+        "the client sent Heartbeat before authenticating: listener SECURE takes PLAIN, LASTING, so its "
+        "security.protocol must be SASL_PLAINTEXT"
     )
 
 
@@ -179,7 +179,7 @@ def test_a_large_frame_is_refused_before_it_has_come():
     client = Client()
     start = bytearray()
     encode_request_header(start, ApiKey.SASL_AUTHENTICATE, 2, 7, "test")
-    with pytest.raises(AuthenticationFailed, match="its login has 104857600 bytes"):
+    with pytest.raises(AuthenticationFailed, match="authentication request has 104857600 bytes"):
         client.session.admit(memoryview(start), 100 << 20)
     client.log_in()
     client.session.admit(memoryview(b"\0\0\0\x0d"), 100 << 20)  # Produce
@@ -200,7 +200,7 @@ def test_a_session_ends_with_its_token_or_by_the_setting(longest, lifetime):
     assert client.log_in("LASTING").session_lifetime_ms == lifetime
     client.clock.now += lifetime / 1000
     assert client.refused(ApiKey.HEARTBEAT, HeartbeatRequest(), 4) == (
-        "its session has ended, and it has not logged in again",
+        "the client's SASL session has expired, and it has not re-authenticated",
         None,
     )
 
@@ -240,7 +240,7 @@ def test_another_mechanism_is_refused_late():
     client.clock.now += 5
     assert client.send(ApiKey.SASL_HANDSHAKE, SaslHandshakeRequest("LASTING"), 1).error_code == 0
     assert client.refused(ApiKey.SASL_AUTHENTICATE, SaslAuthenticateRequest(ALICE), 2) == (
-        "it re-authenticates with LASTING instead of PLAIN",
+        "the client re-authenticates with LASTING instead of PLAIN",
         None,
     )
 

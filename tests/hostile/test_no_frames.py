@@ -98,7 +98,7 @@ def test_only_requests_with_records_may_be_large(broker: WatchedBroker) -> None:
 def test_an_unknown_version_ends_the_connection(version: int, broker: WatchedBroker) -> None:
     assert broker.is_closed_by(framed(header(ApiKey.PRODUCE, version) + bytes(50)))
     (line,) = broker.log()
-    assert f"Produce v{version}, supported are 3 to 13" in line
+    assert f"Produce v{version} is not supported, only versions 3 to 13" in line
 
 
 @pytest.mark.parametrize("version", [6, 99, 32767])

@@ -84,7 +84,11 @@ def test_the_quorum_decides_about_kraft_version() -> None:
         (30, {"metadata_version": 29}, "metadata.version=29 and a release are both given"),
         (None, {"metadata_version": 99}, "metadata.version=99 does not exist: levels are 7 to 33"),
         (None, {"metadata_version": 34}, r"metadata.version=34 \(4.5-IV0\) is not yet stable"),
-        (21, {"eligible_leader_replicas_version": 1}, "needs metadata.version=23 at least, which is 21"),
+        (
+            21,
+            {"eligible_leader_replicas_version": 1},
+            "needs metadata.version=23 or higher, but metadata.version is 21",
+        ),
     ],
 )
 def test_what_cannot_be_is_told(release: int | None, chosen: dict[str, int], message: str) -> None:

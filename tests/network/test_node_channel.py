@@ -179,7 +179,7 @@ async def test_a_response_to_another_request_ends_the_connection() -> None:
 
 async def test_bytes_behind_a_response_end_the_connection() -> None:
     async with running(lambda *request: alive(*request) + b"more") as node:
-        with pytest.raises(MalformedFrame, match="sends 4 bytes after its response"):
+        with pytest.raises(MalformedFrame, match="sent 4 unexpected bytes after its response"):
             await beat(node.channel())
 
 

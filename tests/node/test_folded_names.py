@@ -73,7 +73,7 @@ async def test_a_controller_elsewhere_does_not_know_this_disk(tmp_path: Path, ca
         (tmp_path / "data" / "orders-0").symlink_to("Orders-0")
         with caplog.at_level(logging.ERROR):
             assert (await make(client, "orders"))[0] == 0
-        assert "orders-0 has no directory of its own" in caplog.text
+        assert "Cannot create a separate directory for orders-0" in caplog.text
         assert broker.logs.get(TopicPartition("orders", 0)) is None
         assert broker.logs.directories[0].is_online
         gone = DeleteTopicsRequest(topics=[DeleteTopicState(name="orders")], timeout_ms=5000)

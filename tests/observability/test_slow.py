@@ -21,7 +21,7 @@ def reports(clock: ManualClock, caplog: pytest.LogCaptureFixture) -> SlowReports
 
 def test_the_first_is_told_at_once(reports: SlowReports, caplog: pytest.LogCaptureFixture) -> None:
     reports("Fetch v12 #3", 0.0614)
-    assert caplog.messages == ["The event loop was held for 61 ms by Fetch v12 #3"]
+    assert caplog.messages == ["The event loop was blocked for 61 ms by Fetch v12 #3"]
     assert caplog.records[0].levelno == logging.WARNING
 
 
@@ -34,9 +34,9 @@ def test_later_ones_are_collected(reports: SlowReports, clock: ManualClock, capl
     clock.advance(QUIET / 4)
     reports("after", 0.06)
     assert caplog.messages[1:] == [
-        "The event loop was held for 200 ms by worst; 4 stalls since the last report",
+        "The event loop was blocked for 200 ms by worst; 4 stalls since the last report",
     ]
     assert reports.count == 5
     clock.advance(QUIET)
     reports("new", 0.051)
-    assert caplog.messages[-1] == "The event loop was held for 51 ms by new"
+    assert caplog.messages[-1] == "The event loop was blocked for 51 ms by new"

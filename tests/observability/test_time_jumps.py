@@ -85,7 +85,7 @@ def test_a_request_that_works_for_long_is_named(
     machine.times = machine.times._replace(left_out=5)
     slow("Produce v10 #3", 6)
     assert not jumps.explain_delay()
-    assert caplog.messages == ["The event loop was held for 6000 ms by Produce v10 #3"]
+    assert caplog.messages == ["The event loop was blocked for 6000 ms by Produce v10 #3"]
 
 
 @pytest.mark.parametrize(

@@ -33,9 +33,9 @@ def test_what_is_no_voter_is_told_how_one_is_written(text: str) -> None:
     ("text", "message"),
     [
         ("1@h:1:short", "'short' is not a Kafka uuid"),
-        ("", "no voter is named"),
-        (",", "no voter is named"),
-        (f"1@h:1:{ONE},1@g:2:{TWO}", "node 1 is named twice"),
+        ("", "the list of voters is empty"),
+        (",", "the list of voters is empty"),
+        (f"1@h:1:{ONE},1@g:2:{TWO}", "node 1 is listed twice"),
     ],
 )
 def test_other_mistakes(text: str, message: str) -> None:

@@ -128,7 +128,7 @@ def test_a_log_that_begins_behind_every_snapshot_is_refused(tmp_path: Path) -> N
     log.append_as_follower(bytearray(batch(40, "a", epoch=3)), 3)
     log.close()
     (tmp_path / PARTITION / SnapshotId(40, 3).file_name).unlink()
-    with pytest.raises(MetadataLost, match="starts at offset 40, but no snapshot in it reaches there"):
+    with pytest.raises(MetadataLost, match="starts at offset 40, but no snapshot in it covers the earlier offsets"):
         open_log(tmp_path)
 
 

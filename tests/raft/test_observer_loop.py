@@ -145,7 +145,7 @@ async def test_what_is_no_controller_is_said_to_be_none(
     stand = Stand(tmp_path, script)
     with trio.move_on_after(5):
         await nursery.start(stand.loop.run)
-    assert stand.observer.last_failure.startswith("b:2 has no version of Fetch that this node has")
+    assert stand.observer.last_failure.startswith("b:2 and this node support no common version of Fetch")
     assert not script.asked
 
 

@@ -151,7 +151,7 @@ def test_options_override_the_guesses(content, options, expected):
         ("a,b\n1,2,3\n4,5,6", ".csv", {}, "line 2 has a value in a column"),
         ("a,b\n\n1,2", ".csv", {"header_row": 2}, "line 2 has no column names"),
         ("a,b", ".csv", {"header_row": 2**70}, "has no column names"),
-        ("a,b", ".csv", {"header_row": 0}, "line number from 1"),
+        ("a,b", ".csv", {"header_row": 0}, "line number, 1 or more"),
         ("a,b", ".csv", {"delimiter": ";;"}, "one character"),
         ("a,b", ".csv", {"encoding": "punycode"}, "unknown `encoding`"),
         (b"a\nb\n\xff", ".csv", {"encoding": "utf-8"}, "line 3 is not valid utf-8"),

@@ -135,7 +135,9 @@ def test_a_second_console_is_refused(served: Served) -> None:
     done = subprocess.run(command, capture_output=True, text=True, timeout=SECONDS, check=False)
     assert done.returncode == 2
     (line,) = done.stderr.splitlines()
-    assert line.startswith(f"pykbroker: {served.directory} is in use: its brokers run already; `pykbroker cluster --")
+    assert line.startswith(
+        f"pykbroker: {served.directory} is in use: its brokers are already running; `pykbroker cluster --"
+    )
     assert line.endswith(" status` shows them")
     assert served.states() == ["serving", "serving"]
 

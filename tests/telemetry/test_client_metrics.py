@@ -75,7 +75,9 @@ def test_a_client_is_told_once_and_its_values_at_debug(lines):
     metrics.take("reader (127.0.0.1:5000)", ALICE, [delta("sent", 3), gauge("x", 1.5, attributes=TOPIC)], 10)
     [(level, line)] = lines()
     assert level == "INFO"
-    assert line.endswith(f"Client reader (127.0.0.1:5000) pushes metrics, 2 at first; its instance id is {ALICE}")
+    assert line.endswith(
+        f"Client reader (127.0.0.1:5000) pushes metrics, 2 in its first push; its instance id is {ALICE}"
+    )
     metrics.take("reader (127.0.0.1:5000)", ALICE, [delta("sent", 4), gauge("x", 2.5, attributes=TOPIC)], 20)
     [(level, line)] = lines()
     assert level == "DEBUG"

@@ -90,14 +90,14 @@ def test_a_point_without_a_value_is_no_row():
     ("damage", "reason"),
     [
         (b"\x0a", "byte 1"),
-        (b"\x0a\x05abc", "ends too late"),
-        (b"\x09abc", "ends too late"),
+        (b"\x0a\x05abc", "extends past its message"),
+        (b"\x09abc", "extends past its message"),
         (b"\x0b", "unknown type 3"),
         (b"\x02\x00", "number 0"),
         (b"\xff" * 20, "varint"),
         (payload([field(1, b"\xff\xfe"), field(5, [POINT])]), "utf-8"),
-        (payload([field(1, "m"), field(5, [POINT[:-1]])]), "ends too late"),
-        (payload([field(1, "m"), field(5, [POINT])])[:-1], "ends too late"),
+        (payload([field(1, "m"), field(5, [POINT[:-1]])]), "extends past its message"),
+        (payload([field(1, "m"), field(5, [POINT])])[:-1], "extends past its message"),
     ],
 )
 def test_damage_is_refused(damage, reason):
@@ -108,7 +108,7 @@ def test_damage_is_refused(damage, reason):
 def test_a_field_ends_within_its_message():
     """Not within the payload alone: a double here reaches into what follows."""
     cut = field(5, [field(1, [varint(4 << 3 | 1) + b"\0" * 7])])
-    with pytest.raises(ValueError, match="ends too late"):
+    with pytest.raises(ValueError, match="extends past its message"):
         read_metrics(payload([field(1, "m"), cut]) + field(9, b"\0" * 50))
 
 

@@ -74,7 +74,7 @@ def test_impossible_moves_say_why():
             (["orders", 1], "no partition 1"),
             (["orders", 0, 7], "the ids are 1, 2"),
             (["orders", 0, 2], "broker 2 is down"),
-            (["orders"], "only broker 1 runs"),
+            (["orders"], "only broker 1 is running"),
         ]:
             with pytest.raises(ValueError, match=message):
                 kafka.move_leader(*arguments)
@@ -126,7 +126,7 @@ def test_a_bug_in_the_controller_ends_a_request_under_way(monkeypatch):
 @pytest.mark.slow
 def test_a_partition_stays_below_min_isr_when_a_follower_restarts():
     with KafkaBroker(brokers=2) as kafka:
-        with pytest.raises(ValueError, match="the leader alone is enough"):
+        with pytest.raises(ValueError, match="replicas is effectively 1"):
             kafka.below_min_isr(kafka.create_topic(replicas=2))
         kafka.create_topic("orders", replicas=2, settings={"min.insync.replicas": 2})
         with kafka.below_min_isr("orders"):

@@ -31,7 +31,7 @@ async def test_quiet_comes_only_when_nobody_writes(kafka):
 
     async with trio.open_nursery() as nursery:
         nursery.start_soon(write)
-        with pytest.raises(TimeoutError, match="still moving: partition busy-0"):
+        with pytest.raises(TimeoutError, match="writes or commits continue on: partition busy-0"):
             await kafka.aio.wait_until_quiet(10, timeout=10)
         nursery.cancel_scope.cancel()
     await kafka.aio.wait_until_quiet(0.01)

@@ -54,7 +54,7 @@ def test_the_log_tells_the_page_and_standard_output_has_only_the_ready_line(argu
         told = [line.split()[-1] for line in process.stderr if "The page is at" in line]
     assert told == opened.stdout.split()
     if "OFF" in arguments:
-        assert "runs without a page" in opened.stderr
+        assert "has no web page" in opened.stderr
     else:
         assert len(told) == 1
 

@@ -77,10 +77,10 @@ def test_refusals_name_their_cause(cluster, topic):
     assert "that many" in refusal(cluster, "topics/create", name="x", replicas=10**6)
     assert "retention.mss" in refusal(cluster, "topics/create", name="x", configs={"retention.mss": "1"})
     assert "internal" in refusal(cluster, "topics/delete", name="__consumer_offsets")
-    assert "its last is 2" in refusal(cluster, "records/find", topic=topic, partition=3)
+    assert "its last partition is 2" in refusal(cluster, "records/find", topic=topic, partition=3)
     assert "not a position" in refusal(cluster, "records/find", topic=topic, at="soon")
     assert "500" in refusal(cluster, "records/find", topic=topic, limit=501)
-    assert "its last is 2" in refusal(cluster, "records/produce", topic=topic, value="v", partition=3)
+    assert "its last partition is 2" in refusal(cluster, "records/produce", topic=topic, value="v", partition=3)
     assert "max.message.bytes" in refusal(cluster, "records/produce", topic=topic, value="v" * 2_000_000)
     for name, content, words in [
         ("a.jsonl", '{"a": 1}\n{', "line 2"),

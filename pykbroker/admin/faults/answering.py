@@ -21,7 +21,9 @@ class OwnAnswer(Rule):
         try:
             return _changed(response, self.arguments["body"], exchange.version)
         except ValueError as error:
-            raise MalformedFrame(f"{self.description} does not fit version {exchange.version}: {error}") from error
+            raise MalformedFrame(
+                f"{self.description} cannot be applied to a response of version {exchange.version}: {error}"
+            ) from error
 
 
 def check_body(keys: tuple[int, ...], body: Any) -> None:

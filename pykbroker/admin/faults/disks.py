@@ -42,7 +42,7 @@ async def full_disk(cluster: Cluster, id: int | None = None) -> FaultState:
 async def slow_disk(cluster: Cluster, seconds: float, id: int | None = None) -> FaultState:
     """Adds `seconds` to each write of records, offsets or transaction state on a broker, or on all without an id."""
     if not (isinstance(seconds, int | float) and seconds >= 0):
-        raise ValueError(f"seconds must be a number from 0 on, not {seconds!r}")
+        raise ValueError(f"seconds must be a number, 0 or more, not {seconds!r}")
     description = f"slow_disk({seconds:g}{'' if id is None else f', {id}'})"
     return await Fault(
         cluster, _SlowDisk, description, Match(api_keys(_WRITING_APIS), broker=id), seconds=seconds

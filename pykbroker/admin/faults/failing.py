@@ -69,7 +69,9 @@ class Fail(Rule):
         if not self.is_after:
             response = await self._serve_others(exchange, request, serve, places)
         if response is None:
-            raise ConnectionAbortedError(f"{self.description}: Kafka tells a producer with acks=0 by disconnecting")
+            raise ConnectionAbortedError(
+                f"{self.description}: closing the connection, as Kafka does on an error with acks=0"
+            )
         rows, top = exchange.rows("Response"), exchange.rows("Request").place(request)
         if exchange.key != ApiKey.METADATA:
             rows.add_missing(response, places, top)

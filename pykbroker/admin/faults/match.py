@@ -48,13 +48,15 @@ class Match(NamedTuple):
         for name, least in (("times", 1), ("skip", 0), ("partition", 0)):
             value = getattr(self, name)
             if value is not None and (not isinstance(value, int) or value < least):
-                raise ValueError(f"{name} must be a whole number from {least} on, not {value!r}")
+                raise ValueError(f"{name} must be a whole number, {least} or more, not {value!r}")
         if not 0 <= self.probability <= 1:
             raise ValueError(f"probability must be between 0 and 1, not {self.probability!r}")
         apis = sorted(API_TABLE[key].name for key in self.keys)
         for role, value in self.place._asdict().items():
             if value is not None and not any(role in roles_in(f"{api}Request") for api in apis):
-                raise ValueError(f"{', '.join(apis)} requests name no {role}, so {role}= never matches: try client_id=")
+                raise ValueError(
+                    f"{', '.join(apis)} requests have no {role} field, so {role}= never matches: try client_id="
+                )
 
     def describe(self, operation: str, *arguments: object) -> str:
         """Returns the call as a test writes it: fail(Produce, NOT_LEADER_OR_FOLLOWER, times=2)."""

@@ -45,7 +45,7 @@ class _BelowMinIsr(Fault):
         needed = rules_of(controller.image, controller.config, topic).min_isr
         if needed < 2:
             raise ValueError(
-                f"the leader alone is enough for topic {name}: create it with replicas=3 and "
+                f"min.insync.replicas is effectively 1 for topic {name}: create it with replicas=3 and "
                 'settings={"min.insync.replicas": 2}'
             )
         self._topic_id = topic.id

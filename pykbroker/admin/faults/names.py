@@ -24,7 +24,7 @@ def api_keys(text: str) -> tuple[int, ...]:
     known = {API_TABLE[key].name: int(key) for key in (*SERVED, *TELEMETRY)}
     if text.strip() == EVERY_API:
         return tuple(sorted(known.values()))
-    return tuple(sorted({_number("API that a broker serves", name, known) for name in text.split(",")}))
+    return tuple(sorted({_number("broker API", name, known) for name in text.split(",")}))
 
 
 def api_names(keys: tuple[int, ...]) -> str:
@@ -33,7 +33,7 @@ def api_names(keys: tuple[int, ...]) -> str:
 
 def error_code(text: str) -> ErrorCode:
     """Raises ValueError."""
-    code = ErrorCode(_number("error of Kafka", text, {**ErrorCode.__members__, **_FORMER_ERRORS}))
+    code = ErrorCode(_number("Kafka error", text, {**ErrorCode.__members__, **_FORMER_ERRORS}))
     if not code:
         raise ValueError("NONE (0) means success: name an error, such as NOT_LEADER_OR_FOLLOWER")
     return code
@@ -48,7 +48,7 @@ def _number(kind: str, text: str, known: Mapping[str, int]) -> int:
     from difflib import get_close_matches
 
     close = get_close_matches(_plain(text), names, n=1)
-    raise ValueError(f"{text!r} is no {kind}" + (f": did you mean {names[close[0]]}?" if close else ""))
+    raise ValueError(f"{text!r} is not a known {kind}" + (f": did you mean {names[close[0]]}?" if close else ""))
 
 
 def _plain(name: str) -> str:

@@ -15,7 +15,7 @@ def assemble(options: Options, nodes: Nodes, clock: AdvanceableClock, nursery: t
 
         cluster.part(Versions)
     if nodes.has_test:
-        cluster.brokers.none_serving = "no broker of this KafkaBroker runs"
+        cluster.brokers.none_serving = "no broker of this KafkaBroker is running"
         cluster.start_recording()
     return cluster
 

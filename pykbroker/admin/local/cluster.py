@@ -52,7 +52,7 @@ class _LocalBrokers(Brokers):
         if not when_stopped:
             self._nodes.check()
         if local is None or not (local.is_serving or when_stopped):
-            raise BrokerUnavailable(f"broker {number} does not serve")
+            raise BrokerUnavailable(f"broker {number} is not serving requests")
         return await function(local, *args, **kwargs)
 
 

@@ -185,7 +185,7 @@ class Nodes:
         self.check()
         for node in self.serving():
             return node
-        raise LookupError("no broker of this KafkaBroker runs")
+        raise LookupError("no broker of this KafkaBroker is running")
 
 
 async def together(action: Callable[[T], Awaitable[object]], items: Sequence[T]) -> None:

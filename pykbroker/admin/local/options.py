@@ -36,7 +36,7 @@ def as_topics(topics: Iterable[str] | Mapping[str, int | None] | None) -> dict[s
         if not isinstance(name, str):
             raise ConfigError(f"topics: {name!r} is not a name: {expected}")
         if partitions is not None and not (type(partitions) is int and 1 <= partitions < 2**31):
-            raise ConfigError(f"topics: {name!r} cannot have {partitions!r} partitions: give a number from 1")
+            raise ConfigError(f"topics: {name!r} cannot have {partitions!r} partitions: give 1 or more")
     return dict(entries)
 
 

@@ -162,7 +162,7 @@ def _numbers(search: Search, partitions: int) -> range:
     if search.partition is None:
         return range(partitions)
     if not 0 <= search.partition < partitions:
-        raise ValueError(f"{search.topic} has no partition {search.partition}: its last is {partitions - 1}")
+        raise ValueError(f"{search.topic} has no partition {search.partition}: its last partition is {partitions - 1}")
     return range(search.partition, search.partition + 1)
 
 

@@ -60,9 +60,9 @@ class Client:
                     self._check(response, expected)
                     yield response
         except (HTTPException, ValueError, LookupError, TypeError):
-            raise RequestFailed(f"{self._url} does not answer as the --http-port of a pykbroker does") from None
+            raise RequestFailed(f"{self._url} responded, but is not the --http-port of a pykbroker") from None
         except OSError as error:
-            raise RequestFailed(f"{self._url} does not answer: {error.strerror or error}") from None
+            raise RequestFailed(f"{self._url} does not respond: {error.strerror or error}") from None
 
     def _check(self, response: HTTPResponse, expected: str) -> None:
         if response.status == 401:

@@ -49,9 +49,9 @@ async def advance_clock(kit: LocalCluster, seconds: float) -> None:
     Healthy clients do not time out.
     """
     if seconds < 0:
-        raise ValueError(f"time does not go back: {seconds:g} s")
+        raise ValueError(f"cannot advance the clock by a negative time: {seconds:g} s")
     if not kit.clock.advanced_seconds + seconds <= MAX_ADVANCE_SECONDS:
-        raise ValueError(f"the clock advances by at most 100 years in all, not by {seconds:g} s more")
+        raise ValueError(f"cannot advance the clock by another {seconds:g} s: the total may be at most 100 years")
     async with reporting_loss(kit, f"advance_clock ({words.duration(seconds)})"):
         await kit.part(Advancer).advance(seconds)
 

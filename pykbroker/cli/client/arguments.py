@@ -81,7 +81,7 @@ def groups(arguments: list[str]) -> int:
     add(
         "names", nargs="*", type=values.name, metavar="VERB, GROUP", help=f"choose a verb: {', '.join(VERBS['groups'])}"
     )
-    add("--trend", type=values.seconds, metavar="SECONDS", help="measure how each lag changes over SECONDS")
+    add("--trend", type=values.seconds, metavar="SECONDS", help="measure how the consumer lag changes over SECONDS")
     add("--to", type=values.position, metavar="POSITION", help=f"reset the offsets to {FORMS}")
     add("-p", "--partition", type=values.numbers, action="extend", metavar="N,N", help="reset only these partitions")
     add("--dry-run", action="store_true", help="only show what a reset would do")
@@ -205,7 +205,11 @@ def load(arguments: list[str]) -> int:
         metavar="TOPIC",
         help="write to this topic (default: the saved topic's name)",
     )
-    add("--now", action="store_true", help="set all timestamps to now, so that retention starts again")
+    add(
+        "--now",
+        action="store_true",
+        help="set all record timestamps to the current time, so that retention counts from now",
+    )
     add("-z", "--compression", type=str.lower, choices=_CODECS, help="compress the batches (default: only if needed)")
     return _run(parser, "saving:load", parser.parse_in_any_order(arguments))
 

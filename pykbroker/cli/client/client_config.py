@@ -141,7 +141,7 @@ def _running_here() -> list[str]:
     found = usual or running or [[f"localhost:{_USUAL_PORT}"]]
     if len(found) > 1:
         choice = ", ".join(sorted(own[0] for own in found))
-        raise UsageError(f"several brokers run here: choose one of {choice} with --bootstrap")
+        raise UsageError(f"several brokers are running on this machine: choose one of {choice} with --bootstrap")
     return found[0]
 
 

@@ -33,7 +33,7 @@ def run(kafka: Kafka, options: Namespace) -> None:
         )
     writer.report(options)
     if options.key and options.file.lower().endswith(file_records.SUFFIXES):
-        remark(f"All records have the key {os.fsdecode(options.key)!r}; --key FIELD takes each from a field.")
+        remark(f"All records have the key {os.fsdecode(options.key)!r}; use --key FIELD to take each key from a field.")
 
 
 def _read_options(options: Namespace) -> ReadOptions:
@@ -63,7 +63,9 @@ def _read(file: source.File, options: Namespace, reading: ReadOptions) -> Iterat
     for record in file_records.records_of(file, suffix, options.field, reading):
         yield record
     if record is None and options.field and suffix not in file_records.SUFFIXES and head.strip():
-        raise ValueError("--key names a field of JSON or CSV, and there is no row; -k gives the key itself")
+        raise ValueError(
+            "--key takes a JSON field or CSV column, but the input has no JSON or CSV rows; use -k for a fixed key"
+        )
 
 
 def _lines(file: source.File, options: Namespace, reading: ReadOptions) -> Iterator[NewRecord]:

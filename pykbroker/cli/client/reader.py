@@ -103,9 +103,7 @@ class Reader:
             self._idle_polls += 1
             if self._idle_polls * _POLL_MS > self._patience * 1000:
                 topic, number = min(assigned - finished)
-                raise Failure(
-                    f"partition {number} of {topic} timed out before its end: its broker or the topic is gone"
-                )
+                raise Failure(f"timed out reading partition {number} of {topic}: its broker or the topic is gone")
 
     def commit(self) -> None:
         """Commits all records that poll() has returned."""

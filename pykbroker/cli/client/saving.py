@@ -97,7 +97,7 @@ def _prepare(kafka: Kafka, name: str, saved: SavedTopic) -> None:
             f"name another topic, or run `pykbroker topics alter {name} -p {saved.partitions}`"
         )
     else:
-        remark(f"{name} exists: the records are appended, and its configs stay.")
+        remark(f"{name} exists: the records are appended, and its configs are not changed.")
 
 
 def _rejection(kafka: Kafka, name: str, configs: dict[str, str]) -> str | None:

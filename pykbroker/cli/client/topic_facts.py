@@ -59,7 +59,9 @@ def chosen(topics: Iterable[Topic], numbers: list[int] | None = None) -> list[To
     for topic in topics:
         for number in sorted(set(numbers or range(len(topic.partitions)))):
             if number not in topic.partitions:
-                raise Failure(f"{topic.name} has no partition {number}: its last is {len(topic.partitions) - 1}")
+                raise Failure(
+                    f"{topic.name} has no partition {number}: its last partition is {len(topic.partitions) - 1}"
+                )
             if topic.partitions[number].leader < 0:
                 raise Failure(f"partition {number} of {topic.name} has no leader: start the brokers that hold it")
             found.append(TopicPartition(topic.name, number))
@@ -137,4 +139,4 @@ def remark_on_open_transactions(kafka: Kafka, partitions: list[TopicPartition]) 
     """Prints a notice if open transactions hide records from read_committed consumers."""
     ends, stable = offsets(kafka, partitions, END), offsets(kafka, partitions, END, "read_committed")
     if hidden := sum(max(0, ends[partition] - stable[partition]) for partition in partitions):
-        remark(f"An open transaction holds back the last {words.count(hidden, 'record')}.")
+        remark(f"An open transaction hides the last {words.count(hidden, 'record')} from read_committed consumers.")

@@ -94,7 +94,8 @@ def _refuse_strange_hosts(settings: Settings) -> None:
     for entry in map(_entry, _split(listeners.value)):
         if entry is not None and not hosts.is_here(entry.host):
             raise ConfigError(
-                f"{listeners}: {entry.host} is not this machine: leave the host out, as in {entry.name}://:{entry.port}"
+                f"{listeners}: {entry.host} is not an address of this machine: leave the host out, as in "
+                f"{entry.name}://:{entry.port}"
             )
 
 

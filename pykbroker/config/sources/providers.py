@@ -71,8 +71,8 @@ def _provider(name: str, settings: Mapping[str, Setting], environ: Mapping[str, 
         reader = _from_properties if kind == "FileConfigProvider" else _from_directory
         return lambda path, key: reader(path, key) if path and _is_allowed(path, allowed) else None
     raise ConfigError(
-        f"{given}: pykbroker loads no Java classes; use EnvVarConfigProvider, FileConfigProvider or "
-        f"DirectoryConfigProvider of {_PACKAGE[:-1]}"
+        f"{given}: unsupported config provider, because pykbroker cannot load Java classes; use EnvVarConfigProvider, "
+        f"FileConfigProvider or DirectoryConfigProvider from the package {_PACKAGE[:-1]}"
     )
 
 
@@ -85,7 +85,9 @@ def _environment(pattern: Setting | None, environ: Mapping[str, str]) -> Read:
 
     def read(path: str, key: str) -> str | None:
         if path:
-            raise ValueError(f"an environment variable takes no path: write ${{env:{on_one_line(key)}}}")
+            raise ValueError(
+                f"a reference to an environment variable must not have a path: write ${{env:{on_one_line(key)}}}"
+            )
         return environ.get(key) if allowed.fullmatch(key) else None
 
     return read

@@ -18,6 +18,6 @@ def check(path: str, names: Iterable[str]) -> None:
         )
     if any(is_setting(name) for name in names):
         raise ConfigError(
-            f"{path} has names of environment variables: export them, for example with "
+            f"{path} contains environment variables, not Kafka properties: export them, for example with "
             f"`set -a; . {path}`, and leave out --config"
         )

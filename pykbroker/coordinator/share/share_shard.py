@@ -69,7 +69,7 @@ class ShareCoordinatorShard:
         self.table[partition] = after_snapshot(self.table.get(partition), value, offset, self._updates_per_snapshot)
 
     def replay_end_transaction(self, producer_id: int, committed: bool) -> None:
-        raise RuntimeError("there are no transactions in __share_group_state")
+        raise RuntimeError("__share_group_state does not support transactional writes")
 
     @property
     def _updates_per_snapshot(self) -> int:

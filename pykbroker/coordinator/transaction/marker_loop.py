@@ -137,7 +137,9 @@ class MarkerLoop:
                 tp for tp in telling.remaining if self._budget <= 0 or not self._tell(telling, tp, marker)
             ]
         except _Fenced as error:
-            logger.info("Another coordinator completes transaction %s: %s", transactional_id, error)
+            logger.info(
+                "This coordinator was fenced, and stops sending markers for transaction %s: %s", transactional_id, error
+            )
             return True
         if telling.remaining:
             return False
@@ -183,7 +185,12 @@ class MarkerLoop:
             return True
         if telling.complaint != error.code:
             telling.complaint = error.code
-            logger.info("Will retry the marker of %s for %s: %s", telling.metadata.transactional_id, tp, error)
+            logger.info(
+                "Will retry writing the transaction marker of %s to %s: %s",
+                telling.metadata.transactional_id,
+                tp,
+                error,
+            )
         return False
 
     def _on_answer(self, pending: Pending[None]) -> None:

@@ -102,7 +102,7 @@ class TransactionShard:
             self.table[key.transactional_id] = metadata_from(key.transactional_id, cast("TransactionLogValue", value))
 
     def replay_end_transaction(self, producer_id: int, committed: bool) -> None:
-        raise RuntimeError("there are no transactions in __transaction_state")
+        raise RuntimeError("__transaction_state does not support transactional writes")
 
     # -- lifecycle
 

@@ -133,7 +133,7 @@ def share_partition(ctx: RequestContext, key: str) -> "SharePartitionKey":
     from pykbroker.coordinator.share.share_partition_key import SharePartitionKey
 
     if ctx.api_version < SHARE_FROM:
-        raise ValueError("share partitions have no coordinator in this version")
+        raise ValueError("this FindCoordinator version does not support share coordinators")
     return SharePartitionKey.parse(key)
 
 

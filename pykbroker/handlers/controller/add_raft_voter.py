@@ -35,8 +35,8 @@ async def handle(controller: Controller, ctx: RequestContext, request: AddRaftVo
         )
     raise KafkaError(
         ErrorCode.UNSUPPORTED_VERSION,
-        f"pykbroker's controller {controller.node_id} is a quorum of one: to have more voters, let Apache Kafka's "
-        "controller take over its metadata log",
+        f"pykbroker's controller {controller.node_id} supports only a single-voter quorum: to have more "
+        "voters, let Apache Kafka's controller take over its metadata log",
     )
 
 

@@ -17,7 +17,8 @@ async def handle(
 ) -> ControllerRegistrationResponse:
     raise KafkaError(
         ErrorCode.UNSUPPORTED_VERSION,
-        f"Controller {request.controller_id} cannot register: controller {controller.node_id} is a quorum of one",
+        f"Controller {request.controller_id} cannot register: controller {controller.node_id} supports only "
+        "a single-voter quorum",
     )
 
 

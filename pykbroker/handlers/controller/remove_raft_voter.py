@@ -34,7 +34,7 @@ async def handle(
             ErrorCode.VOTER_NOT_FOUND,
             f"Cannot remove voter {replica_key(*key)} from the set of voters {replica_keys(present)}",
         )
-    raise KafkaError(ErrorCode.INVALID_REQUEST, f"Cannot remove voter {replica_key(*key)}: it is the only one")
+    raise KafkaError(ErrorCode.INVALID_REQUEST, f"Cannot remove voter {replica_key(*key)}: it is the only voter")
 
 
 def error_response(request: RemoveRaftVoterRequest, error: KafkaError, version: int) -> RemoveRaftVoterResponse:

@@ -178,7 +178,7 @@ class Cleaning:
     def _tell(self, end_offset: int, seconds: float) -> None:
         stats = self._cleaner.stats
         logger.info(
-            "Cleaned %s (offsets %d to %d) in %.1f s: %.1f MB of %d records are now %.1f MB of %d records",
+            "Cleaned %s (offsets %d to %d) in %.1f s: from %.1f MB (%d records) to %.1f MB (%d records)",
             self._log.topic_partition,
             self._found.first_dirty,
             end_offset,

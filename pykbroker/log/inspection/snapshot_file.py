@@ -35,7 +35,7 @@ def read_entries(data: bytes) -> list[SnapshotEntry]:
         raise FlawedFile(0, f"unknown version {version}, expected {_VERSION}")
     computed = crc32c(memoryview(data)[_CHECKED_FROM:])
     if len(data) != _HEADER.size + count * _ENTRY.size:
-        raise FlawedFile(_CHECKED_FROM, f"{count} entries do not fit the file of {len(data)} bytes")
+        raise FlawedFile(_CHECKED_FROM, f"the entry count {count} does not match the file size of {len(data)} bytes")
     if computed != stored:
         raise FlawedFile(2, f"checksum is {computed:#010x}, but the file stores {stored:#010x}")
     positions = range(_HEADER.size, len(data), _ENTRY.size)

@@ -30,7 +30,7 @@ class Line(NamedTuple):
         """Raises FlawedFile."""
         found = self.text.split(b" ")
         if len(found) != count:
-            raise FlawedFile(self.position, f"{_shown(self.text)} where {count} fields are expected")
+            raise FlawedFile(self.position, f"expected {count} fields, found {_shown(self.text)}")
         return found
 
     def number(self, field: bytes) -> int:

@@ -56,12 +56,12 @@ def read_snapshot(files: Files, path: str) -> list[ProducerEntry]:
     """Raises CorruptSnapshot, OSError."""
     data = files.read_bytes(path)
     if len(data) < _HEADER.size:
-        raise CorruptSnapshot(f"{path}: {len(data)} bytes are too few")
+        raise CorruptSnapshot(f"{path}: {len(data)} bytes are too few for a producer snapshot")
     version, checksum, count = _HEADER.unpack_from(data)
     if version != _VERSION:
         raise CorruptSnapshot(f"{path}: unknown version {version}")
     if len(data) != _HEADER.size + count * _ENTRY.size:
-        raise CorruptSnapshot(f"{path}: {count} entries do not fit {len(data)} bytes")
+        raise CorruptSnapshot(f"{path}: the entry count {count} does not match the file size of {len(data)} bytes")
     if crc32c(memoryview(data)[_CHECKED_FROM:]) != checksum:
         raise CorruptSnapshot(f"{path}: wrong checksum")
     return [_entry(fields) for fields in _ENTRY.iter_unpack(memoryview(data)[_HEADER.size :])]

@@ -15,7 +15,7 @@ def read_quorum_state(data: bytes) -> dict[str, Any]:
     fields = read_json(data)
     version = fields.get("data_version")
     if version not in VERSIONS or isinstance(version, bool):
-        raise FlawedFile(0, f"data_version {version!r}; {VERSIONS[0]} and {VERSIONS[1]} are known")
+        raise FlawedFile(0, f"unknown data_version {version!r}, expected {VERSIONS[0]} or {VERSIONS[1]}")
     body = {name: value for name, value in fields.items() if name != "data_version"}
     try:
         from_json("QuorumStateData", version, body)

@@ -68,7 +68,7 @@ class _Reader:
                     self._controls.append(decode_control(record)["control"])
                     continue
                 if self._controls[:1] != ["SNAPSHOT_HEADER"] or self._controls[-1] == "SNAPSHOT_FOOTER":
-                    raise ReplayError("a record outside of header and footer")
+                    raise ReplayError("found a record before the snapshot's header or after its footer")
                 self.delta.replay(parse_record(record.value or b"")[0])
         except (KafkaError, MalformedFrame, ReplayError) as error:
             self._tell(error_message(error), batch.position, offset)

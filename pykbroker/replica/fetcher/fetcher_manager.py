@@ -44,7 +44,7 @@ class ReplicaFetcherManager:
         try:
             fetcher.add(partition)
         except KafkaError as error:
-            logger.error("Cannot follow %s: %s", partition.topic_partition, error)
+            logger.error("Cannot replicate %s: %s", partition.topic_partition, error)
             self.failed[key] = partition
             return
         self._fetcher_of[key] = fetcher

@@ -133,10 +133,10 @@ class Follower:
             )
             return Outcome.RETRIED
         except KafkaError as error:
-            logger.error("Cannot follow %s from offset %d on: %s", self.name, self.fetch_offset, error)
+            logger.error("Cannot replicate %s from offset %d: %s", self.name, self.fetch_offset, error)
             return Outcome.FAILED
         except Exception:  # one partition's failure must not stop the others
-            logger.exception("Cannot follow %s from offset %d on", self.name, self.fetch_offset)
+            logger.exception("Cannot replicate %s from offset %d", self.name, self.fetch_offset)
             return Outcome.FAILED
         return Outcome.GOES_ON
 
@@ -183,7 +183,11 @@ class Follower:
             is_empty = log.log_end_offset == log.log_start_offset
             if not is_empty or not error.first_offset < log.log_end_offset <= error.last_offset:
                 raise
-            logger.info("The log of %s begins at %d, within the first batch", self.name, error.first_offset)
+            logger.info(
+                "Restarting the empty log of %s at offset %d, where the first fetched batch begins",
+                self.name,
+                error.first_offset,
+            )
             self._truncate_fully(error.first_offset)
             return append_as_follower(log, records, now_ms, self.leader_epoch)
 
@@ -241,10 +245,10 @@ class Follower:
         try:
             return self._reset(offset)
         except KafkaError as error:
-            logger.error("Cannot follow %s: %s", self.name, error)
+            logger.error("Cannot replicate %s: %s", self.name, error)
             return Outcome.FAILED
         except Exception:  # one partition's failure must not stop the other partitions
-            logger.exception("Cannot follow %s", self.name)
+            logger.exception("Cannot replicate %s", self.name)
             return Outcome.FAILED
 
     def _refused_lookup(self, code: int) -> Outcome:

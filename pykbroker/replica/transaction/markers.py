@@ -25,8 +25,8 @@ def append_marker(partition: Partition, marker: "Marker", now_ms: int) -> int:
     if marker.transaction_version >= STRICT_FROM and is_open(entry, marker.epoch):
         raise KafkaError(
             ErrorCode.INVALID_PRODUCER_EPOCH,
-            f"Epoch {marker.epoch} of producer {marker.producer_id} in {partition.topic_partition} is that of the open "
-            f"transaction, which ends with a higher one",
+            f"Epoch {marker.epoch} of producer {marker.producer_id} in {partition.topic_partition} equals "
+            "the epoch of the open transaction, but its marker must have a higher epoch",
         )
     batch = end_transaction_batch(
         commit=marker.commit,

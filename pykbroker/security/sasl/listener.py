@@ -103,7 +103,10 @@ class SaslSettings:
             return self._signed_tokens.check
         name = f"listener.name.{config.listener.lower()}.{_HANDLER}"
         if handler not in _UNSECURED:
-            raise ConfigError(f"{name}={handler}: pykbroker loads no Java classes; use {_SIGNED} for signed tokens")
+            raise ConfigError(
+                f"{name}={handler}: unsupported callback handler, because pykbroker cannot load Java "
+                f"classes; use {_SIGNED} for signed tokens"
+            )
         if config.get_for("oauthbearer", "sasl.oauthbearer.jwks.endpoint.url"):
             LOG.warning(
                 "Listener %s accepts unsecured tokens, as in Kafka; to require signed tokens, set %s=%s",

@@ -119,7 +119,9 @@ class Login:
     def authenticate(self, request: SaslAuthenticateRequest) -> SaslAuthenticateResponse:
         """Raises LoginRefused."""
         if self.step is Step.OTHER_MECHANISM and self._before is not None:
-            raise LoginRefused(f"it re-authenticates with {self._mechanism} instead of {self._before.mechanism}")
+            raise LoginRefused(
+                f"the client re-authenticates with {self._mechanism} instead of {self._before.mechanism}"
+            )
         try:
             answer = self.token(request.auth_bytes)
         except Refused as error:

@@ -101,35 +101,35 @@ class UnsecuredTokens:
         """Raises BadToken."""
         parts = token.split(".")
         if len(parts) != 3:
-            raise BadToken("its token does not have three parts")
+            raise BadToken("the token does not have three parts")
         if _decoded(parts[0]).get("alg") != "none" or parts[2]:
             raise BadToken(
-                "its token is signed, which the listener accepts only with "
+                "the token is signed, which the listener accepts only with "
                 "oauthbearer.sasl.server.callback.handler.class=OAuthBearerValidatorCallbackHandler"
             )
         claims = _decoded(parts[1])
         now = self._wall_ms()
         expires, issued = _time(claims, "exp"), _time(claims, "iat")
         if expires is None:
-            raise BadToken("its token has no exp claim")
+            raise BadToken("the token has no exp claim")
         if now - self._skew >= expires:
-            raise BadToken("its token has expired")
+            raise BadToken("the token has expired")
         if issued is not None and (issued > now + self._skew or issued >= expires):
-            raise BadToken("its token was issued in the future, or after its expiry")
+            raise BadToken("the token was issued in the future, or after its expiry")
         principal = claims.get(self._principal_claim)
         if not isinstance(principal, str) or not principal.strip():
-            raise BadToken(f"its token lacks the principal claim {self._principal_claim}")
+            raise BadToken(f"the token lacks the principal claim {self._principal_claim}")
         self._check_scopes(claims.get(self._scope_claim))
         return Identity(f"User:{principal}", round(expires))
 
     def _check_scopes(self, claim: object) -> None:
         """Raises BadToken if a required scope is missing. A string claim is a single scope, even if it has spaces."""
         if not isinstance(claim, (str, list, type(None))):
-            raise BadToken(f"the claim {self._scope_claim} of its token is not a valid scope")
+            raise BadToken(f"the claim {self._scope_claim} of the token is not a valid scope")
         scopes = {str(each).strip() for each in (claim if isinstance(claim, list) else [claim]) if each is not None}
         for required in self._required_scopes:
             if required not in scopes:
-                raise BadToken(f"its token lacks the scope {required}", f"[{', '.join(self._required_scopes)}]")
+                raise BadToken(f"the token lacks the scope {required}", f"[{', '.join(self._required_scopes)}]")
 
 
 def unsecured_token(options: Mapping[str, str], now: int) -> str:
@@ -157,7 +157,7 @@ def _decoded(part: str) -> dict[str, Any]:
     except (ValueError, RecursionError):
         found = None
     if not isinstance(found, dict):
-        raise BadToken("its token cannot be read")
+        raise BadToken("the token cannot be read")
     return found
 
 
@@ -167,5 +167,5 @@ def _time(claims: Mapping[str, Any], name: str) -> float | None:
     if value is None:
         return None
     if type(value) not in (int, float) or not abs(value) < 1e15:
-        raise BadToken(f"the claim {name} of its token is not a valid time")
+        raise BadToken(f"the claim {name} of the token is not a valid time")
     return float(value) * 1000

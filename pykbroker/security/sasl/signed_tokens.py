@@ -47,7 +47,9 @@ class SignedTokens:
         }
         for what, expected in (("audience", self._audience), ("issuer", self._issuer)):
             if takes_any[what]:
-                LOG.warning("Listener %s accepts tokens of any %s", config.listener, what)
+                LOG.warning(
+                    "Listener %s accepts tokens of any %s, because that claim is not verified", config.listener, what
+                )
             elif not expected:
                 raise ConfigError(
                     f"sasl.oauthbearer.expected.{what} is missing for listener {config.listener}: set it to the {what} "
@@ -58,7 +60,9 @@ class SignedTokens:
     def _key_set(self, config: "ListenerConfig", jaas_options: Mapping[str, str], get: Callable[[str], Any]) -> KeySet:
         url = get(URL)
         if not url:
-            raise ConfigError(f"{URL} is missing for listener {config.listener}: it names the keys that sign tokens")
+            raise ConfigError(
+                f"{URL} is missing for listener {config.listener}: set it to the URL of the token signing keys"
+            )
         if url.lower().startswith("file:"):
             return FileKeySet(url)
         return HttpKeySet(
@@ -73,18 +77,18 @@ class SignedTokens:
         """Raises BadToken."""
         claims = self._verified(token)
         if self._issuer and claims.get("iss") != self._issuer:
-            raise BadToken(f"the issuer of its token is not {self._issuer}")
+            raise BadToken(f"the issuer of the token is not {self._issuer}")
         now = self._wall_ms()
         expires, begins, issued = (_time(claims, name) for name in ("exp", "nbf", "iat"))
         if now - self._skew >= expires:
-            raise BadToken("its token has expired")
+            raise BadToken("the token has expired")
         if now + self._skew < begins:
-            raise BadToken("its token is not valid yet")
+            raise BadToken("the token is not valid yet")
         if expires < max(begins, issued):
-            raise BadToken("its token was issued after its expiry")
+            raise BadToken("the token was issued after its expiry")
         subject = claims.get(self._subject_claim)
         if not isinstance(subject, str) or not subject.strip():
-            raise BadToken(f"its token lacks the principal claim {self._subject_claim}")
+            raise BadToken(f"the token lacks the principal claim {self._subject_claim}")
         self._check_scopes(claims.get(self._scope_claim, []))
         return Identity(f"User:{subject.strip()}", int(expires))
 
@@ -92,7 +96,7 @@ class SignedTokens:
         try:
             header = jwt.get_unverified_header(token)
             if header.get("alg") == "none":
-                raise BadToken("its token is not signed")
+                raise BadToken("the token is not signed")
             options: Any = {**_CHECKS, "verify_aud": bool(self._audience)}
             for key in self._keys.find(header.get("kid")):
                 try:
@@ -112,19 +116,19 @@ class SignedTokens:
                 ):
                     continue  # another key may have signed it
         except (jwt.PyJWTError, RecursionError) as error:
-            raise BadToken(f"its token is rejected: {error}") from None
-        raise BadToken(f"its token is signed by none of the keys of {self._keys.url}")
+            raise BadToken(f"the token is rejected: {error}") from None
+        raise BadToken(f"the token is signed by none of the keys of {self._keys.url}")
 
     def _check_scopes(self, claim: object) -> None:
         """Raises BadToken for an empty or duplicate scope. Kafka checks this too, but does not otherwise use scopes."""
         scopes = [str(each).strip() for each in (claim if isinstance(claim, list) else [claim])]
         if "" in scopes or len(set(scopes)) < len(scopes):
-            raise BadToken(f"the claim {self._scope_claim} of its token has an empty or duplicate scope")
+            raise BadToken(f"the claim {self._scope_claim} of the token has an empty or duplicate scope")
 
 
 def _time(claims: Mapping[str, Any], name: str) -> float:
     """Returns a time claim in epoch milliseconds, or 0 if it is missing. Raises BadToken."""
     value = claims.get(name, 0)
     if type(value) not in (int, float) or not 0 <= value < 1e15:
-        raise BadToken(f"the claim {name} of its token is not a valid time")
+        raise BadToken(f"the claim {name} of the token is not a valid time")
     return float(value) * 1000

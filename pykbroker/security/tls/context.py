@@ -94,7 +94,9 @@ def _set_cipher_suites(context: ssl.SSLContext, suites: list[str]) -> None:
         context.set_ciphers(":".join(map(_openssl_name, older)))
     except ssl.SSLError:
         if older:
-            raise ConfigError(f"ssl.cipher.suites={','.join(suites)}: OpenSSL knows none of them") from None
+            raise ConfigError(
+                f"ssl.cipher.suites={','.join(suites)}: OpenSSL supports none of these cipher suites"
+            ) from None
         context.minimum_version = ssl.TLSVersion.TLSv1_3
 
 

@@ -117,7 +117,8 @@ def _fill(replacement: str, match: "re.Match[str]") -> str:
         if digits and match.re.groups:
             return found[0]  # Kafka keeps a reference to a nonexistent group as literal text
         raise ValueError(
-            f"ssl.principal.mapping.rules: {found[0]} in {replacement} names no group; a dollar sign is \\$"
+            f"ssl.principal.mapping.rules: {found[0]} in {replacement} does not refer to a capture group; "
+            "write a literal dollar sign as \\$"
         )
 
     return re.sub(r"\\(.)|\$(?:([0-9]+)|\{(\w*)\})?", expand, replacement)

@@ -52,7 +52,7 @@ def read_pkcs12(data: bytes, password: str | None) -> Pkcs12:
     _, safe, *mac = der.sequence(data)
     content = der.algorithm(safe)[1].only_child().octets()
     if mac and password is not None and not pbe.mac_matches(mac[0], content, password):
-        raise WrongPassword("its password does not open it, or the file is damaged")
+        raise WrongPassword("the password is incorrect, or the file is damaged")
     store = Pkcs12([], [])
     for bags, is_encrypted in _sections(content, password):
         for bag in der.sequence(bags):

@@ -82,7 +82,7 @@ class PeerRules:
         if not chain:
             # OpenSSL caches a TLS session before this check runs, so a rejected peer could try to resume the session.
             if fingerprint not in self._accepted:
-                raise ValueError("it was rejected in the TLS session that is being resumed")
+                raise ValueError("the certificate was rejected in the TLS session that is being resumed")
             return
         is_pinned = self._trusted is not None and own in self._trusted
         *path, anchor = map(Certificate, [own] if is_pinned else chain)

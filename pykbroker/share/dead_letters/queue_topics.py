@@ -33,7 +33,7 @@ class QueueTopics:
         if not name:
             raise _unfit("the group has no dead letter queue any more")
         if name.startswith("__"):
-            raise _unfit(f"{name} begins with __")
+            raise _unfit(f"{name} begins with __, which is reserved for internal topics")
         if not name.startswith(prefix):
             raise _unfit(f"{name} does not begin with errors.deadletterqueue.topic.name.prefix, which is {prefix}")
         if not self.exists(name):

@@ -111,6 +111,6 @@ async def switch_off(cluster: Cluster, id: int | None = None) -> None:
     """Ends a fault and takes it off the list. Without an id, ends all faults."""
     faults = [fault for fault in cluster.part(registry.Faults).unlifted() if id in (None, fault.id)]
     if id is not None and not faults:
-        raise LookupError(f"fault {id} is not on the list")
+        raise LookupError(f"fault {id} does not exist")
     for fault in faults:
         await fault.lift()

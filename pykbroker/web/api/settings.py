@@ -139,7 +139,7 @@ async def settings(
     `only`: set or no_effect. `match` searches name, value and description, and also accepts KAFKA_NUM_PARTITIONS.
     """
     if only not in ("", "set", "no_effect"):
-        raise ValueError(f"only must be set or no_effect, not {only!r}")
+        raise ValueError(f"the parameter 'only' must be 'set' or 'no_effect', not {only!r}")
     listing, ids = (
         Listing(match.strip().removeprefix("KAFKA_").replace("_", " "), skip, limit).checked(),
         cluster.brokers.ids,

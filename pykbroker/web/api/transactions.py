@@ -124,7 +124,7 @@ async def transactions(cluster: Cluster, match: str = "", skip: int = 0, limit: 
     held = _worst([one for rows in (await cluster.brokers.call_all(held_partitions)).values() for one in rows])
     answers = (await cluster.brokers.call_all(coordinated, listing, [one.producer_id for one in held])).values()
     if not answers:
-        raise BrokerUnavailable("no broker serves at the moment")
+        raise BrokerUnavailable("no broker is available at the moment")
     ids = {producer: name for answer in answers for producer, name in answer.ids.items()}
     rows = sorted((one for answer in answers for one in answer.first), key=lambda one: (one.age_ms is None, one.id))
     named = [one._replace(transaction=ids.get(one.producer_id)) for one in held]

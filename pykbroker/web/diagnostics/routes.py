@@ -56,7 +56,7 @@ def diagnostic_routes(cluster: Cluster, call_kit: Callable[..., Awaitable[Any]] 
         if kit is None:
             return await respond(lambda function, arguments: function(cluster, **arguments), request)
         if call_kit is None:
-            raise HttpError(404, "this port has no kits")
+            raise HttpError(404, "this port does not serve test kits (/api/kits)")
         return await respond(partial(call_kit, kit), request)
 
     pace = _Pace()
@@ -112,7 +112,7 @@ async def _diagnose(cluster: Cluster, name: str | None) -> dict[str, Any]:
     by_broker = await cluster.brokers.call_all(broker_events, sweep=True)
     absent = [number for number in cluster.brokers.ids if number not in by_broker or not by_broker[number].is_serving]
     if absent == cluster.brokers.ids:
-        raise HttpError(409, "no broker serves at the moment")
+        raise HttpError(409, "no broker is available at the moment")
     events = [event for event in _merged(by_broker) if not event["ended"]]
     events.sort(key=lambda event: _LEVELS.index(event["level"]))
     about: list[str] = []

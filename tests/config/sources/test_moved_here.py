@@ -150,7 +150,7 @@ def test_a_broker_of_a_larger_cluster_is_not_moved() -> None:
     with pytest.raises(ConfigError) as caught:
         load(None, {**environ, "KAFKA_LISTENERS": "PLAINTEXT://b:9092"}, [])
     assert str(caught.value) == (
-        "KAFKA_LISTENERS: listeners=PLAINTEXT://b:9092: b is not this machine: leave the host out, as in "
+        "KAFKA_LISTENERS: listeners=PLAINTEXT://b:9092: b is not an address of this machine: leave the host out, as in "
         "PLAINTEXT://:9092"
     )
 

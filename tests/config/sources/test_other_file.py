@@ -19,7 +19,7 @@ COMPOSE = """services:
     [
         ("compose.yml", COMPOSE, " is YAML: --config takes a file like Kafka's server.properties"),
         ("kafka.json", '{"num.partitions": 3}', " is JSON: "),
-        (".env", "DB=x\nKAFKA_NODE_ID=1\n", " has names of environment variables: export them"),
+        (".env", "DB=x\nKAFKA_NODE_ID=1\n", " contains environment variables, not Kafka properties: export them"),
     ],
 )
 def test_it_is_told_what_the_file_is(name: str, text: str, reason: str, tmp_path: Path) -> None:

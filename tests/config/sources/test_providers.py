@@ -62,7 +62,7 @@ def test_only_the_variables_that_are_allowed(file: Path) -> None:
 
 def test_a_variable_has_no_path(file: Path) -> None:
     assert refused(file, ENV + "broker.rack=${env:some:DATA}\n").endswith(
-        "an environment variable takes no path: write ${env:DATA}"
+        "a reference to an environment variable must not have a path: write ${env:DATA}"
     )
 
 
@@ -102,7 +102,7 @@ def test_only_the_paths_that_are_allowed(file: Path, tmp_path: Path) -> None:
 
 def test_a_provider_of_somebody_s_own_is_refused(file: Path) -> None:
     told = refused(file, "config.providers=v\nconfig.providers.v.class=a.Vault\nbroker.rack=${v:a}\n")
-    assert told.startswith(f"{file}:2: config.providers.v.class=a.Vault: pykbroker loads no Java classes; use")
+    assert told.startswith(f"{file}:2: config.providers.v.class=a.Vault: unsupported config provider")
 
 
 def test_without_the_class_nothing_is_filled_in(file: Path) -> None:

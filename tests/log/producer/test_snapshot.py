@@ -56,11 +56,11 @@ def test_a_longer_file_of_a_crash_is_replaced(tmp_path: Path) -> None:
     [
         (lambda data: data[:9], "too few"),
         (lambda data: b"", "too few"),
-        (lambda data: data[:-1], "do not fit"),
-        (lambda data: data + b"\0", "do not fit"),
+        (lambda data: data[:-1], "does not match the file size"),
+        (lambda data: data + b"\0", "does not match the file size"),
         (lambda data: b"\0\2" + data[2:], "unknown version 2"),
         (lambda data: data[:-1] + b"\0", "wrong checksum"),
-        (lambda data: data[:6] + b"\x7f" + data[7:], "do not fit"),
+        (lambda data: data[:6] + b"\x7f" + data[7:], "does not match the file size"),
     ],
 )
 def test_damage_is_told(damage: "object", message: str, tmp_path: Path) -> None:

@@ -124,7 +124,7 @@ def test_a_node_says_who_it_is():
     ("options", "settings", "told"),
     [
         ("unsecuredValidatorAllowableClockSkewMs=-1", {}, "must be a number of milliseconds"),
-        ("", {"oauthbearer.sasl.server.callback.handler.class": "com.example.Handler"}, "loads no Java classes"),
+        ("", {"oauthbearer.sasl.server.callback.handler.class": "com.example.Handler"}, "cannot load Java classes"),
     ],
 )
 def test_settings_that_cannot_be_obeyed(options, settings, told):

@@ -125,7 +125,7 @@ def test_cipher_suites_by_the_names_that_java_has():
     context = server_context(listener(**settings, ssl_cipher_suites=suites))
     names = [cipher["name"] for cipher in context.get_ciphers() if cipher["protocol"] == "TLSv1.2"]
     assert names == ["ECDHE-ECDSA-AES128-GCM-SHA256"]
-    with pytest.raises(ConfigError, match="OpenSSL knows none of them"):
+    with pytest.raises(ConfigError, match="OpenSSL supports none of these"):
         server_context(listener(**settings, ssl_cipher_suites="TLS_NONE_WITH_NOTHING"))
 
 

@@ -166,7 +166,7 @@ def test_names_as_people_write_them(kafka, api, error):
         (lambda kafka: kafka.hold("Prodcue"), "did you mean Produce"),
         (lambda kafka: kafka.fail("Fetch", "NOT_COORDINATER"), "did you mean NOT_COORDINATOR"),
         (lambda kafka: kafka.fail("Fetch", 0), "means success"),
-        (lambda kafka: kafka.hold("Fetch", group="g"), "Fetch requests name no group"),
+        (lambda kafka: kafka.hold("Fetch", group="g"), "Fetch requests have no group field"),
         (lambda kafka: kafka.hold("Fetch", times=0), "times must be"),
         (lambda kafka: kafka.hold("Fetch", probability=50), "between 0 and 1"),
         (lambda kafka: kafka.hold("Fetch", broker=2), "no broker 2"),

@@ -29,7 +29,7 @@ def test_old_records_go_and_new_ones_stay() -> None:
 
 
 def test_time_does_not_go_back() -> None:
-    with KafkaBroker() as kafka, pytest.raises(ValueError, match="time does not go back"):
+    with KafkaBroker() as kafka, pytest.raises(ValueError, match="by a negative time"):
         kafka.clock.advance(hours=-1)
 
 
@@ -62,7 +62,7 @@ def test_wound_time_is_neither_idleness_nor_a_stall(kafka, caplog):
         client.write(topic, b"before")
         kafka.clock.advance(days=1)
         client.write(topic, b"after")
-    assert not re.search(r"held for \d{7,} ms", caplog.text)
+    assert not re.search(r"blocked for \d{7,} ms", caplog.text)
 
 
 @pytest.mark.slow

@@ -119,7 +119,7 @@ class _Assignment:
         for task in sorted(tasks):
             process = queue.poll()
             if process is None:
-                raise RuntimeError(f"no process for {task}")
+                raise RuntimeError(f"no process is available for task {task}")
             self._added_active(process.add_to_least_loaded(task, active=True))
             queue.add(process)
 

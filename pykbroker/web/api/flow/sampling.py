@@ -42,7 +42,7 @@ class Flow:
         if not self._is_running:
             raise RuntimeError("sampling the brokers has failed: see the log")
         if not self._has_answers:
-            raise BrokerUnavailable("no broker serves at the moment")
+            raise BrokerUnavailable("no broker is available at the moment")
         return self._picture
 
     async def _run(self) -> None:

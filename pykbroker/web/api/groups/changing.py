@@ -97,7 +97,7 @@ async def _stopped(cluster: Cluster, name: str, deed: str) -> tuple[Group, int]:
     group = await find(cluster, name, fresh=True)
     if group.coordinator is None:
         raise LookupError(
-            f"The coordinator of {words.name(name)} does not serve. Try again when another has taken over."
+            f"The coordinator of {words.name(name)} is not available. Try again when another broker has taken over."
         )
     if members := group.state.members:
         raise LookupError(
@@ -116,9 +116,9 @@ async def _partitions(cluster: Cluster, wanted: dict[str, list[int] | None]) -> 
         known = topics[name].partitions
         for number in range(len(known)) if numbers is None else numbers:
             if not 0 <= number < len(known):
-                raise LookupError(f"Topic {name} has no partition {number}: its last is {len(known) - 1}.")
+                raise LookupError(f"Topic {name} has no partition {number}: its last partition is {len(known) - 1}.")
             if known[number].leader is None:
-                raise LookupError(f"Partition {name}-{number} has no leader on the brokers that serve.")
+                raise LookupError(f"Partition {name}-{number} has no leader on the running brokers.")
             found[name, number] = known[number]
         if len(found) > _MAX_PARTITIONS:
             raise ValueError(f"At most {_MAX_PARTITIONS:,} partitions can be set at once: name a topic or partition.")
@@ -171,7 +171,7 @@ async def plan_offsets(
 async def set_offsets(cluster: Cluster, name: str, offsets: Offsets) -> None:
     """Sets the offsets of a group without members, by topic and partition. GET /api/groups/plan computes them."""
     if any(offset < 0 for rows in offsets.values() for offset in rows.values()):
-        raise ValueError("An offset is 0 or more.")
+        raise ValueError("The offset must be 0 or more.")
     group, coordinator = await _stopped(cluster, name, "sets a group's offsets")
     await _partitions(cluster, {topic: list(rows) for topic, rows in offsets.items()})
     await cluster.brokers.call(

@@ -73,7 +73,7 @@ class GroupDetail(NamedTuple):
 
 async def find(cluster: Cluster, name: str, *, fresh: bool = False) -> Group:
     if (found := (await cluster.part(Flow).picture(fresh=fresh)).groups.get(name)) is None:
-        raise LookupError(f"There is no group {name!r} on the brokers that serve.")
+        raise LookupError(f"There is no group {name!r} on the running brokers.")
     return found
 
 

@@ -37,7 +37,7 @@ async def metrics(cluster: Cluster, broker: str = "") -> Response:
     if broker in ("", NO_BROKER):
         await _add_cluster(cluster, out, living)
     elif not living:
-        raise HttpError(503, f"broker {broker} does not serve")
+        raise HttpError(503, f"broker {broker} is not serving requests")
     if broker != NO_BROKER:
         await _add_brokers(cluster, out, wanted, living)
     return Response(200, out.chunks(), CONTENT_TYPE)

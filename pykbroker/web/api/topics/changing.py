@@ -25,6 +25,6 @@ async def add_topic(
 async def remove_topic(cluster: Cluster, name: str) -> None:
     """Deletes a topic with its records. Rejects Kafka's internal topics."""
     if is_internal(name):
-        raise ValueError(f"{name} is an internal topic, which the brokers need")
+        raise ValueError(f"{name} is an internal topic, which cannot be changed here because the brokers need it")
     await delete_topic(cluster, name)
     await cluster.part(Flow).picture(fresh=True)

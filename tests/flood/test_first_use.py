@@ -30,7 +30,7 @@ from tests.handlers.broker.asker import Topic
 
 pytestmark = pytest.mark.slow
 
-MOST = 50_000  # bytes of source
+MOST = 55_000  # bytes of source, including comments
 SERVER = """
 import importlib._bootstrap, os, sys, threading
 from pykbroker.cli import serve

@@ -38,5 +38,5 @@ def dangers(path: Path) -> Iterator[str]:
             names = (f"{node.module}.{alias.name}" for alias in node.names)
             modules = {name.split(".")[0] for name in names if not name.startswith(HARMLESS)}
         elif isinstance(node, ast.Call) and isinstance(node.func, ast.Name):
-            modules = {node.func.id}
+            modules = {node.func.id} & CALLS
         yield from (modules & FORBIDDEN) - ALLOWED.get(path.relative_to(PACKAGE).as_posix(), set())

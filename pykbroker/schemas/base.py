@@ -1,0 +1,108 @@
+"""The interface of the three schema formats, with its errors and limits.
+
+All work is bounded by these limits, but can take a second. Callers on an event loop use a thread.
+"""
+
+from abc import ABC, abstractmethod
+from collections.abc import Mapping
+from typing import Any, ClassVar, Final, NamedTuple, Self
+
+AVRO: Final = "AVRO"
+JSON: Final = "JSON"
+PROTOBUF: Final = "PROTOBUF"
+
+MAX_SCHEMA_LENGTH: Final = 1_000_000  # characters
+MAX_SCHEMA_DEPTH: Final = 100  # levels of nesting in one schema
+MAX_REFERENCE_DEPTH: Final = 50  # schemas in a chain of references
+MAX_VALUE_DEPTH: Final = 100  # levels of nesting in one value
+MAX_VALUE_ITEMS: Final = 1_000_000  # fields and items in one value
+
+
+class SchemaError(ValueError):
+    """The schema is invalid, exceeds a limit, or has a reference that cannot be resolved."""
+
+
+class DataError(ValueError):
+    """A value or its bytes do not fit the schema. `path` is like `customer.phones[2]`, or empty for the whole value."""
+
+    def __init__(self, problem: str, path: str = "") -> None:
+        super().__init__(f"{path}: {problem}" if path else problem)
+        self.problem = problem
+        self.path = path
+
+
+class Incompatibility(NamedTuple):
+    """A reason why a reader's schema cannot read a writer's data.
+
+    `code` is Confluent's errorType. `problem` and `remedy` are sentences in which {reader} and {writer} stand for the
+    two schemas; use describe(), because other braces are literal.
+    """
+
+    code: str
+    path: str
+    problem: str
+    remedy: str
+
+    def describe(self, reader: str, writer: str) -> str:
+        """Returns both sentences. `reader` and `writer` are names such as "the new schema" and "version 2"."""
+        text = f"{self.problem} {self.remedy}".replace("{reader}", reader).replace("{writer}", writer)
+        return text[:1].upper() + text[1:]
+
+
+class Schema(ABC):
+    """An immutable, parsed schema. Any thread may use it.
+
+    `text` is the canonical form, which Confluent's registry compares and stores.
+    """
+
+    TYPE: ClassVar[str]
+    text: str
+
+    @classmethod
+    @abstractmethod
+    def parse(cls, text: str, references: Mapping[str, "Schema"], *, is_new: bool = True) -> Self:
+        """Parses `text`. `references` has the direct references by name. Raises SchemaError.
+
+        A stored schema is parsed with `is_new` false, which tolerates faults such as a wrong default.
+        """
+
+    @classmethod
+    @abstractmethod
+    def imports(cls, text: str) -> list[str]:
+        """Returns the names of the references that `text` needs, in their order. Raises SchemaError."""
+
+    @abstractmethod
+    def names(self) -> list[str]:
+        """Returns the names that the schema declares, the main one first: Avro's types, a `$id`, or messages."""
+
+    @abstractmethod
+    def normalized(self) -> str:
+        """Returns the text for `normalize=true`."""
+
+    def formatted(self, form: str | None) -> str:
+        """Returns the text for the REST API's `format` parameter. An unknown form gives `text`."""
+        return self.text
+
+    @abstractmethod
+    def incompatibilities(self, writer: Self, *, is_lenient: bool = False) -> list[Incompatibility]:
+        """Returns why this schema cannot read data of `writer`. `is_lenient` is the compatibility policy LENIENT."""
+
+    def hazards(self, previous: Self) -> list[str]:
+        """Returns a sentence for each change from `previous` that is compatible but changes the meaning of data."""
+        return []
+
+    @abstractmethod
+    def encode(self, value: Any, *, is_text: bool = False, message: str | None = None) -> bytes:
+        """Returns the bytes that follow the schema id, which for Protobuf start with the message indexes.
+
+        `value` is made of Python's types or their JSON forms. With `is_text`, strings are converted to the fields'
+        types, as the cells of a CSV row need. `message` selects a Protobuf message. Raises DataError.
+        """
+
+    @abstractmethod
+    def decode(self, data: bytes, *, as_json: bool = False) -> Any:
+        """Decodes the bytes that follow the schema id. Raises DataError.
+
+        The result has Python's types, such as bytes and datetime. With `as_json` it has their JSON forms instead,
+        which encode() turns back into the same value. A field with an unusable logical value keeps its raw value.
+        """

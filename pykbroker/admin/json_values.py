@@ -9,8 +9,8 @@ from functools import cache
 from types import NoneType, UnionType
 from typing import Any, NamedTuple, Union, get_args, get_origin, get_type_hints
 
-from pykbroker.serde import json_text
 from pykbroker.serde.json_bytes import bytes_from_json, bytes_to_json
+from pykbroker.text import json_text
 
 Schema = dict[str, Any]
 _PLAIN = {NoneType: "null", bool: "boolean", int: "integer", float: "number", str: "string"}

@@ -10,7 +10,6 @@ Keys and values
   framing       Confluent's framing: the schema id before the data
   avro          decodes Avro to JSON text, with bounded time and memory
   json_bytes    bytes as JSON: text, or {"base64": ...}
-  json_text     parses and writes JSON without changing a digit
 
 Files
   saved_topic   the format of save and load

@@ -7,10 +7,10 @@ from pathlib import Path
 from pykbroker.serde.csv_file import csv_rows
 from pykbroker.serde.csv_layout import folded
 from pykbroker.serde.json_file import Row, bytes_of, json_lines, json_rows, up_to_text
-from pykbroker.serde.json_text import RepeatedNames
 from pykbroker.serde.options import ReadOptions
 from pykbroker.serde.record import NewRecord
 from pykbroker.serde.text import File, in_memory, is_fence, report_fence, text_lines
+from pykbroker.text.json_text import RepeatedNames
 
 _CSV_SUFFIXES = (".csv", ".tsv")
 _JSON_LINES_SUFFIXES = (".jsonl", ".ndjson")

@@ -7,8 +7,8 @@ from collections.abc import Iterable, Iterator
 from itertools import chain
 from typing import Any, NamedTuple
 
-from pykbroker.serde import json_text
 from pykbroker.serde.text import MAX_PIECE
+from pykbroker.text import json_text
 
 _DECODER = json_text.decoder()
 _NOT_SPACE = re.compile(r"[^ \t\r\n]")

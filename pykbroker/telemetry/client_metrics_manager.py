@@ -11,7 +11,6 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from pykbroker.config.definitions import CLIENT_METRICS
 from pykbroker.config.types import InvalidValue, parse_valid
-from pykbroker.coordinator.regex.matcher import compile_pattern
 from pykbroker.errors import KafkaError
 from pykbroker.ids import METADATA_TOPIC_ID, ZERO_UUID, Uuid
 from pykbroker.protocol.error_codes import ErrorCode
@@ -20,6 +19,7 @@ from pykbroker.record.crc32c import crc32c
 from pykbroker.record.damage import TooLargeDecompressed, Undecompressable
 from pykbroker.telemetry.client_metrics import ClientMetrics
 from pykbroker.telemetry.otlp import read_metrics
+from pykbroker.text.regex.matcher import compile_pattern
 
 if TYPE_CHECKING:
     from pykbroker.protocol.messages.push_telemetry import PushTelemetryRequest

@@ -1,1 +1,5 @@
-"""Formats text for people."""
+"""Formats text for people, and parses the kinds of text that several packages read.
+
+json_text  parses and writes JSON without changing a digit
+regex/     parses and matches clients' regular expressions
+"""

@@ -5,7 +5,7 @@ from collections.abc import AsyncGenerator, Awaitable, Callable, Mapping
 from http import HTTPStatus
 from typing import Any, NamedTuple
 
-from pykbroker.serde import json_text
+from pykbroker.text import json_text
 
 JSON = "application/json"
 STREAM = "text/event-stream"

@@ -3,8 +3,6 @@
 from collections.abc import Callable
 from typing import Final
 
-from pykbroker.coordinator.regex.matcher import compile_pattern
-from pykbroker.coordinator.regex.syntax import InvalidPattern
 from pykbroker.coordinator.transaction.transaction_metadata import STATE_NAMES
 from pykbroker.errors import KafkaError
 from pykbroker.handlers.authorization import may
@@ -18,6 +16,8 @@ from pykbroker.protocol.messages.list_transactions import (
 )
 from pykbroker.request import RequestContext
 from pykbroker.services import Services
+from pykbroker.text.regex.matcher import compile_pattern
+from pykbroker.text.regex.syntax import InvalidPattern
 
 # Valid state filters. Dead and PrepareEpochFence are accepted but never match a transaction.
 KNOWN_STATES: Final = frozenset((*STATE_NAMES.values(), "Dead", "PrepareEpochFence"))

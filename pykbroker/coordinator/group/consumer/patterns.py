@@ -14,13 +14,13 @@ from pykbroker.clock import age_ms
 from pykbroker.coordinator.group.consumer.group import ConsumerGroup, ResolvedPattern
 from pykbroker.coordinator.group.consumer.member import ConsumerMember
 from pykbroker.coordinator.group.consumer.records import group_epoch_record, pattern_record, pattern_tombstone
-from pykbroker.coordinator.regex.matcher import compile_pattern
-from pykbroker.coordinator.regex.syntax import InvalidPattern
 from pykbroker.coordinator.shard import Outcome
 from pykbroker.errors import KafkaError
 from pykbroker.ids import Uuid
 from pykbroker.protocol.enums import AclOperation, ResourceType
 from pykbroker.protocol.error_codes import ErrorCode
+from pykbroker.text.regex.matcher import compile_pattern
+from pykbroker.text.regex.syntax import InvalidPattern
 
 if TYPE_CHECKING:
     from pykbroker.clock import Clock

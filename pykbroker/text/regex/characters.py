@@ -80,7 +80,7 @@ def _unicode_class(name: str) -> Predicate | None:
         return lambda _: True
     if name[:1] in _CATEGORIES and (len(name) == 1 or (len(name) == 2 and name[1] in _CATEGORIES[name[0]])):
         return _category(name)
-    from pykbroker.coordinator.regex.scripts import ranges_of
+    from pykbroker.text.regex.scripts import ranges_of
 
     ranges = ranges_of(name)
     if ranges is None:

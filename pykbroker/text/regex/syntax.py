@@ -6,7 +6,7 @@ Groups do not capture, and lazy repetitions are treated as greedy, because calle
 from collections.abc import Callable
 from typing import Final, NamedTuple
 
-from pykbroker.coordinator.regex.characters import (
+from pykbroker.text.regex.characters import (
     PERL_CLASSES,
     POSIX_CLASSES,
     Predicate,
@@ -20,6 +20,7 @@ MAX_DEPTH: Final = 100
 # Limits the characters in a pattern. For comparison, a topic name has at most 249.
 MAX_LENGTH: Final = 10_000
 
+_MAX_EXTENDED_REPEAT: Final = 2**31 - 1
 _MAX_CODE: Final = 0x10FFFF
 _OCTAL: Final = "01234567"
 _ESCAPES: Final = {"t": "\t", "n": "\n", "r": "\r", "f": "\f", "v": "\v", "a": "\a"}
@@ -34,7 +35,7 @@ class InvalidPattern(ValueError):
 class Node(NamedTuple):
     """A node of the tree.
 
-    `kind` is "chars" (predicate), "position" (what), "concat", "branch" or "repeat" (low, high).
+    `kind` is "chars" (predicate), "position" (what), "concat", "branch", "repeat" (low, high) or "look" (what).
     """
 
     kind: str
@@ -45,16 +46,21 @@ class Node(NamedTuple):
     high: int | None = None
 
 
-def parse(pattern: str) -> Node:
-    """Returns the pattern's tree. Raises InvalidPattern."""
+def parse(pattern: str, *, is_extended: bool = False) -> Node:
+    r"""Returns the pattern's tree. Raises InvalidPattern.
+
+    `is_extended` adds what JSON Schema needs, and matcher.py lacks: lookahead, lookbehind, \uFFFF and large counts.
+    """
     if len(pattern) > MAX_LENGTH:
         raise InvalidPattern("expression too large")
-    return _Parser(pattern).whole()
+    return _Parser(pattern, is_extended).whole()
 
 
 class _Parser:
-    def __init__(self, text: str) -> None:
+    def __init__(self, text: str, is_extended: bool) -> None:
         self.text = text
+        self.is_extended = is_extended
+        self.max_repeat = _MAX_EXTENDED_REPEAT if is_extended else MAX_REPEAT
         self.at = 0
         self.depth = 0
         self.flags: frozenset[str] = frozenset()
@@ -129,11 +135,11 @@ class _Parser:
         first, comma, second = self.text[self.at + 1 : max(end, self.at + 1)].partition(",")
         if not _is_count(first) or not (_is_count(second) or not second):
             return None
-        if len(first) > 4 or len(second) > 4:
+        if len(first) > 10 or len(second) > 10:
             raise InvalidPattern("invalid repeat count")
         low = int(first)
         high = int(second) if second else (None if comma else low)
-        if low > MAX_REPEAT or (high is not None and not low <= high <= MAX_REPEAT):
+        if low > self.max_repeat or (high is not None and not low <= high <= self.max_repeat):
             raise InvalidPattern("invalid repeat count")
         self.at = end + 1
         return low, high
@@ -210,7 +216,9 @@ class _Parser:
         if char in _ESCAPES:
             return _ESCAPES[char]
         if char == "x":
-            return self.hex()
+            return self.hex(2)
+        if char == "u" and self.is_extended:
+            return self.hex(4)
         if char in _OCTAL and (char == "0" or (self.peek() and self.peek() in _OCTAL)):
             return self.octal(char)
         if char.isascii() and char.isalnum():
@@ -222,15 +230,15 @@ class _Parser:
             digits += self.take()
         return chr(int(digits, 8))
 
-    def hex(self) -> str:
+    def hex(self, length: int) -> str:
         if self.accept("{"):
             end = self.text.find("}", self.at)
             digits = self.text[self.at : max(end, self.at)]
             self.at = end + 1
         else:
-            digits = self.text[self.at : self.at + 2]
-            self.at += 2
-            if len(digits) < 2:
+            digits = self.text[self.at : self.at + length]
+            self.at += length
+            if len(digits) < length:
                 raise InvalidPattern("invalid escape sequence")
         if not digits or not all(digit in "0123456789abcdefABCDEF" for digit in digits) or int(digits, 16) > _MAX_CODE:
             raise InvalidPattern("invalid escape sequence")
@@ -240,7 +248,9 @@ class _Parser:
 
     def group(self) -> Node | None:
         outer = self.flags
-        if self.accept("?"):
+        looks = ("?=", "?!", "?<=", "?<!") if self.is_extended else ()
+        look = next(filter(self.accept, looks), None)
+        if look is None and self.accept("?"):
             if self.accept("P<") or self.accept("<"):
                 self.name()
             elif self.set_flags():
@@ -249,7 +259,7 @@ class _Parser:
         self.flags = outer
         if not self.accept(")"):
             raise InvalidPattern("missing closing )")
-        return node
+        return node if look is None else Node("look", (node,), what=look)
 
     def name(self) -> None:
         end = self.text.find(">", self.at)

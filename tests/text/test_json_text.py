@@ -3,7 +3,7 @@
 import pytest
 
 from pykbroker.admin.json_values import shape_of
-from pykbroker.serde.json_text import dumps, loads
+from pykbroker.text.json_text import dumps, loads
 
 
 @pytest.mark.parametrize(

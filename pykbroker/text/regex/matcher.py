@@ -8,8 +8,8 @@ because many names share a prefix. The cache is cleared when it grows too large.
 from collections.abc import Callable
 from typing import Final, NamedTuple
 
-from pykbroker.coordinator.regex.characters import Predicate, is_word
-from pykbroker.coordinator.regex.syntax import InvalidPattern, Node, parse
+from pykbroker.text.regex.characters import Predicate, is_word
+from pykbroker.text.regex.syntax import InvalidPattern, Node, parse
 
 # Limits the states of all repetitions together, since all can be active at once. The pattern's length limits the rest.
 MAX_REPEATED: Final = 2000

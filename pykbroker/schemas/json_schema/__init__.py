@@ -1,0 +1,17 @@
+"""JSON Schema, drafts 4, 6, 7, 2019-09 and 2020-12.
+
+schema     JsonSchema, which joins the parts
+document   one schema's JSON: its canonical text, its draft, and the targets that a `$ref` can name
+nodes      checks the keywords, and links the subschemas of several documents into a graph
+values     JSON values: exact numbers, equality, and conversion from Python's types
+patterns   searches for regular expressions with bounded work
+work       the budget of one job, and recursion without Python's stack
+validate   checks a value against a schema
+cells      converts the cells of a CSV row to the types of their properties
+shapes     a subschema as Confluent's comparison sees it
+compare    Confluent's compatibility rules
+reasons    the sentences for each incompatibility
+hazards    changes that are compatible but change the meaning of data
+
+Values are not validated by a library, because none of them limits the work that a schema can cause.
+"""

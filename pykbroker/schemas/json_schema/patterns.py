@@ -1,0 +1,140 @@
+"""Searches a text for a schema's regular expression, and charges the work to a budget.
+
+Python's `re` can backtrack for hours while it holds the GIL. This module follows all positions in the text at the same
+time instead. Unlike text/regex/matcher.py, it supports lookahead and lookbehind, and keeps no state between searches.
+"""
+
+from functools import cached_property
+from typing import Final
+
+from pykbroker.schemas.json_schema.values import show
+from pykbroker.schemas.json_schema.work import Budget, Call, TooComplex, run
+from pykbroker.text.regex.characters import is_word
+from pykbroker.text.regex.syntax import InvalidPattern, Node, parse
+
+# Java rejects these too. The parser's other errors can be for syntax that only Java has, such as a backreference.
+_FAULTS: Final = {
+    "missing closing )": "a ) is missing",
+    "missing closing ]": "a ] is missing",
+    "regexp/syntax: internal error": "a ( is missing",
+    "missing argument to repetition operator": "a repetition has nothing to repeat",
+    "trailing backslash at end of expression": "it ends with a backslash",
+    "invalid repeat count": "a repetition count is out of range",
+    "invalid character class range": "a range of characters is out of order",
+}
+
+
+class Pattern:
+    """The value of `pattern`, or a name in `patternProperties`."""
+
+    def __init__(self, source: str) -> None:
+        self.source = source
+
+    def fault(self) -> str | None:
+        """Returns why the pattern is not a regular expression, or None."""
+        tree = self._parse()
+        if isinstance(tree, Node) or ("class range" in tree and "\\p" in self.source.lower()):
+            return None
+        return _FAULTS.get(tree)
+
+    def is_in(self, text: str, budget: Budget) -> bool:
+        """Returns whether the pattern matches anywhere in `text`. Raises TooComplex."""
+        if isinstance(self._tree, str):
+            raise TooComplex(f"the pattern {show(self.source)} is not supported ({self._tree})")
+        # The parser's test for a class of characters takes longer for each character that the class lists.
+        search = _Search(text, budget, 1 + len(self.source) // 10)
+        is_anchored = self._tree.kind == "concat" and [child.what for child in self._tree.children[:1]] == ["start"]
+        budget.spend(5 if is_anchored else 5 + len(text))
+        return bool(run(search.advance(self._tree, {0} if is_anchored else set(range(len(text) + 1)), 1)))
+
+    @cached_property
+    def _tree(self) -> Node | str:
+        return self._parse()
+
+    def _parse(self) -> Node | str:
+        try:
+            return parse(self.source, is_extended=True)
+        except InvalidPattern as error:
+            return str(error)
+
+
+class _Search:
+    def __init__(self, text: str, budget: Budget, test_cost: int) -> None:
+        self._text = text
+        self._budget = budget
+        self._test_cost = test_cost
+        self._tested: dict[tuple[int, str], bool] = {}
+
+    def advance(self, node: Node, starts: set[int], direction: int) -> Call[set[int]]:
+        """Returns the positions at which a match of `node` can end. `direction` is -1 inside a lookbehind."""
+        self._budget.spend(2 + len(starts) // 2)
+        ends: set[int] = set()
+        if node.kind == "chars":
+            ends = {at + direction for at in starts if self._accepts(node, at, direction)}
+        elif node.kind == "position":
+            ends = {at for at in starts if self._holds(node.what, at)}
+        elif node.kind == "concat":
+            ends = starts
+            for child in node.children if direction > 0 else reversed(node.children):
+                if not (ends := (yield self.advance(child, ends, direction))):
+                    break
+        elif node.kind == "branch":
+            for child in node.children:
+                ends |= yield self.advance(child, starts, direction)
+        elif node.kind == "look":
+            for at in starts:
+                found = yield self.advance(node.children[0], {at}, -1 if "<" in node.what else 1)
+                if bool(found) == node.what.endswith("="):
+                    ends.add(at)
+        else:
+            ends = yield self._repeat(node, starts, direction)
+        return ends
+
+    def _repeat(self, node: Node, starts: set[int], direction: int) -> Call[set[int]]:
+        (child,) = node.children
+        if child.kind == "chars":
+            return self._repeat_character(node, starts, direction)
+        for _ in range(node.low):
+            if not (starts := (yield self.advance(child, starts, direction))):
+                break
+        ends, count = set(starts), node.low
+        while starts and count != node.high:
+            starts = (yield self.advance(child, starts, direction)) - ends
+            ends |= starts
+            count += 1
+        return ends
+
+    def _repeat_character(self, node: Node, starts: set[int], direction: int) -> set[int]:
+        """Handles the usual repetition, such as [a-z]{2,40}, in one pass over the text."""
+        ends: set[int] = set()
+        high = len(self._text) if node.high is None else node.high
+        # Positions are multiplied by the direction, so that they always rise.
+        scanned = added = -len(self._text) - 1
+        for start in sorted(at * direction for at in starts):
+            scanned = first = max(scanned, start)
+            while scanned - start < high and self._accepts(node.children[0], scanned * direction, direction):
+                scanned += 1
+            self._budget.spend(1 + (scanned - first) // 2)
+            if scanned >= start + node.low:
+                ends.update(range(max(added, start + node.low) * direction, (scanned + 1) * direction, direction))
+                added = scanned + 1
+        return ends
+
+    def _accepts(self, node: Node, at: int, direction: int) -> bool:
+        index = at if direction > 0 else at - 1
+        if not 0 <= index < len(self._text):
+            return False
+        key = (id(node), self._text[index])
+        if key not in self._tested:
+            assert node.predicate is not None
+            self._budget.spend(self._test_cost)
+            self._tested[key] = node.predicate(key[1])
+        return self._tested[key]
+
+    def _holds(self, what: str, at: int) -> bool:
+        before, after = self._text[max(at - 1, 0) : at], self._text[at : at + 1]
+        if what.endswith(("start", "end")):
+            neighbour = before if what.endswith("start") else after
+            return not neighbour or (neighbour == "\n" and what.startswith("line"))
+        is_boundary = bool(before and is_word(before)) != bool(after and is_word(after))
+        return is_boundary == (what == "boundary")

@@ -1,0 +1,171 @@
+"""JSON values: exact numbers, equality, and conversion from and to Python's types."""
+
+import base64
+import datetime
+import math
+import uuid
+from collections.abc import Hashable, Mapping
+from decimal import Decimal, InvalidOperation
+from typing import Any, Final
+
+from pykbroker.schemas.base import MAX_VALUE_DEPTH, MAX_VALUE_ITEMS, DataError
+from pykbroker.schemas.json_schema.work import Budget
+from pykbroker.text.json_text import Number, dumps, loads
+
+MAX_NUMBER_LENGTH: Final = 600
+
+_MAX_INTEGER: Final = 10**MAX_NUMBER_LENGTH
+_TOO_DEEP: Final = f"the value is nested more than {MAX_VALUE_DEPTH} levels deep"
+_TOO_MANY: Final = f"the value has more than {MAX_VALUE_ITEMS} fields and items"
+_TOO_LONG: Final = f"the number must be finite, and have at most {MAX_NUMBER_LENGTH} digits"
+
+Path = tuple[str | int, ...]
+
+
+def path_text(path: Path) -> str:
+    """Returns a path such as `customer.phones[2]`."""
+    return "".join(f"[{step}]" if isinstance(step, int) else f".{step[:100]}" for step in path).removeprefix(".")
+
+
+def show(value: Any) -> str:
+    """Returns the start of a value's JSON for a message. The work does not depend on the value's size."""
+    if isinstance(value, dict):
+        return "an object"
+    if isinstance(value, list):
+        items = ["..." if isinstance(item, dict | list) else show(item) for item in value[:10]]
+        return f"[{', '.join(items)}{', ...' * (len(value) > 10)}]"
+    text = dumps(value[:81] if isinstance(value, str) else value).decode()
+    return text if len(text) <= 80 else f"{text[:77]}..."
+
+
+def is_number(value: Any) -> bool:
+    return isinstance(value, int | float) and not isinstance(value, bool)
+
+
+def exact(number: float) -> Decimal:
+    """Returns the number as it is written in JSON, so that 0.1 is one tenth."""
+    return Decimal(number.text if isinstance(number, Number) else repr(number))
+
+
+def is_integer(value: Any) -> bool:
+    """Returns whether the value is a number without a fraction, as 1 and 1.0 are."""
+    return is_number(value) and (isinstance(value, int) or is_multiple(value, 1))
+
+
+def is_multiple(number: float, factor: float) -> bool:
+    """Returns whether `number` is exactly a multiple of `factor`, without expanding an exponent such as 1e999999."""
+    (digits, exponent), (divisor, divisor_exponent) = _scaled(number), _scaled(factor)
+    shift = exponent - divisor_exponent
+    return digits == 0 or (shift >= 0 and digits * pow(10, shift, divisor) % divisor == 0)
+
+
+def _scaled(number: float) -> tuple[int, int]:
+    """Returns the digits without trailing zeros, and the power of ten."""
+    _, digits, exponent = exact(number).as_tuple()
+    significant = "".join(map(str, digits)).rstrip("0")
+    return int(significant or "0"), int(exponent) + len(digits) - len(significant)
+
+
+def identity(value: Any, budget: Budget) -> Hashable:
+    """Returns a key that is equal for equal JSON values: 1 equals 1.0, but not true."""
+    budget.spend(1)
+    if isinstance(value, list):
+        return tuple([identity(item, budget) for item in value])
+    if isinstance(value, dict):
+        return frozenset([(name, identity(member, budget)) for name, member in value.items()])
+    if is_number(value):
+        # Numbers become bytes, because a client could choose numbers that all have the same hash.
+        digits, exponent = _scaled(value)
+        budget.spend(3 + digits.bit_length() // 30)
+        return b"%d %d %d" % (exact(value) < 0, digits, exponent) if digits else b"0"
+    return value  # type: ignore[no-any-return]
+
+
+def parse(data: bytes) -> Any:
+    """Parses JSON within the limits of a value. Raises DataError."""
+    try:
+        value = loads(data)
+    except RecursionError as error:
+        raise DataError(_TOO_DEEP) from error
+    except ValueError as error:
+        raise DataError(f"the data is not valid JSON: {error}") from error
+    level, count = [value], -1
+    for _ in range(MAX_VALUE_DEPTH + 1):
+        count += len(level)
+        if count > MAX_VALUE_ITEMS:
+            raise DataError(_TOO_MANY)
+        containers = (
+            each.values() if isinstance(each, dict) else each for each in level if isinstance(each, dict | list)
+        )
+        level = [member for container in containers for member in container]
+        if not level:
+            return value
+    raise DataError(_TOO_DEEP)
+
+
+def with_python_numbers(value: Any) -> Any:
+    """Replaces each Number in a parsed value with a float, or with a Decimal if a float would change its value."""
+    if isinstance(value, list):
+        return list(map(with_python_numbers, value))
+    if isinstance(value, dict):
+        return dict(zip(value, map(with_python_numbers, value.values()), strict=True))
+    if not isinstance(value, Number) or not _is_in_range(value):
+        return value
+    return float(value) if exact(float(value)) == exact(value) else exact(value)
+
+
+def _is_in_range(number: Number) -> bool:
+    try:
+        return len(number.text) <= MAX_NUMBER_LENGTH and Decimal(number.text).is_finite()
+    except InvalidOperation:
+        return False
+
+
+class Converter:
+    """Converts one value from Python's types to those of JSON."""
+
+    def __init__(self) -> None:
+        self.items = -1
+
+    def convert(self, value: Any, path: Path = ()) -> Any:
+        """Returns a copy of the value. Raises DataError."""
+        self.items += 1
+        if self.items > MAX_VALUE_ITEMS:
+            raise DataError(_TOO_MANY)
+        if len(path) > MAX_VALUE_DEPTH:
+            raise DataError(_TOO_DEEP, path_text(path[:5]))
+        if value is None or isinstance(value, str | bool):
+            return value
+        if isinstance(value, int | float | Decimal):
+            return _number(value, path)
+        if isinstance(value, list | tuple):
+            return [self.convert(item, (*path, index)) for index, item in enumerate(value)]
+        if isinstance(value, Mapping):
+            if not all(isinstance(name, str) for name in value):
+                raise DataError("the keys of an object must be strings", path_text(path))
+            return {name: self.convert(member, (*path, name)) for name, member in value.items()}
+        return _text(value, path)
+
+
+def _number(value: float | Decimal, path: Path) -> float:
+    if isinstance(value, Decimal) and value.is_finite():
+        value = Number(str(value))
+    if isinstance(value, Number):
+        if _is_in_range(value):
+            return value
+    elif isinstance(value, int):
+        if abs(value) < _MAX_INTEGER:
+            return int(value)
+    elif isinstance(value, float) and math.isfinite(value):
+        return float(value)
+    raise DataError(_TOO_LONG, path_text(path))
+
+
+def _text(value: Any, path: Path) -> str:
+    if isinstance(value, datetime.date | datetime.time):
+        return value.isoformat()
+    if isinstance(value, uuid.UUID):
+        return str(value)
+    if isinstance(value, bytes | bytearray):
+        return base64.b64encode(value).decode()  # as Jackson writes bytes
+    raise DataError(f"JSON has no form for a {type(value).__name__}", path_text(path))

@@ -1,0 +1,11 @@
+"""Avro: schemas as Confluent's registry reads and prints them, and the binary encoding.
+
+schema         AvroSchema, the entry point
+model          the types of a parsed schema
+source         schema text to JSON values, within the limits
+parser         JSON values to types: names, references and validation
+defaults       checks the defaults of fields
+printer        types to canonical or normalized text
+resolution     pairs the types of a reader and a writer, and finds the pairs that do not fit
+compatibility  describes the pairs that do not fit, and the changes that alter the meaning of data
+"""

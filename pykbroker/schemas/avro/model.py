@@ -1,0 +1,131 @@
+"""The types of a parsed Avro schema. They form a graph, which has cycles if a record refers to itself."""
+
+import math
+from dataclasses import dataclass, field
+from typing import Any, Final, NamedTuple
+
+PRIMITIVES: Final = frozenset({"null", "boolean", "int", "long", "float", "double", "bytes", "string"})
+INTEGER_RANGES: Final = {"int": range(-(2**31), 2**31), "long": range(-(2**63), 2**63)}
+NO_DEFAULT: Final = object()
+
+_UNITS = ("millis", "micros", "nanos")
+_BASE_OF_LOGICAL = {
+    "date": "int",
+    "time-millis": "int",
+    "time-micros": "long",
+    "uuid": "string",
+    "big-decimal": "bytes",
+    **{f"{prefix}timestamp-{unit}": "long" for prefix in ("", "local-") for unit in _UNITS},
+}
+_SIZE_OF_LOGICAL = {"uuid": 16, "duration": 12}
+
+
+class Logical(NamedTuple):
+    """A valid logical type. Only a decimal has `precision` and `scale`."""
+
+    name: str
+    precision: int = 0
+    scale: int = 0
+
+    def __str__(self) -> str:
+        return f"decimal({self.precision}, {self.scale})" if self.name == "decimal" else self.name
+
+
+@dataclass(eq=False, repr=False, slots=True)
+class Node:
+    """A type. Instances of this class itself are primitive. `properties` has the attributes that Avro does not define."""
+
+    kind: str
+    properties: dict[str, Any] = field(default_factory=dict)
+    logical: Logical | None = None
+
+    @property
+    def label(self) -> str:
+        """Returns the name that identifies this type in a union."""
+        return self.kind
+
+
+@dataclass(eq=False, repr=False, slots=True, kw_only=True)
+class Collection(Node):
+    """An array or a map."""
+
+    item: Node
+
+
+@dataclass(eq=False, repr=False, slots=True, kw_only=True)
+class Union(Node):
+    branches: list[Node]
+    positions: dict[str, int]  # by label
+
+
+@dataclass(eq=False, repr=False, slots=True, kw_only=True)
+class Named(Node):
+    name: str
+    namespace: str
+    doc: str | None = None
+    aliases: tuple[str, ...] = ()  # full names
+    full_name: str = field(init=False)
+
+    def __post_init__(self) -> None:
+        self.full_name = f"{self.namespace}.{self.name}" if self.namespace else self.name
+
+    @property
+    def label(self) -> str:
+        return self.full_name
+
+
+@dataclass(eq=False, repr=False, slots=True)
+class Field:
+    name: str
+    type: Node
+    default: Any  # as JSON, or NO_DEFAULT
+    doc: str | None
+    order: str
+    aliases: tuple[str, ...]
+    properties: dict[str, Any]
+
+
+@dataclass(eq=False, repr=False, slots=True, kw_only=True)
+class Record(Named):
+    fields: dict[str, Field] = field(default_factory=dict)
+    is_error: bool = False
+
+
+@dataclass(eq=False, repr=False, slots=True, kw_only=True)
+class Enum(Named):
+    symbols: list[str]
+    positions: dict[str, int]  # by symbol
+    default: str | None
+
+
+@dataclass(eq=False, repr=False, slots=True, kw_only=True)
+class Fixed(Named):
+    size: int
+
+
+def logical_type(kind: str, properties: dict[str, Any], size: int | None = None) -> Logical | None:
+    """Returns the logical type that `properties` declare. Avro ignores one that is unknown or invalid."""
+    name = properties.get("logicalType")
+    if not isinstance(name, str):
+        return None
+    if name == "decimal" and kind in ("bytes", "fixed"):
+        precision, scale = properties.get("precision"), properties.get("scale", 0)
+        if type(precision) is not int or type(scale) is not int:
+            return None
+        max_precision = 2**31 - 1 if size is None else math.floor(math.log10(2) * (8 * size - 1))
+        return Logical(name, precision, scale) if 0 < precision <= max_precision and 0 <= scale <= precision else None
+    fits = _BASE_OF_LOGICAL.get(name) == kind if size is None else _SIZE_OF_LOGICAL.get(name) == size
+    return Logical(name) if fits else None
+
+
+def shorten(text: str, limit: int = 200) -> str:
+    """Cuts a user's text to a length that suits a message."""
+    return text if len(text) <= limit else text[:limit] + "..."
+
+
+def describe(node: Node) -> str:
+    """Returns a short description of a type for a message, such as `record shop.Order` or `[null, int]`."""
+    if isinstance(node, Union):
+        labels = [shorten(branch.label) for branch in node.branches[:10]]
+        return f"[{', '.join(labels)}{', ...' if len(node.branches) > len(labels) else ''}]"
+    return f"{node.kind} {shorten(node.full_name)}" if isinstance(node, Named) else node.kind

@@ -1,0 +1,73 @@
+"""AvroSchema, the Avro implementation of Schema."""
+
+from collections.abc import Mapping
+from typing import Any, Self
+
+from pykbroker.schemas.avro import compatibility
+from pykbroker.schemas.avro.model import Named, Node, shorten
+from pykbroker.schemas.avro.parser import Parser
+from pykbroker.schemas.avro.printer import definition, schema_text
+from pykbroker.schemas.base import AVRO, MAX_REFERENCE_DEPTH, Incompatibility, Schema, SchemaError
+
+
+class AvroSchema(Schema):
+    """An Avro schema. `root` is its type, and `types` has its named types and those of its references."""
+
+    TYPE = AVRO
+
+    def __init__(self, root: Node, declared: dict[str, Named], imported: dict[str, Named], depth: int) -> None:
+        self.root = root
+        self.types = imported | declared
+        self.reference_depth = depth
+        self._declared = list(declared)
+        self._imported = imported.keys() - declared.keys()
+        self.text = schema_text(root, self.types, self._imported)
+
+    @classmethod
+    def parse(cls, text: str, references: Mapping[str, Schema], *, is_new: bool = True) -> Self:
+        imported: dict[str, Named] = {}
+        depth = 0
+        for name, reference in references.items():
+            if not isinstance(reference, AvroSchema):
+                raise SchemaError(f"The reference {shorten(name)} is a {reference.TYPE} schema. Refer to an Avro one.")
+            depth = max(depth, reference.reference_depth + 1)
+            for full_name, named in reference.types.items():
+                earlier = imported.setdefault(full_name, named)
+                if is_new and earlier is not named and definition(earlier) != definition(named):
+                    raise SchemaError(
+                        f"Can't redefine: {shorten(full_name)}. The references define it in two ways. "
+                        "Refer to versions that agree."
+                    )
+        if depth > MAX_REFERENCE_DEPTH:
+            raise SchemaError(f"The chain of references has more than {MAX_REFERENCE_DEPTH} schemas. Shorten it.")
+        parser = Parser(text, imported, is_new=is_new)
+        schema = cls(parser.parse(), parser.declared, imported, depth)
+        if is_new and (parser.has_forward_names or len(schema.text) > len(text)):
+            # The canonical text is stored and parsed again, but it can be deeper or longer than `text`.
+            Parser(schema.text, imported, is_new=False)
+        return schema
+
+    @classmethod
+    def imports(cls, text: str) -> list[str]:
+        return Parser(text, {}, is_new=False).undefined_names()
+
+    def names(self) -> list[str]:
+        return list(self._declared)
+
+    def normalized(self) -> str:
+        return schema_text(self.root, self.types, self._imported, normalize=True)
+
+    def formatted(self, form: str | None) -> str:
+        return schema_text(self.root, self.types) if form and form.lower() == "resolved" else self.text
+
+    def incompatibilities(self, writer: Self, *, is_lenient: bool = False) -> list[Incompatibility]:
+        return compatibility.incompatibilities(self.root, writer.root)
+
+    def hazards(self, previous: Self) -> list[str]:
+        return compatibility.hazards(self.root, previous.root)
+
+    def encode(self, value: Any, *, is_text: bool = False, message: str | None = None) -> bytes:
+        raise NotImplementedError
+
+    def decode(self, data: bytes, *, as_json: bool = False) -> Any:
+        raise NotImplementedError

@@ -35,7 +35,7 @@ def test_files(cli, kit, name, content, options):
 def test_a_bad_file_writes_nothing(cli):
     Path("a.jsonl").write_text('{"id":1}\n{"id":\n')
     Path("word").write_text("hello\n")
-    assert "a.jsonl: line 2 is no JSON" in cli("produce t a.jsonl", 1)
+    assert "a.jsonl: line 2 is not valid JSON" in cli("produce t a.jsonl", 1)
     assert "line 1 has no field 'x'" in cli("produce t a.jsonl --key x", 1)
     assert "-k gives the key itself" in cli("produce t word --key me", 1)
     assert "line 1 has no ':'" in cli("produce t word -K :", 1)
@@ -51,7 +51,7 @@ def test_what_the_broker_refuses_is_told(cli):
     Path("a").write_text("small\n" * 500 + "x" * 2000)
     assert "larger than max.message.bytes of t allows; 500 records written" in cli("produce t a", 1)
     assert "t has no partition 1" in cli("produce t a -p 1", 1)
-    assert "'a b' cannot be a topic" in cli("produce 'a b' a", 1)
+    assert "'a b' is not a valid topic name" in cli("produce 'a b' a", 1)
 
 
 def test_a_batch_over_a_limit_that_the_user_may_not_see(cli, monkeypatch):

@@ -1,4 +1,4 @@
-"""pykbroker cluster status | start N | stop N | kill N: talks to the console of `pykbroker serve --brokers N`."""
+"""pykbroker cluster status | start N | stop N | kill N: a client of the supervisor of `serve --brokers N`."""
 
 import json
 import sys
@@ -6,24 +6,24 @@ from argparse import ArgumentParser, Namespace
 from collections.abc import Sequence
 from typing import Any
 
-from pykbroker.cli.directories import at_home, usual_directory
+from pykbroker.cli.directories import default_directory, expand_home
 from pykbroker.cli.output import as_json, run_quietly
 from pykbroker.cli.parser import Parser
 from pykbroker.system.exit_codes import BROKEN, MISUSED
 
 DESCRIPTION = """\
-Asks the console of `pykbroker serve --brokers N`, which must run on this machine for the same user.
+Controls the brokers of `pykbroker serve --brokers N`. Its supervisor must run on this machine as the same user.
 
-  status    what each broker leads, which copies it lacks (behind), memory
-  stop N    stops broker N in order: its partitions move to others before
-  kill N    kills it, as a crash would
-  start N   starts it again
-stop, kill and start return when it is done."""
+  status    show each broker's led partitions, out-of-sync replicas (behind) and memory
+  stop N    stop broker N with a controlled shutdown, which first moves its leaderships
+  kill N    kill broker N, as in a crash
+  start N   start broker N again
+stop, kill and start wait until the action is complete."""
 
 
 def default_cluster_directory() -> str:
-    """Beside the usual directory of a single node."""
-    return usual_directory("pykbroker-cluster")
+    """Returns the default data directory of a cluster, which is next to that of a single broker."""
+    return default_directory("pykbroker-cluster")
 
 
 def main(arguments: Sequence[str]) -> int:
@@ -34,11 +34,15 @@ def main(arguments: Sequence[str]) -> int:
 def _parser() -> ArgumentParser:
     parser = Parser("pykbroker cluster", DESCRIPTION)
     parser.add_argument("command", nargs="?", choices=("status", "start", "stop", "kill"), default="status")
-    parser.add_argument("broker", metavar="N", type=int, nargs="?", help="the broker's number, from 1")
+    parser.add_argument("broker", metavar="N", type=int, nargs="?", help="act on this broker, counted from 1")
     parser.add_argument(
-        "--data-dir", metavar="DIR", type=at_home, default=default_cluster_directory(), help="of the cluster"
+        "--data-dir",
+        metavar="DIR",
+        type=expand_home,
+        default=default_cluster_directory(),
+        help="select the cluster that stores its data in DIR (default: the same as for serve --brokers)",
     )
-    parser.add_argument("--json", action="store_true", help="the console's answer as a JSON object")
+    parser.add_argument("--json", action="store_true", help="print the supervisor's response as JSON")
     return parser
 
 
@@ -50,7 +54,9 @@ def _run(options: Namespace) -> int:
     try:
         answer = ask(options.data_dir, options.command, options.broker)
     except (FileNotFoundError, ConnectionRefusedError):
-        print(f"pykbroker cluster: no console runs on {options.data_dir}: {_way()}", file=sys.stderr)
+        print(
+            f"pykbroker cluster: no supervisor runs on {options.data_dir}: {_no_supervisor_advice()}", file=sys.stderr
+        )
         return MISUSED
     except OSError as error:
         print(f"pykbroker cluster: {options.data_dir}: {error.strerror or error}", file=sys.stderr)
@@ -58,15 +64,15 @@ def _run(options: Namespace) -> int:
     return _show(answer, options)
 
 
-def _way() -> str:
-    """What to do where no console runs. Others are named, not asked: they may be somebody else's."""
+def _no_supervisor_advice() -> str:
+    """Returns the advice to print if no supervisor runs. Other running clusters are only listed, not contacted."""
     from pykbroker.cli.directories import shown
     from pykbroker.supervisor.socket_path import listening
 
     others = [f"--data-dir {shown(directory)}" for directory in listening()]
     if others:
-        return f"for the one that runs elsewhere add {' or '.join(others)}"
-    return "start it with pykbroker serve --brokers 3, or name its directory by --data-dir"
+        return f"to select a running cluster, add {' or '.join(others)}"
+    return "start it with pykbroker serve --brokers 3, or give its directory with --data-dir"
 
 
 def _show(answer: dict[str, Any], options: Namespace) -> int:
@@ -83,7 +89,7 @@ def _show(answer: dict[str, Any], options: Namespace) -> int:
 
 
 def ask(directory: str, command: str, broker: int | None = None) -> dict[str, Any]:
-    """The console's answer; "error" tells why it was not done. Raises OSError."""
+    """Sends a command to the supervisor and returns its response, which has "error" on failure. Raises OSError."""
     from pykbroker.supervisor import socket_path
 
     request = {"command": command} if broker is None else {"command": command, "broker": broker}
@@ -92,6 +98,6 @@ def ask(directory: str, command: str, broker: int | None = None) -> dict[str, An
         with connection.makefile("rb") as lines:
             line = lines.readline()
     if not line:
-        raise ConnectionResetError(0, "the console ended before it answered")
+        raise ConnectionResetError(0, "the supervisor exited before it responded")
     answer: dict[str, Any] = json.loads(line)
     return answer

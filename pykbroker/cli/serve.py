@@ -9,7 +9,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from pykbroker import __version__
-from pykbroker.cli.directories import at_home, data_dir, need_home, shown, usual_directory, with_home
+from pykbroker.cli.directories import data_dir, default_directory, expand_home, need_home, shown, with_home
 from pykbroker.cli.parser import Parser
 from pykbroker.system.exit_codes import MISUSED
 
@@ -25,37 +25,43 @@ DEFAULT_PORT = 9092
 DESCRIPTION = """Runs a Kafka broker. Without options: localhost:9092, data in the user's data directory."""
 EPILOG = """\
 examples:
-  pykbroker                               serves localhost:9092 and keeps its data
-  pykbroker --ephemeral --port 0          for a test: a free port, told by the line
-                                          "pykbroker ready: HOST:PORT", and no data stay
-  pykbroker --config server.properties    with the settings of the Kafka that you have
-  pykbroker --set log.retention.hours=1   with one of Kafka's settings
-  pykbroker --host 0.0.0.0                for other machines too, which need no password
-  pykbroker --brokers 3                   three brokers on ports 9092, 9093 and 9094
-  pykbroker --tls --user alice:secret     with a certificate and a login, and files for clients
+  pykbroker                               serve localhost:9092 and keep the data
+  pykbroker --ephemeral --port 0          use temporary data and a free port, printed as
+                                          "pykbroker ready: HOST:PORT"
+  pykbroker --config server.properties    use an existing Kafka configuration
+  pykbroker --set log.retention.hours=1   override one Kafka setting
+  pykbroker --host 0.0.0.0                accept other machines, without authentication
+  pykbroker --brokers 3                   run three brokers on ports 9092, 9093 and 9094
+  pykbroker --tls --user alice:secret     enable TLS and SASL, and write client config files
 
-Settings have Kafka's names. Of one that is given twice, the first of these counts: --set,
-other options, the environment (KAFKA_LOG_RETENTION_HOURS=1), the --config file. A fresh
-data directory is formatted for a new cluster, or for the one that CLUSTER_ID names in the
-environment. Clients are told the address by which they came, or advertised.listeners.
+Settings have Kafka's names. Precedence, highest first: --set, other options, the environment
+(KAFKA_LOG_RETENTION_HOURS=1), the --config file. An empty data directory is formatted with
+a new cluster id, or with the environment variable CLUSTER_ID. Unless advertised.listeners
+is set, the broker advertises the address that the client connected to.
 `pykbroker help` lists the manual."""
 
 
 def parser() -> Parser:
     result = Parser("pykbroker serve", DESCRIPTION, EPILOG)
-    result.add_argument("--port", type=_port, help=f"port to listen on, 0: a free one ({DEFAULT_PORT})")
-    result.add_argument("--host", type=_host, help="address to listen on, 0.0.0.0: all (localhost)")
+    result.add_argument("--port", type=_port, help=f"listen on this port, 0 for a free one (default: {DEFAULT_PORT})")
+    result.add_argument("--host", type=_host, help="listen on this address, 0.0.0.0 for all (default: localhost)")
     usual = shown(default_data_directory()).replace("%", "%%")
     storage = result.add_mutually_exclusive_group()
     storage.add_argument(
         "--data-dir",
         metavar="DIR",
         type=data_dir,
-        help=f"where the data lie, a comma separates two places ({usual})",
+        help=f"store data in DIR; separate several with commas (default: {usual})",
     )
-    storage.add_argument("--ephemeral", action="store_true", help="a temporary directory, removed at the end")
+    storage.add_argument(
+        "--ephemeral", action="store_true", help="store data in a temporary directory, deleted on exit"
+    )
     result.add_argument(
-        "--config", "-c", metavar="FILE", type=at_home, help="settings in a file, e.g. Kafka's server.properties"
+        "--config",
+        "-c",
+        metavar="FILE",
+        type=expand_home,
+        help="read settings from FILE, e.g. Kafka's server.properties",
     )
     result.add_argument(
         "--set",
@@ -63,10 +69,10 @@ def parser() -> Parser:
         action="append",
         default=[],
         dest="settings",
-        help="a setting, as often as needed",
+        help="override a broker setting; may be repeated",
     )
     result.add_argument(
-        "--tls", action="store_true", help="encrypted, by a certificate that is made in the data directory"
+        "--tls", action="store_true", help="enable TLS, with a certificate generated in the data directory"
     )
     result.add_argument(
         "--user",
@@ -75,21 +81,28 @@ def parser() -> Parser:
         default=[],
         dest="users",
         type=_user,
-        help="who may log in, as often as needed; NAME:@FILE reads the password from a file",
+        help="require SASL and add this user; may be repeated; NAME:@FILE reads the password from a file",
     )
-    result.add_argument("--brokers", metavar="N", type=int, help="a cluster of N brokers, ports counted up from --port")
     result.add_argument(
-        "--http-port", metavar="PORT", type=_port_or_off, help="for the page and metrics, 0: a free one, off (9080)"
+        "--brokers", metavar="N", type=int, help="run N brokers on consecutive ports, starting at --port"
+    )
+    result.add_argument(
+        "--http-port",
+        metavar="PORT",
+        type=_port_or_off,
+        help="serve the page and metrics on this port, 0 for a free one, or off (default: 9080)",
     )
     result.add_argument(
         "--http-host",
         metavar="HOST",
         type=lambda text: _host(text, "--http-"),
         default="localhost",
-        help="address to listen on for HTTP (localhost)",
+        help="listen for HTTP on this address (default: localhost)",
     )
     result.add_argument(
-        "--http-token", metavar="TOKEN", help="what HTTP callers must send; @FILE reads it (PYKBROKER_HTTP_TOKEN)"
+        "--http-token",
+        metavar="TOKEN",
+        help="require this token for HTTP; @FILE reads it from a file (default: $PYKBROKER_HTTP_TOKEN)",
     )
     result.add_argument("--stop-with-stdin", action="store_true", help="stop when standard input ends")
     result.add_argument(
@@ -97,21 +110,21 @@ def parser() -> Parser:
         choices=("debug", "info", "warning", "error"),
         default="info",
         metavar="LEVEL",
-        help="debug, info, warning or error (info)",
+        help="log at debug, info, warning or error (default: info)",
     )
     result.add_argument(
         "--log-format",
         choices=("text", "json"),
         default="text",
         metavar="FORMAT",
-        help="of the log on standard error, text or json (text)",
+        help="write the log to standard error as text or json (default: text)",
     )
     result.add_argument("--version", action="version", version=f"pykbroker {__version__}")
     return result
 
 
 def main(arguments: list[str]) -> int:
-    """Returns the exit code: 0 stopped in order, 1 broken, 2 cannot start as asked."""
+    """Runs the command and returns the exit code: 0 graceful shutdown, 1 failure, 2 could not start."""
     options = parser().parse_args(arguments)
     from pykbroker.config.errors import ConfigError
     from pykbroker.node.shared_server import StartError
@@ -127,7 +140,7 @@ def main(arguments: list[str]) -> int:
 
 
 def _run(options: Namespace) -> int:
-    """Raises ConfigError, StartError."""
+    """Runs a single node and returns the exit code. Raises ConfigError or StartError."""
     from pykbroker.cli.run_broker import run
     from pykbroker.config.environment import cluster_id
 
@@ -148,7 +161,7 @@ def _run(options: Namespace) -> int:
 
 
 def _with_http(options: Namespace, config: "BrokerConfig", secured: "Secured | None") -> "OwnBroker | None":
-    """None for a node that is only a controller. Raises ConfigError, StartError."""
+    """Returns the broker with its HTTP port, or None for a controller-only node. Raises ConfigError or StartError."""
     from pykbroker.cli.http_port import open_port
     from pykbroker.config.errors import ConfigError
 
@@ -162,7 +175,7 @@ def _with_http(options: Namespace, config: "BrokerConfig", secured: "Secured | N
 
 
 def secured_by(options: Namespace) -> "Secured | None":
-    """None without --tls and --user. Raises ConfigError."""
+    """Returns the setup for --tls and --user, or None if neither is given. Raises ConfigError."""
     if not (options.tls or options.users):
         return None
     from pykbroker.cli.users import by_name
@@ -173,8 +186,8 @@ def secured_by(options: Namespace) -> "Secured | None":
     return secured
 
 
-def forget_clients(directory: str) -> None:
-    """What an earlier start with --tls or --user has written for clients is wrong after one without."""
+def remove_client_files(directory: str) -> None:
+    """Removes the client configuration files that an earlier start with --tls or --user wrote."""
     from pykbroker.log.directory.log_dir import CLIENT_FILES
 
     if not os.path.exists(os.path.join(directory, CLIENT_FILES)):
@@ -187,14 +200,16 @@ def forget_clients(directory: str) -> None:
     try:
         removed = remove_own(directory)
     except OSError as error:
-        log.error("%s: old settings for clients cannot be removed: %s", error.filename, error.strerror)
+        log.error("%s: cannot remove the outdated client configuration: %s", error.filename, error.strerror)
     else:
         if removed:
-            log.info("Removed from %s, for there is no --tls or --user: %s", directory, ", ".join(removed))
+            log.info(
+                "Removed client files from %s, because there is no --tls or --user: %s", directory, ", ".join(removed)
+            )
 
 
 def _prepare_stdin() -> None:
-    """Raises ConfigError for a file, whose end says nothing."""
+    """Prepares --stop-with-stdin. Raises ConfigError unless standard input is a pipe, socket or terminal."""
     from pykbroker.config.errors import ConfigError
     from pykbroker.system import CAN_AWAIT_PIPES
 
@@ -206,7 +221,7 @@ def _prepare_stdin() -> None:
 
 
 def move_stdin() -> int:
-    """On Windows a pending read of descriptor 0 can block the loading of a DLL, so the pipe moves to another one."""
+    """Moves standard input to a new descriptor, because on Windows a pending read of 0 can block loading a DLL."""
     pipe = os.dup(0)
     with open(os.devnull, "rb") as nothing:
         os.dup2(nothing.fileno(), 0)
@@ -215,7 +230,7 @@ def move_stdin() -> int:
 
 
 def _refuse_cluster(config: "BrokerConfig") -> None:
-    """The folders of a cluster's brokers have the names of partitions. Raises StartError."""
+    """Raises StartError if a directory was made by --brokers. Its broker-N folders would look like partitions."""
     from pykbroker.node.shared_server import StartError
 
     for directory in config.log_dirs or config.log_dir:
@@ -227,7 +242,7 @@ def _refuse_cluster(config: "BrokerConfig") -> None:
 
 
 def _run_cluster(options: Namespace) -> int:
-    """Raises ConfigError, StartError."""
+    """Runs --brokers N and returns the exit code. Raises ConfigError or StartError."""
     from pykbroker.cli.run_supervisor import run
 
     if options.stop_with_stdin:
@@ -236,7 +251,7 @@ def _run_cluster(options: Namespace) -> int:
 
 
 def load_config(options: Namespace, environ: Mapping[str, str], protocol: str = "PLAINTEXT") -> "BrokerConfig":
-    """The broker's settings from all sources. `protocol`: of the listener that options make. Raises ConfigError."""
+    """Loads the config from all sources. `protocol` is for the listener of --host and --port. Raises ConfigError."""
     from pykbroker.config.parse import load
 
     config = with_home(load(options.config, environ, [*_listener(options, environ, protocol), *_overrides(options)]))
@@ -251,7 +266,7 @@ def _overrides(options: Namespace) -> list[str]:
 
 
 def _listener(options: Namespace, environ: Mapping[str, str], protocol: str) -> list[str]:
-    """--port, --host, --tls and --user as settings: one listener in place of all that are written elsewhere."""
+    """Returns the settings for --port, --host, --tls and --user: one listener that replaces all configured ones."""
     if options.port is None and options.host is None and protocol == "PLAINTEXT":
         return []
     written = _written(options.config, environ, options.settings)
@@ -271,19 +286,19 @@ def _listener(options: Namespace, environ: Mapping[str, str], protocol: str) -> 
     if protocol != "PLAINTEXT":
         result.append(f"security.inter.broker.protocol={protocol}")
         if written is not None and "listeners" in written.texts:
-            _tell_what_counts(written.texts["listeners"], listener)
+            _warn_listeners_ignored(written.texts["listeners"], listener)
     return [*result, f"listeners={listener}"]
 
 
-def _tell_what_counts(written: str, listener: str) -> None:
+def _warn_listeners_ignored(written: str, listener: str) -> None:
     from logging import getLogger
 
-    told = "listeners=%s does not count beside --tls and --user, which open %s alone; --host and --port change that"
+    told = "listeners=%s is ignored with --tls and --user, which open only %s; change it with --host and --port"
     getLogger("pykbroker.config").warning(told, written, listener)
 
 
 def _written(file: str | None, environ: Mapping[str, str], settings: Sequence[str]) -> "BrokerConfig | None":
-    """What the file and the environment say by themselves; None for nothing, or for what is no node without more."""
+    """Returns the config without --host and --port. None if it is invalid, or if no file or variable has settings."""
     from pykbroker.config.environment import is_setting
     from pykbroker.config.errors import ConfigError
     from pykbroker.config.parse import load
@@ -293,7 +308,7 @@ def _written(file: str | None, environ: Mapping[str, str], settings: Sequence[st
     from logging import getLogger
 
     log = getLogger("pykbroker.config")
-    log.disabled = True  # what there is to say is said when all is put together
+    log.disabled = True  # warnings are logged later, when the full config is loaded
     try:
         return load(file, environ, settings)
     except ConfigError:
@@ -303,7 +318,7 @@ def _written(file: str | None, environ: Mapping[str, str], settings: Sequence[st
 
 
 def default_data_directory() -> str:
-    return usual_directory("pykbroker")
+    return default_directory("pykbroker")
 
 
 def _announce(
@@ -324,7 +339,7 @@ def _announce(
 
         for_clients = write_client_files(secured, address)
     if secured is None and not is_ephemeral:
-        forget_clients((config.log_dirs or config.log_dir)[0])
+        remove_client_files((config.log_dirs or config.log_dir)[0])
     say(f"pykbroker ready: {address}", sys.stdout)
     if sys.stderr.isatty():
         from pykbroker.cli.banner import greet
@@ -335,7 +350,7 @@ def _announce(
 
 
 def _host(text: str, prefix: str = "--") -> str:
-    """An IPv6 address with or without its brackets."""
+    """Parses a host option. An IPv6 address may have brackets."""
     host, colon, port = text.rpartition(":")
     if colon and port.isdigit() and (":" not in host or (host.startswith("[") and host.endswith("]"))):
         raise ArgumentTypeError(f"the port has an option of its own: {prefix}host {host} {prefix}port {port}")

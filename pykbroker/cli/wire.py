@@ -1,4 +1,4 @@
-"""pykbroker wire decode | encode | show: the wire codec as a filter of JSON lines, and the schemas for a person."""
+"""pykbroker wire decode | encode | show: converts Kafka messages between hex and JSON, and prints their schemas."""
 
 import json
 import sys
@@ -19,15 +19,15 @@ usage: pykbroker wire decode      JSON lines with "hex" on standard input → th
 
 A line names its message by "api" and "kind" (request or response), or by "message"; and by "version":
   {"api":"Heartbeat","kind":"request","version":4,"hex":"..."}
-"hex" is the body alone, without length prefix and header. Tagged fields that the schema does not know stand in
-"unknown_tags". One line comes out for each line in; a bad one comes back with "error", and the filter goes on."""
+"hex" is the body alone, without length prefix and header. Tagged fields that the schema does not know are in
+"unknown_tags". Each input line gives one output line. An invalid line gets "error", and processing continues."""
 Line = dict[str, Any]
-# In a result: this key of the input line no longer holds.
+# As a value in a result, removes that key from the output line.
 GONE = object()
 
 
 def run(arguments: list[str]) -> int:
-    """The command line behind `pykbroker wire`; returns the exit code."""
+    """Runs `pykbroker wire` and returns the exit code."""
     command, rest = (arguments[0], arguments[1:]) if arguments else ("", [])
     if command in ("-h", "--help") or "--help" in rest or "-h" in rest:
         print(USAGE)
@@ -36,10 +36,10 @@ def run(arguments: list[str]) -> int:
         return wire_show.run(rest)
     work = {"decode": decode_line, "encode": encode_line}.get(command)
     if work is None or rest:
-        problem = f"{command} reads standard input alone"
+        problem = f"{command} takes no arguments: it reads standard input"
         if work is None:
             problem = f"{f'no command {command!r}' if command else 'a command is missing'}: decode, encode or show"
-        print(f"pykbroker wire: {problem} (pykbroker wire --help tells more)", file=sys.stderr)
+        print(f"pykbroker wire: {problem} (pykbroker wire --help shows the usage)", file=sys.stderr)
         return MISUSED
     return run_quietly(lambda: run_filter(work))
 
@@ -48,7 +48,7 @@ main = run
 
 
 def run_filter(work: Callable[[Line], Line]) -> int:
-    """One line out for each line in, in order, each written at once so that the filter can be talked to."""
+    """Writes one output line for each input line. Flushes each, so that another program can use it interactively."""
     reconfigure = getattr(sys.stdin, "reconfigure", None)
     if reconfigure is not None:  # PowerShell begins a pipe with a byte order mark
         reconfigure(encoding="utf-8-sig", errors="surrogateescape", newline="\n")
@@ -60,7 +60,7 @@ def run_filter(work: Callable[[Line], Line]) -> int:
 
 
 def process(text: str, work: Callable[[Line], Line]) -> str:
-    """What comes out for one line."""
+    """Returns the output line for one input line. A failure is reported in its "error" field."""
     line: Line = {}
     try:
         line = parse(text)
@@ -88,19 +88,19 @@ def parse(text: str) -> Line:
 
 
 def decode_line(line: Line) -> Line:
-    """Raises ValueError, MalformedFrame, KafkaError."""
+    """Decodes the line's "hex" field. Raises ValueError, MalformedFrame or KafkaError."""
     schema, version = schema_of(line), version_of(line)
     raw = bytes.fromhex(text_of(line, "hex"))
     message, end = schema.message_class().decode(raw, version)
-    # Some clients send more than the schema has, and Kafka does not mind.
+    # Some clients send extra bytes after a request, and Kafka ignores them.
     if end != len(raw) and schema.kind != "request":
-        raise MalformedFrame(f"{len(raw) - end} bytes left over behind {schema.name} v{version}", end)
+        raise MalformedFrame(f"{len(raw) - end} bytes left over after {schema.name} v{version}", end)
     tags = tags_to_json(message.unknown_tags) if message.unknown_tags else GONE
     return {"json": to_json(message, version), "unknown_tags": tags}
 
 
 def encode_line(line: Line) -> Line:
-    """Raises ValueError, KafkaError."""
+    """Encodes the line's "json" field. Raises ValueError or KafkaError."""
     schema, version = schema_of(line), version_of(line)
     if "json" not in line:
         raise ValueError("json is missing")
@@ -114,7 +114,7 @@ def encode_line(line: Line) -> Line:
 
 
 def schema_of(line: Line) -> MessageSchema:
-    """The schema that a line names. Raises ValueError."""
+    """Returns the schema that a line names. Raises ValueError."""
     if "message" in line:
         name = text_of(line, "message")
         schema = schemas().get(name)

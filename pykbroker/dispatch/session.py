@@ -12,7 +12,7 @@ from functools import partial
 from types import CoroutineType
 from typing import TYPE_CHECKING, Protocol
 
-from pykbroker.diagnostics.events.connections import LONGEST_NAME, Caller, SentRemovedVersion
+from pykbroker.diagnostics.events.connections import MAX_NAME_LENGTH, Caller, SentRemovedVersion
 from pykbroker.diagnostics.events.journal import note
 from pykbroker.dispatch.responses import (
     LARGE_REQUEST,
@@ -39,7 +39,7 @@ from pykbroker.services import Services
 if TYPE_CHECKING:
     from pykbroker.quota.quota_managers import QuotaManagers, Usage
 
-LARGEST_CONTROL_REQUEST = 8 * 1024 * 1024  # bytes; only requests that carry records may be as large as sockets allow
+MAX_CONTROL_REQUEST_BYTES = 8 * 1024 * 1024  # bytes; the limit for every request except Produce
 _CARRIES_RECORDS = frozenset((ApiKey.PRODUCE,))
 
 _API_VERSIONS = int(ApiKey.API_VERSIONS)
@@ -135,7 +135,9 @@ class Session:
 
     @property
     def caller(self) -> Caller:
-        return Caller((self.client_id or "")[:LONGEST_NAME], self.client_host, self.local_port, self.security_protocol)
+        return Caller(
+            (self.client_id or "")[:MAX_NAME_LENGTH], self.client_host, self.local_port, self.security_protocol
+        )
 
     @property
     def last_request(self) -> str:
@@ -156,8 +158,8 @@ class Session:
         api = self.apis.get(key)
         if api is None:
             raise MalformedFrame(f"request of {size} bytes for API key {key}, which is not served")
-        if size > LARGEST_CONTROL_REQUEST and key not in _CARRIES_RECORDS:
-            raise MalformedFrame(f"{api.name} request of {size} bytes, more than {LARGEST_CONTROL_REQUEST}")
+        if size > MAX_CONTROL_REQUEST_BYTES and key not in _CARRIES_RECORDS:
+            raise MalformedFrame(f"{api.name} request of {size} bytes, more than {MAX_CONTROL_REQUEST_BYTES}")
 
     def begin(self, frame: memoryview, received_at: float, usage: "Usage | None" = None) -> "Answer | Later":
         """Starts a request. Returns the response frame, None for no response, or a Later.
@@ -238,7 +240,7 @@ class Session:
         except Exception as error:
             return encode_error(self, api, ctx, frame, request, error)
         if request is None and not api.keeps_frame:
-            frame = memoryview(bytes(frame))  # an error may need it after the buffer has gone
+            frame = memoryview(bytes(frame))  # copy it: an error response may need it after the buffer is reused
         return Suspended(self, api, ctx, frame, request, coroutine)
 
     def authenticated(self, principal: str) -> None:
@@ -276,11 +278,11 @@ class Session:
 
     def _caller_of(self, frame: memoryview) -> Caller:
         """Identifies the client of a request that is rejected before its header is read."""
-        length = min(HEADER.unpack_from(frame)[3], LONGEST_NAME)
+        length = min(HEADER.unpack_from(frame)[3], MAX_NAME_LENGTH)
         return self.caller._replace(client=_client_id(frame[10 : 10 + max(length, 0)]))
 
     def _unsupported(self, api: ServedApi, version: int, correlation_id: int, frame: memoryview) -> Answer:
-        """Closes the connection, as Kafka does. Only ApiVersions gets a v0 response with the range (KIP-511)."""
+        """Raises an error that closes the connection, as in Kafka. ApiVersions gets a v0 error response (KIP-511)."""
         if api.info.key != ApiKey.API_VERSIONS:
             reason = f"{api.name} v{version}, supported are {api.min_version} to {api.max_version}"
             if 0 <= version < api.min_version:
@@ -302,4 +304,4 @@ def _client_id(raw: memoryview) -> str:
         return str(raw, "utf-8", "replace")  # as Java's decoder does
 
 
-_UNSUPPORTED_API_VERSIONS = struct.Struct(">hihhh")  # error, one row: key, lowest, highest
+_UNSUPPORTED_API_VERSIONS = struct.Struct(">hihhh")  # error code, entry count (1), API key, min and max version

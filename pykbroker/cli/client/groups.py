@@ -1,4 +1,4 @@
-"""pykbroker groups: in place of kafka-consumer-groups."""
+"""pykbroker groups: a replacement for kafka-consumer-groups."""
 
 import sys
 import time
@@ -18,7 +18,7 @@ from pykbroker.state.model import Group, Member, Topic
 from pykbroker.text import words
 
 Report = dict[str, Any]  # a group as --json prints it
-_GLANCE_SECONDS = 0.5
+_TREND_SAMPLE_SECONDS = 0.5
 
 
 def run(kafka: Kafka, options: Namespace) -> None:
@@ -30,14 +30,14 @@ def _list(kafka: Kafka, options: Namespace) -> None:
     if options.trend:
         _add_trend(kafka, reports, options.trend)
     elif sys.stdout.isatty() and not options.json:
-        # Between two commits every lag grows, so a glance tells the truth only about groups without members.
-        _add_trend(kafka, [one for one in reports if one["lag"] and one["members"] == []], _GLANCE_SECONDS)
+        # Lag always grows between two commits, so a short sample is only reliable for groups without members.
+        _add_trend(kafka, [one for one in reports if one["lag"] and one["members"] == []], _TREND_SAMPLE_SECONDS)
     if options.json:
         print(as_json(reports))
     elif reports:
         table(map(_summary, reports))
     else:
-        remark("There are no groups yet. `pykbroker consume TOPIC -g NAME` reads as one.")
+        remark("There are no groups yet. `pykbroker consume TOPIC -g NAME` creates one.")
 
 
 def _add_trend(kafka: Kafka, reports: list[Report], seconds: float) -> None:
@@ -55,7 +55,7 @@ def _reports(kafka: Kafka, groups: Collection[Group]) -> list[Report]:
     wanted = {name for group in groups for name in group.topics}
     existing = [topic for topic in topic_facts.find(kafka).values() if topic.name in wanted]
     topics = {topic.name: topic for topic in topic_facts.with_offsets(kafka, existing)}
-    # Only a partition in which a group seems to lag is worth a fetch.
+    # Finding the last record costs a fetch, so it is done only for partitions that appear to lag.
     lagging = {
         at.partition: at.offsets for group in groups for at in positions(group, topics) if at.offsets and at.lag != 0
     }
@@ -164,9 +164,9 @@ def _plan(kafka: Kafka, options: Namespace) -> tuple[Group, Offsets]:
     else:
         [group] = group_facts.require(kafka, [name])
     if group.type == "share":
-        raise Failure(f"{words.name(name)} is a share group: kafka-share-groups.sh moves its offsets")
+        raise Failure(f"{words.name(name)} is a share group: reset its offsets with kafka-share-groups.sh")
     if not (topics or group.topics):
-        raise Failure(f"{words.name(name)} has read nothing yet: name a topic after the group")
+        raise Failure(f"{words.name(name)} has no offsets. Give a topic: `pykbroker groups reset GROUP TOPIC`")
     partitions = topic_facts.chosen(topic_facts.require(kafka, topics or group.topics), options.partition)
     return group, topic_facts.offsets_at(kafka, options.to, topic_facts.offsets(kafka, partitions, END))
 

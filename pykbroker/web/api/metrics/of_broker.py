@@ -1,4 +1,4 @@
-"""What the JMX exporter tells of one broker."""
+"""The metrics of one broker, named as the JMX exporter names them."""
 
 from collections import Counter
 from collections.abc import Iterable, Iterator
@@ -18,7 +18,7 @@ from pykbroker.system.usage import Usage, usage
 from pykbroker.web.api.metrics.of_replicas import REPLICA, REPLICAS, count_replicas
 from pykbroker.web.api.metrics.table import Packed, Row, Table, pack
 
-_RUNNING = 3  # of Kafka's BrokerState
+_RUNNING = 3  # Kafka's BrokerState.RUNNING
 
 TRAFFIC = Table[TopicStats](
     "kafka_server_brokertopicmetrics_",
@@ -39,8 +39,8 @@ REPLICATION = Table[TopicStats](
     ("server_brokertopicmetrics_replicationbytesout_total", "To followers.", lambda one: one.replication_bytes_out),
     ("server_replicamanager_isrshrinks_total", "ISRs that this leader shrank.", lambda one: one.isr_shrinks),
     ("server_replicamanager_isrexpands_total", "ISRs that this leader expanded.", lambda one: one.isr_expands),
-    ("server_replicamanager_failedisrupdates_total", "ISR changes refused.", lambda one: one.failed_isr_updates),
-    ("controller_controllerstats_uncleanleaderelections_total", "Won here.", lambda one: one.unclean_elections),
+    ("server_replicamanager_failedisrupdates_total", "ISR changes rejected.", lambda one: one.failed_isr_updates),
+    ("controller_controllerstats_uncleanleaderelections_total", "Elections won.", lambda one: one.unclean_elections),
 )
 REQUESTS = Table[int]("kafka_network_requestmetrics_", ("request", "version"), ("requests_total", "Requests.", int))
 LISTENER = Table[int](
@@ -53,13 +53,13 @@ NETWORK = Table[NetworkMetrics](
     (),
     ("connections_opened_total", "Connections accepted.", lambda one: one.connections_opened),
     ("connections_rejected_total", "Connections beyond max.connections.per.ip.", lambda one: one.connections_rejected),
-    ("failed_authentications_total", "Clients that could not log in.", lambda one: one.failed_authentications),
-    ("malformed_frames_total", "Connections closed for what they sent.", lambda one: one.malformed_frames),
+    ("failed_authentications_total", "Failed authentications.", lambda one: one.failed_authentications),
+    ("malformed_frames_total", "Connections closed for a bad request.", lambda one: one.malformed_frames),
 )
 STATE = Table[LogManager](
     "kafka_",
     (),
-    ("server_kafkaserver_brokerstate", "3 is running; a broker in another state tells nothing.", lambda _: _RUNNING),
+    ("server_kafkaserver_brokerstate", "3 (running). Other states are not reported.", lambda _: _RUNNING),
     ("log_logmanager_offlinelogdirectorycount", "Failed directories.", lambda logs: len(logs.offline_directory_ids)),
 )
 GROUPS = Table[Counter[str]](
@@ -99,7 +99,7 @@ TABLES: list[Table[Any]] = [
 
 @broker_call
 async def broker_rows(local: LocalBroker) -> dict[str, Packed]:
-    """The rows of TABLES, by their keys."""
+    """Returns the rows of each of TABLES, by table key."""
     broker, server = local.broker, local.broker.socket_server
     total, topics = await _total(broker.replicas.stats), broker.replicas.stats.topics.copy()
     groups = (view.group for view in coordinated_groups(broker))
@@ -121,7 +121,7 @@ async def broker_rows(local: LocalBroker) -> dict[str, Packed]:
 
 async def _total(stats: BrokerTopicStats) -> TopicStats:
     total = TopicStats()
-    # `gone` comes before the first pause, or a topic that is deleted meanwhile would count twice.
+    # Add `gone` (deleted topics) before the first pause, or a topic deleted meanwhile would count twice.
     for count, one in enumerate([stats.gone, *stats.topics.values()], 1):
         total.add(one)
         await pause_after(count)

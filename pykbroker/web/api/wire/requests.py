@@ -19,19 +19,19 @@ from pykbroker.web.api.wire.recording import Entry, Lane
 from pykbroker.web.api.wire.summary import Summary, decoding
 
 _MAX_LISTED = 200
-_MAX_BYTES = 256 * 1024  # of the frames that one answer has in full
-_MAX_NAMES = 20  # of topics and of groups, in a row without its messages
+_MAX_BYTES = 256 * 1024  # total size of the frames that one response decodes in full
+_MAX_NAMES = 20  # maximum topics, and groups, listed for a request that is not fully decoded
 _UNREAD = Summary("", (), (), "not decoded yet", None, is_routine=False)
 _ID = attrgetter("exchange.id")
 
 
 class WireRequest(NamedTuple):
-    """`id`: when the request came, in microseconds since 1970. `took_ms`: so far, if it `is_waiting`.
+    """A request. `id`: its arrival time in microseconds since 1970. `took_ms`: the time so far, if it `is_waiting`.
 
-    `about` and `answer` are for people. `error` names the first error in the answer.
+    `about` and `answer` summarize request and response. `error` names the first error in the response.
     `topics` and `groups` are cut to 20 unless `messages` is given.
     `is_routine`: a heartbeat or a fetch that brought nothing new.
-    `is_before_gap`: this client's next requests of this API to this broker were left out.
+    `is_before_gap`: this client's next requests of this API to this broker were not recorded.
     """
 
     id: int
@@ -56,10 +56,10 @@ class WireRequest(NamedTuple):
 
 
 class WireRequests(NamedTuple):
-    """`older`: the `before` that gives the next requests, if there are any. `apis`: all that the client has used.
+    """A page of requests. Pass `older` as `before` to get the next page. `apis`: all APIs that the client has used.
 
-    `unsearched` requests are not decoded yet, so the filter could not judge them: ask again.
-    `forgotten` ones have made room for newer ones. `has_gaps`: requests of a flood were left out.
+    `unsearched` counts requests that are not decoded yet, and so could not be filtered. Repeat the call to get them.
+    `forgotten` counts evicted requests. `has_gaps`: some requests of a flood were not recorded.
     """
 
     requests: list[WireRequest]
@@ -85,17 +85,17 @@ class Wanted(NamedTuple):
         return not self.topic or self.topic in " ".join(summary.topics).lower()
 
     def candidates(self, lane: Lane, skips_unsearched: bool) -> Iterator[Entry]:
-        """The newest first."""
+        """Yields the lane's entries that may match, newest first."""
         end = None if self.before is None else bisect_left(lane.entries, self.before, key=_ID)
-        for one in reversed(lane.entries[:end]):
-            if one.summary is not None:
-                may_fit = self.fits(one.summary)
+        for entry in reversed(lane.entries[:end]):
+            if entry.summary is not None:
+                may_fit = self.fits(entry.summary)
             elif not skips_unsearched:
                 may_fit = True
             else:
-                may_fit = one.has_error if self.errors_only else one.exchange.took is None
+                may_fit = entry.has_error if self.errors_only else entry.exchange.took is None
             if may_fit:
-                yield one
+                yield entry
 
 
 @broker_call
@@ -106,17 +106,17 @@ async def requests_here(local: LocalBroker, wanted: Wanted, limit: int, decoded:
     unsearched = 0
     if is_search := bool(wanted.topic or wanted.errors_only) and not decoded:
         unsearched = await (recorder.check if wanted.errors_only else recorder.read)(lanes, recorder.for_searches)
-    entries = heapq.merge(*(wanted.candidates(one, is_search) for one in lanes), key=_ID, reverse=True)
+    entries = heapq.merge(*(wanted.candidates(lane, is_search) for lane in lanes), key=_ID, reverse=True)
     rows, older = await _rows(local, entries, wanted, limit, decoded)
-    unsearched += sum(one.answer == _UNREAD.answer for one in rows)
-    losses = sum(one.forgotten for one in lanes), any(one.has_gaps for one in lanes)
+    unsearched += sum(row.answer == _UNREAD.answer for row in rows)
+    losses = sum(lane.forgotten for lane in lanes), any(lane.has_gaps for lane in lanes)
     return WireRequests(rows, older, list({api for api, _ in named}), unsearched, *losses, recorder.is_recording)
 
 
 async def _rows(
     local: LocalBroker, entries: Iterator[Entry], wanted: Wanted, limit: int, decoded: bool
 ) -> tuple[list[WireRequest], int | None]:
-    """The first entries that fit, and where the older ones begin."""
+    """Returns up to `limit` matching requests, and the `before` value of the next page, if there is one."""
     recorder, turn, size = local.part(Recorder), Turn(monotonic), 0
     budget = None if decoded else recorder.for_rows
     rows: list[WireRequest] = []
@@ -137,27 +137,27 @@ async def _rows(
 
 
 async def _row(local: LocalBroker, entry: Entry, summary: Summary, decoded: bool) -> WireRequest:
-    one, most = entry.exchange, None if decoded else _MAX_NAMES
+    exchange, most = entry.exchange, None if decoded else _MAX_NAMES
     return WireRequest(
-        id=one.id,
+        id=exchange.id,
         broker=local.broker.node_id,
-        client=one.client,
-        address=f"[{one.host}]:{one.port}" if ":" in one.host else f"{one.host}:{one.port}",
-        api=one.api,
-        version=one.version,
-        correlation_id=one.correlation_id,
+        client=exchange.client,
+        address=f"[{exchange.host}]:{exchange.port}" if ":" in exchange.host else f"{exchange.host}:{exchange.port}",
+        api=exchange.api,
+        version=exchange.version,
+        correlation_id=exchange.correlation_id,
         about=summary.about,
         topics=list(summary.topics[:most]),
         groups=list(summary.groups[:most]),
         answer=summary.answer,
         error=summary.error,
-        took_ms=round(1000 * (perf_counter() - one.began if one.took is None else one.took), 3),
-        request_bytes=one.request_bytes,
-        response_bytes=one.response_bytes,
-        is_waiting=one.took is None,
+        took_ms=round(1000 * (perf_counter() - exchange.began if exchange.took is None else exchange.took), 3),
+        request_bytes=exchange.request_bytes,
+        response_bytes=exchange.response_bytes,
+        is_waiting=exchange.took is None,
         is_routine=summary.is_routine,
         is_before_gap=entry.is_before_gap,
-        messages=await decoding(decode, one, local.broker.image) if decoded else None,
+        messages=await decoding(decode, exchange, local.broker.image) if decoded else None,
     )
 
 
@@ -181,36 +181,39 @@ async def wire_requests(
     limit: int = 100,
     decoded: bool = False,
 ) -> WireRequests:
-    """The requests that were recorded since POST /api/wire/record, the newest first.
+    """Lists the requests that were recorded since POST /api/wire/record, newest first.
 
     `client` is a whole client id, `api` a name such as JoinGroup, `topic` any part of a name, `before` a request's id.
-    `decoded` adds the `messages`, and searches everything however long that takes.
+    `decoded` adds the `messages`, and searches all requests without a time limit.
     """
     if not 1 <= limit <= _MAX_LISTED:
         raise ValueError(f"limit must be between 1 and {_MAX_LISTED}")
     wanted = Wanted(client, api.strip().lower(), topic.strip().lower(), errors_only, hide_routine, before)
-    if wanted.api and not any(one.name.lower() == wanted.api for one in API_TABLE.values()):
+    if wanted.api and not any(info.name.lower() == wanted.api for info in API_TABLE.values()):
         raise ValueError(f"Kafka has no API {api[:100]!r}: `pykbroker wire show` lists them")
     return _merged(list((await cluster.brokers.call_all(requests_here, wanted, limit, decoded)).values()), limit)
 
 
 def _merged(parts: list[WireRequests], limit: int) -> WireRequests:
-    """Ends where the first broker's answer does, since that broker's older requests would be missing."""
-    rows = sorted((row for one in parts for row in one.requests), key=lambda row: -row.id)
-    ends = [one.older for one in parts if one.older] + ([rows[limit - 1].id] if len(rows) > limit else [])
+    """Merges the brokers' pages.
+
+    Stops where the first of them ends, or that broker's older requests would be missing.
+    """
+    rows = sorted((row for part in parts for row in part.requests), key=lambda row: -row.id)
+    ends = [part.older for part in parts if part.older] + ([rows[limit - 1].id] if len(rows) > limit else [])
     older = max(ends, default=None)
     return WireRequests(
         [row for row in rows if older is None or row.id >= older],
         older,
-        sorted({api for one in parts for api in one.apis}),
-        sum(one.unsearched for one in parts),
-        sum(one.forgotten for one in parts),
-        any(one.has_gaps for one in parts),
-        any(one.is_recording for one in parts),
+        sorted({api for part in parts for api in part.apis}),
+        sum(part.unsearched for part in parts),
+        sum(part.forgotten for part in parts),
+        any(part.has_gaps for part in parts),
+        any(part.is_recording for part in parts),
     )
 
 
 @endpoint("GET", "/api/wire/request")
 async def wire_request(cluster: Cluster, broker: int, id: int) -> WireRequest:  # noqa: A002 (named as the field is)
-    """One recorded request with its `messages`."""
+    """Returns one recorded request with its `messages`."""
     return await cluster.brokers.call(broker, request_here, id)

@@ -1,4 +1,4 @@
-"""What a request is about and how it ended, in one line."""
+"""Summarizes a request and its response in one line."""
 
 from collections.abc import Callable
 from functools import partial
@@ -30,7 +30,7 @@ class Summary(NamedTuple):
 
 
 async def decoding(read: Callable[[Exchange, "MetadataImage"], T], exchange: Exchange, image: "MetadataImage") -> T:
-    """Runs `read`, for a large exchange in a thread."""
+    """Calls `read` on the exchange. Uses a worker thread if the exchange is large."""
     work = partial(read, exchange, image)
     return await in_thread(work) if exchange.held > _MAX_BYTES_ON_LOOP else work()
 
@@ -40,7 +40,7 @@ def summarize(exchange: Exchange, image: "MetadataImage") -> Summary:
     of_request = Entries(f"{api}Request", exchange.version, image, getattr(request, "key_type", -1))
     of_response = Entries(f"{api}Response", exchange.version, image)
     asked = [] if request is None else list(of_request.places(request))
-    is_echo = api == "Produce" and request is not None  # its answer names the same partitions again
+    is_echo = api == "Produce" and request is not None  # a Produce response only repeats the request's partitions
     places = asked if response is None or is_echo else [*asked, *of_response.places(response)]
     code = first_error(response)
     error = error_of(code).name if code else None
@@ -52,8 +52,8 @@ def summarize(exchange: Exchange, image: "MetadataImage") -> Summary:
         is_routine = answer == answers.NO_RECORDS or (answer == answers.OK and api.endswith("Heartbeat"))
         if throttle := getattr(response, "throttle_time_ms", 0):
             answer, is_routine = f"{answer}, throttled for {words.duration(throttle / 1000)}", False
-    topics = tuple(sorted({one.topic for one in places if one.topic}))
-    groups = tuple(sorted({one.group for one in places if one.group}))
+    topics = tuple(sorted({place.topic for place in places if place.topic}))
+    groups = tuple(sorted({place.group for place in places if place.group}))
     about = _subject(api, request) or _named(asked) or _named(places)
     if not about and api == "Fetch" and request is not None and request.session_epoch > 0:
         about = "the same partitions as before"
@@ -75,7 +75,7 @@ def why_no_response(exchange: Exchange) -> str:
 
 
 def _subject(api: str, request: Any) -> str | None:
-    """For requests that name no topic or group."""
+    """Describes a Metadata request without topics, or a SaslHandshake. Returns None for other requests."""
     if request is None:
         return None
     if api == "Metadata" and not request.topics:
@@ -84,8 +84,8 @@ def _subject(api: str, request: Any) -> str | None:
 
 
 def _named(places: list[Place]) -> str:
-    owners = {name for one in places for name in (one.group, one.transactional_id) if name}
-    partitions = {f"{one.topic}-{one.partition}" for one in places if one.topic and one.partition is not None}
-    topics = {one.topic for one in places if one.topic}
+    owners = {name for place in places for name in (place.group, place.transactional_id) if name}
+    partitions = {f"{place.topic}-{place.partition}" for place in places if place.topic and place.partition is not None}
+    topics = {place.topic for place in places if place.topic}
     shown = partitions if len(partitions) == len(topics) == 1 else topics
     return ": ".join(words.names(names) for names in (owners, shown) if names)

@@ -1,20 +1,20 @@
-// The search of the head: topics, groups and clients by a part of their name, and a way to records with that key.
+// The header's search box: finds topics, groups and clients by name, and links to a search for records by key.
 
 import { h } from "../lib/dom.js";
 import { number } from "../lib/format.js";
 import { clientLink, groupLink, href, topicLink } from "../lib/parts.js";
 
-const MOST = 20;
+const MAX_MATCHES = 20;
 
 export default function (view) {
   view.every(10, async () => {
     const { match = "" } = view.query;
-    const ask = (path) => view.get(path, { match, limit: MOST });
+    const ask = (path) => view.get(path, { match, limit: MAX_MATCHES });
     const [topics, groups, clients, all] = await Promise.all([
       ask("topics"),
       ask("groups"),
       ask("clients"),
-      view.get("topics", { limit: MOST }),
+      view.get("topics", { limit: MAX_MATCHES }),
     ]);
     const byKey = (name) => h("a", { href: href("topic", { name, key: match }) }, `in ${name}`);
     view.show(

@@ -1,4 +1,4 @@
-// Now: who writes, into which topics, and who reads them. Beside it what happened.
+// The Now view: producers, topics and consumers, with recent events alongside.
 
 import { h, show } from "../lib/dom.js";
 import { count, number, rate } from "../lib/format.js";
@@ -7,7 +7,7 @@ import { getEvents, sentences } from "../lib/sentences.js";
 import { isFailing, members, progress, ruleWords, status } from "./group/words.js";
 import { arrange, linksOf, paths } from "./now_drawing.js";
 
-const MOST_SENTENCES = 6;
+const MAX_SENTENCES = 6;
 
 export default function (view) {
   const [picture, told] = [h("div.picture"), h("section.told")];
@@ -33,13 +33,13 @@ export default function (view) {
   });
 }
 
-// Lag alone causes no event, so such a group gets a sentence from its figures.
+// Lag alone causes no event, so the message for a lagging group is built from its numbers.
 function happenings(failing, events) {
   const ofGroup = (group) => h("li.error", { key: group.name }, "Group ", groupLink(group.name), ": ", progress(group));
   return [
-    failing.length > 0 && h("ul.sentences", { key: "failing" }, failing.slice(0, MOST_SENTENCES / 2).map(ofGroup)),
-    events.length > 0 && sentences(events, MOST_SENTENCES),
-    events.length > MOST_SENTENCES && h("a.dim", { href: "#events" }, `${events.length - MOST_SENTENCES} more`),
+    failing.length > 0 && h("ul.sentences", { key: "failing" }, failing.slice(0, MAX_SENTENCES / 2).map(ofGroup)),
+    events.length > 0 && sentences(events, MAX_SENTENCES),
+    events.length > MAX_SENTENCES && h("a.dim", { href: "#events" }, `${events.length - MAX_SENTENCES} more`),
     events.length + failing.length === 0 &&
       h("p.dim", "Nothing to report. When a client gets nothing or is refused, the broker says why here."),
   ];
@@ -77,7 +77,7 @@ const card = (key, isBad, ...rows) => h(`li.card.sheet${isBad ? ".bad" : ""}`, {
 const row = (left, right) => h("div.row", h("span", left), " ", right);
 const dim = (...text) => h("span.dim", text);
 
-// The lines in words, for screen readers and narrow screens.
+// Describes the connecting lines as text, for screen readers and narrow screens.
 function spoken(verb, topics) {
   const named = Object.entries(topics).map(([name, flows]) => (flows ? `${name} (${rate(flows)})` : name));
   return named.length > 0 && h("p.spoken.dim", `${verb} ${named.join(", ")}`);

@@ -1,0 +1,20 @@
+"""Protobuf schemas and values. It does not use the `protobuf` package, so it works with any version of it.
+
+schema             ProtobufSchema, the entry point
+tree               the declarations of one file
+tokens, parser     text -> tree
+descriptor_reader  FileDescriptorProto -> tree
+linker             resolves the names in a tree
+checks             rejects what Protobuf's runtimes reject
+printer            tree -> canonical or normalized text
+descriptor_writer  tree -> FileDescriptorProto
+literals           strings and numbers in a schema's text
+options            options <-> their bytes in a descriptor
+well_known         the files that need no registration; well_known_texts has their declarations
+compatibility      Confluent's rules
+hazards            compatible changes that lose or distort data
+wire               the binary encoding
+encoder, decoder   values <-> bytes
+scalars            scalar values and their JSON forms
+special_types      Timestamp, Struct and the other messages that have a form of their own
+"""

@@ -1,0 +1,176 @@
+"""Compares two files by the rules of Confluent's registry, with its error types and paths."""
+
+from collections.abc import Iterator
+from typing import Final
+
+from pykbroker.schemas.base import Incompatibility
+from pykbroker.schemas.protobuf import wire
+from pykbroker.schemas.protobuf.tree import Field, File, Message, Scope
+
+_FAMILIES: Final = (
+    ("int32", "int64", "uint32", "uint64", "bool"),
+    ("sint32", "sint64"),
+    ("fixed32", "sfixed32"),
+    ("fixed64", "sfixed64"),
+    ("string", "bytes"),
+    ("float",),
+    ("double",),
+)
+_FAMILY_OF: Final = {name: family for family in _FAMILIES for name in family}
+_NEW_NUMBER: Final = "Keep the type, or add a field with a new number and reserve the old one."
+
+Pair = tuple[Message, Message]  # the reader's message and the writer's
+
+
+class Comparison:
+    """The `problems` that a reader has with a writer's data, and the `pairs` of messages that were compared."""
+
+    def __init__(self, reader: File, writer: File) -> None:
+        self._reader, self._writer = reader, writer
+        self.problems: list[Incompatibility] = []
+        self.pairs: list[Pair] = []
+        # The pairs that depend on each pair. A queue is used, because chains of messages can be long or circular.
+        self._users: dict[Pair, list[Pair]] = {}
+        self._imported_fields: list[tuple[Pair, Incompatibility]] = []
+        self._compare()
+
+    def _compare(self) -> None:
+        reader, writer = self._reader, self._writer
+        if reader.full_name != writer.full_name:
+            problem = f"The package is {reader.full_name or 'missing'} in {{reader}}, but {writer.full_name or 'missing'} in {{writer}}."
+            self._report(
+                "PACKAGE_CHANGED", "", problem, "Keep the package, or register the schema under a new subject."
+            )
+        self._compare_nested(reader, writer, None)
+        broken = []
+        for pair in self.pairs:
+            count = len(self.problems)
+            self._compare_messages(pair)
+            if len(self.problems) > count:
+                broken.append(pair)
+        seen = set(broken)
+        for pair in broken:
+            users = set(self._users[pair]) - seen
+            seen |= users
+            broken += users
+        self.problems += [problem for pair, problem in self._imported_fields if pair in seen]
+
+    def _report(self, code: str, path: str, problem: str, remedy: str) -> None:
+        self.problems.append(Incompatibility(code, f"#/{path}", problem, remedy))
+
+    def _enqueue(self, pair: Pair, user: Pair | None) -> None:
+        if pair not in self._users:
+            self._users[pair] = []
+            self.pairs.append(pair)
+        if user:
+            self._users[pair].append(user)
+
+    def _compare_nested(self, reader: Scope, writer: Scope, user: Pair | None) -> None:
+        messages = {message.name: message for message in reader.messages}
+        for old in writer.messages:
+            if old.is_entry:
+                continue
+            if old.name in messages:
+                self._enqueue((messages[old.name], old), user)
+            else:
+                problem = f"The message {old.local_name} of {{writer}} is missing in {{reader}}."
+                self._report("MESSAGE_REMOVED", _path(old), problem, "Keep it under its name, even if it is unused.")
+
+    def _compare_messages(self, pair: Pair) -> None:
+        reader, writer = pair
+        self._compare_oneofs(reader, writer)
+        for number in sorted(reader.by_number.keys() | writer.by_number.keys()):
+            new, old = reader.by_number.get(number), writer.by_number.get(number)
+            if new and old:
+                self._compare_fields(pair, new, old)
+            elif new and new.is_required:
+                problem = f"The field {_name(reader, new)} is required in {{reader}}, but missing in {{writer}}."
+                self._report(
+                    "REQUIRED_FIELD_ADDED", _path(reader, new), problem, "Add and remove only optional fields."
+                )
+            elif old and old.is_required:
+                problem = f"The field {_name(writer, old)} is required in {{writer}}, but missing in {{reader}}."
+                self._report(
+                    "REQUIRED_FIELD_REMOVED", _path(writer, old), problem, "Add and remove only optional fields."
+                )
+        self._compare_nested(reader, writer, pair)
+
+    def _compare_oneofs(self, reader: Message, writer: Message) -> None:
+        for oneof in reader.oneofs:
+            olds = [writer.by_number[field.number] for field in oneof.fields if field.number in writer.by_number]
+            origins = list({old.oneof or old: old.name for old in olds}.values())
+            if len(origins) > 1:
+                is_multiple = sum(old.oneof is None for old in olds) > 1
+                self._report(
+                    "MULTIPLE_FIELDS_MOVED_TO_ONEOF" if is_multiple else "FIELD_MOVED_TO_EXISTING_ONEOF",
+                    f"{_path(reader)}/{oneof.name}",
+                    f"The fields {origins[0]} and {origins[1]} of {reader.local_name} can both be set in {{writer}}, "
+                    f"but are in the oneof {oneof.name} in {{reader}}.",
+                    "Leave existing fields where they are, and give the oneof new fields.",
+                )
+        names = {oneof.name for oneof in reader.oneofs}
+        for oneof in writer.oneofs:
+            removed = [field for field in oneof.fields if field.number not in reader.by_number]
+            if oneof.name in names or len(removed) < len(oneof.fields):  # a oneof can be removed as a whole
+                for old in removed:
+                    problem = f"The field {_name(writer, old)} of the oneof {oneof.name} in {{writer}} is missing in {{reader}}."
+                    self._report(
+                        "ONEOF_FIELD_REMOVED", _path(writer, old), problem, "Keep it, and mark it [deprecated = true]."
+                    )
+
+    def _compare_fields(self, pair: Pair, new: Field, old: Field) -> None:
+        path, name = _path(pair[0], new), _name(pair[0], new)
+        for code, remedy in self._compare_types(pair, new, old, path, name):
+            problem = f"The field {name} is {_declaration(new)} in {{reader}}, but {_declaration(old)} in {{writer}}."
+            self._report(code, path, problem, remedy)
+
+    def _compare_types(self, pair: Pair, new: Field, old: Field, path: str, name: str) -> Iterator[tuple[str, str]]:
+        if _kind(new) != _kind(old):
+            yield "FIELD_KIND_CHANGED", _NEW_NUMBER
+        elif new.entry and old.entry:
+            for number in (1, 2):
+                yield from self._compare_types(
+                    pair, new.entry.by_number[number], old.entry.by_number[number], path, name
+                )
+        elif isinstance(new.target, Message) and isinstance(old.target, Message):
+            targets = new.target, old.target
+            is_local = new.target.full_name in self._reader.symbols and old.target.full_name in self._writer.symbols
+            if new.target.local_name != old.target.local_name:
+                yield "FIELD_NAMED_TYPE_CHANGED", _NEW_NUMBER
+            elif new.group or old.group:
+                self._enqueue(targets, pair)
+            elif not is_local and new.target is not old.target:
+                self._enqueue(targets, pair)
+                problem = f"The field {name} has the imported type {new.target.full_name}, whose version in {{reader}} cannot read the one in {{writer}}."
+                remedy = "Refer to a compatible version of the imported file."
+                self._imported_fields.append(
+                    (targets, Incompatibility("FIELD_NAMED_TYPE_CHANGED", f"#/{path}", problem, remedy))
+                )
+        else:
+            family = _FAMILY_OF[wire.scalar_type(old)]
+            if wire.scalar_type(new) not in family:
+                yield "FIELD_SCALAR_KIND_CHANGED", _NEW_NUMBER
+            # Confluent compares labels only if both are written. The fields of a map entry have none that counts.
+            elif new.label and old.label and new.label != old.label and "string" not in family:
+                yield "FIELD_NUMERIC_LABEL_CHANGED", "Keep the label, or add a field with a new number."
+
+
+def _kind(field: Field) -> str:
+    if not isinstance(field.target, Message):
+        return "scalar"
+    return "map" if field.entry else "group" if field.is_delimited else "message"
+
+
+def _name(message: Message, field: Field) -> str:
+    return f"{message.local_name}.{field.name} (number {field.number})"
+
+
+def _declaration(field: Field) -> str:
+    return field.describe_type() if field.entry else f"{field.label} {field.describe_type()}".lstrip()
+
+
+def _path(message: Message, field: Field | None = None) -> str:
+    path = message.local_name.replace(".", "/")
+    if field is None:
+        return path
+    return f"{path}/{field.oneof.name}/{field.number}" if field.oneof else f"{path}/{field.number}"

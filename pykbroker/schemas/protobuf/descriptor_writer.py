@@ -1,0 +1,165 @@
+"""Writes a linked file as a FileDescriptorProto. The numbers are those of google/protobuf/descriptor.proto."""
+
+from collections.abc import Iterable
+from typing import Final
+
+from pykbroker.schemas.protobuf import literals, options, wire
+from pykbroker.schemas.protobuf.tree import (
+    EDITIONS,
+    ENUM_TYPE,
+    GROUP_TYPE,
+    MESSAGE_TYPE,
+    SCALAR_TYPES,
+    Enum,
+    Field,
+    File,
+    Message,
+    Method,
+    Node,
+    Scope,
+    Span,
+)
+
+_VISIBILITIES: Final = {"local": 1, "export": 2}
+_Content = bytes | str | int | None
+
+
+def write(file: File) -> bytes:
+    """Returns the descriptor. It has the name "default", as in Confluent's registry."""
+    return _Writer(file).write()
+
+
+def _one(number: int, content: _Content) -> bytes:
+    if content is None:
+        return b""
+    if isinstance(content, int):
+        return wire.tagged(number, wire.VARINT, wire.varint(content))
+    return wire.tagged(number, wire.LENGTH, literals.to_bytes(content) if isinstance(content, str) else content)
+
+
+def _many(number: int, contents: Iterable[_Content]) -> bytes:
+    return b"".join([_one(number, content) for content in contents])
+
+
+class _Writer:
+    def __init__(self, file: File) -> None:
+        self._file = file
+        self._options: dict[Node, bytes | None] = {
+            node: options.encode(file, node, scope)[0] or None for node, scope in file.nodes()
+        }
+
+    def write(self) -> bytes:
+        file = self._file
+        # A runtime cannot load a file whose import is missing, and no type of such an import is in use.
+        kinds = {path: kind for path, kind in sorted(file.imports, key=lambda entry: entry.kind == "public")}
+        paths = [path for path in file.dependencies if kinds[path] != "option"]
+        services = (
+            _one(1, service.name) + _many(2, map(self._method, service.methods)) + _one(3, self._options[service])
+            for service in file.services
+        )
+        parts = [
+            _one(1, "default"),
+            _one(2, file.full_name or None),
+            _many(3, paths),
+            _many(4, map(self._message, file.messages + file.implied)),
+            _many(5, map(self._enum, file.enums)),
+            _many(6, services),
+            _many(7, self._extensions(file)),
+            _one(8, self._options[file]),
+            _many(10, (index for index, path in enumerate(paths) if kinds[path] == "public")),
+            _many(11, (index for index, path in enumerate(paths) if kinds[path] == "weak")),
+            _one(12, "editions" if file.syntax in EDITIONS else file.syntax or None),
+            _one(14, EDITIONS.get(file.syntax)),
+            _many(15, (path for path in file.dependencies if kinds[path] == "option")),
+        ]
+        return b"".join(parts)
+
+    def _extensions(self, scope: Scope) -> list[bytes]:
+        return [self._field(field, None) for extend in scope.extends for field in extend.fields]
+
+    def _message(self, message: Message) -> bytes:
+        oneofs = [oneof for oneof in message.oneofs if oneof.fields]
+        declarations = [_one(1, oneof.name) + _one(2, self._options[oneof]) for oneof in oneofs]
+        indexes = {field: index for index, oneof in enumerate(oneofs) for field in oneof.fields}
+        taken: set[str] = set()
+        # The fields are in the order of the canonical text, so that equal texts have equal descriptors.
+        fields = sorted(
+            message.fields, key=lambda field: (bool(field.group and not field.oneof), indexes.get(field, -1))
+        )
+        for field in filter(self._is_proto3_optional, fields):
+            # Each such field has a oneof of its own, after the real ones.
+            name = field.name if field.name.startswith("_") else f"_{field.name}"
+            while name in taken or f"{message.full_name}.{name}" in self._file.symbols:
+                name = f"X{name}"
+            taken.add(name)
+            indexes[field] = len(declarations)
+            declarations.append(_one(1, name))
+        ranges = (
+            _one(1, span.first) + _one(2, span.last + 1) + _one(3, self._options[statement])
+            for statement in message.extensions
+            for span in statement.spans
+        )
+        parts = [
+            _one(1, message.name),
+            _many(2, [self._field(field, indexes.get(field)) for field in fields]),
+            _many(3, [self._message(nested) for nested in message.messages + message.implied]),
+            _many(4, map(self._enum, message.enums)),
+            _many(5, ranges),
+            _many(6, self._extensions(message)),
+            _one(7, self._options[message]),
+            _many(8, declarations),
+            _reserved(message, 9, 1),
+            _one(11, _VISIBILITIES.get(message.visibility)),
+        ]
+        return b"".join(parts)
+
+    def _is_proto3_optional(self, field: Field) -> bool:
+        return field.label == "optional" and self._file.syntax == "proto3"
+
+    def _field(self, field: Field, oneof_index: int | None) -> bytes:
+        if field.target is None:
+            kind = SCALAR_TYPES[field.type_name]
+        else:
+            kind = ENUM_TYPE if isinstance(field.target, Enum) else GROUP_TYPE if field.group else MESSAGE_TYPE
+        parts = [
+            _one(1, field.name),
+            _one(2, f".{field.extendee.full_name}" if field.extendee else None),
+            _one(3, field.number),
+            _one(4, 3 if field.is_repeated else 2 if field.label == "required" else 1),
+            _one(5, kind),
+            _one(6, f".{field.target.full_name}" if field.target else None),
+            _one(7, _default(field)),
+            _one(8, self._options[field]),
+            _one(9, oneof_index),
+            _one(10, field.json_name),
+            _one(17, self._is_proto3_optional(field) or None),
+        ]
+        return b"".join(parts)
+
+    def _enum(self, enum: Enum) -> bytes:
+        values = (_one(1, value.name) + _one(2, value.number) + _one(3, self._options[value]) for value in enum.values)
+        head = _one(1, enum.name) + _many(2, values) + _one(3, self._options[enum])
+        return head + _reserved(enum, 4, 0) + _one(6, _VISIBILITIES.get(enum.visibility))
+
+    def _method(self, method: Method) -> bytes:
+        request, response = (f".{target.full_name}" for target in method.targets)
+        head = _one(1, method.name) + _one(2, request) + _one(3, response) + _one(4, self._options[method])
+        return head + _one(5, method.streams[0] or None) + _one(6, method.streams[1] or None)
+
+
+def _reserved(node: Message | Enum, number: int, end_offset: int) -> bytes:
+    """Writes the reserved ranges as field `number`, and the reserved names as the next field."""
+    items = [item for statement in node.reserved for item in statement]
+    spans = (_one(1, item.first) + _one(2, item.last + end_offset) for item in items if isinstance(item, Span))
+    return _many(number, spans) + _many(number + 1, (item for item in items if isinstance(item, str)))
+
+
+def _default(field: Field) -> _Content:
+    value = options.scalar(field, field.default) if field.default and field.has_presence else None
+    if value is None or field.default is None:
+        return None
+    if isinstance(field.target, Enum):
+        return field.target.names.get(value)
+    if isinstance(value, bytes):
+        return literals.escape_bytes(value) if field.type_name == "bytes" else value
+    return repr(value).lower().removesuffix(".0")

@@ -1,0 +1,141 @@
+"""ProtobufSchema: a .proto file with its imports."""
+
+import base64
+import re
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
+from typing import Any, Final, Self
+
+from pykbroker.schemas.base import (
+    MAX_REFERENCE_DEPTH,
+    MAX_SCHEMA_LENGTH,
+    PROTOBUF,
+    DataError,
+    Incompatibility,
+    Schema,
+    SchemaError,
+)
+from pykbroker.schemas.protobuf import (
+    checks,
+    descriptor_reader,
+    descriptor_writer,
+    linker,
+    options,
+    parser,
+    well_known,
+    wire,
+)
+from pykbroker.schemas.protobuf.compatibility import Comparison
+from pykbroker.schemas.protobuf.printer import MAX_PRINTED_LENGTH, print_file
+from pykbroker.schemas.protobuf.tree import File, SourceError
+
+# No valid text matches this, because every statement has a semicolon or braces. A comment starts with a slash.
+_BASE64: Final = re.compile(r"[A-Za-z0-9+][A-Za-z0-9+/]+={0,2}")
+
+
+class ProtobufSchema(Schema):
+    """A Protobuf schema, parsed from text or from a FileDescriptorProto in base64."""
+
+    TYPE = PROTOBUF
+
+    def __init__(self, file: File, reference_depth: int) -> None:
+        self.file = file
+        self.reference_depth = reference_depth
+        self.text = print_file(file)
+
+    @classmethod
+    def parse(cls, text: str, references: Mapping[str, Schema], *, is_new: bool = True) -> Self:
+        """Parses `text`. As in Confluent's registry, an import needs a reference only if one of its types is used."""
+        schemas = {}
+        for name, reference in references.items():
+            if not isinstance(reference, ProtobufSchema):
+                raise SchemaError(f"The reference {name[:200]!r} is a schema of type {reference.TYPE}, not {PROTOBUF}")
+            schemas[name] = reference
+        depth = max((schema.reference_depth + 1 for schema in schemas.values()), default=0)
+        if depth > MAX_REFERENCE_DEPTH:
+            raise SchemaError(f"The chain of references is longer than {MAX_REFERENCE_DEPTH} schemas")
+        with _explaining_errors(text):
+            file = _read(text, MAX_SCHEMA_LENGTH if is_new else MAX_PRINTED_LENGTH)
+            for path, _ in file.imports:
+                if path in schemas or path in well_known.PATHS:
+                    file.dependencies[path] = schemas[path].file if path in schemas else well_known.load(path)
+            imported = linker.imported_files(file, is_public_only=is_new)
+            linker.link(file, imported)
+            checks.check_usable(file)
+            _decode_options(file)
+            if is_new:
+                checks.check_new(file, imported)
+        schema = cls(file, depth)
+        if is_new:
+            schema.normalized()  # rejects a schema whose other forms would be too long
+        return schema
+
+    @classmethod
+    def imports(cls, text: str) -> list[str]:
+        """Returns the imported paths, except those of the well-known files."""
+        with _explaining_errors(text):
+            file = _read(text, MAX_PRINTED_LENGTH)
+        return list(dict.fromkeys(path for path, _ in file.imports if path not in well_known.PATHS))
+
+    def names(self) -> list[str]:
+        """Returns the full names of the messages, each before its nested ones."""
+        return [message.full_name for message in self.file.walk() if not message.is_entry]
+
+    def normalized(self) -> str:
+        """Returns the text with full type names and sorted fields. A text and its descriptor have the same one."""
+        return print_file(self.file, is_normalized=True)
+
+    def formatted(self, form: str | None) -> str:
+        """Returns the descriptor in base64 for "serialized", and omits custom options for "ignore_extensions"."""
+        form = (form or "").lower()
+        if form == "serialized":
+            return base64.b64encode(descriptor_writer.write(self.file)).decode()
+        return print_file(self.file, has_extensions=False) if form == "ignore_extensions" else self.text
+
+    def incompatibilities(self, writer: Self, *, is_lenient: bool = False) -> list[Incompatibility]:
+        """Returns why this schema cannot read data of `writer`. The policy makes no difference for Protobuf."""
+        return Comparison(self.file, writer.file).problems
+
+    def encode(self, value: Any, *, is_text: bool = False, message: str | None = None) -> bytes:
+        raise DataError("Protobuf values cannot be encoded yet")
+
+    def decode(self, data: bytes, *, as_json: bool = False) -> Any:
+        raise DataError("Protobuf values cannot be decoded yet")
+
+
+def _read(text: str, max_length: int) -> File:
+    if len(text) > max_length:
+        raise SchemaError(f"The schema is longer than {max_length:,} characters: split it into several files")
+    stripped = text.strip()
+    if not stripped:
+        raise SchemaError("The schema is empty")
+    digits = stripped.rstrip("=")
+    if _BASE64.fullmatch(stripped) and len(digits) % 4 != 1:
+        return descriptor_reader.read(base64.b64decode(digits + "=="))
+    return parser.parse(text)
+
+
+def _decode_options(file: File) -> None:
+    """Converts the options of a descriptor, which needs the resolved extensions."""
+    budget = wire.Budget()
+    pending = [(node, scope) for node, scope in file.nodes() if node.raw_options]
+    for node, scope in pending:
+        node.options, node.raw_options = options.decode(file, node, scope, budget), b""
+    if pending:
+        linker.apply_features(file)
+
+
+@contextmanager
+def _explaining_errors(text: str) -> Iterator[None]:
+    """Adds the line and the column to errors in `text`."""
+    try:
+        yield
+    except SourceError as error:
+        if error.at < 0:
+            raise
+        line, column = text.count("\n", 0, error.at) + 1, error.at - text.rfind("\n", 0, error.at)
+        raise SchemaError(f"Line {line}, column {column}: {error}") from None
+    except DataError as error:
+        raise SchemaError(
+            f"The schema is neither the text of a .proto file nor a descriptor in base64: {error}"
+        ) from None

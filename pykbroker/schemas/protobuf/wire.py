@@ -1,0 +1,172 @@
+"""Protobuf's binary encoding: varints, tags and scalar values."""
+
+import struct
+from collections.abc import Iterator
+from typing import Any, Final
+
+from pykbroker.schemas.base import MAX_VALUE_ITEMS, DataError
+from pykbroker.schemas.protobuf.literals import shorten_float
+from pykbroker.schemas.protobuf.tree import MAX_FIELD_NUMBER, Enum, Field
+
+VARINT: Final = 0
+FIXED64: Final = 1
+LENGTH: Final = 2
+GROUP: Final = 3
+GROUP_END: Final = 4
+FIXED32: Final = 5
+
+_MASK: Final = 2**64 - 1
+_FIXED: Final = {
+    name: struct.Struct(f"<{code}")
+    for name, code in {
+        "double": "d",
+        "float": "f",
+        "fixed64": "Q",
+        "sfixed64": "q",
+        "fixed32": "I",
+        "sfixed32": "i",
+    }.items()
+}
+INTEGER_RANGES: Final = {
+    **dict.fromkeys(("int32", "sint32", "sfixed32"), range(-(2**31), 2**31)),
+    **dict.fromkeys(("int64", "sint64", "sfixed64"), range(-(2**63), 2**63)),
+    **dict.fromkeys(("uint32", "fixed32"), range(2**32)),
+    **dict.fromkeys(("uint64", "fixed64"), range(2**64)),
+}
+
+
+class Budget:
+    """Counts the fields and items of one value."""
+
+    def __init__(self) -> None:
+        self._left = MAX_VALUE_ITEMS
+
+    def spend(self, count: int = 1) -> None:
+        """Raises DataError when the value has exceeded the limit."""
+        self._left -= count
+        if self._left < 0:
+            raise DataError(f"the value has more than {MAX_VALUE_ITEMS:,} fields and items")
+
+
+def scalar_type(field: Field) -> str:
+    """Returns the scalar type that encodes a field which is not a message."""
+    return "int32" if isinstance(field.target, Enum) else field.type_name
+
+
+def wire_type(field: Field) -> int:
+    """Returns the wire type of one unpacked value of the field."""
+    if field.target:
+        return VARINT if isinstance(field.target, Enum) else GROUP if field.is_delimited else LENGTH
+    if field.type_name in _FIXED:
+        return FIXED32 if _FIXED[field.type_name].size == 4 else FIXED64
+    return LENGTH if field.type_name in ("string", "bytes") else VARINT
+
+
+def varint(value: int) -> bytes:
+    """Encodes a varint. A negative value takes ten bytes."""
+    value &= _MASK
+    encoded = bytearray()
+    while value > 0x7F:
+        encoded.append(value & 0x7F | 0x80)
+        value >>= 7
+    encoded.append(value)
+    return bytes(encoded)
+
+
+def tagged(number: int, kind: int, payload: bytes) -> bytes:
+    """Encodes a field of the wire type `kind`."""
+    tag = varint(number << 3 | kind)
+    if kind == LENGTH:
+        return tag + varint(len(payload)) + payload
+    return tag + payload + varint(number << 3 | GROUP_END) if kind == GROUP else tag + payload
+
+
+def pack(type_name: str, value: Any) -> bytes:
+    """Encodes a number or a bool that is in the range of its type."""
+    if type_name in _FIXED:
+        return _FIXED[type_name].pack(value)
+    return varint(value << 1 ^ value >> 63 if type_name.startswith("sint") else int(value))
+
+
+def unpack(type_name: str, raw: Any) -> Any:
+    """Returns the scalar for a payload of read_fields(). A string is returned as bytes."""
+    if type_name in _FIXED:
+        value = _FIXED[type_name].unpack(raw)[0]
+        return shorten_float(value) if type_name == "float" else value
+    if type_name in ("string", "bytes"):
+        return bytes(raw)
+    if type_name == "bool":
+        return raw != 0
+    bits = 32 if type_name.endswith("32") else 64
+    raw &= (1 << bits) - 1
+    if type_name.startswith("sint"):
+        return raw >> 1 ^ -(raw & 1)
+    return raw - (1 << bits) if type_name.startswith("int") and raw >> bits - 1 else raw
+
+
+def read_varint(data: memoryview, at: int) -> tuple[int, int]:
+    """Returns the varint at the offset `at`, and the offset after it."""
+    if at < len(data) and data[at] < 0x80:
+        return data[at], at + 1
+    value = 0
+    for index, byte in enumerate(data[at : at + 10]):
+        value |= (byte & 0x7F) << 7 * index
+        if byte < 0x80:
+            return value & _MASK, at + index + 1
+    raise DataError("the data ends within a number" if at + 10 > len(data) else "a number is longer than 10 bytes")
+
+
+def _read_payload(data: memoryview, at: int, kind: int) -> tuple[Any, int]:
+    if kind == VARINT:
+        return read_varint(data, at)
+    if kind == LENGTH:
+        size, at = read_varint(data, at)
+    elif kind in (FIXED32, FIXED64):
+        size = 4 if kind == FIXED32 else 8
+    else:
+        raise DataError(f"the data has the invalid wire type {kind}")
+    if at + size > len(data):
+        raise DataError(f"a field needs {size} bytes, but only {len(data) - at} are left")
+    return data[at : at + size], at + size
+
+
+def read_fields(data: memoryview, budget: Budget) -> Iterator[tuple[int, int, Any]]:
+    """Yields the number, wire type and payload of each field. The payload is an int for a varint, otherwise a view."""
+    at = group_start = 0
+    groups: list[int] = []
+    while at < len(data):
+        budget.spend()
+        tag_start = at
+        tag, at = read_varint(data, at)
+        number, kind = tag >> 3, tag & 7
+        if not 0 < number <= MAX_FIELD_NUMBER:
+            raise DataError(f"the data has the invalid field number {number}")
+        if kind == GROUP:
+            group_start = group_start if groups else at
+            groups.append(number)
+        elif kind == GROUP_END:
+            if not groups or groups.pop() != number:
+                raise DataError(f"the data ends group {number}, which is not open")
+            if not groups:
+                yield number, GROUP, data[group_start:tag_start]
+        else:
+            payload, at = _read_payload(data, at, kind)
+            if not groups:
+                yield number, kind, payload
+    if groups:
+        raise DataError(f"the data ends within group {groups[-1]}")
+
+
+def read_items(field: Field, kind: int, payload: Any, budget: Budget) -> list[Any] | None:
+    """Returns the payloads in one occurrence of a field, which can be packed. Returns None if `kind` does not fit."""
+    expected = wire_type(field)
+    if kind == expected:
+        return [payload]
+    if kind != LENGTH or expected == GROUP or not field.is_repeated:
+        return None
+    items, at = [], 0
+    while at < len(payload):
+        budget.spend()
+        item, at = _read_payload(payload, at, expected)
+        items.append(item)
+    return items

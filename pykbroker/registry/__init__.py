@@ -1,0 +1,15 @@
+"""A schema registry with Confluent's REST API, whose state is the replay of the topic `_schemas`. It does no I/O.
+
+rest           finds the function for a method and a path; call has its argument and its result
+queries        the calls that only read
+registration   registers and looks up schemas; compatibility compares them with earlier versions
+deletion       soft and permanent deletion
+settings       configs and modes
+state          the replayed records with their indexes; parsing parses stored schemas when they are first needed
+records        the records of `_schemas`, in Confluent's format
+content        what an id stands for: a schema with its references; contracts has its metadata and rules
+subjects       names of subjects and contexts
+errors         Confluent's error codes
+
+admin/registry.py reads and writes the topic, and web/registry/ serves the API.
+"""

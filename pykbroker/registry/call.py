@@ -1,0 +1,102 @@
+"""The argument and the result of the functions that implement the REST API."""
+
+import json
+import re
+from collections.abc import Iterable, Mapping, Sequence
+from itertools import islice
+from typing import Any, Final, NamedTuple, TypeVar
+
+from pykbroker.diagnostics.events.schemas import SchemaHazard
+from pykbroker.registry import subjects
+from pykbroker.registry.content import LATEST, MAX_NUMBER
+from pykbroker.registry.contracts import Json
+from pykbroker.registry.errors import Code, RegistryError
+from pykbroker.registry.records import Record, Version
+from pykbroker.registry.state import State
+
+T = TypeVar("T")
+MAX_BODY_BYTES: Final = 8 * 2**20  # has room for the longest schema, even if every character is escaped
+_NUMBER: Final = re.compile("-?[0-9]{1,10}")
+
+
+class RawSchema(str):
+    """A response that is the text of a schema, instead of JSON that contains it."""
+
+    __slots__ = ()
+
+
+class Decision(NamedTuple):
+    """The response to a call. It may only be sent after `records` are written.
+
+    `is_mode`: the response reports a mode, which is READONLY while another registry writes the topic.
+    """
+
+    body: Any
+    records: Sequence[Record] = ()
+    hazards: Sequence[SchemaHazard] = ()
+    is_mode: bool = False
+
+
+class Call(NamedTuple):
+    """A request. `context` is from a path that starts with /contexts/NAME. All methods raise RegistryError."""
+
+    state: State
+    cluster_id: str
+    context: str
+    query: Mapping[str, list[str]]
+    body: bytes
+
+    def text(self, name: str) -> str:
+        return self.query.get(name, [""])[0]
+
+    def flag(self, name: str) -> bool:
+        return self.text(name).lower() == "true"
+
+    def number(self, name: str, default: int) -> int:
+        if (number := number_in(self.text(name) or str(default))) is None:
+            raise RegistryError(Code.BAD_REQUEST, f"Invalid request: {name} must be a whole number")
+        return number
+
+    def page(self, items: Iterable[T]) -> list[T]:
+        """Applies the parameters `offset` and `limit`."""
+        offset, limit = max(self.number("offset", 0), 0), self.number("limit", -1)
+        return list(islice(islice(items, offset, None), limit if limit > 0 else None))
+
+    def subject(self, name: str) -> str:
+        return subjects.within(self.context, name)
+
+    def json(self) -> Json:
+        if len(self.body) > MAX_BODY_BYTES:
+            raise RegistryError(Code.BODY_TOO_LARGE, f"The body has more than {MAX_BODY_BYTES} bytes")
+        try:
+            value = json.loads(self.body) if self.body.strip() else None
+        except (ValueError, RecursionError) as error:
+            raise RegistryError(Code.BAD_REQUEST, f"The body is not valid JSON: {error}") from None
+        if not isinstance(value, dict):
+            code = Code.UNPROCESSABLE if value is None else Code.BAD_REQUEST
+            raise RegistryError(code, "The body must be a JSON object")
+        return value
+
+    def schema_text(self, version: Version) -> str:
+        """Returns the stored text, or the form that the parameter `format` requests."""
+        form = self.text("format").strip()
+        return self.state.parser.stored(version).formatted(form) if form else version.content.text
+
+    def describe(self, version: Version) -> Json:
+        place = {"subject": version.subject, "version": version.version, "id": version.id}
+        schema = {"guid": version.content.guid(), **version.content.members(), "schema": self.schema_text(version)}
+        return {**place, **schema, "ts": version.timestamp, "deleted": version.is_deleted}
+
+
+def number_in(text: str) -> int | None:
+    """Returns the 32-bit number that `text` spells, or None."""
+    return int(text) if _NUMBER.fullmatch(text) and abs(int(text)) <= MAX_NUMBER else None
+
+
+def version_in(text: str) -> int:
+    """Reads the version of a path. Raises RegistryError."""
+    number = LATEST if text.strip().lower() == "latest" else number_in(text.strip())
+    if number is None or (number < 1 and number != LATEST):
+        message = f"The version {text[:100]!r} is not valid: use a number from 1 to 2^31-1, or 'latest'"
+        raise RegistryError(Code.INVALID_VERSION, message)
+    return number

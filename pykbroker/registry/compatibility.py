@@ -1,0 +1,66 @@
+"""Compares a new schema with earlier versions, as the compatibility level of its subject demands."""
+
+from collections.abc import Iterable, Iterator
+from itertools import islice
+from typing import Final
+
+from pykbroker.registry.content import Content
+from pykbroker.registry.contracts import Json
+from pykbroker.registry.errors import Code, RegistryError
+from pykbroker.registry.records import Version
+from pykbroker.registry.settings import LEVEL
+from pykbroker.registry.state import State
+from pykbroker.schemas.base import Schema, SchemaError
+
+MAX_PROBLEMS: Final = 20  # in one response
+_NEW: Final = "the new schema"
+
+
+def problems(state: State, config: Json, content: Content, schema: Schema, earlier: Iterable[Version]) -> list[str]:
+    """Returns why `schema` may not follow the `earlier` versions, which come newest first. Raises RegistryError.
+
+    As in Confluent's registry, the comparison ends at the first version that is incompatible.
+    """
+    level = str(config[LEVEL]).upper()
+    if level == "NONE":
+        return []
+    if group := config.get("compatibilityGroup"):
+        own = content.properties.get(group)
+        earlier = (version for version in earlier if version.content.properties.get(group) == own)
+    is_lenient = config.get("compatibilityPolicy") == "LENIENT"
+    for version in islice(earlier, None if level.endswith("_TRANSITIVE") else 1):
+        try:
+            messages = list(islice(_compare(state, level, schema, version, is_lenient=is_lenient), MAX_PROBLEMS))
+        except SchemaError as error:
+            message = f"Invalid schema: it cannot be compared with version {version.version}: {error}"
+            raise RegistryError(Code.INVALID_SCHEMA, message) from None
+        if messages:
+            return [*messages, f"{{oldSchemaVersion: {version.version}}}", f"{{compatibility: '{level}'}}"]
+    return []
+
+
+def _compare(state: State, level: str, schema: Schema, version: Version, *, is_lenient: bool) -> Iterator[str]:
+    name = f"version {version.version}"
+    if version.content.schema_type != schema.TYPE:
+        yield (
+            f"Incompatible because of different schema type: {name} is {version.content.schema_type}, and {_NEW} is "
+            f"{schema.TYPE}. Use another subject, or set the compatibility level NONE."
+        )
+        return
+    old = state.parser.stored(version)
+    backward, forward = (schema, _NEW, old, name), (old, name, schema, _NEW)
+    directions = {"BACKWARD": [backward], "FORWARD": [forward]}.get(level.partition("_")[0], [backward, forward])
+    for reader, reader_name, writer, writer_name in directions:
+        for reason in reader.incompatibilities(writer, is_lenient=is_lenient):
+            description = reason.describe(reader_name, writer_name)
+            yield f"{{errorType:'{reason.code}', description:'{description}', additionalInfo:'{reason.path}'}}"
+
+
+def hazards(state: State, schema: Schema, previous: Version | None) -> list[str]:
+    """Returns the changes from `previous` that alter the meaning of data."""
+    if previous is None or previous.content.schema_type != schema.TYPE:
+        return []
+    try:
+        return schema.hazards(state.parser.stored(previous))[:MAX_PROBLEMS]
+    except (RegistryError, SchemaError):  # with the level NONE, a schema may follow one that cannot be compared
+        return []

@@ -1,0 +1,126 @@
+"""The records of the topic `_schemas`, byte for byte as Confluent's registry writes them.
+
+Compaction compares the bytes of keys, so the order of their members must not change. Confluent's registry does not
+start if it finds an unknown `keytype`, so there are no records of our own.
+"""
+
+import json
+from typing import Any, Final, NamedTuple
+
+from pykbroker.registry import subjects
+from pykbroker.registry.content import Content, compact_json, is_number, read_references
+from pykbroker.registry.contracts import Json, read_metadata, read_rule_set
+from pykbroker.schemas.base import AVRO
+
+SCHEMA: Final = "SCHEMA"
+DELETE_SUBJECT: Final = "DELETE_SUBJECT"
+CLEAR_SUBJECT: Final = "CLEAR_SUBJECT"
+CONFIG: Final = "CONFIG"
+MODE: Final = "MODE"
+CONTEXT: Final = "CONTEXT"
+_TENANT: Final = "default"
+
+
+class Record(NamedTuple):
+    key: bytes
+    value: bytes | None
+
+
+class Key(NamedTuple):
+    """`name` is a subject, or the context of a CONTEXT record. It is None for the global settings."""
+
+    kind: str
+    name: str | None
+    version: int = 0
+
+    def encode(self) -> bytes:
+        name = compact_json(self.name)
+        if self.kind == SCHEMA:
+            members = f'"subject":{name},"version":{self.version},"magic":1'
+        elif self.kind == CONTEXT:
+            members = f'"tenant":"{_TENANT}","context":{name},"magic":0'
+        else:
+            members = '"magic":0' if self.name is None else f'"subject":{name},"magic":0'
+        return _to_bytes(f'{{"keytype":"{self.kind}",{members}}}')
+
+
+class Version(NamedTuple):
+    """A version of a subject. `timestamp` is that of its record, and 0 before the record is written."""
+
+    subject: str
+    version: int
+    id: int
+    content: Content
+    is_deleted: bool = False
+    timestamp: int = 0
+
+    @property
+    def context(self) -> str:
+        return subjects.context_of(self.subject)
+
+    @property
+    def key(self) -> Key:
+        return Key(SCHEMA, self.subject, self.version)
+
+
+def schema_record(version: Version) -> Record:
+    place = {"subject": version.subject, "version": version.version, "id": version.id}
+    return _record(version.key, {**place, **version.content.members(), "deleted": version.is_deleted})
+
+
+def subject_record(kind: str, subject: str | None, members: Json) -> Record:
+    """Returns a record of the kind DELETE_SUBJECT, CLEAR_SUBJECT, CONFIG or MODE."""
+    return _record(Key(kind, subject), members if subject is None else {"subject": subject, **members})
+
+
+def context_record(context: str) -> Record:
+    return _record(Key(CONTEXT, context), {"tenant": _TENANT, "context": context})
+
+
+def read_key(data: bytes) -> Key | None:
+    """Returns None for a record that does not change the state, such as NOOP. Raises ValueError."""
+    members = _object(data)
+    kind, subject, version = members.get("keytype"), members.get("subject"), members.get("version", 0)
+    if kind == CONTEXT and isinstance(members.get("context"), str):
+        return Key(CONTEXT, members["context"])
+    if kind not in (SCHEMA, DELETE_SUBJECT, CLEAR_SUBJECT, CONFIG, MODE):
+        return None
+    if not isinstance(subject, str) and (subject is not None or kind in (SCHEMA, DELETE_SUBJECT)):
+        raise ValueError("the key has no subject")
+    if kind == SCHEMA and not is_number(version, 1):
+        raise ValueError("the key has no version")
+    return Key(kind, subject, version if kind == SCHEMA else 0)
+
+
+def read_value(data: bytes | None) -> Json | None:
+    """Returns None for a tombstone. Karapace writes an empty value instead of null. Raises ValueError."""
+    return _object(data) if data else None
+
+
+def read_version(key: Key, value: Json, timestamp: int) -> Version:
+    """Reads the value of a SCHEMA record. Raises ValueError."""
+    text, schema_type = value.get("schema"), value.get("schemaType") or AVRO
+    if not (isinstance(text, str) and isinstance(schema_type, str) and is_number(value.get("id"), 0)):
+        raise ValueError("the value has no schema or no id")
+    content = Content(schema_type, text, read_references(value.get("references")))
+    if "metadata" in value or "ruleSet" in value:
+        content = content.with_contract(read_metadata(value.get("metadata")), read_rule_set(value.get("ruleSet")))
+    return Version(key.name or "", key.version, value["id"], content, value.get("deleted") is True, timestamp)
+
+
+def _record(key: Key, value: Json) -> Record:
+    return Record(key.encode(), _to_bytes(compact_json(value)))
+
+
+def _to_bytes(text: str) -> bytes:
+    return text.encode(errors="backslashreplace")  # half a surrogate pair becomes a JSON escape
+
+
+def _object(data: bytes) -> Json:
+    try:
+        value: Any = json.loads(data.decode())
+    except RecursionError:
+        raise ValueError("the JSON is nested too deeply") from None
+    if not isinstance(value, dict):
+        raise ValueError("the JSON is not an object")
+    return value

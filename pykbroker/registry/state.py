@@ -1,0 +1,283 @@
+"""The replayed records of `_schemas`, with an index for each kind of look-up. Only one thread may use it at a time."""
+
+from bisect import bisect_left, insort
+from collections.abc import Iterator
+from typing import NamedTuple, TypeVar
+
+from pykbroker.registry import records, subjects
+from pykbroker.registry.content import LATEST, Content, is_number
+from pykbroker.registry.contracts import Json, read_metadata, read_rule_set
+from pykbroker.registry.errors import Code, RegistryError, subject_not_found, version_not_found
+from pykbroker.registry.parsing import Parser
+from pykbroker.registry.records import Key, Record, Version
+from pykbroker.schemas.base import Schema
+
+K = TypeVar("K")
+Place = tuple[str, int]  # a subject and a version
+Places = dict[Place, None]  # an ordered set
+
+
+class Registered(NamedTuple):
+    """A parsed schema, and one of the versions that have it."""
+
+    id: int
+    guid: str
+    subject: str
+    version: int
+    schema: Schema
+
+
+class _Subject:
+    """`numbers` is sorted. `spellings` has the versions by canonical (False) or normalized (True) content."""
+
+    __slots__ = ("numbers", "spellings", "unindexed", "versions")
+
+    def __init__(self) -> None:
+        self.versions: dict[int, Version] = {}
+        self.numbers: list[int] = []
+        self.spellings: dict[bool, dict[Content, list[int]]] = {}
+        self.unindexed: dict[bool, list[int]] = {}
+
+
+class State:
+    """`configs` and `modes` are by subject, or by `:.context:`. None is the default context."""
+
+    def __init__(self) -> None:
+        self.configs: dict[str | None, Json] = {}
+        self.modes: dict[str | None, str] = {}
+        self.contexts: set[str] = set()  # except the default one
+        self.max_ids: dict[str, int] = {}  # by context
+        self.parser = Parser(lambda subject, number: self.find(subject, number, deleted=True))
+        self._subjects: dict[str, _Subject] = {}
+        self._by_id: dict[tuple[str, int], Places] = {}
+        self._by_content: dict[tuple[str, Content], Places] = {}
+        self._by_guid: dict[str, Places] = {}
+        self._referrers: dict[Place, Places] = {}
+        self._other_spellings: dict[Key, set[bytes]] = {}
+
+    def replay(self, key_bytes: bytes, value_bytes: bytes | None, timestamp: int) -> None:
+        """Applies a record. Raises ValueError, and changes nothing, if the record is invalid."""
+        if (key := records.read_key(key_bytes)) is None:
+            return
+        value = records.read_value(value_bytes)
+        if key.kind == records.SCHEMA:
+            self._replay_schema(key, None if value is None else records.read_version(key, value, timestamp))
+        elif key.kind == records.CONTEXT:
+            (self.contexts.discard if value is None else self.contexts.add)(key.name or subjects.DEFAULT_CONTEXT)
+        elif value is None:
+            if key.kind in (records.CONFIG, records.MODE):
+                (self.configs if key.kind == records.CONFIG else self.modes).pop(key.name, None)
+        else:
+            self._replay_subject(key, value)
+        if value is not None and key_bytes != key.encode():
+            self._other_spellings.setdefault(key, set()).add(key_bytes)
+
+    def tombstones(self, key: Key) -> list[Record]:
+        """Returns a tombstone for each spelling of the key. Otherwise compaction would bring an old value back."""
+        return [Record(data, None) for data in (*sorted(self._other_spellings.get(key, ())), key.encode())]
+
+    def _replay_subject(self, key: Key, value: Json) -> None:
+        if key.kind == records.CONFIG:
+            self.configs[key.name] = _read_config(value)
+        elif key.kind == records.MODE:
+            if not isinstance(value.get("mode"), str):
+                raise ValueError("the value has no mode")
+            self.modes[key.name] = value["mode"]
+        elif key.kind == records.DELETE_SUBJECT:
+            if not is_number(value.get("version"), 0):
+                raise ValueError("the value has no version")
+            for version in self.versions(key.name or ""):
+                if version.version <= value["version"]:
+                    self._subjects[version.subject].versions[version.version] = version._replace(is_deleted=True)
+        else:
+            for version in self.versions_in_scope(key.name):
+                if version.is_deleted:
+                    self._remove(version)
+
+    def _replay_schema(self, key: Key, new: Version | None) -> None:
+        old = self.find(key.name or "", key.version, deleted=True)
+        if new is not None and old is not None and (old.id, old.content) == (new.id, new.content):
+            self._subjects[new.subject].versions[new.version] = new
+            return
+        if new is not None:
+            holder = next(self.holders(new.context, new.id), None)
+            if holder is not None and holder.content.text != new.content.text:
+                raise ValueError(f"the id {new.id} belongs to another schema")
+        if old is not None:
+            self._remove(old)
+        if new is not None:
+            self._add(new)
+
+    def _add(self, version: Version) -> None:
+        if (subject := self._subjects.get(version.subject)) is None:
+            subject = self._subjects[version.subject] = _Subject()
+        subject.versions[version.version] = version
+        insort(subject.numbers, version.version)
+        for waiting in subject.unindexed.values():
+            waiting.append(version.version)
+        context, place = version.context, (version.subject, version.version)
+        self.max_ids[context] = max(self.max_ids.get(context, 0), version.id)
+        if context != subjects.DEFAULT_CONTEXT:
+            self.contexts.add(context)
+        self._by_id.setdefault((context, version.id), {})[place] = None
+        self._by_content.setdefault((context, version.content), {})[place] = None
+        self._by_guid.setdefault(version.content.guid(), {})[place] = None
+        for _, name, number in version.content.references:
+            self._referrers.setdefault((subjects.within(context, name), number), {})[place] = None
+
+    def _remove(self, version: Version) -> None:
+        subject = self._subjects[version.subject]
+        del subject.versions[version.version], subject.numbers[bisect_left(subject.numbers, version.version)]
+        subject.spellings, subject.unindexed = {}, {}
+        if not subject.versions:
+            del self._subjects[version.subject]
+        context, place = version.context, (version.subject, version.version)
+        _unindex(self._by_id, (context, version.id), place)
+        _unindex(self._by_content, (context, version.content), place)
+        _unindex(self._by_guid, version.content.guid(), place)
+        for _, name, number in version.content.references:
+            _unindex(self._referrers, (subjects.within(context, name), number), place)
+        self.parser.forget()
+
+    def subject_names(self) -> list[str]:
+        """Returns all subjects in order, including softly deleted ones."""
+        return sorted(self._subjects)
+
+    def newest_first(self, subject: str, *, deleted: bool = False) -> Iterator[Version]:
+        if (own := self._subjects.get(subject)) is not None:
+            yield from (v for n in reversed(own.numbers) if not (v := own.versions[n]).is_deleted or deleted)
+
+    def versions(self, subject: str, *, deleted: bool = False) -> list[Version]:
+        return list(self.newest_first(subject, deleted=deleted))[::-1]
+
+    def versions_in_scope(self, scope: str | None) -> list[Version]:
+        """Returns all versions of a subject or a context, including softly deleted ones."""
+        is_subject = scope is not None and subjects.split(scope)[1]
+        names = [scope or ""] if is_subject else [name for name in self._subjects if subjects.is_in_scope(name, scope)]
+        return [version for name in names for version in self.versions(name, deleted=True)]
+
+    def latest(self, subject: str, *, deleted: bool = False) -> Version | None:
+        return next(self.newest_first(subject, deleted=deleted), None)
+
+    def find(self, subject: str, number: int, *, deleted: bool = False) -> Version | None:
+        """Returns a version. LATEST is a softly deleted one only if the subject has no other."""
+        if number == LATEST:
+            return self.latest(subject) or self.latest(subject, deleted=deleted)
+        own = self._subjects.get(subject)
+        version = None if own is None else own.versions.get(number)
+        return version if version is not None and (deleted or not version.is_deleted) else None
+
+    def in_any_context(self, subject: str) -> Iterator[str]:
+        """Yields `subject`, and then, if it names no context, the subjects of that name in other contexts."""
+        yield subject
+        if subjects.context_of(subject) == subjects.DEFAULT_CONTEXT:
+            names = (subjects.join(context, subject) for context in sorted(self.contexts))
+            yield from (name for name in names if name in self._subjects)
+
+    def holders(self, context: str, schema_id: int) -> Iterator[Version]:
+        """Yields the versions that have the id, including softly deleted ones."""
+        return self._at(self._by_id.get((context, schema_id), {}))
+
+    def with_content(self, context: str, content: Content) -> Iterator[Version]:
+        return self._at(self._by_content.get((context, content), {}))
+
+    def referrers(self, version: Version) -> Iterator[Version]:
+        return self._at(self._referrers.get((version.subject, version.version), {}))
+
+    def _at(self, places: Places) -> Iterator[Version]:
+        return (self._subjects[subject].versions[number] for subject, number in places)
+
+    def equivalents(self, subject: str, content: Content, *, normalized: bool = False) -> list[Version]:
+        """Returns the subject's versions whose canonical or normalized form is `content`, the newest first.
+
+        Other registries store other spellings, so the first call for a subject parses its versions.
+        """
+        if (own := self._subjects.get(subject)) is None:
+            return []
+        if normalized not in own.spellings:
+            own.spellings[normalized], own.unindexed[normalized] = {}, list(own.numbers)
+        index, waiting = own.spellings[normalized], own.unindexed[normalized]
+        while waiting:
+            version = own.versions[waiting[-1]]
+            for spelling in {version.content, self._respelled(version, normalized=normalized)}:
+                index.setdefault(spelling, []).append(version.version)
+            waiting.pop()
+        return [own.versions[number] for number in sorted(index.get(content, ()), reverse=True)]
+
+    def _respelled(self, version: Version, *, normalized: bool) -> Content:
+        try:
+            schema = self.parser.stored(version)
+        except RegistryError:  # a schema that does not parse can only be found by its stored text
+            return version.content
+        return respelled(version.content, schema, normalized=normalized)
+
+    def version_at(self, subject: str, number: int, *, deleted: bool = False) -> Version:
+        """Returns a version of the subject, or of its namesake in another context. Raises RegistryError."""
+        for name in self.in_any_context(subject):
+            if version := self.find(name, number, deleted=deleted):
+                return version
+        raise version_not_found(number) if self.latest(subject, deleted=deleted) else subject_not_found(subject)
+
+    def version_with_id(self, schema_id: int, subject: str | None = None) -> Version:
+        """Returns a version with the id. One of `subject` is preferred, then its context. Raises RegistryError."""
+        context, name = subjects.split(subject or "")
+        contexts = [context]
+        for candidate in self.in_any_context(subjects.join(context, name)) if name else ():
+            own = subjects.context_of(candidate)
+            holder = next(self.holders(own, schema_id), None)
+            if holder is not None and holder.subject != candidate:
+                versions = self.newest_first(candidate, deleted=True)
+                holder = next((version for version in versions if version.id == schema_id), None)
+            if holder is not None:
+                return holder
+        if not subject and (context, schema_id) not in self._by_id:
+            contexts = sorted(self.contexts)
+        for own in contexts:
+            if holder := next(self.holders(own, schema_id), None):
+                return holder
+        raise RegistryError(Code.SCHEMA_NOT_FOUND, f"Schema {schema_id} not found")
+
+    def version_with_guid(self, guid: str) -> Version:
+        if version := next(self._at(self._by_guid.get(guid.lower(), {})), None):
+            return version
+        raise RegistryError(Code.SCHEMA_NOT_FOUND, f"Schema {guid[:100]} not found")
+
+    def by_id(self, schema_id: int, subject: str | None = None) -> Registered:
+        """Returns the parsed schema, as by_guid() and by_subject() do. All three raise RegistryError."""
+        return self._registered(self.version_with_id(schema_id, subject))
+
+    def by_guid(self, guid: str) -> Registered:
+        return self._registered(self.version_with_guid(guid))
+
+    def by_subject(self, subject: str, version: int = LATEST) -> Registered:
+        return self._registered(self.version_at(subjects.within(subjects.DEFAULT_CONTEXT, subject), version))
+
+    def _registered(self, version: Version) -> Registered:
+        schema = self.parser.stored(version)
+        return Registered(version.id, version.content.guid(), version.subject, version.version, schema)
+
+
+def respelled(content: Content, schema: Schema, *, normalized: bool) -> Content:
+    """Returns `content` in canonical or normalized form. `schema` is its parsed text."""
+    if not normalized:
+        return content._replace(text=schema.text)
+    return content._replace(text=schema.normalized(), references=tuple(sorted(set(content.references))))
+
+
+def _unindex(index: dict[K, Places], key: K, place: Place) -> None:
+    places = index.get(key, {})
+    places.pop(place, None)
+    if not places:
+        index.pop(key, None)
+
+
+def _read_config(value: Json) -> Json:
+    config: Json = {}
+    for name, member in value.items():
+        if member is None or name in ("subject", "offset", "ts"):
+            continue
+        if name.endswith(("Metadata", "RuleSet")):
+            config[name] = (read_metadata if name.endswith("Metadata") else read_rule_set)(member)
+        elif isinstance(member, (str, bool)):
+            config[name] = member
+    return config

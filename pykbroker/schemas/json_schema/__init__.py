@@ -10,6 +10,7 @@ validate   checks a value against a schema
 cells      converts the cells of a CSV row to the types of their properties
 shapes     a subschema as Confluent's comparison sees it
 compare    Confluent's compatibility rules
+limits     those of the rules that are for keywords without subschemas
 reasons    the sentences for each incompatibility
 hazards    changes that are compatible but change the meaning of data
 

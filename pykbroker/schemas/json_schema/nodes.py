@@ -11,6 +11,7 @@ from pykbroker.schemas.base import SchemaError
 from pykbroker.schemas.json_schema.document import DEFAULT_DRAFT, Document
 from pykbroker.schemas.json_schema.patterns import Pattern
 from pykbroker.schemas.json_schema.values import exact, is_integer, is_number, show
+from pykbroker.schemas.json_schema.work import Budget
 
 MAX_SUBSCHEMAS: Final = 200_000  # of a schema and its references together
 TYPES: Final = ("null", "boolean", "integer", "number", "string", "array", "object")
@@ -38,6 +39,37 @@ class Node:
         """Returns the names in `type`, which are none if the keyword is missing."""
         names = self.facts.get("type", [])
         return [names] if isinstance(names, str) else list(names)
+
+    def for_property(self, name: str, budget: Budget) -> "list[Node]":
+        """Returns the subschemas that a property must fit. Raises TooComplex."""
+        budget.spend(1)
+        patterns = self.maps.get("patternProperties", {})
+        found = [child for source, child in patterns.items() if self.patterns[source].is_in(name, budget)]
+        if declared := self.maps.get("properties", {}).get(name):
+            return [declared, *found]
+        return found or ([self.child["additionalProperties"]] if "additionalProperties" in self.child else [])
+
+    def for_item(self, index: int) -> "Node | None":
+        """Returns the subschema that an array's item must fit."""
+        prefix = self.lists.get("prefixItems")
+        if prefix is None:
+            return self.child.get("items")
+        return prefix[index] if index < len(prefix) else self.child.get("additionalItems")
+
+
+def applicable(nodes: list[Node], budget: Budget) -> list[Node]:
+    """Returns the nodes, and all subschemas that can apply to the same value through references and combinations."""
+    found = list(dict.fromkeys(nodes))
+    seen = set(found)
+    for node in found:
+        parts = [part for keyword in ("$ref", "allOf", "anyOf", "oneOf") for part in node.lists.get(keyword, ())]
+        parts += [node.child[keyword] for keyword in ("then", "else") if keyword in node.child]
+        budget.spend(3 + len(parts))
+        for part in parts:
+            if part not in seen:
+                seen.add(part)
+                found.append(part)
+    return found
 
 
 def _is_names(value: Any) -> bool:

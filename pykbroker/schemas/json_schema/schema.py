@@ -1,13 +1,22 @@
 """JsonSchema: the Schema interface for JSON Schema."""
 
 from collections.abc import Mapping
-from typing import Any, Self
+from typing import Any, Final, Self
 
-from pykbroker.schemas.base import JSON, Incompatibility, Schema, SchemaError
+from pykbroker.schemas.base import JSON, DataError, Incompatibility, Schema, SchemaError
 from pykbroker.schemas.json_schema import values
+from pykbroker.schemas.json_schema.cells import convert_cells
+from pykbroker.schemas.json_schema.compare import compare
 from pykbroker.schemas.json_schema.document import Document
+from pykbroker.schemas.json_schema.hazards import find_hazards
 from pykbroker.schemas.json_schema.nodes import Node, link
+from pykbroker.schemas.json_schema.validate import Validator
+from pykbroker.schemas.json_schema.work import Budget, TooComplex
 from pykbroker.text.json_text import dumps
+
+# The budget for validating a value grows with the value's size, between these two limits.
+MIN_VALIDATION_STEPS: Final = 1_000_000
+MAX_VALIDATION_STEPS: Final = 20_000_000
 
 
 class JsonSchema(Schema):
@@ -41,10 +50,23 @@ class JsonSchema(Schema):
         return self.document.text(is_sorted=True)
 
     def incompatibilities(self, writer: Self, *, is_lenient: bool = False) -> list[Incompatibility]:
-        raise NotImplementedError
+        return compare(writer.root, self.root, is_lenient=is_lenient)
+
+    def hazards(self, previous: Self) -> list[str]:
+        return find_hazards(previous.root, self.root)
 
     def encode(self, value: Any, *, is_text: bool = False, message: str | None = None) -> bytes:
-        return dumps(values.Converter().convert(value))
+        value = values.convert(value)
+        data = dumps(value)
+        validator = Validator(Budget(min(MIN_VALIDATION_STEPS + 20 * len(data), MAX_VALIDATION_STEPS)))
+        try:
+            if is_text:
+                value = values.convert(convert_cells(value, self.root, validator))
+                data = dumps(value)
+            validator.check(self.root, value)
+        except TooComplex as error:
+            raise DataError(f"the value cannot be validated, because {error}. Simplify the schema.") from error
+        return data
 
     def decode(self, data: bytes, *, as_json: bool = False) -> Any:
         """Parses the JSON without validating it, so that a record which does not fit is still readable."""

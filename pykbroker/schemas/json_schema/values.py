@@ -6,7 +6,7 @@ import math
 import uuid
 from collections.abc import Hashable, Mapping
 from decimal import Decimal, InvalidOperation
-from typing import Any, Final
+from typing import Any, Final, cast
 
 from pykbroker.schemas.base import MAX_VALUE_DEPTH, MAX_VALUE_ITEMS, DataError
 from pykbroker.schemas.json_schema.work import Budget
@@ -18,6 +18,12 @@ _MAX_INTEGER: Final = 10**MAX_NUMBER_LENGTH
 _TOO_DEEP: Final = f"the value is nested more than {MAX_VALUE_DEPTH} levels deep"
 _TOO_MANY: Final = f"the value has more than {MAX_VALUE_ITEMS} fields and items"
 _TOO_LONG: Final = f"the number must be finite, and have at most {MAX_NUMBER_LENGTH} digits"
+_TYPE_NAMES: Final[dict[type, str]] = {
+    type(None): "null",
+    bool: "boolean",
+    list: "array",
+    **dict.fromkeys((int, float, Number), "number"),
+}
 
 Path = tuple[str | int, ...]
 
@@ -36,6 +42,11 @@ def show(value: Any) -> str:
         return f"[{', '.join(items)}{', ...' * (len(value) > 10)}]"
     text = dumps(value[:81] if isinstance(value, str) else value).decode()
     return text if len(text) <= 80 else f"{text[:77]}..."
+
+
+def type_name(value: Any) -> str:
+    """Returns the JSON type of a value. Integers are numbers."""
+    return _TYPE_NAMES.get(type(value)) or ("object" if isinstance(value, dict) else "string")
 
 
 def is_number(value: Any) -> bool:
@@ -68,7 +79,7 @@ def _scaled(number: float) -> tuple[int, int]:
 
 def identity(value: Any, budget: Budget) -> Hashable:
     """Returns a key that is equal for equal JSON values: 1 equals 1.0, but not true."""
-    budget.spend(1)
+    budget.spend(1 + len(value) // 1000 if isinstance(value, str) else 1)
     if isinstance(value, list):
         return tuple([identity(item, budget) for item in value])
     if isinstance(value, dict):
@@ -78,7 +89,7 @@ def identity(value: Any, budget: Budget) -> Hashable:
         digits, exponent = _scaled(value)
         budget.spend(3 + digits.bit_length() // 30)
         return b"%d %d %d" % (exact(value) < 0, digits, exponent) if digits else b"0"
-    return value  # type: ignore[no-any-return]
+    return cast("Hashable", value)
 
 
 def parse(data: bytes) -> Any:
@@ -121,14 +132,16 @@ def _is_in_range(number: Number) -> bool:
         return False
 
 
-class Converter:
-    """Converts one value from Python's types to those of JSON."""
+def convert(value: Any) -> Any:
+    """Returns a copy of a Python value that has only the types of JSON, and is within the limits. Raises DataError."""
+    return _Converter().convert(value)
 
+
+class _Converter:
     def __init__(self) -> None:
         self.items = -1
 
     def convert(self, value: Any, path: Path = ()) -> Any:
-        """Returns a copy of the value. Raises DataError."""
         self.items += 1
         if self.items > MAX_VALUE_ITEMS:
             raise DataError(_TOO_MANY)

@@ -7,9 +7,12 @@ Records
   batches       encodes new records as batches
 
 Keys and values
-  framing       Confluent's framing: the schema id before the data
-  avro          decodes Avro to JSON text, with bounded time and memory
-  json_bytes    bytes as JSON: text, or {"base64": ...}
+  framing         Confluent's framing: the schema id or GUID before the data, or in a header
+  decoding        the decoder and the encoder: by a schema, or as plain JSON
+  avro_container  reads Avro container files
+  schema_cache    parses the schemas of any registry with their references, and caches them
+  field_filter    selects records by their fields: customer.id = 7
+  json_bytes      bytes as JSON: text, or {"base64": ...}
 
 Files
   saved_topic   the format of save and load

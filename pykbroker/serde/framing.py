@@ -1,8 +1,67 @@
-"""Confluent's framing of a key or value: a zero byte, a schema id of four bytes, then the data."""
+"""Confluent's framing, which names the schema of a key or value.
+
+A zero byte is followed by a schema id of four bytes, and a one by a GUID of sixteen. These bytes precede the data, or
+are in a header. Protobuf's message indexes follow them in both places.
+"""
+
+from collections.abc import Sequence
+from typing import NamedTuple
 
 FRAME_BYTES = 5
+_GUID_FRAME_BYTES = 17
+KEY_HEADER, VALUE_HEADER = "__key_schema_id", "__value_schema_id"
+AVRO_CONTAINER = b"Obj\x01"
+
+SchemaKey = int | str  # an id, or a GUID in its usual spelling
+Headers = Sequence[tuple[str | bytes, bytes | None]]
+
+
+class Frame(NamedTuple):
+    """`payload` is the input of Schema.decode(), so for Protobuf it starts with the message indexes."""
+
+    key: SchemaKey
+    payload: bytes
+    is_in_header: bool = False
 
 
 def schema_id(data: bytes) -> int | None:
     """Returns the schema id, or None if `data` is not framed. Other binary data can look framed by chance."""
     return int.from_bytes(data[1:FRAME_BYTES]) if len(data) >= FRAME_BYTES and data[0] == 0 else None
+
+
+def frame_of(data: bytes | None, headers: Headers = (), *, is_key: bool = False) -> Frame | None:
+    """Returns the frame of a key or value, or None. As in Java's client, the last header overrides the prefix."""
+    if data is None:
+        return None
+    name = KEY_HEADER if is_key else VALUE_HEADER
+    for header, content in reversed(headers):
+        if header in (name, name.encode()) and content and (frame := _split(content)):
+            return Frame(frame.key, frame.payload + data, is_in_header=True)
+    return _split(data)
+
+
+def schema_keys(key: bytes | None, value: bytes | None, headers: Headers) -> set[SchemaKey]:
+    """Returns the ids and GUIDs that the decoder needs for a record."""
+    frames = frame_of(key, headers, is_key=True), frame_of(value, headers)
+    return {frame.key for frame in frames if frame}
+
+
+def framed(number: int, payload: bytes) -> bytes:
+    """Puts the schema id before the result of Schema.encode()."""
+    return b"\0" + number.to_bytes(FRAME_BYTES - 1) + payload
+
+
+def without_schema_header(headers: Headers, *, is_key: bool = False) -> list[tuple[str | bytes, bytes | None]]:
+    """Removes the header that names a schema, which would override the prefix of newly encoded data."""
+    name = KEY_HEADER if is_key else VALUE_HEADER
+    return [header for header in headers if header[0] not in (name, name.encode())]
+
+
+def _split(data: bytes) -> Frame | None:
+    if (number := schema_id(data)) is not None:
+        return Frame(number, data[FRAME_BYTES:])
+    if len(data) >= _GUID_FRAME_BYTES and data[0] == 1:
+        digits = data[1:_GUID_FRAME_BYTES].hex()
+        guid = "-".join((digits[:8], digits[8:12], digits[12:16], digits[16:20], digits[20:]))
+        return Frame(guid, data[_GUID_FRAME_BYTES:])
+    return None

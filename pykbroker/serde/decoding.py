@@ -1,0 +1,133 @@
+"""The decoder and the encoder of keys and values, for all front ends. One value can take a second: use a thread."""
+
+import json
+from collections.abc import Callable
+from typing import Any, NamedTuple
+
+from pykbroker.schemas.base import AVRO, JSON, PROTOBUF, DataError, Schema, SchemaError
+from pykbroker.schemas.formats import schema_class
+from pykbroker.serde.avro_container import read_container
+from pykbroker.serde.framing import AVRO_CONTAINER, Frame, Headers, SchemaKey, frame_of, framed
+from pykbroker.text import json_text
+
+# The formats of data without a schema. The others are AVRO, JSON and PROTOBUF.
+NULL, PLAIN_JSON, TEXT, BINARY = "null", "json", "text", "binary"
+_NAMES = {AVRO: "Avro", JSON: "JSON with a schema", PROTOBUF: "Protobuf"}
+_MAX_PROBLEM_LENGTH = 400
+
+Lookup = Callable[[SchemaKey], Schema]  # raises ValueError or LookupError
+
+
+class Decoded(NamedTuple):
+    """A decoded key or value. For TEXT `value` is a string, and for BINARY it is the unchanged bytes.
+
+    `key` is the id or GUID that the data names. `problem` is a sentence that says why a schema could not be applied;
+    the format is then BINARY.
+    """
+
+    value: Any
+    format: str
+    key: SchemaKey | None = None
+    problem: str | None = None
+
+    @property
+    def has_schema(self) -> bool:
+        return self.format in _NAMES
+
+    def as_text(self) -> str:
+        """Returns a value that was decoded with `as_json` as JSON text without spaces. It must not be BINARY."""
+        return json_text.dumps(self.value).decode()
+
+
+def decode(
+    data: bytes | None,
+    headers: Headers,
+    lookup: Lookup,
+    *,
+    is_key: bool = False,
+    as_json: bool = True,
+    given: Schema | None = None,
+) -> Decoded:
+    """Decodes a key or value. Bad data and unknown schemas give a `problem`, and raise nothing.
+
+    It tries the schema that the data contains or names, and then `given`. Without any, the data is JSON, text or
+    binary. For `as_json`, see Schema.decode().
+    """
+    if data is None:
+        return Decoded(None, NULL)
+    frame = frame_of(data, headers, is_key=is_key)
+    result = None
+    if frame is not None:
+        result = _by_frame(data, frame, lookup, as_json)
+    elif data.startswith(AVRO_CONTAINER):
+        result = _attempt(data, AVRO, lambda: read_container(data, as_json=as_json))
+    if given is not None and (result is None or result.problem):
+        result = _attempt(data, given.TYPE, lambda: given.decode(data, as_json=as_json))
+        if result.problem and frame is not None:
+            result = _attempt(data, given.TYPE, lambda: given.decode(frame.payload, as_json=as_json))
+    return result or _plain(data, as_json)
+
+
+def encode(value: Any, number: int, schema: Schema, *, is_text: bool = False, message: str | None = None) -> bytes:
+    """Returns the value with the schema id `number` as its prefix. Raises DataError. See Schema.encode()."""
+    return framed(number, schema.encode(value, is_text=is_text, message=message))
+
+
+def parse_json(data: bytes) -> Any:
+    """Parses the input of encode(), keeping every digit of its numbers. Raises DataError."""
+    try:
+        return json_text.loads(data)
+    except RecursionError:
+        raise DataError("the JSON is nested too deeply") from None
+    except ValueError as error:
+        raise DataError(f"the value is not JSON: {error}") from None
+
+
+def parse_given(text: str) -> Schema:
+    """Parses an Avro schema that a user has pasted, or a registry's response with one. Raises SchemaError."""
+    text = text.lstrip("\ufeff").strip()
+    try:
+        document = json.loads(text)
+    except (ValueError, RecursionError) as error:
+        raise SchemaError(f"the schema is not JSON: {error}") from None
+    if isinstance(document, dict) and "type" not in document and isinstance(document.get("schema"), str):
+        text = document["schema"]
+    try:
+        return schema_class(AVRO).parse(text, {}, is_new=False)
+    except SchemaError as error:
+        raise SchemaError(f"this is not an Avro schema: {error}") from None
+
+
+def _by_frame(data: bytes, frame: Frame, lookup: Lookup, as_json: bool) -> Decoded | None:
+    try:
+        schema = lookup(frame.key)
+    except (LookupError, ValueError) as error:
+        if isinstance(frame.key, str) and not frame.is_in_header:
+            return None  # much binary data starts with a one
+        name = f"the {'GUID' if isinstance(frame.key, str) else 'id'} {frame.key}"
+        return Decoded(data, BINARY, frame.key, _sentence(f"The schema with {name} is not available", error))
+    return _attempt(data, schema.TYPE, lambda: schema.decode(frame.payload, as_json=as_json))._replace(key=frame.key)
+
+
+def _attempt(data: bytes, schema_type: str, read: Callable[[], Any]) -> Decoded:
+    try:
+        return Decoded(read(), schema_type)
+    except (DataError, SchemaError) as error:
+        return Decoded(data, BINARY, problem=_sentence(f"The bytes cannot be read as {_NAMES[schema_type]}", error))
+
+
+def _sentence(start: str, error: Exception) -> str:
+    return f"{start}: {str(error)[:_MAX_PROBLEM_LENGTH].rstrip('.')}."
+
+
+def _plain(data: bytes, as_json: bool) -> Decoded:
+    try:
+        text = data.decode()
+    except UnicodeDecodeError:
+        return Decoded(data, BINARY)
+    if "\0" in text:  # a JSON parser would take it for UTF-16
+        return Decoded(text, TEXT)
+    try:
+        return Decoded(json_text.loads(data) if as_json else json.loads(data), PLAIN_JSON)
+    except (ValueError, RecursionError):
+        return Decoded(text, TEXT)

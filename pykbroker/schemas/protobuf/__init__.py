@@ -14,6 +14,7 @@ well_known         the files that need no registration; well_known_texts has the
 compatibility      Confluent's rules
 hazards            compatible changes that lose or distort data
 wire               the binary encoding
+catalog            message indexes, and the declarations that a value can use
 encoder, decoder   values <-> bytes
 scalars            scalar values and their JSON forms
 special_types      Timestamp, Struct and the other messages that have a form of their own

@@ -37,7 +37,8 @@ class Comparison:
     def _compare(self) -> None:
         reader, writer = self._reader, self._writer
         if reader.full_name != writer.full_name:
-            problem = f"The package is {reader.full_name or 'missing'} in {{reader}}, but {writer.full_name or 'missing'} in {{writer}}."
+            new, old = reader.full_name or "missing", writer.full_name or "missing"
+            problem = f"The package is {new} in {{reader}}, but {old} in {{writer}}."
             self._report(
                 "PACKAGE_CHANGED", "", problem, "Keep the package, or register the schema under a new subject."
             )
@@ -113,7 +114,10 @@ class Comparison:
             removed = [field for field in oneof.fields if field.number not in reader.by_number]
             if oneof.name in names or len(removed) < len(oneof.fields):  # a oneof can be removed as a whole
                 for old in removed:
-                    problem = f"The field {_name(writer, old)} of the oneof {oneof.name} in {{writer}} is missing in {{reader}}."
+                    problem = (
+                        f"The field {_name(writer, old)} of the oneof {oneof.name} in {{writer}} "
+                        "is missing in {reader}."
+                    )
                     self._report(
                         "ONEOF_FIELD_REMOVED", _path(writer, old), problem, "Keep it, and mark it [deprecated = true]."
                     )
@@ -125,6 +129,7 @@ class Comparison:
             self._report(code, path, problem, remedy)
 
     def _compare_types(self, pair: Pair, new: Field, old: Field, path: str, name: str) -> Iterator[tuple[str, str]]:
+        is_in_map = pair[0].by_number.get(new.number) is not new
         if _kind(new) != _kind(old):
             yield "FIELD_KIND_CHANGED", _NEW_NUMBER
         elif new.entry and old.entry:
@@ -141,18 +146,26 @@ class Comparison:
                 self._enqueue(targets, pair)
             elif not is_local and new.target is not old.target:
                 self._enqueue(targets, pair)
-                problem = f"The field {name} has the imported type {new.target.full_name}, whose version in {{reader}} cannot read the one in {{writer}}."
+                problem = (
+                    f"The field {name} has the imported type {new.target.full_name}, "
+                    "whose version in {reader} cannot read the one in {writer}."
+                )
                 remedy = "Refer to a compatible version of the imported file."
                 self._imported_fields.append(
                     (targets, Incompatibility("FIELD_NAMED_TYPE_CHANGED", f"#/{path}", problem, remedy))
                 )
         else:
             family = _FAMILY_OF[wire.scalar_type(old)]
-            if wire.scalar_type(new) not in family:
+            if not is_same_family(new, old):
                 yield "FIELD_SCALAR_KIND_CHANGED", _NEW_NUMBER
-            # Confluent compares labels only if both are written. The fields of a map entry have none that counts.
-            elif new.label and old.label and new.label != old.label and "string" not in family:
+            # Confluent compares labels only if both are written.
+            elif not is_in_map and new.label and old.label and new.label != old.label and "string" not in family:
                 yield "FIELD_NUMERIC_LABEL_CHANGED", "Keep the label, or add a field with a new number."
+
+
+def is_same_family(new: Field, old: Field) -> bool:
+    """Returns whether two scalar or enum fields share an encoding."""
+    return wire.scalar_type(new) in _FAMILY_OF[wire.scalar_type(old)]
 
 
 def _kind(field: Field) -> str:

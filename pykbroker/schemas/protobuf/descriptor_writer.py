@@ -51,7 +51,7 @@ class _Writer:
     def write(self) -> bytes:
         file = self._file
         # A runtime cannot load a file whose import is missing, and no type of such an import is in use.
-        kinds = {path: kind for path, kind in sorted(file.imports, key=lambda entry: entry.kind == "public")}
+        kinds = dict(sorted(file.imports, key=lambda entry: entry.kind == "public"))
         paths = [path for path in file.dependencies if kinds[path] != "option"]
         services = (
             _one(1, service.name) + _many(2, map(self._method, service.methods)) + _one(3, self._options[service])

@@ -8,6 +8,8 @@ from typing import Final
 
 from pykbroker.schemas.protobuf.tree import SourceError
 
+FLOAT_OVERFLOW: Final = float(2**128 - 2**103)  # the first number that a 32-bit float rounds to infinity
+
 _LETTERS: Final = dict(zip("abfnrtv\\'\"", "\a\b\f\n\r\t\v\\'\"", strict=True))
 _ESCAPES: Final = {
     **{code: f"\\{code:03o}" for code in range(32)},
@@ -97,6 +99,6 @@ def shorten_float(value: float) -> float:
         exact = struct.pack("<f", value)
         for digits in range(6, 10):
             candidate = float(f"{value:.{digits}g}")
-            if abs(candidate) < 3.40282356e38 and struct.pack("<f", candidate) == exact:
+            if abs(candidate) < FLOAT_OVERFLOW and struct.pack("<f", candidate) == exact:
                 return candidate
     return value

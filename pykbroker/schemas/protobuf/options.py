@@ -30,7 +30,6 @@ _BOOLEANS: Final = {
     "f": False,
     "0": False,
 }
-_MAX_FLOAT: Final = 3.40282356e38  # larger numbers round to infinity
 
 
 def _options_message(node: Node) -> Message:
@@ -104,7 +103,11 @@ def scalar(field: Field, constant: Value) -> Any:
         integer = literals.to_integer(constant.text)
         return integer if integer is not None and integer in wire.INTEGER_RANGES[type_name] else None
     real = literals.to_real(constant.text)
-    return math.copysign(math.inf, real) if real and type_name == "float" and abs(real) > _MAX_FLOAT else real
+    return (
+        math.copysign(math.inf, real)
+        if real and type_name == "float" and abs(real) >= literals.FLOAT_OVERFLOW
+        else real
+    )
 
 
 def encode(file: File, node: Node, scope: str) -> tuple[bytes, list[str]]:

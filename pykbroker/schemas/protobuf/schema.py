@@ -19,13 +19,18 @@ from pykbroker.schemas.protobuf import (
     checks,
     descriptor_reader,
     descriptor_writer,
+    hazards,
     linker,
     options,
     parser,
+    special_types,
     well_known,
     wire,
 )
+from pykbroker.schemas.protobuf.catalog import Catalog
 from pykbroker.schemas.protobuf.compatibility import Comparison
+from pykbroker.schemas.protobuf.decoder import Decoder
+from pykbroker.schemas.protobuf.encoder import Encoder
 from pykbroker.schemas.protobuf.printer import MAX_PRINTED_LENGTH, print_file
 from pykbroker.schemas.protobuf.tree import File, SourceError
 
@@ -42,6 +47,7 @@ class ProtobufSchema(Schema):
         self.file = file
         self.reference_depth = reference_depth
         self.text = print_file(file)
+        self._catalog = Catalog(file)
 
     @classmethod
     def parse(cls, text: str, references: Mapping[str, Schema], *, is_new: bool = True) -> Self:
@@ -79,7 +85,7 @@ class ProtobufSchema(Schema):
 
     def names(self) -> list[str]:
         """Returns the full names of the messages, each before its nested ones."""
-        return [message.full_name for message in self.file.walk() if not message.is_entry]
+        return [message.full_name for message in self._catalog.root.walk() if not message.is_entry]
 
     def normalized(self) -> str:
         """Returns the text with full type names and sorted fields. A text and its descriptor have the same one."""
@@ -96,11 +102,24 @@ class ProtobufSchema(Schema):
         """Returns why this schema cannot read data of `writer`. The policy makes no difference for Protobuf."""
         return Comparison(self.file, writer.file).problems
 
+    def hazards(self, previous: Self) -> list[str]:
+        """Returns a sentence for each compatible change that loses or distorts data, such as a renumbered field."""
+        return hazards.find(self.file, previous.file)
+
     def encode(self, value: Any, *, is_text: bool = False, message: str | None = None) -> bytes:
-        raise DataError("Protobuf values cannot be encoded yet")
+        """Returns the message indexes and the message. `message` is a full or short name (default: the first)."""
+        selected, indexes = self._catalog.select(message)
+        return indexes + Encoder(self._catalog, is_text=is_text).message(selected, value)
 
     def decode(self, data: bytes, *, as_json: bool = False) -> Any:
-        raise DataError("Protobuf values cannot be decoded yet")
+        """Decodes the message that the indexes select. An unknown field has its number as its key."""
+        message, payload = self._catalog.read_indexes(memoryview(data))
+        value = Decoder(self._catalog).message(message, [payload])
+        return special_types.to_json(value) if as_json else value
+
+    def message_name(self, data: bytes) -> str:
+        """Returns the full name of the message in `data`, which encode() needs to write the same one again."""
+        return self._catalog.read_indexes(memoryview(data))[0].full_name
 
 
 def _read(text: str, max_length: int) -> File:

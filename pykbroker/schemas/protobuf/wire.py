@@ -4,7 +4,7 @@ import struct
 from collections.abc import Iterator
 from typing import Any, Final
 
-from pykbroker.schemas.base import MAX_VALUE_ITEMS, DataError
+from pykbroker.schemas.base import MAX_VALUE_DEPTH, MAX_VALUE_ITEMS, DataError
 from pykbroker.schemas.protobuf.literals import shorten_float
 from pykbroker.schemas.protobuf.tree import MAX_FIELD_NUMBER, Enum, Field
 
@@ -14,6 +14,8 @@ LENGTH: Final = 2
 GROUP: Final = 3
 GROUP_END: Final = 4
 FIXED32: Final = 5
+
+ZEROS: Final = {VARINT: 0, FIXED64: bytes(8), LENGTH: b"", FIXED32: bytes(4)}  # the payloads of zero values
 
 _MASK: Final = 2**64 - 1
 _FIXED: Final = {
@@ -46,6 +48,25 @@ class Budget:
         self._left -= count
         if self._left < 0:
             raise DataError(f"the value has more than {MAX_VALUE_ITEMS:,} fields and items")
+
+
+def check_depth(depth: int) -> None:
+    """Raises DataError if a message at this level is nested too deeply."""
+    if depth > MAX_VALUE_DEPTH:
+        raise DataError(f"the value is nested more than {MAX_VALUE_DEPTH} levels deep")
+
+
+def within(step: str, error: DataError) -> DataError:
+    """Returns `error` with `step` at the start of its path."""
+    separator = "." if step and error.path and not error.path.startswith("[") else ""
+    return DataError(error.problem, step + separator + error.path)
+
+
+def key_step(key: object) -> str:
+    """Returns the part of a path that selects a key of a map."""
+    if isinstance(key, str | bytes):
+        return f"[{key[:100]!r}]"
+    return f"[{key}]" if isinstance(key, int) and key.bit_length() < 200 else "[?]"
 
 
 def scalar_type(field: Field) -> str:

@@ -1,0 +1,130 @@
+"""Decodes the bytes of a message into Python's types."""
+
+from typing import Any, Final
+
+from pykbroker.schemas.base import DataError
+from pykbroker.schemas.protobuf import special_types, wire
+from pykbroker.schemas.protobuf.catalog import Catalog
+from pykbroker.schemas.protobuf.tree import Enum, Field, Message, Oneof
+
+_UNKNOWN_TYPES: Final = {wire.VARINT: "uint64", wire.FIXED32: "fixed32", wire.FIXED64: "fixed64"}
+
+
+class Decoder:
+    """Decodes one value. An absent field is left out if it has presence, and otherwise has its zero value."""
+
+    def __init__(self, catalog: Catalog) -> None:
+        self._catalog = catalog
+        self._budget = wire.Budget()
+        self._forms = special_types.Forms()
+
+    def message(self, message: Message, chunks: list[memoryview], depth: int = 1) -> Any:
+        """Decodes a message. Several `chunks` are merged, as Protobuf specifies. Raises DataError."""
+        wire.check_depth(depth)
+        payloads, unknown = self._split(message, chunks)
+        fields: dict[str, Any] = {}
+        self._budget.spend(1 + max(0, len(message.fields) - len(payloads)))
+        for field in [*message.fields, *(field for field in payloads if field.extendee)]:
+            items = payloads.get(field, [])
+            if field.has_presence and not items:
+                continue
+            try:
+                if field.entry:
+                    fields[field.key] = self._map(field.entry, items, depth)
+                elif field.is_repeated:
+                    fields[field.key] = self._list(field, items, depth)
+                else:
+                    fields[field.key] = self._single(field, items, depth)
+            except DataError as error:
+                raise wire.within(field.key, error) from None
+        if unknown:
+            return fields | {str(number): items[0] if len(items) == 1 else items for number, items in unknown.items()}
+        form = self._forms[message]
+        if form == "Any":
+            return self._any(fields, depth)
+        return special_types.simplify(form, fields) if form else fields
+
+    def _split(self, message: Message, chunks: list[memoryview]) -> tuple[dict[Field, list[Any]], dict[int, list[Any]]]:
+        """Returns the payloads of the known fields, and the values of the unknown ones."""
+        payloads: dict[Field, list[Any]] = {}
+        unknown: dict[int, list[Any]] = {}
+        chosen: dict[Oneof, Field] = {}
+        for chunk in chunks:
+            for number, kind, payload in wire.read_fields(chunk, self._budget):
+                field = message.by_number.get(number) or self._catalog.extensions.get((message.full_name, number))
+                try:
+                    items = wire.read_items(field, kind, payload, self._budget) if field else None
+                except DataError as error:
+                    raise wire.within(field.key if field else "", error) from None
+                if field is None or items is None:
+                    unknown.setdefault(number, []).append(_unknown(kind, payload))
+                    continue
+                if field.oneof and chosen.setdefault(field.oneof, field) is not field:
+                    del payloads[chosen[field.oneof]]  # the last field of a oneof wins
+                    chosen[field.oneof] = field
+                payloads.setdefault(field, []).extend(items)
+        return payloads, unknown
+
+    def _map(self, entry: Message, chunks: list[memoryview], depth: int) -> dict[Any, Any]:
+        members = {}
+        key_field, value_field = entry.by_number.values()
+        for chunk in chunks:
+            payloads, unknown = self._split(entry, [chunk])
+            if unknown.keys() & {1, 2}:
+                raise DataError("a key or a value of the map has another type than in the schema")
+            key = self._single(key_field, payloads.get(key_field, []), depth)
+            try:
+                members[key] = self._single(value_field, payloads.get(value_field, []), depth)
+            except DataError as error:
+                raise wire.within(wire.key_step(key), error) from None
+        return members
+
+    def _list(self, field: Field, payloads: list[Any], depth: int) -> list[Any]:
+        items: list[Any] = []
+        try:
+            for payload in payloads:
+                items.append(self._single(field, [payload], depth))
+        except DataError as error:
+            raise wire.within(f"[{len(items)}]", error) from None
+        return items
+
+    def _single(self, field: Field, payloads: list[Any], depth: int) -> Any:
+        target = field.target
+        if isinstance(target, Message):
+            return self.message(target, payloads, depth + 1)
+        if isinstance(target, Enum):
+            number = wire.unpack("int32", payloads[-1]) if payloads else target.values[0].number
+            is_null = number == 0 and target.full_name == "google.protobuf.NullValue"
+            return None if is_null else target.names.get(number, number)
+        value = wire.unpack(field.type_name, payloads[-1] if payloads else wire.ZEROS[wire.wire_type(field)])
+        return _text(value) if field.type_name == "string" else value
+
+    def _any(self, fields: dict[str, Any], depth: int) -> dict[str, Any]:
+        """Unpacks an Any. It keeps its two raw fields if its type is unknown or its content is broken."""
+        content = self._catalog.message_for_url(fields["type_url"])
+        if content is None:
+            return fields
+        try:
+            value = self.message(content, [memoryview(fields["value"])], depth + 1)
+        except DataError:
+            self._budget.spend(0)  # raises again if the whole value is too large
+            return fields
+        return {"@type": fields["type_url"], **({"value": value} if self._forms[content] else value)}
+
+
+def _text(data: bytes) -> str | bytes:
+    try:
+        return data.decode()
+    except UnicodeDecodeError:
+        return special_types.InvalidString(data)
+
+
+def _unknown(kind: int, payload: Any) -> dict[str, Any]:
+    """Returns an unknown field's value under the name of a type that encodes it again."""
+    if kind in _UNKNOWN_TYPES:
+        return {_UNKNOWN_TYPES[kind]: wire.unpack(_UNKNOWN_TYPES[kind], payload)}
+    data = bytes(payload)
+    if kind == wire.GROUP:
+        return {"group": data}
+    text = _text(data)
+    return {"string": text} if isinstance(text, str) and text.isprintable() else {"bytes": data}

@@ -1,0 +1,101 @@
+"""Converts what a user gives for a scalar field into a value of its type. Protobuf's JSON forms are accepted."""
+
+import base64
+import math
+import re
+from collections.abc import Mapping
+from decimal import Decimal
+from typing import Any, Final
+
+from pykbroker.schemas.base import DataError
+from pykbroker.schemas.protobuf import wire
+from pykbroker.schemas.protobuf.literals import FLOAT_OVERFLOW
+from pykbroker.schemas.protobuf.tree import Enum
+
+NUMBER: Final = re.compile(r"[-+]?(?:[0-9]{1,2000}(?:\.[0-9]{0,2000})?|\.[0-9]{1,2000})(?:[eE][-+]?[0-9]{1,4})?")
+MAX_EXACT_DOUBLE: Final = 2**53
+_BASE64: Final = re.compile(r"[A-Za-z0-9+/_-]*={0,2}")
+_TRUTH: Final = {"true": True, "false": False, "1": True, "0": False}
+
+
+def mismatch(expected: str, value: Any) -> DataError:
+    """Returns the error for a value that is not what the field needs."""
+    if isinstance(value, str | bytes):
+        shown = repr(value[:50])
+    elif value is None or isinstance(value, float) or (isinstance(value, int) and value.bit_length() < 200):
+        shown = repr(value)
+    else:
+        shown = f"a value of type {type(value).__name__}"
+    return DataError(f"expected {expected}, but got {shown}")
+
+
+def convert(type_name: str, value: Any, *, is_text: bool = False) -> Any:
+    """Returns `value` as a number, a bool or bytes. Raises DataError."""
+    if type_name == "string":
+        return _string(value)
+    if type_name == "bytes":
+        return _bytes(value)
+    if type_name != "bool":
+        return _integer(type_name, value) if type_name in wire.INTEGER_RANGES else _real(type_name, value)
+    truth = _TRUTH.get(value.strip().lower()) if is_text and isinstance(value, str) else value
+    if not isinstance(truth, bool):
+        raise mismatch("true or false", value)
+    return truth
+
+
+def enum_number(enum: Enum, value: Any) -> int:
+    """Returns the number for a name or a number. A number without a name is accepted, because decoding keeps it."""
+    if value is None and enum.full_name == "google.protobuf.NullValue":
+        return 0
+    if isinstance(value, str) and value in enum.numbers:
+        return enum.numbers[value]
+    if _number(value) is None:
+        names = ", ".join(value.name for value in enum.values[:10]) + (", ..." if len(enum.values) > 10 else "")
+        raise mismatch(f"a value of {enum.full_name} ({names})", value)
+    return _integer("int32", value)
+
+
+def _number(value: Any) -> int | float | Decimal | None:
+    if isinstance(value, str):
+        return Decimal(value) if NUMBER.fullmatch(value.strip()) else None
+    if isinstance(value, Decimal):
+        return value if value.is_finite() else None
+    return value if isinstance(value, int | float) and not isinstance(value, bool) else None
+
+
+def _integer(type_name: str, value: Any) -> int:
+    number, valid = _number(value), wire.INTEGER_RANGES[type_name]
+    if number is None or not valid.start <= number < valid.stop or number != int(number):
+        raise mismatch(f"an integer from {valid.start} to {valid.stop - 1} ({type_name})", value)
+    if isinstance(number, float) and abs(number) >= MAX_EXACT_DOUBLE:
+        raise mismatch("an integer or a string, because a float of this size is not exact", value)
+    return int(number)
+
+
+def _real(type_name: str, value: Any) -> float:
+    if value in ("NaN", "Infinity", "-Infinity") or (isinstance(value, float) and not math.isfinite(value)):
+        return float(value)
+    number = _number(value)
+    real = math.inf if number is None or not -(2**1024 - 2**970) < number < 2**1024 - 2**970 else float(number)
+    if abs(real) >= (FLOAT_OVERFLOW if type_name == "float" else math.inf):
+        raise mismatch(f"a number in the range of {type_name}", value)
+    return real
+
+
+def _string(value: Any) -> bytes:
+    if isinstance(value, Mapping) and list(value) == ["base64"]:  # how decoding shows a string that is not UTF-8
+        return _bytes(value["base64"])
+    if not isinstance(value, str):
+        raise mismatch("a string", value)
+    try:
+        return value.encode()
+    except UnicodeEncodeError:
+        raise mismatch("a string of valid Unicode", value) from None
+
+
+def _bytes(value: Any) -> bytes:
+    if isinstance(value, bytes | bytearray | memoryview):
+        return bytes(value)
+    if not isinstance(value, str) or not _BASE64.fullmatch(value) or len(value.rstrip("=")) % 4 == 1:
+        raise mismatch("bytes, or a string in base64", value)
+    return base64.urlsafe_b64decode(value.rstrip("=") + "==")

@@ -1,0 +1,181 @@
+"""The messages that have a form of their own, such as a datetime for Timestamp, and the JSON forms of all values."""
+
+import base64
+import math
+import re
+from collections.abc import Mapping
+from datetime import UTC, datetime, timedelta
+from decimal import Decimal
+from typing import Any, Final
+
+from pykbroker.schemas.base import DataError
+from pykbroker.schemas.protobuf import well_known
+from pykbroker.schemas.protobuf.scalars import MAX_EXACT_DOUBLE, NUMBER, mismatch
+from pykbroker.schemas.protobuf.tree import Message, camel_case
+
+MAX_DECIMAL_DIGITS: Final = 1000
+
+_WRAPPERS: Final = [
+    f"{name}Value" for name in ("Double", "Float", "Int64", "UInt64", "Int32", "UInt32", "Bool", "String", "Bytes")
+]
+_PATHS: Final = {
+    **{f"google.protobuf.{name}": "google/protobuf/wrappers.proto" for name in _WRAPPERS},
+    **{f"google.protobuf.{name}": "google/protobuf/struct.proto" for name in ("Struct", "Value", "ListValue")},
+    **{f"google.protobuf.{name}": f"google/protobuf/{name.lower()}.proto" for name in ("Any", "Duration", "Timestamp")},
+    "google.protobuf.FieldMask": "google/protobuf/field_mask.proto",
+    "confluent.type.Decimal": "confluent/type/decimal.proto",
+}
+_EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
+_TIMESTAMP_SECONDS: Final = range(-62_135_596_800, 253_402_300_800)  # the years 1 to 9999
+_MAX_DURATION_SECONDS: Final = 315_576_000_000
+_NANOS: Final = 10**9
+_TIMESTAMP: Final = re.compile(r"(\d{4}-\d\d-\d\d[Tt ]\d\d:\d\d:\d\d)(?:\.(\d{1,9}))?([Zz]|[-+]\d\d:\d\d)?", re.ASCII)
+_DURATION: Final = re.compile(r"(-?)(\d{1,12})(?:\.(\d{1,9}))?s", re.ASCII)
+_MASK_PATH: Final = re.compile(r"(?:[a-z0-9.]|_(?=[a-z]))+")
+
+
+class InvalidString(bytes):
+    """The bytes of a string field that are not UTF-8."""
+
+
+class Forms(dict[Message, str]):
+    """Maps a message to the name of its special form, or to an empty string."""
+
+    def __missing__(self, message: Message) -> str:
+        # A user's file can declare another message under a well-known name.
+        path = _PATHS.get(message.full_name)
+        is_special = path and _shape(message) == _shape(well_known.message(path, message.full_name))
+        return self.setdefault(message, message.name if is_special else "")
+
+
+def _shape(message: Message) -> list[tuple[object, ...]]:
+    return [
+        (number, field.name, field.describe_type(), field.is_repeated, field.has_presence)
+        for number, field in message.by_number.items()
+    ]
+
+
+def simplify(form: str, fields: dict[str, Any]) -> Any:
+    """Returns the special form of a message without unknown fields. Returns `fields` if the form cannot hold them."""
+    if form in _WRAPPERS or form in ("Struct", "ListValue", "Value"):
+        return next(iter(fields.values()), None)
+    if form == "Timestamp" and fields["seconds"] in _TIMESTAMP_SECONDS and 0 <= fields["nanos"] < _NANOS:
+        moment, nanos = _EPOCH + timedelta(seconds=fields["seconds"]), fields["nanos"]
+        return _timestamp_text(moment, nanos) if nanos % 1000 else moment.replace(microsecond=nanos // 1000)
+    if form == "Duration":
+        seconds, nanos = fields["seconds"], fields["nanos"]
+        if abs(seconds) <= _MAX_DURATION_SECONDS and abs(nanos) < _NANOS and seconds * nanos >= 0:
+            total = seconds * _NANOS + nanos
+            return _duration_text(total) if nanos % 1000 else timedelta(microseconds=total // 1000)
+    if form == "FieldMask" and all(isinstance(path, str) and _MASK_PATH.fullmatch(path) for path in fields["paths"]):
+        return ",".join(map(camel_case, fields["paths"]))
+    if form == "Decimal" and len(fields["value"]) * 2 <= MAX_DECIMAL_DIGITS >= abs(fields["scale"]):
+        return Decimal(f"{int.from_bytes(fields['value'], signed=True)}E{-fields['scale']}")
+    return fields
+
+
+def expand(form: str, value: Any) -> Any:
+    """Returns the fields of a message that is given in its special form. Raises DataError."""
+    if form == "Value":
+        return _any_value(value)
+    if form in ("Struct", "ListValue"):
+        return {"fields" if form == "Struct" else "values": value}
+    if isinstance(value, Mapping) and list(value) != ["base64"]:
+        return value
+    if form in _WRAPPERS:
+        return {"value": value}
+    if form == "FieldMask" and isinstance(value, str):
+        return {"paths": re.sub("[A-Z]", lambda match: f"_{match[0].lower()}", value).split(",") if value else []}
+    convert = {"Timestamp": _timestamp, "Duration": _duration, "Decimal": _decimal}.get(form)
+    return convert(value) if convert else value
+
+
+def _any_value(value: Any) -> dict[str, Any]:
+    if value is None:
+        return {"null_value": 0}
+    if isinstance(value, bool | str):
+        return {"bool_value" if isinstance(value, bool) else "string_value": value}
+    if isinstance(value, Mapping | list | tuple):
+        return {"struct_value" if isinstance(value, Mapping) else "list_value": value}
+    if isinstance(value, int) and abs(value) > MAX_EXACT_DOUBLE:
+        raise mismatch("a number that a double holds exactly, or a string", value)
+    return {"number_value": value}
+
+
+def _timestamp(value: Any) -> dict[str, int]:
+    moment, nanos = value, 0
+    if isinstance(value, str) and (match := _TIMESTAMP.fullmatch(value)):
+        try:
+            moment = datetime.fromisoformat((match[1] + (match[3] or "")).upper())
+        except ValueError as error:
+            raise DataError(f"{value!r} is not a valid time: {error}") from None
+        nanos = int((match[2] or "").ljust(9, "0"))
+    if isinstance(moment, datetime):
+        elapsed = (moment.replace(tzinfo=UTC) if moment.utcoffset() is None else moment) - _EPOCH
+        if (seconds := elapsed.days * 86400 + elapsed.seconds) in _TIMESTAMP_SECONDS:
+            return {"seconds": seconds, "nanos": nanos + elapsed.microseconds * 1000}
+    raise mismatch('a time such as "2030-01-31T12:00:00Z"', value)
+
+
+def _duration(value: Any) -> dict[str, int]:
+    total = None
+    if isinstance(value, timedelta):
+        total = value // timedelta(microseconds=1) * 1000
+    elif isinstance(value, str) and (match := _DURATION.fullmatch(value)):
+        total = int(match[1] + match[2] + (match[3] or "").ljust(9, "0"))
+    if total is None or abs(total) // _NANOS > _MAX_DURATION_SECONDS:
+        raise mismatch('a duration such as "1.5s"', value)
+    sign, (seconds, nanos) = -1 if total < 0 else 1, divmod(abs(total), _NANOS)
+    return {"seconds": sign * seconds, "nanos": sign * nanos}
+
+
+def _decimal(value: Any) -> dict[str, Any]:
+    is_number = isinstance(value, float | Decimal) or (type(value) is int and abs(value) < 10**MAX_DECIMAL_DIGITS)
+    text = str(value) if is_number else value
+    if isinstance(text, str) and NUMBER.fullmatch(text):
+        sign, digits, exponent = Decimal(text).as_tuple()
+        unscaled = int(Decimal((sign, digits, 0)))
+        size = (unscaled if unscaled >= 0 else ~unscaled).bit_length() // 8 + 1
+        return {"value": unscaled.to_bytes(size, signed=True), "precision": len(digits), "scale": -int(exponent)}
+    raise mismatch('a decimal number such as "12.50"', value)
+
+
+def _fraction(nanos: int) -> str:
+    return f".{nanos:09}".removesuffix("000").removesuffix("000") if nanos else ""
+
+
+def _timestamp_text(moment: datetime, nanos: int) -> str:
+    return f"{moment.replace(tzinfo=None).isoformat(timespec='seconds')}{_fraction(nanos)}Z"
+
+
+def _duration_text(total: int) -> str:
+    seconds, nanos = divmod(abs(total), _NANOS)
+    return f"{'-' if total < 0 else ''}{seconds}{_fraction(nanos)}s"
+
+
+def to_json(value: Any) -> Any:
+    """Returns the JSON form of a decoded value. An integer becomes a string only if JavaScript would round it."""
+    if isinstance(value, dict):
+        return {_json_key(key): to_json(member) for key, member in value.items()}
+    if isinstance(value, list):
+        return [to_json(item) for item in value]
+    if isinstance(value, bytes):
+        text = base64.b64encode(value).decode()
+        return {"base64": text} if isinstance(value, InvalidString) else text
+    if isinstance(value, int) and abs(value) >= MAX_EXACT_DOUBLE:
+        return str(value)
+    if isinstance(value, float) and not math.isfinite(value):
+        return "NaN" if math.isnan(value) else "Infinity" if value > 0 else "-Infinity"
+    if isinstance(value, datetime):
+        return _timestamp_text(value, value.microsecond * 1000)
+    if isinstance(value, timedelta):
+        return _duration_text(value // timedelta(microseconds=1) * 1000)
+    if isinstance(value, Decimal):
+        return format(value, "f") if int(value.as_tuple().exponent) <= 0 else str(value)
+    return value
+
+
+def _json_key(key: str | int | bytes) -> str:
+    if isinstance(key, bytes):
+        return key.decode("utf-8", "backslashreplace")
+    return key if isinstance(key, str) else str(key).lower()

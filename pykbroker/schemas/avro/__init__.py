@@ -8,4 +8,12 @@ defaults       checks the defaults of fields
 printer        types to canonical or normalized text
 resolution     pairs the types of a reader and a writer, and finds the pairs that do not fit
 compatibility  describes the pairs that do not fit, and the changes that alter the meaning of data
+
+encoder        values to bytes: records, arrays, maps and unions
+scalars        values to bytes: all other types
+branches       orders the branches of a union for a value
+logical        decimals, dates, times and UUIDs
+decoder        bytes to values or their JSON forms
+container      reads object container files
+paths          the path of a field in an error
 """

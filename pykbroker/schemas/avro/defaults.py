@@ -1,4 +1,4 @@
-"""Checks the defaults of fields as Java's Avro does: a default may fit any branch of a union, and any string is a symbol."""
+"""Checks defaults as Java's Avro does: a default may fit any branch of a union, and any string fits an enum."""
 
 from collections.abc import Iterable
 from typing import Any

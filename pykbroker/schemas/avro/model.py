@@ -33,7 +33,7 @@ class Logical(NamedTuple):
 
 @dataclass(eq=False, repr=False, slots=True)
 class Node:
-    """A type. Instances of this class itself are primitive. `properties` has the attributes that Avro does not define."""
+    """A type, which is primitive unless it has a subclass. `properties` has the user's own attributes."""
 
     kind: str
     properties: dict[str, Any] = field(default_factory=dict)

@@ -3,11 +3,12 @@
 from collections.abc import Mapping
 from typing import Any, Self
 
-from pykbroker.schemas.avro import compatibility
+from pykbroker.schemas.avro import compatibility, decoder, encoder
 from pykbroker.schemas.avro.model import Named, Node, shorten
 from pykbroker.schemas.avro.parser import Parser
 from pykbroker.schemas.avro.printer import definition, schema_text
-from pykbroker.schemas.base import AVRO, MAX_REFERENCE_DEPTH, Incompatibility, Schema, SchemaError
+from pykbroker.schemas.avro.scalars import Form, bytes_of
+from pykbroker.schemas.base import AVRO, MAX_REFERENCE_DEPTH, DataError, Incompatibility, Schema, SchemaError
 
 
 class AvroSchema(Schema):
@@ -67,7 +68,21 @@ class AvroSchema(Schema):
         return compatibility.hazards(self.root, previous.root)
 
     def encode(self, value: Any, *, is_text: bool = False, message: str | None = None) -> bytes:
-        raise NotImplementedError
+        if message is not None:
+            raise DataError("only a Protobuf schema has messages; do not select one for an Avro schema")
+        form = Form.TEXT if is_text else Form.VALUE
+        return bytes_of(self.root, value, form) if self._is_plain_bytes else encoder.encode(self.root, value, form)
 
     def decode(self, data: bytes, *, as_json: bool = False) -> Any:
-        raise NotImplementedError
+        if not self._is_plain_bytes:
+            try:
+                return decoder.decode(self.root, data, as_json=as_json)
+            except DataError:
+                if self.root.kind != "bytes":  # Java omits the length of a top-level decimal too, but Python does not
+                    raise
+        return decoder.present(self.root, bytes(data), as_json=as_json)
+
+    @property
+    def _is_plain_bytes(self) -> bool:
+        """Returns whether the schema is "bytes", whose values Confluent's serializers write without a length."""
+        return self.root.kind == "bytes" and self.root.logical is None

@@ -1,0 +1,182 @@
+"""Encodes the values that contain no other values: the primitive types, enums, fixed, and their logical types."""
+
+import json
+import math
+import struct
+from base64 import b64decode
+from collections.abc import Mapping
+from decimal import Decimal
+from enum import Enum as PythonEnum
+from enum import auto
+from typing import Any, Final
+from uuid import UUID
+
+from pykbroker.schemas.avro import logical
+from pykbroker.schemas.avro.model import INTEGER_RANGES, Enum, Fixed, Node, describe, shorten
+from pykbroker.schemas.base import DataError
+from pykbroker.text.json_text import Number
+
+FLOAT_FORMATS: Final = {"float": struct.Struct("<f"), "double": struct.Struct("<d")}
+_NOT_FINITE = {"NaN": math.nan, "Infinity": math.inf, "-Infinity": -math.inf}
+_BOOLEANS = {"true": True, "false": False, "1": True, "0": False}
+
+
+class Form(PythonEnum):
+    """The way in which a value is written."""
+
+    VALUE = auto()  # Python's types or their JSON forms
+    TEXT = auto()  # also strings for all types, as in a CSV file
+    DEFAULT = auto()  # a default in a schema, which has the raw values of logical types
+
+
+def varint(number: int) -> bytes:
+    rest = (number << 1) ^ (number >> 63)
+    encoded = bytearray()
+    while rest > 0x7F:
+        encoded.append(rest & 0x7F | 0x80)
+        rest >>= 7
+    encoded.append(rest)
+    return bytes(encoded)
+
+
+def encode_scalar(node: Node, value: Any, form: Form) -> tuple[bytes, bool]:
+    """Returns the bytes of `value`, and whether they keep it exactly. Raises DataError."""
+    kind = node.kind
+    is_cell = form is Form.TEXT and isinstance(value, str)
+    if kind == "string":
+        data = _string(node, value)
+        return varint(len(data)) + data, True
+    if kind in INTEGER_RANGES:
+        return _integer(node, value, form)
+    if kind in FLOAT_FORMATS:
+        return _float(node, value, is_cell)
+    if kind in ("bytes", "fixed"):
+        data = bytes_of(node, value, form)
+        return (data if kind == "fixed" else varint(len(data)) + data), True
+    if isinstance(node, Enum):
+        symbol = value.name if isinstance(value, PythonEnum) and value.name in node.positions else value
+        if isinstance(symbol, str) and symbol in node.positions:
+            return varint(node.positions[symbol]), True
+        symbols = shorten(", ".join(symbol[:100] for symbol in node.symbols[:100]))
+        raise DataError(f"{show(value)} is not a symbol of the {describe(node)}; use one of {symbols}")
+    if kind == "null" and (value is None or (is_cell and value in ("", "null"))):
+        return b"", not value
+    if kind == "boolean" and isinstance(value, bool):
+        return bytes([value]), True
+    if kind == "boolean" and is_cell and (word := value.strip().lower()) in _BOOLEANS:
+        return bytes([_BOOLEANS[word]]), word.isalpha()
+    raise mismatch(node, value)
+
+
+def bytes_of(node: Node, value: Any, form: Form) -> bytes:
+    """Returns the content of a value of bytes or fixed. Raises DataError."""
+    family = None if form is Form.DEFAULT else logical.family(node)
+    if isinstance(value, bytes | bytearray | memoryview):
+        data = bytes(value)
+    elif isinstance(value, Mapping):
+        data = _base64(node, value)
+    elif node.logical and family == "decimal" and (number := logical.exact_number(_trim(value, form))) is not None:
+        data = logical.decimal_bytes(node, node.logical, number)
+    elif family == "uuid" and (uuid := logical.uuid_of(value)):
+        data = uuid.bytes
+    elif family is None and isinstance(value, str):
+        try:
+            data = value.encode("latin-1")
+        except UnicodeEncodeError:
+            raise DataError('a string for bytes has one character a byte, up to \\u00ff; use {"base64": ...}') from None
+    else:
+        raise mismatch(node, value)
+    if isinstance(node, Fixed) and len(data) != node.size:
+        raise DataError(f"expected {node.size:,} bytes for the {describe(node)}, but got {len(data):,}")
+    return data
+
+
+def utf8(text: str) -> bytes:
+    try:
+        return text.encode()
+    except UnicodeEncodeError:
+        raise DataError("the string has half a surrogate pair, which UTF-8 cannot encode") from None
+
+
+def mismatch(node: Node, value: Any) -> DataError:
+    expected = f"{node.logical} ({node.kind})" if node.logical else describe(node)
+    return DataError(f"expected {expected}, but got {show(value)}")
+
+
+def show(value: Any) -> str:
+    """Returns a short description of a value, whatever its size."""
+    if isinstance(value, str):
+        return repr(shorten(value, 60))
+    if isinstance(value, Number | Decimal):
+        return shorten(value.text if isinstance(value, Number) else str(value), 60)
+    if value is None or isinstance(value, float) or (isinstance(value, int) and value.bit_length() < 200):
+        return json.dumps(value)
+    if isinstance(value, Mapping | list | tuple):
+        return "an object" if isinstance(value, Mapping) else "a list"
+    return "a huge integer" if isinstance(value, int) else f"a value of the type {type(value).__name__}"
+
+
+def _trim(value: Any, form: Form) -> Any:
+    return value.strip() if form is Form.TEXT and isinstance(value, str) else value
+
+
+def _base64(node: Node, value: Mapping[Any, Any]) -> bytes:
+    if len(value) != 1 or not isinstance(value.get("base64"), str):
+        raise mismatch(node, value)
+    try:
+        return b64decode(value["base64"], validate=True)
+    except ValueError as error:
+        raise DataError(f"the value is not base64: {error}") from None
+
+
+def _string(node: Node, value: Any) -> bytes:
+    if isinstance(value, str):
+        return utf8(value)
+    if isinstance(value, UUID):
+        return str(value).encode()
+    if isinstance(value, Mapping):
+        return _base64(node, value)
+    raise mismatch(node, value)
+
+
+def _integer(node: Node, value: Any, form: Form) -> tuple[bytes, bool]:
+    allowed = INTEGER_RANGES[node.kind]
+    number: int | Decimal | None
+    is_exact = True
+    if isinstance(value, int) and not isinstance(value, bool):
+        number = value
+    elif node.logical and form is not Form.DEFAULT and (moment := logical.ticks(node.logical, _trim(value, form))):
+        number, is_exact = moment
+    else:
+        number = logical.exact_number(_trim(value, form)) if form is Form.TEXT or not isinstance(value, str) else None
+    if number is None or (form is Form.DEFAULT and isinstance(value, float)):
+        raise mismatch(node, value)
+    if not allowed.start <= number < allowed.stop:
+        raise DataError(f"{show(value)} is outside the range of {node.kind}, {allowed.start} to {allowed.stop - 1}")
+    # A large float has already lost its last digits.
+    if int(number) != number or (type(value) is float and abs(value) > 2**53):
+        raise mismatch(node, value)
+    if isinstance(value, str) and isinstance(number, Decimal):
+        is_exact = value == str(int(number))  # "007" is better kept as a string
+    return varint(int(number)), is_exact
+
+
+def _float(node: Node, value: Any, is_cell: bool) -> tuple[bytes, bool]:
+    layout = FLOAT_FORMATS[node.kind]
+    if isinstance(value, str) and value in _NOT_FINITE:
+        return layout.pack(_NOT_FINITE[value]), True
+    is_plain = isinstance(value, float) and not isinstance(value, Number)
+    if is_plain and (node.kind == "double" or not math.isfinite(value)):
+        return layout.pack(value), True
+    number = logical.exact_number(value.strip() if is_cell else value)
+    if number is None or (isinstance(value, str) and not is_cell):
+        raise mismatch(node, value)
+    try:
+        data = layout.pack(float(number))
+    except OverflowError:
+        data = layout.pack(math.inf)
+    (stored,) = layout.unpack(data)
+    if math.isinf(stored):
+        raise DataError(f"{show(value)} is outside the range of {node.kind}")
+    has_padding = is_cell and value[:1] in "+0" and value[1:2].isdigit()
+    return data, not has_padding and number in (Decimal(repr(stored)), Decimal.from_float(stored))

@@ -62,6 +62,7 @@ class Branches:
         if form is Form.DEFAULT:
             return list(range(len(union.branches)))
         keys = frozenset(value) if isinstance(value, Mapping) else None
+        self._spend(reading_steps(value))
         cache_key = (union, type(value), keys, form)
         if cache_key not in self._orders:
             self._spend(len(union.branches))
@@ -85,6 +86,13 @@ class Branches:
         if len(branch.fields) - len(missing) < len(keys) or not all(map(is_optional, missing)):
             return None
         return preferred.index(kind), len(missing)
+
+
+def reading_steps(value: Any) -> int:
+    """Returns the steps that one more look at a large value counts as."""
+    if isinstance(value, str | bytes | bytearray):
+        return len(value) // 1000
+    return len(value) // 20 if isinstance(value, Mapping) else 0
 
 
 def is_optional(field: Field) -> bool:

@@ -8,7 +8,7 @@ from decimal import Decimal
 from typing import Any
 from uuid import UUID
 
-from pykbroker.schemas.avro.branches import Branches
+from pykbroker.schemas.avro.branches import Branches, reading_steps
 from pykbroker.schemas.avro.logical import family, from_raw
 from pykbroker.schemas.avro.model import INTEGER_RANGES, Collection, Enum, Fixed, Node, Record, Union, describe
 from pykbroker.schemas.avro.paths import LimitError, too_deep, within
@@ -165,9 +165,9 @@ class Decoder:
         for candidate in self._branches.candidates(union, value, Form.VALUE):
             if candidate == position:
                 return False
-            self._spend(1)
+            self._spend(1 + reading_steps(value))
             other = union.branches[candidate]
-            if isinstance(other, Record | Collection) or _takes(other, value):
+            if self._steps > self._max_items or isinstance(other, Record | Collection) or _takes(other, value):
                 return True
         return True
 

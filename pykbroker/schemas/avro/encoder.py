@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from typing import Any, Final, NamedTuple
 
-from pykbroker.schemas.avro.branches import Branches, is_optional
+from pykbroker.schemas.avro.branches import Branches, is_optional, reading_steps
 from pykbroker.schemas.avro.model import NO_DEFAULT, Collection, Field, Node, Record, Union, describe, shorten
 from pykbroker.schemas.avro.paths import LimitError, too_deep, within
 from pykbroker.schemas.avro.scalars import Form, encode_scalar, mismatch, show, utf8, varint
@@ -120,7 +120,7 @@ class _Encoder:
         if named:
             options.insert(0, named)
         if not options:
-            options = [(_closest(union, value), value)]
+            options = [(self._closest(union, value), value)]
         if len(options) == 1:
             position, inner = options[0]
             self._append(varint(position))
@@ -164,25 +164,23 @@ class _Encoder:
                 del self.out[start:]
                 self._losses = losses
             # A discarded attempt counts as work, not as a part of the value.
-            self._spend(1 + self._items - items + written // 1000)
+            self._spend(1 + self._items - items + written // 1000 + reading_steps(inner))
             self._items = items
         if best is not None:
             return best
         deepest = max(errors, key=lambda error: error.path.count(".") + error.path.count("[") + bool(error.path))
         return deepest if deepest.path or is_named or len(errors) == 1 else _no_branch(union, value)
 
-
-def _closest(union: Union, value: Any) -> int:
-    """Returns the branch whose error explains best why no branch takes `value`. Raises DataError if there is none."""
-    if isinstance(value, Mapping):
-        shared = {
-            position: sum(name in value for name in branch.fields)
-            for position, branch in enumerate(union.branches[:100])
-            if isinstance(branch, Record)
-        }
+    def _closest(self, union: Union, value: Any) -> int:
+        """Returns the record whose error explains best why no branch takes `value`. Raises DataError if none does."""
+        shared: dict[int, int] = {}
+        for position, branch in enumerate(union.branches if isinstance(value, Mapping) else ()):
+            self._spend(1 + len(branch.fields) if isinstance(branch, Record) else 1)
+            if isinstance(branch, Record):
+                shared[position] = sum(name in value for name in branch.fields)
         if len(shared) == 1 or any(shared.values()):
             return max(shared, key=shared.__getitem__)
-    raise _no_branch(union, value)
+        raise _no_branch(union, value)
 
 
 def _no_branch(union: Union, value: Any) -> DataError:

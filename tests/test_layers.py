@@ -31,15 +31,18 @@ MAX_LOOSE_MODULES = 10
 LAYERS: list[set[str]] = [
     {"errors", "ids", "clock", "verify", "system", "text", "diagnostics/events"},
     {"protocol", "record"},
-    {"metadata", "log", "config", "security", "serde", "request", "pending", "channel", "services", "observability"},
-    {"raft", "controller", "replica", "coordinator", "quota", "telemetry"},
+    {"metadata", "log", "config", "security", "serde", "request", "pending", "channel", "services", "observability"}
+    | {"schemas"},
+    {"raft", "controller", "replica", "coordinator", "quota", "telemetry", "registry"},
     {"handlers", "controller_link", "share"},
     {"dispatch", "network", "controller/apis", "capture", "state", "diagnostics"},
     {"handlers/broker", "handlers/controller"},  # no module below imports them: the dispatcher loads them by name
     {"node"},
     {"admin"},
     {"supervisor"},
-    {"testing", "web"},
+    {"web"},
+    {"testing"},
+    {"web/site", "web/kit_routes", "web/fresh_kits"},  # they serve kits; the HTTP port loads the site by name
     {"cli", "demo", "__main__", "__init__"},
 ]
 LAYER_OF = {package: layer for layer, packages in enumerate(LAYERS) for package in packages}

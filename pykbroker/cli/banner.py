@@ -15,6 +15,7 @@ def greet(
     directories: Sequence[str] | None,
     for_clients: Sequence[str] = (),
     page: Page | None = None,
+    registry_url: str | None = None,
 ) -> None:
     """Prints the banner. `directories` is None with --ephemeral. `for_clients` has extra lines about TLS and SASL."""
     stop = f"Ctrl-C stops {'them' if ',' in addresses else 'it'}"
@@ -26,6 +27,8 @@ def greet(
     where = [f"bootstrap.servers={addresses}"]
     if page is not None:
         where.append(f"the page: {page.url}{', with the token that `pykbroker open` prints' if page.token else ''}")
+    if registry_url is not None:
+        where.append(f"schema.registry.url={registry_url}")
     for line in (f"{title}, pykbroker {__version__}", *where, data, stop, *for_clients):
         say(f"  {line}", sys.stderr)
 

@@ -1,4 +1,4 @@
-"""Handles the options --http-port, --http-host and --http-token of `pykbroker serve`."""
+"""Handles the options --http-port, --http-host, --http-token and --registry-port of `pykbroker serve`."""
 
 import json
 import os
@@ -18,24 +18,28 @@ _USUAL_PORT = 9080
 
 
 def open_port(options: Namespace, config: "BrokerConfig") -> "HttpPort | None":
-    """Opens the HTTP port.
+    """Opens the HTTP port and the registry's own port.
 
-    Returns None if it is off or the default cannot be bound. Raises ConfigError or StartError.
+    Returns None if neither is open. The default HTTP port may fail to bind. Raises ConfigError or StartError.
     """
     from pykbroker.node.shared_server import StartError
     from pykbroker.web.port import LOG, HttpPort
 
-    if options.http_port == "off":
+    if options.http_port == "off" and options.registry_port is None:
         return None
-    is_chosen = options.http_port is not None
-    port = options.http_port if is_chosen else _usual_port(options, config)
-    try:
-        return HttpPort(options.http_host, port, read_token(options.http_token), config, is_chosen=is_chosen)
-    except StartError as error:
-        if is_chosen:
-            raise
-        LOG.warning("The broker runs without its page: %s", error)
-        return None
+    ports = HttpPort(options.http_host, read_token(options.http_token), config)
+    if options.registry_port is not None:  # first, so that the default HTTP port gives way to it
+        ports.listen_for_registry(options.registry_port)
+    if options.http_port != "off":
+        is_chosen = options.http_port is not None
+        try:
+            ports.listen_for_page(options.http_port if is_chosen else _usual_port(options, config), is_chosen=is_chosen)
+        except StartError as error:
+            if is_chosen:
+                ports.close()
+                raise
+            LOG.warning("The broker runs without its page: %s", error)
+    return ports if ports.page or ports.registry_url else None
 
 
 def _usual_port(options: Namespace, config: "BrokerConfig") -> int:

@@ -52,7 +52,8 @@ def run(
     `stop_with_stdin` stops the node when the parent process closes standard input.
     `prepare` adds the settings that depend on the data directory.
     `make_node` returns the broker, or None for a controller.
-    `on_ready(host, port, page=)` is called when the node accepts clients.
+    `on_ready(host, port, page=, registry_url=)` is called when a broker accepts clients. A controller passes only
+    the address.
     """
     gc.set_threshold(*GC_THRESHOLDS)  # startup allocates objects for each partition, but hardly any cycles
     with _storage(config, ephemeral) as stored:
@@ -63,7 +64,7 @@ def run(
         node = make_node(stored)
         if node is not None:
             node.has_persistent_data = not ephemeral
-        on_ready = partial(on_ready, page=None if node is None else node.page)
+            on_ready = partial(on_ready, page=node.page, registry_url=node.registry_url)
         raise_limit()
         unblock()
         try:

@@ -138,6 +138,7 @@ def _run(plan: Plan, options: Namespace, secured: "Secured | None") -> int:
                 held.callback(port.close)
                 companions.append(partial(_serve_http, port, get_cluster))
                 page = port.page
+                on_ready = partial(on_ready, registry_url=port.registry_url)
             on_ready = partial(on_ready, page=page)
             unblock()
 
@@ -193,6 +194,7 @@ def _announce(
     is_ephemeral: bool,
     secured: "Secured | None" = None,
     page: Page | None = None,
+    registry_url: str | None = None,
 ) -> None:
     freeze_startup_objects()
     joined = ",".join(addresses)
@@ -209,4 +211,4 @@ def _announce(
         from pykbroker.cli.banner import greet
 
         title = f"{plan.brokers} Kafka 4.4 compatible brokers"
-        greet(title, joined, None if is_ephemeral else [plan.directory], for_clients, page)
+        greet(title, joined, None if is_ephemeral else [plan.directory], for_clients, page, registry_url)

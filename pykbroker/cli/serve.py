@@ -93,6 +93,12 @@ def parser() -> Parser:
         help="serve the page and metrics on this port, 0 for a free one, or off (default: 9080)",
     )
     result.add_argument(
+        "--registry-port",
+        metavar="PORT",
+        type=_port,
+        help="also serve the schema registry on this port, such as 8081 (default: only at /registry on the HTTP port)",
+    )
+    result.add_argument(
         "--http-host",
         metavar="HOST",
         type=lambda text: _host(text, "--http-"),
@@ -169,8 +175,9 @@ def _with_http(options: Namespace, config: "BrokerConfig", secured: "Secured | N
         from pykbroker.web.own_broker import OwnBroker
 
         return OwnBroker(config, open_port(options, config), secured)
-    if isinstance(options.http_port, int):
-        raise ConfigError("--http-port needs a broker, and process.roles makes this node a controller only")
+    for flag, port in (("--http-port", options.http_port), ("--registry-port", options.registry_port)):
+        if isinstance(port, int):
+            raise ConfigError(f"{flag} needs a broker, and process.roles makes this node a controller only")
     return None
 
 
@@ -329,6 +336,7 @@ def _announce(
     is_ephemeral: bool = False,
     secured: "Secured | None" = None,
     page: "Page | None" = None,
+    registry_url: str | None = None,
 ) -> None:
     from pykbroker.observability.line_writer import say
 
@@ -346,7 +354,7 @@ def _announce(
 
         paths = [*(config.log_dirs or config.log_dir), *filter(None, [config.metadata_log_dir])]
         directories = None if is_ephemeral else list(dict.fromkeys(paths))
-        greet("Kafka 4.4 compatible broker", address, directories, for_clients, page)
+        greet("Kafka 4.4 compatible broker", address, directories, for_clients, page, registry_url)
 
 
 def _host(text: str, prefix: str = "--") -> str:

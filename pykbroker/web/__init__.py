@@ -14,5 +14,6 @@ statuses      the HTTP status of each exception
 page_routes   serves the files of the page
 page/         those files: HTML, CSS and JavaScript
 api/          the JSON that the page uses, metrics and health checks
+registry/     the schema registry, at /registry and on --registry-port
 diagnostics/  events and `why`, also on a private port for `pykbroker why`
 """

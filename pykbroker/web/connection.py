@@ -10,6 +10,7 @@ from typing import Any, NoReturn, TypeVar
 import h11
 import trio
 
+from pykbroker.pending import NowOrLater, eventually
 from pykbroker.web.messages import STREAM, STREAM_COMMENT, HttpError, Request, Response
 
 T = TypeVar("T")
@@ -20,6 +21,7 @@ _CHUNK = 2**16
 _PROBE_DELAY = 1.0  # seconds; most responses are ready sooner, and then arrive in one piece
 _RESET_CHECK_INTERVAL = 0.1
 _FIRST_BYTE = b"H"  # every HTTP response starts with this byte
+_NO_REQUEST = Request("", "", "", {})
 _ALWAYS = (("Cache-Control", "no-store"), ("X-Content-Type-Options", "nosniff"), ("X-Frame-Options", "DENY"))
 
 
@@ -27,17 +29,21 @@ class Connection:
     """Serves the requests of one client.
 
     `check` sees a request before its body is read, and may raise HttpError. `streams` limits open event streams.
+    `rejection` returns the response to a request that fails a check or exceeds a limit.
     """
 
     def __init__(
         self,
         client: trio.socket.SocketType,
-        check: Callable[[Request], None],
+        check: Callable[[Request], NowOrLater[None]],
         answer: Callable[[Request], Awaitable[Response]],
         streams: trio.CapacityLimiter,
         *,
         limits_body: bool = True,
+        rejection: Callable[[Request, HttpError], Response] = lambda _, error: error.response,
     ) -> None:
+        self._rejection = rejection
+        self._request = _NO_REQUEST
         self._limits_body = limits_body
         self._socket = client
         self._check = check
@@ -65,15 +71,15 @@ class Connection:
 
     async def _receive(self) -> Request | None:
         deadline = monotonic() + TRANSFER_TIMEOUT
-        self._wants_body = True
+        self._wants_body, self._request = True, _NO_REQUEST
         head = await self._next(deadline)
         if not isinstance(head, h11.Request):
             return None
         self._wants_body = head.method != b"HEAD"
         path, _, query = head.target.decode("latin-1").partition("?")
         headers = {name.decode(): value.decode("latin-1") for name, value in head.headers}
-        request = Request(head.method.decode(), path, query, headers)
-        self._check(request)
+        request = self._request = Request(head.method.decode(), path, query, headers)
+        await eventually(self._check(request))
         self._check_size(int(headers.get("content-length", 0)))
         if self._http.they_are_waiting_for_100_continue:
             await self._send(h11.InformationalResponse(status_code=100, headers=[], reason="Continue"))
@@ -165,7 +171,7 @@ class Connection:
         await self._send(h11.EndOfMessage())
 
     async def _refuse(self, refusal: HttpError) -> None:
-        response = refusal.response
+        response = self._rejection(self._request, refusal)
         await self._respond(response._replace(headers=(*response.headers, ("Connection", "close"))))
         # Drain the socket first. Closing with unread bytes resets it, and the client could lose the response.
         self._socket.shutdown(socket.SHUT_WR)

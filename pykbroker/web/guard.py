@@ -11,8 +11,18 @@ _PUBLIC = re.compile(r"/+(|page/[\w/.-]+|health|ready)")
 _SCRIPT = re.compile(r"/+page/[\w/-]+\.js")
 
 
-def check(token: str | None, request: Request) -> None:
-    """Checks a request's token, Origin, Host and content type before its body is read. Raises HttpError."""
+def check(
+    token: str | None,
+    request: Request,
+    *,
+    types: tuple[str, ...] = (JSON,),
+    has_public_paths: bool = True,
+    is_authenticated: bool = False,
+) -> None:
+    """Checks a request's token, Origin, Host and content type before its body is read. Raises HttpError.
+
+    `types` are the content types of a POST. `is_authenticated`: the caller checks a password in place of the token.
+    """
     headers = request.headers
     host = headers.get("host", "").lower()
     scheme, _, given = headers.get("authorization", "").partition(" ")
@@ -25,15 +35,15 @@ def check(token: str | None, request: Request) -> None:
     if not is_exempt and "origin" in headers and headers["origin"].lower() not in (f"http://{host}", f"https://{host}"):
         advice = "Behind a proxy, start pykbroker with --http-token and send the token"
         raise HttpError(403, f"a web page of another origin may not call pykbroker. {advice}")
-    if only_reads and _PUBLIC.fullmatch(request.path):
+    if has_public_paths and only_reads and _PUBLIC.fullmatch(request.path):
         return
     if token is not None:
-        if not has_token:
+        if not (has_token or is_authenticated):
             advice = "send the header Authorization: Bearer TOKEN, with the token from --http-token or `pykbroker open`"
             raise HttpError(401, advice, (("WWW-Authenticate", "Bearer"),))
     # Prevents DNS rebinding: a foreign page could resolve its own host name to this machine.
     elif not is_loopback(re.sub(r":[0-9]+$", "", host).strip("[]")):
         raise HttpError(403, f"Host {host!r}: without --http-token, call localhost, 127.0.0.1 or [::1]")
     # Prevents CSRF: a browser sends JSON to another origin only after a CORS preflight, which is never granted.
-    if request.method == "POST" and headers.get("content-type", "").partition(";")[0].strip().lower() != JSON:
-        raise HttpError(415, f"send the header Content-Type: {JSON}")
+    if request.method == "POST" and headers.get("content-type", "").partition(";")[0].strip().lower() not in types:
+        raise HttpError(415, f"send the header Content-Type: {types[0]}")

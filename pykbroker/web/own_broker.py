@@ -43,6 +43,11 @@ class OwnBroker:
     def page(self) -> "Page | None":
         return None if self._port is None else self._port.page
 
+    @property
+    def registry_url(self) -> str | None:
+        """The URL of --registry-port."""
+        return None if self._port is None else self._port.registry_url
+
     def stop(self) -> None:
         self._end()
         self._first.stop()

@@ -24,6 +24,7 @@ if TYPE_CHECKING:
 LOG = logging.getLogger("pykbroker.http")
 MAX_CONNECTIONS = 384  # further clients wait in the backlog
 MAX_STREAMS = 128  # event streams never end, so they may take only a part of the connections
+REGISTRY_SITE = "pykbroker.web.registry.own_site"
 _RETRY_DELAY = 5.0  # seconds after a failure
 
 
@@ -47,38 +48,67 @@ class Page(NamedTuple):
 
 
 class HttpPort:
-    def __init__(self, host: str, port: int, token: str | None, config: "BrokerConfig", *, is_chosen: bool) -> None:
-        """Listens until close(). `is_chosen`: the user has named the port. Raises ConfigError, StartError."""
+    """The page's port and the registry's own port, either of which may be missing. They listen until close()."""
+
+    def __init__(self, host: str, token: str | None, config: "BrokerConfig") -> None:
+        """Raises ConfigError."""
         if token is None and not is_loopback(host):
             advice = "give --http-token, or set PYKBROKER_HTTP_TOKEN"
             raise ConfigError(f"--http-host {host} lets other machines read and break everything: {advice}")
         if token is None and _restricts_clients(config):  # the HTTP port bypasses authentication and ACLs
             token = os.urandom(16).hex()
+        self._host, self._token = host, token
+        self._sites: dict[str, list[socket.socket]] = {}
+        self._is_chosen = False
+        self.page: Page | None = None
+        self.registry_url: str | None = None
+
+    def listen_for_page(self, port: int, *, is_chosen: bool) -> None:
+        """`is_chosen`: the user has named the port. Raises StartError."""
+        url = self._listen("pykbroker.web.site", bind if is_chosen else _bind_or_free, port, "--http-port")
+        self.page, self._is_chosen = Page(url, self._token), is_chosen
+
+    def listen_for_registry(self, port: int) -> None:
+        """Raises StartError."""
+        self.registry_url = self._listen(REGISTRY_SITE, bind, port, "--registry-port")
+
+    def _listen(self, site: str, open_sockets: Callable[[str, int], list[socket.socket]], port: int, flag: str) -> str:
+        host = self._host
         try:
-            self._sockets = bind(host, port) if is_chosen else _bind_or_free(host, port)
+            self._sites[site] = open_sockets(host, port)
         except BindError as error:
             cause = str(error).partition("; ")[0]  # the advice after it is for Kafka's listeners
-            raise StartError(f"{cause}; choose another --http-port or --http-host") from error
+            raise StartError(f"{cause}; choose another {flag} or --http-host") from error
         host = "localhost" if host in ("", "0.0.0.0", "::") else f"[{host}]" if ":" in host else host
-        self.page = Page(f"http://{host}:{self._sockets[0].getsockname()[1]}", token)
-        self._is_chosen = is_chosen
+        return f"http://{host}:{self._sites[site][0].getsockname()[1]}"
 
     def close(self) -> None:
-        for one in self._sockets:
-            one.close()
+        for sockets in self._sites.values():
+            for listener in sockets:
+                listener.close()
 
     async def serve(self, get_cluster: "Callable[[], Cluster]") -> None:
-        """Prints the URL, and serves until cancelled."""
-        if self._is_chosen:  # not by default: scripts may expect only the ready line on standard output
-            say(f"pykbroker http: {self.page.url}", sys.stdout)
-        if not sys.stderr.isatty():  # on a terminal, the banner already shows the URL
-            LOG.info("The page is at %s", self.page.url)
-        while True:
-            try:
-                await serve_site(self._sockets, "pykbroker.web.site", self.page.token, get_cluster)
-            except Exception:  # e.g. no file descriptors left for an import; the broker must keep running
-                LOG.exception("The HTTP port has failed and will be restarted")
-            await trio.sleep(_RETRY_DELAY)
+        """Prints the URLs, and serves until cancelled."""
+        if self.page is not None:
+            if self._is_chosen:  # not by default: scripts may expect only the ready line on standard output
+                say(f"pykbroker http: {self.page.url}", sys.stdout)
+            if not sys.stderr.isatty():  # on a terminal, the banner already shows the URL
+                LOG.info("The page is at %s", self.page.url)
+        if self.registry_url is not None:
+            say(f"pykbroker registry: {self.registry_url}", sys.stdout)
+        async with trio.open_nursery() as nursery:
+            for site, sockets in self._sites.items():
+                nursery.start_soon(serve_forever, sockets, site, self._token, get_cluster, name="http")
+
+
+async def serve_forever(bound: list[socket.socket], module: str, *arguments: object) -> None:
+    """Runs serve_site() until cancelled, and starts it again after a failure."""
+    while True:
+        try:
+            await serve_site(bound, module, *arguments)
+        except Exception:  # e.g. no file descriptors left for an import; the broker must keep running
+            LOG.exception("The HTTP port has failed and will be restarted")
+        await trio.sleep(_RETRY_DELAY)
 
 
 def _bind_or_free(host: str, port: int) -> list[socket.socket]:

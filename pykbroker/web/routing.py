@@ -2,10 +2,11 @@
 
 import re
 from collections.abc import Awaitable, Callable, Sequence
-from functools import partial
+from typing import Protocol
 
 import trio
 
+from pykbroker.pending import NowOrLater
 from pykbroker.web import guard
 from pykbroker.web.connection import Connection
 from pykbroker.web.messages import HttpError, Request, Response, Route
@@ -14,22 +15,42 @@ from pykbroker.web.port import LOG, MAX_STREAMS
 Serve = Callable[[trio.socket.SocketType], Awaitable[None]]
 
 
-def server(token: str | None, routes: Sequence[Route], *, limits_body: bool = True) -> Serve:
+class Service(Protocol):
+    """Serves a part of a port with its own checks, paths and form of errors. Its coroutines may raise HttpError."""
+
+    def serves(self, request: Request) -> bool: ...
+
+    async def check(self, request: Request) -> None: ...
+
+    async def answer(self, request: Request) -> Response: ...
+
+    def rejection(self, error: HttpError) -> Response: ...
+
+
+def server(
+    token: str | None, routes: Sequence[Route], *, limits_body: bool = True, service: Service | None = None
+) -> Serve:
     """Returns the function that serves one client."""
     streams = trio.CapacityLimiter(MAX_STREAMS)
+
+    def check(request: Request) -> NowOrLater[None]:
+        return service.check(request) if service and service.serves(request) else guard.check(token, request)
+
+    def rejection(request: Request, error: HttpError) -> Response:
+        return service.rejection(error) if service and service.serves(request) else error.response
+
+    async def answer(request: Request) -> Response:
+        try:
+            return await (service.answer(request) if service and service.serves(request) else _route(routes, request))
+        except HttpError as error:
+            return rejection(request, error)
+        except Exception as error:
+            LOG.exception("%s %s has failed", request.method, request.path)
+            return rejection(request, HttpError(500, f"{type(error).__name__}: {error}"))
+
     return lambda client: Connection(
-        client, partial(guard.check, token), partial(_answer, routes), streams, limits_body=limits_body
+        client, check, answer, streams, limits_body=limits_body, rejection=rejection
     ).serve()
-
-
-async def _answer(routes: Sequence[Route], request: Request) -> Response:
-    try:
-        return await _route(routes, request)
-    except HttpError as refusal:
-        return refusal.response
-    except Exception as error:
-        LOG.exception("%s %s has failed", request.method, request.path)
-        return HttpError(500, f"{type(error).__name__}: {error}").response
 
 
 async def _route(routes: Sequence[Route], request: Request) -> Response:

@@ -9,6 +9,7 @@ from pykbroker.web.diagnostics.routes import diagnostic_routes
 from pykbroker.web.fresh_kits import FreshKits
 from pykbroker.web.kit_routes import KitRoutes
 from pykbroker.web.page_routes import page_routes
+from pykbroker.web.registry.service import RegistryService
 from pykbroker.web.routing import Serve, server
 
 _ENDPOINTS, _PAGE = endpoints(), page_routes()  # built at import time, because the import runs in a worker thread
@@ -20,6 +21,7 @@ async def open_site(token: str | None, get_cluster: Callable[[], Cluster]) -> As
     try:
         routes = [endpoint.route(cluster) for endpoint in _ENDPOINTS]
         routes += diagnostic_routes(cluster, kits.call)
-        yield server(token, [*routes, *KitRoutes(cluster, kits).routes(), *_PAGE])
+        routes += [*KitRoutes(cluster, kits).routes(), *_PAGE]
+        yield server(token, routes, service=RegistryService(cluster, token, kits.call))
     finally:
         await kits.close()

@@ -7,4 +7,6 @@ search    one bounded step of a search through all partitions, by timestamp
 read      whole topics in order of arrival: records and the waits for records
 write     the write path: produce and fill
 transfer  save, load, copy and clear
+
+schemas_topic has the broker calls of the schema registry.
 """

@@ -3,6 +3,8 @@
 import logging
 import re
 from collections.abc import Mapping
+from functools import partial
+from hmac import compare_digest
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from pykbroker.clock import Clock, SystemClock
@@ -14,7 +16,7 @@ from pykbroker.security.sasl.conversation import Identity
 from pykbroker.security.sasl.jaas import LoginModule, displayed_class, parse_jaas
 from pykbroker.security.sasl.jaas_file import modules_in_file
 from pykbroker.security.sasl.plain import PlainServer
-from pykbroker.security.sasl.scram import Account, ScramServer, credential_of
+from pykbroker.security.sasl.scram import Account, ScramServer, credential_of, is_password
 from pykbroker.security.scram import MECHANISMS as SCRAM_MECHANISMS
 
 if TYPE_CHECKING:
@@ -123,6 +125,16 @@ class SaslSettings:
         module = self.mechanisms[mechanism]
         options = {} if module is None or mechanism == OAUTHBEARER else module.options
         return [name.removeprefix(_USER) for name in options if name.startswith(_USER)]
+
+    def password_checks(self, name: str, password: str) -> "list[Callable[[], bool]]":
+        """Returns a function for each mechanism with passwords, which checks this one. Call them in a thread."""
+        checks: list[Callable[[], bool]] = []
+        if (module := self.mechanisms.get(PLAIN)) is not None and (known := module.options.get(_USER + name)):
+            checks.append(partial(compare_digest, password.encode(), known.encode()))
+        for mechanism in self.mechanisms.keys() & SCRAM_MECHANISMS.keys():
+            account = self._account(mechanism, name, False)
+            checks.append(partial(is_password, SCRAM_MECHANISMS[mechanism], account, name, password))
+        return checks
 
     def longest_session(self, mechanism: str) -> int:
         return self._longest[mechanism]

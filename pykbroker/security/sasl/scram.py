@@ -34,6 +34,13 @@ def credential_of(mechanism: Mechanism, password: str) -> ScramCredential:
     return ScramCredential(salt, mechanism.stored_key(salted), mechanism.server_key(salted), DEFAULT_ITERATIONS)
 
 
+def is_password(mechanism: Mechanism, account: Account | None, user: str, password: str) -> bool:
+    """Checks a password that was sent as it is. It takes as long for an unknown user, whose `account` is None."""
+    credential = _fake_credential(mechanism, user) if account is None else account.credential
+    salted = mechanism.salted_password(password, credential.salt, credential.iterations)
+    return hmac.compare_digest(mechanism.stored_key(salted), credential.stored_key) and account is not None
+
+
 class ScramServer:
     """The server side of SCRAM. `find(name, is_token)` returns the account, or None if it does not exist."""
 

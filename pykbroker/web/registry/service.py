@@ -1,0 +1,98 @@
+"""Checks and serves the requests for a schema registry, with errors in Confluent's form."""
+
+import re
+import sys
+from collections.abc import Awaitable, Callable
+from importlib import import_module
+from typing import Any, Final
+from urllib.parse import quote
+
+from pykbroker.admin.cluster import Cluster
+from pykbroker.admin.local_broker import BrokerUnavailable
+from pykbroker.pending import in_thread
+from pykbroker.web import guard
+from pykbroker.web.messages import JSON, HttpError, Request, Response, json_response
+from pykbroker.web.registry.passwords import is_user
+
+KitCall = Callable[[str, Callable[..., Awaitable[Any]], dict[str, Any]], Awaitable[Any]]
+CONTENT_TYPE: Final = "application/vnd.schemaregistry.v1+json"
+# A browser sends none of these to another origin without a CORS preflight.
+_ACCEPTED: Final = (CONTENT_TYPE, "application/vnd.schemaregistry+json", JSON, "application/octet-stream")
+_BELOW_PREFIX: Final = re.compile(r"(?:/+api/+kits/+(?P<kit>\w+))?/+registry(?P<path>/.*|)")
+_AT_ROOT: Final = re.compile(r"(?P<kit>)(?P<path>.*)")
+_CHALLENGE: Final = (("WWW-Authenticate", 'Basic realm="pykbroker", charset="UTF-8"'),)
+_REGISTRY_MODULE: Final = "pykbroker.admin.registry"
+
+
+class RegistryService:
+    """Serves the registry of `cluster` at the root of a port.
+
+    With `call_kit` it serves /registry instead, and /api/kits/ID/registry for fresh kits. If there is a `token`, a
+    request needs it, or the name and password of a user of the cluster whose registry it calls.
+    """
+
+    def __init__(self, cluster: Cluster, token: str | None, call_kit: KitCall | None = None) -> None:
+        self._cluster = cluster
+        self._token = token
+        self._call_kit = call_kit
+        self._paths = _AT_ROOT if call_kit is None else _BELOW_PREFIX
+
+    def serves(self, request: Request) -> bool:
+        return self._paths.fullmatch(request.path) is not None
+
+    async def check(self, request: Request) -> None:
+        scheme, _, credentials = request.headers.get("authorization", "").partition(" ")
+        has_basic = self._token is not None and scheme.lower() == "basic"
+        try:
+            guard.check(self._token, request, types=_ACCEPTED, has_public_paths=False, is_authenticated=has_basic)
+        except HttpError as error:
+            if error.response.status != 401 or scheme.lower() == "bearer":
+                raise
+            message = f"Unauthorized: use HTTP Basic with a user of the broker, or {error}"
+            raise HttpError(401, message, _CHALLENGE) from None
+        if not has_basic:
+            return
+        try:
+            is_known = await self._run(request, is_user, credentials=credentials.strip())
+        except BrokerUnavailable as error:
+            raise HttpError(503, f"The password cannot be checked: {error}") from None
+        if not is_known:
+            raise HttpError(401, "Unauthorized: the user name or the password is wrong", _CHALLENGE)
+
+    async def answer(self, request: Request) -> Response:
+        method = "GET" if request.method == "HEAD" else request.method
+        path, query = _percent_encoded(self._part(request, "path")), _percent_encoded(request.query)
+        status, body = await self._run(request, _request, method=method, path=path, query=query, body=request.body)
+        response = (
+            Response(status, body.encode(errors="replace")) if isinstance(body, str) else json_response(body, status)
+        )
+        accepted = request.headers.get("accept", "")
+        return response._replace(content_type=JSON if JSON in accepted and "vnd." not in accepted else CONTENT_TYPE)
+
+    def rejection(self, error: HttpError) -> Response:
+        status, headers = error.response.status, error.response.headers
+        response = json_response({"error_code": status, "message": str(error)}, status, headers)
+        return response._replace(content_type=CONTENT_TYPE)
+
+    def _part(self, request: Request, name: str) -> str:
+        match = self._paths.fullmatch(request.path)
+        return match[name] or "" if match else ""
+
+    async def _run(self, request: Request, function: Callable[..., Awaitable[Any]], /, **arguments: Any) -> Any:
+        if self._call_kit is not None and (kit := self._part(request, "kit")):
+            return await self._call_kit(kit, function, arguments)
+        return await function(self._cluster, **arguments)
+
+
+async def _request(cluster: Cluster, method: str, path: str, query: str, body: bytes) -> Any:
+    """Returns the status and the body of the registry's response. A body that is a string is a schema's own text."""
+    if not hasattr(sys.modules.get(_REGISTRY_MODULE), "Registry"):
+        await in_thread(lambda: import_module(_REGISTRY_MODULE))
+    from pykbroker.admin.registry import Registry
+
+    return await cluster.part(Registry).request(method, path, query, body)
+
+
+def _percent_encoded(text: str) -> str:
+    """Encodes the bytes above ASCII, which some clients send as they are."""
+    return text if text.isascii() else quote(text, safe=bytes(range(128)), encoding="latin-1")

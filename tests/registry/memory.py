@@ -1,0 +1,61 @@
+"""A registry whose topic is a list, and schemas for its tests."""
+
+import json
+
+from pykbroker.registry.errors import RegistryError
+from pykbroker.registry.rest import decide
+from pykbroker.registry.state import State
+
+
+def record(*fields, name="R"):
+    """Returns an Avro record. A field is its JSON, or the name of an int without a default."""
+    members = [{"name": field, "type": "int"} if isinstance(field, str) else field for field in fields]
+    return json.dumps({"type": "record", "name": name, "fields": members}, separators=(",", ":"))
+
+
+def optional(name):
+    return {"name": name, "type": "int", "default": 0}
+
+
+def reference(name, subject, version=1):
+    return {"name": name, "subject": subject, "version": version}
+
+
+class Memory:
+    def __init__(self, records=()):
+        self.state, self.log, self.hazards = State(), [], []
+        self.append(records)
+
+    def append(self, records):
+        for key, value in records:
+            self.log.append((key, value))
+            self.state.replay(key, value, 0)
+
+    def compacted(self):
+        """Returns the registry that starts after the log is compacted and its tombstones have expired."""
+        last = {key: index for index, (key, _) in enumerate(self.log)}
+        return Memory((key, value) for index, (key, value) in enumerate(self.log) if last[key] == index and value)
+
+    def __call__(self, request, body=None):
+        """Returns the response to a request such as "GET /subjects"."""
+        method, target = request.split(" ")
+        path, _, query = target.partition("?")
+        data = body if isinstance(body, bytes) else b"" if body is None else json.dumps(body).encode()
+        try:
+            decision = decide(self.state, method, path, query, data, "cluster")
+        except RegistryError as error:
+            return error.body
+        self.append(decision.records)
+        self.hazards += decision.hazards
+        return decision.body
+
+    def error(self, request, body=None):
+        before = len(self.log)
+        code = self(request, body)["error_code"]
+        assert len(self.log) == before
+        return code
+
+    def register(self, subject, schema, **members):
+        """Returns the id, or else the error code."""
+        response = self(f"POST /subjects/{subject}/versions", {"schema": schema, **members})
+        return response.get("id", response.get("error_code"))

@@ -3,7 +3,8 @@
 import zlib
 from typing import Any, Final
 
-from pykbroker.record.compression import Codec, TooLargeDecompressed, Undecompressable, decompress
+from pykbroker.record.compression import Codec, decompress
+from pykbroker.record.damage import TooLargeDecompressed, Undecompressable
 from pykbroker.schemas.avro.decoder import Decoder
 from pykbroker.schemas.avro.model import Collection, Node, shorten
 from pykbroker.schemas.avro.paths import within

@@ -82,7 +82,7 @@ class Decoder:
                 self.count(len(label) // _CHARACTERS_PER_ITEM)
                 return {label: value}
             return value
-        if isinstance(node, Record | Collection):
+        if isinstance(node, (Record, Collection)):
             if depth >= MAX_VALUE_DEPTH:
                 raise too_deep()
             return self._record(node, depth + 1) if isinstance(node, Record) else self._collection(node, depth + 1)
@@ -176,7 +176,7 @@ def present(node: Node, raw: Any, *, as_json: bool) -> Any:
     """Returns the Python value or the JSON form of a raw scalar."""
     is_broken_string = node.kind == "string" and isinstance(raw, bytes)
     value = from_raw(node.logical, raw) if node.logical and not is_broken_string else raw
-    if not as_json:
+    if not as_json or isinstance(value, int):
         return value
     if isinstance(raw, str):
         return raw  # a uuid keeps its spelling

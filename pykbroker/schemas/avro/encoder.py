@@ -39,17 +39,17 @@ class _Encoder:
     def write(self, node: Node, value: Any, form: Form, depth: int) -> None:
         if isinstance(node, Union):
             self._union(node, value, form, depth)
-        elif isinstance(node, Record | Collection):
+        elif isinstance(node, (Record, Collection)):
             if depth >= MAX_VALUE_DEPTH:
                 raise too_deep()
             if form is Form.TEXT and isinstance(value, str):
                 value, form = _parse_cell(node, value), Form.VALUE
-            if not isinstance(value, list | tuple if node.kind == "array" else Mapping):
-                raise mismatch(node, value)
-            if isinstance(node, Record):
+            if isinstance(node, Record) and isinstance(value, Mapping):
                 self._record(node, value, form, depth + 1)
-            else:
+            elif isinstance(node, Collection) and isinstance(value, (list, tuple) if node.kind == "array" else Mapping):
                 self._collection(node, value, form, depth + 1)
+            else:
+                raise mismatch(node, value)
         else:
             data, is_exact = encode_scalar(node, value, form)
             self._append(data, not is_exact)

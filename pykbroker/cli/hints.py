@@ -8,6 +8,7 @@ _TOPICS = "`pykbroker topics` lists topics, `pykbroker topics create orders -p 3
 _PRODUCE = "`pykbroker produce orders` writes a record for each line that it reads"
 _CONSUME = "`pykbroker consume orders` prints new records; with -e it prints the existing ones"
 _GROUPS = "`pykbroker groups` shows groups and their lag"
+_SCHEMAS = "`pykbroker schemas` lists the schemas of the built-in registry; `pykbroker --registry-port 8081` serves it"
 _START = "`pykbroker` alone starts a broker, `pykbroker serve --brokers 3` three, `pykbroker serve --help` shows more"
 _STOP = "Ctrl-C stops a broker in its terminal, `kill PID` elsewhere; `pykbroker cluster stop N` one of several"
 _STATUS = "`pykbroker cluster status` shows the brokers of serve --brokers N, `pykbroker topics` the topics"
@@ -18,13 +19,14 @@ settings are given at the start: see `pykbroker help settings`
 _DATA = "`pykbroker help data` explains where data is stored and how to wipe it; `pykbroker --ephemeral` keeps none"
 _FORMAT = "`pykbroker format` does what kafka-storage does; `pykbroker serve` formats a fresh directory by itself"
 _ZOOKEEPER = "no ZooKeeper is needed: `pykbroker` alone starts a broker"
-_CONNECT = "pykbroker is the broker alone; `pykbroker help works-with` lists compatible services"
+_CONNECT = "pykbroker has no Kafka Connect; `pykbroker help works-with` lists compatible services"
 
 _COMMANDS = {
     _TOPICS: "topic create create-topic new-topic kafka-topics",
     _PRODUCE: "producer send publish write kafka-console-producer console-producer",
     _CONSUME: "consumer subscribe read listen tail kafka-console-consumer console-consumer",
     _GROUPS: "group consumer-groups kafka-consumer-groups lag",
+    _SCHEMAS: "schema subject subjects registry schema-registry schema-registry-start",
     _START: "start run server broker up launch node daemon kafka-server-start kafka-run-class",
     _STOP: "stop down kill quit shutdown restart kafka-server-stop",
     _STATUS: "status ps ls list show describe metadata",
@@ -33,7 +35,7 @@ _COMMANDS = {
     _DATA: "wipe clean purge reset rm delete prune",
     _FORMAT: "storage init kafka-storage",
     _ZOOKEEPER: "zookeeper zookeeper-server-start zookeeper-shell",
-    _CONNECT: "connect schema-registry connect-standalone connect-distributed",
+    _CONNECT: "connect connect-standalone connect-distributed",
     "did you mean `pykbroker open`?": "ui web browser dashboard",
     "did you mean `pykbroker save`?": "export backup",
     "did you mean `pykbroker load`?": "import restore",

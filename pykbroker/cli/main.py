@@ -20,6 +20,7 @@ usage: pykbroker [serve] [options]     run a broker (the default)
        pykbroker produce TOPIC [FILE]  write records: lines, JSON or CSV
        pykbroker consume TOPIC         print records
        pykbroker groups [GROUP]        show groups and their lag; reset and delete them
+       pykbroker schemas [SUBJECT]     show schemas; register, check, compare and delete them
        pykbroker save TOPIC [FILE]     write a topic to a file
        pykbroker load FILE [TOPIC]     restore a saved topic
        pykbroker why [NAME]            diagnose problems, or one group, topic or client
@@ -43,6 +44,7 @@ COMMANDS = {
     "produce": "cli.client.arguments:produce",
     "consume": "cli.client.arguments:consume",
     "groups": "cli.client.arguments:groups",
+    "schemas": "cli.client.arguments:schemas",
     "save": "cli.client.arguments:save",
     "load": "cli.client.arguments:load",
     "why": "cli.why:why_main",

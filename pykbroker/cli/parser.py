@@ -42,7 +42,9 @@ class Parser(ArgumentParser):
         super().print_help(file)
 
     def error(self, message: str) -> NoReturn:
-        message = escape_text(message.replace(_POSITIONAL, ""))
+        from pykbroker.config.redaction import redact_text
+
+        message = escape_text(redact_text(message.replace(_POSITIONAL, "")))
         if message.startswith(_UNKNOWN):
             from pykbroker.cli.hints import about_arguments
 

@@ -17,7 +17,7 @@ from pykbroker.cli.directories import expand_home, need_home, shown, temporary_d
 from pykbroker.cli.http_port import open_port
 from pykbroker.cli.main import main
 from pykbroker.cli.run_broker import STOP_LINE, format_fresh_for, freeze_startup_objects, read_input
-from pykbroker.cli.serve import remove_client_files, secured_by
+from pykbroker.cli.serve import remove_client_files, schema_registration, secured_by
 from pykbroker.config.environment import cluster_id
 from pykbroker.config.errors import ConfigError
 from pykbroker.config.parse import given, load
@@ -34,6 +34,7 @@ from pykbroker.web.diagnostics.private_port import open_private_port
 from pykbroker.web.port import HttpPort, Page
 
 if TYPE_CHECKING:
+    from pykbroker.admin.cluster import Cluster
     from pykbroker.node.secured import Secured
     from pykbroker.supervisor.cluster_loop import SupervisedCluster
 
@@ -121,6 +122,9 @@ def _run(plan: Plan, options: Namespace, secured: "Secured | None") -> int:
     command = "pykbroker cluster" if is_usual else f"pykbroker cluster --data-dir {shown(plan.directory)}"
     on_ready = partial(_announce, plan=plan, command=command, is_ephemeral=options.ephemeral, secured=secured)
     chosen = set(given(plan.config, os.environ, plan.settings))
+    before_ready = schema_registration(options)
+    announced = trio.Event()
+    start_error: StartError | None = None
     console: SupervisorLoop
 
     @cache
@@ -136,27 +140,48 @@ def _run(plan: Plan, options: Namespace, secured: "Secured | None") -> int:
             page = None
             if port := open_port(options, config):  # after the launcher, so that no forked broker inherits the socket
                 held.callback(port.close)
-                companions.append(partial(_serve_http, port, get_cluster))
+                companions.append(partial(_serve_http, port, get_cluster, announced))
                 page = port.page
                 on_ready = partial(on_ready, registry_url=port.registry_url)
             on_ready = partial(on_ready, page=page)
             unblock()
 
             def ready(addresses: tuple[str, ...]) -> None:
+                if before_ready is None:
+                    announce(addresses)
+                else:
+                    console.nursery.start_soon(prepare, before_ready, addresses, name="before ready")
+
+            async def prepare(function: "Callable[[Cluster], Awaitable[None]]", addresses: tuple[str, ...]) -> None:
+                nonlocal start_error
+                try:
+                    await function(get_cluster())
+                except StartError as error:
+                    if not console.is_stopping:  # otherwise the shutdown has caused it
+                        start_error = error
+                        console.stop()
+                if not console.is_stopping:
+                    announce(addresses)
+
+            def announce(addresses: tuple[str, ...]) -> None:
                 open_private_port(console.nursery, get_cluster, addresses, page=page)
                 on_ready(addresses)
+                announced.set()
 
             async def supervise() -> int:
                 nonlocal console
                 console = SupervisorLoop(plan, config, chosen, processes, ready, command)
                 return await console.run(*companions)
 
-            return trio.run(supervise, clock=LoopClock())
+            code = trio.run(supervise, clock=LoopClock())
     except (ConfigError, StartError):
         raise
     except Exception as error:
         LOG.critical("The supervisor stops because of an error", exc_info=error)
         return BROKEN
+    if start_error is not None:
+        raise start_error
+    return code
 
 
 @contextmanager
@@ -174,8 +199,10 @@ def _launcher() -> Iterator[Launcher]:
         yield SpawnedProcesses("pykbroker.cli.run_spawned", STOP_LINE)
 
 
-async def _serve_http(port: HttpPort, get_cluster: "Callable[[], SupervisedCluster]", console: SupervisorLoop) -> None:
-    await console.ready.wait()
+async def _serve_http(
+    port: HttpPort, get_cluster: "Callable[[], SupervisedCluster]", announced: trio.Event, _: SupervisorLoop
+) -> None:
+    await announced.wait()
     await port.serve(get_cluster)
 
 

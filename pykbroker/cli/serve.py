@@ -4,7 +4,7 @@ import os
 import stat
 import sys
 from argparse import ArgumentTypeError, Namespace
-from collections.abc import Mapping, Sequence
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -14,6 +14,7 @@ from pykbroker.cli.parser import Parser
 from pykbroker.system.exit_codes import MISUSED
 
 if TYPE_CHECKING:
+    from pykbroker.admin.cluster import Cluster
     from pykbroker.cli.users import User
     from pykbroker.config.broker_config import BrokerConfig
     from pykbroker.node.secured import Secured
@@ -99,6 +100,12 @@ def parser() -> Parser:
         help="also serve the schema registry on this port, such as 8081 (default: only at /registry on the HTTP port)",
     )
     result.add_argument(
+        "--schemas",
+        metavar="DIR",
+        type=_schema_folder,
+        help="register the .avsc, .json and .proto files in DIR at the start, each under its name without the suffix",
+    )
+    result.add_argument(
         "--http-host",
         metavar="HOST",
         type=lambda text: _host(text, "--http-"),
@@ -174,11 +181,25 @@ def _with_http(options: Namespace, config: "BrokerConfig", secured: "Secured | N
     if "broker" in config.process_roles:
         from pykbroker.web.own_broker import OwnBroker
 
-        return OwnBroker(config, open_port(options, config), secured)
+        before_ready = schema_registration(options)
+        broker = OwnBroker(config, open_port(options, config), secured)
+        broker.before_ready = before_ready
+        return broker
+    if options.schemas is not None:
+        raise ConfigError("--schemas needs a broker, and process.roles makes this node a controller only")
     for flag, port in (("--http-port", options.http_port), ("--registry-port", options.registry_port)):
         if isinstance(port, int):
             raise ConfigError(f"{flag} needs a broker, and process.roles makes this node a controller only")
     return None
+
+
+def schema_registration(options: Namespace) -> "Callable[[Cluster], Awaitable[None]] | None":
+    """Reads the files of --schemas, and returns the function that registers them, or None. Raises StartError."""
+    if options.schemas is None:
+        return None
+    from pykbroker.cli.schemas.at_start import prepare
+
+    return prepare(options.schemas)
 
 
 def secured_by(options: Namespace) -> "Secured | None":
@@ -363,6 +384,12 @@ def _host(text: str, prefix: str = "--") -> str:
     if colon and port.isdigit() and (":" not in host or (host.startswith("[") and host.endswith("]"))):
         raise ArgumentTypeError(f"the port has an option of its own: {prefix}host {host} {prefix}port {port}")
     return text[1:-1] if text.startswith("[") and text.endswith("]") else text
+
+
+def _schema_folder(text: str) -> str:
+    if not text.strip():  # an unset shell variable must not mean the current folder
+        raise ArgumentTypeError("the path is empty: give the folder that has the schema files")
+    return expand_home(text)
 
 
 def _user(text: str) -> "User":

@@ -50,10 +50,17 @@ def open_main(arguments: list[str]) -> int:
     epilog = "Prints the URL, and the token if there is one. If several brokers run, the default is port 9092."
     parser = Parser("pykbroker open", "Opens the page of a running pykbroker in a browser.", epilog)
     parser.add_argument(
-        "--bootstrap", "-b", "--port", metavar="[HOST:]PORT", type=_address, help="select the broker at this address"
+        "--bootstrap",
+        "-b",
+        "--port",
+        metavar="[HOST:]PORT",
+        type=parse_address,
+        help="select the broker at this address",
     )
     try:
-        card = _find(parser.parse_args(arguments).bootstrap, "a broker elsewhere logs its page's address at the start")
+        card = find_broker(
+            parser.parse_args(arguments).bootstrap, "a broker elsewhere logs its page's address at the start"
+        )
         if card.page is None:
             raise RequestFailed(f"{card.addresses[0]} runs without a page: start it with --http-port 9080")
     except RequestFailed as error:
@@ -69,14 +76,14 @@ def _run(parser: Parser, arguments: list[str], command: Callable[[Client, str, N
     parser.add_argument("--json", action="store_true", help="print JSON")
     where = parser.add_mutually_exclusive_group()
     where.add_argument(
-        "--port", dest="address", metavar="PORT", type=_address, help="select the broker by its Kafka port"
+        "--port", dest="address", metavar="PORT", type=parse_address, help="select the broker by its Kafka port"
     )
     where.add_argument(
         "--bootstrap",
         "-b",
         dest="address",
         metavar="HOST:PORT",
-        type=_address,
+        type=parse_address,
         help="select the broker by its Kafka address",
     )
     where.add_argument("--url", type=str.strip, help="select the broker by its HTTP URL, such as http://localhost:9080")
@@ -86,7 +93,7 @@ def _run(parser: Parser, arguments: list[str], command: Callable[[Client, str, N
     options = parser.parse_args(arguments)
     try:
         if options.url is None:
-            card = _find(options.address)
+            card = find_broker(options.address)
             client, place = Client(card.url, card.token), ",".join(card.addresses)
         else:
             client, place = Client(options.url, read_token(options.token, "--token")), options.url
@@ -96,7 +103,7 @@ def _run(parser: Parser, arguments: list[str], command: Callable[[Client, str, N
         return MISUSED
 
 
-def _address(text: str) -> tuple[str, int]:
+def parse_address(text: str) -> tuple[str, int]:
     """Returns the host and port of the first address in a list of bootstrap servers."""
     host, _, port = text.partition(",")[0].strip().rpartition("://")[2].rpartition(":")
     if not (port.isascii() and port.isdigit()):
@@ -104,7 +111,7 @@ def _address(text: str) -> tuple[str, int]:
     return host.strip("[]").lower(), int(port)
 
 
-def _find(wanted: tuple[str, int] | None, elsewhere: str = _ELSEWHERE) -> Card:
+def find_broker(wanted: tuple[str, int] | None, elsewhere: str = _ELSEWHERE) -> Card:
     """Returns the local broker at `wanted`, or else the only one or the one on 9092. Raises RequestFailed."""
     try:
         cards = running()
@@ -113,7 +120,7 @@ def _find(wanted: tuple[str, int] | None, elsewhere: str = _ELSEWHERE) -> Card:
     if wanted is None and len(cards) == 1:
         return cards[0]
     host, port = wanted or ("", _USUAL_PORT)
-    on_port = {own[0]: card for card in cards for own in map(_address, card.addresses) if own[1] == port}
+    on_port = {own[0]: card for card in cards for own in map(parse_address, card.addresses) if own[1] == port}
     if host in on_port:
         return on_port[host]
     if host in _HERE and len(on_port) == 1:

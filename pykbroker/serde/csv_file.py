@@ -43,7 +43,7 @@ def csv_rows(lines: Iterator[str], suffix: str, key: str | None, options: ReadOp
             report_fence(row.line, options)
         else:
             fields = table.fields(row)
-            yield Row(row.line, fields, _encode(fields).encode())
+            yield Row(row.line, fields, _encode(fields).encode(), is_text=True)
 
 
 def _sample(lines: Iterator[str]) -> list[str]:

@@ -27,11 +27,14 @@ def read_table(path: Path, key: str | None, options: ReadOptions) -> list[NewRec
 
 def records_of(file: File, suffix: str, key: str | None, options: ReadOptions) -> Iterator[NewRecord]:
     """Yields a record for each row. If `suffix` names no format, the first line decides. Raises OSError, ValueError."""
-    for row in _rows(text_lines(file, options), suffix, key, options):
-        yield NewRecord(row.raw, None if key is None else _key(row, key, options), line=row.line)
+    for row in rows_of(file, suffix, key, options):
+        key_bytes = None if key is None else bytes_of(row.value[key_field(row, key, options)], row)
+        yield NewRecord(row.raw, key_bytes, line=row.line)
 
 
-def _rows(lines: Iterator[str], suffix: str, key: str | None, options: ReadOptions) -> Iterator[Row]:
+def rows_of(file: File, suffix: str, key: str | None, options: ReadOptions) -> Iterator[Row]:
+    """Returns the rows from which records_of() makes its records. Raises OSError, ValueError."""
+    lines = text_lines(file, options)
     if "json" in suffix and options.implies_csv:
         raise ValueError(f"{options.name('delimiter')} and {options.name('header_row')} are for CSV, not for JSON")
     head = up_to_text(lines)
@@ -55,8 +58,8 @@ def _with_blank_fences(lines: Iterator[str], options: ReadOptions) -> Iterator[s
             yield line
 
 
-def _key(row: Row, key: str, options: ReadOptions) -> bytes | None:
-    """Returns the field `key`, or else the only field whose name differs from it in case or outer spaces."""
+def key_field(row: Row, key: str, options: ReadOptions) -> str:
+    """Returns `key` if the row has that field, or else the only name that differs from it in case or outer spaces."""
     fields = row.value if isinstance(row.value, dict) else {}
     names = [key] if key in fields else [name for name in fields if folded(name) == folded(key)]
     if len(names) != 1:
@@ -64,4 +67,4 @@ def _key(row: Row, key: str, options: ReadOptions) -> bytes | None:
         raise ValueError(f"{row.place} has no field {key!r} for the key; it has {known}")
     if isinstance(fields, RepeatedNames) and sum(name == names[0] for name, _ in fields.pairs) > 1:
         options.warn("repeated key", f"{row.place} has the field {names[0]!r} more than once; the last is the key")
-    return bytes_of(fields[names[0]], row)
+    return str(names[0])

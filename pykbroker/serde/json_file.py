@@ -15,12 +15,16 @@ _NOT_SPACE = re.compile(r"[^ \t\r\n]")
 
 
 class Row(NamedTuple):
-    """`raw` is the record's value. `item` is the position in a JSON list, from 1."""
+    """`raw` is the record's value. `item` is the position in a JSON list, from 1.
+
+    `is_text` means that the fields are the cells of a CSV row, which have no types.
+    """
 
     line: int
     value: Any
     raw: bytes | None
     item: int | None = None
+    is_text: bool = False
 
     @property
     def place(self) -> str:

@@ -82,7 +82,6 @@ class SupervisorLoop:
         self._answers: dict[int, Pending[str]] = {}
         self._last_request = 0
         self._changed = trio.Event()
-        self.ready = trio.Event()
         self.findings = Findings()
         self.config = config  # the controller's settings
         self.on_broker_start: list[Callable[[int], Awaitable[None]]] = []
@@ -93,6 +92,10 @@ class SupervisorLoop:
     @property
     def brokers(self) -> dict[int, Child]:
         return self._supervisor.children
+
+    @property
+    def is_stopping(self) -> bool:
+        return self._supervisor.is_stopping
 
     @property
     def controller(self) -> "Controller":
@@ -188,7 +191,6 @@ class SupervisorLoop:
             LOG.info("%s", effect.text)
         elif isinstance(effect, Announce):
             self._on_ready(effect.addresses)
-            self.ready.set()
         elif isinstance(effect, Answer):
             self._answers.pop(effect.request).complete(effect.error)
         elif isinstance(effect, Finish):

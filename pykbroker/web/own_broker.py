@@ -1,11 +1,12 @@
 """Runs the broker of `pykbroker serve` and its HTTP port. The process keeps running while a client stops the broker."""
 
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from typing import TYPE_CHECKING, cast
 
 import trio
 
 from pykbroker.node.broker import Broker
+from pykbroker.node.shared_server import StartError
 
 if TYPE_CHECKING:
     from pykbroker.admin.local.cluster import LocalCluster
@@ -30,6 +31,9 @@ class OwnBroker:
         self._node: Node | None = None
         self.has_persistent_data = True
         self.listeners: list[Callable[[Event], None]] = []
+        # Runs while the broker serves, but before it counts as ready. Its StartError stops the broker.
+        self.before_ready: Callable[[LocalCluster], Awaitable[None]] | None = None
+        self._start_error: StartError | None = None
         self._first: Broker
         self._cluster: LocalCluster
         self._address: tuple[str, int]
@@ -65,7 +69,23 @@ class OwnBroker:
 
         def ready(host: str, port: int) -> None:
             self._address = host, port
-            on_ready(host, port)
+            if self.before_ready is None:
+                announce()
+            else:
+                self._nursery.start_soon(prepare, self.before_ready, name="before ready")
+
+        async def prepare(before_ready: "Callable[[LocalCluster], Awaitable[None]]") -> None:
+            try:
+                await before_ready(self.cluster())
+            except StartError as error:
+                if not self._should_exit.is_set():  # otherwise the shutdown has caused it
+                    self._start_error = error
+                    self.stop()
+            if not self._should_exit.is_set():
+                announce()
+
+        def announce() -> None:
+            on_ready(*self._address)
             if self._port is not None:
                 self._nursery.start_soon(self._port.serve, self.cluster, name="http")
 
@@ -87,7 +107,7 @@ class OwnBroker:
             self._nursery.cancel_scope.cancel()
         if self._port is not None:
             self._port.close()
-        if failure is not None:
+        if (failure := self._start_error or failure) is not None:
             raise failure
 
     def cluster(self) -> "LocalCluster":

@@ -12,4 +12,6 @@ topics, groups, produce, consume, saving    the commands
 reader, writer              consume and produce records
 source, template, screen    input files; the format of consume -f; tables and prompts
 completion                  tab completion for bash, zsh and fish
+
+Their work with schemas is in cli/schemas/.
 """

@@ -1,8 +1,8 @@
-"""The arguments of topics, produce, consume, groups, save and load. This module must be quick to import."""
+"""The arguments of topics, produce, consume, groups, schemas, save and load. This module must be quick to import."""
 
 import os
 import re
-from argparse import SUPPRESS, Namespace
+from argparse import SUPPRESS, BooleanOptionalAction, Namespace
 
 from pykbroker.cli.client import values
 from pykbroker.cli.client.template import LETTERS, Template
@@ -19,6 +19,14 @@ VERBS: dict[str, dict[str, tuple[str, ...]]] = {
         "delete": ("if_exists",),
     },
     "groups": {"list": ("trend",), "describe": (), "reset": ("to", "partition", "dry_run"), "delete": ()},
+    "schemas": {
+        "list": ("deleted",),
+        "show": ("version", "deleted"),
+        "register": ("subject",),
+        "check": ("subject",),
+        "diff": ("deleted",),
+        "delete": ("version", "permanent"),
+    },
 }
 _CODECS = ("gzip", "snappy", "lz4", "zstd")
 _TOPICS = """\
@@ -32,13 +40,23 @@ _GROUPS = """\
   pykbroker groups shipping        describe a group: offsets and members
   pykbroker groups reset shipping orders --to 14:00
   pykbroker groups delete shipping"""
+_SCHEMAS = """\
+  pykbroker schemas                               list all subjects
+  pykbroker schemas orders-value                  show the latest version of a subject
+  pykbroker schemas register orders-value.avsc    register a file with its imports, or a folder
+  pykbroker schemas check schemas/                exit with 1 if the registry would reject a file
+  pykbroker schemas diff orders-value             compare the last two versions
+  pykbroker schemas diff orders-value 1 new.avsc  compare two versions or files
+  pykbroker schemas delete orders-value --version 2"""
 _PRODUCE = """\
   pykbroker produce orders orders.csv --key id
+  pykbroker produce orders orders.csv --key id --schema orders-value
   echo hello | pykbroker produce greetings -k me -H source=desk"""
 _CONSUME = f"""\
   pykbroker consume orders                 print new records until Ctrl-C
   pykbroker consume orders -o 14:00 -e     print the records from 14:00 to the end
   pykbroker consume orders -o start -k c-7 -n 3 -f '%d %p:%o %k %v\\n'
+  pykbroker consume orders -e --decode --where 'price > 10 and customer.id = 7'
 
 placeholders for --format:
 {LETTERS}"""
@@ -92,8 +110,30 @@ def groups(arguments: list[str]) -> int:
     return _run(parser, "groups:run", options)
 
 
+def schemas(arguments: list[str]) -> int:
+    about = "Shows, registers, checks, compares and deletes the schemas of a registry."
+    parser = _parser("schemas", "[VERB] [SUBJECT | FILE ...]", about, _SCHEMAS, uses_registry=True)
+    add, verbs = parser.add_argument, ", ".join(VERBS["schemas"])
+    add("names", nargs="*", type=values.name, metavar="VERB, SUBJECT, FILE", help=f"choose a verb: {verbs}")
+    add("--version", type=values.count, metavar="N", help="show or delete only this version")
+    add("--subject", type=values.name, help="register or check under this subject (default: the file's name)")
+    add("--deleted", action="store_true", help="include softly deleted subjects and versions")
+    add("--permanent", action="store_true", help="delete permanently, which makes existing records unreadable")
+    add("-y", "--yes", action="store_true", help="delete without confirmation")
+    options = _with_verb(parser, "schemas", arguments)
+    if options.subject and len(options.names) > 1:
+        parser.error("--subject is for one file")
+    if options.verb == "diff" and len(options.names) > 3:
+        parser.error("diff takes a subject and up to two versions or files")
+    from pykbroker.cli.client.run import run_function
+    from pykbroker.cli.schemas.command import run
+
+    return run_function(parser.prog, lambda: run(options))
+
+
 def produce(arguments: list[str]) -> int:
-    parser = _parser("produce", "TOPIC [FILE]", "Writes a record for each line, CSV row or JSON list item.", _PRODUCE)
+    about = "Writes a record for each line, CSV row or JSON list item."
+    parser = _parser("produce", "TOPIC [FILE]", about, _PRODUCE, uses_registry=True)
     add, key = parser.add_argument, parser.add_mutually_exclusive_group().add_argument
     add("topic", type=values.name, metavar="TOPIC", help="write to this topic; auto-created if the broker allows it")
     add("file", nargs="?", default="-", metavar="FILE", help="read this file (default: standard input)")
@@ -117,6 +157,10 @@ def produce(arguments: list[str]) -> int:
     )
     add("-z", "--compression", type=str.lower, choices=_CODECS, help="compress the batches (default: none)")
     add("-Z", "--tombstones", action="store_true", help="write empty values as tombstones (with -K)")
+    add = parser.add_argument_group("schemas (Avro, JSON Schema or Protobuf)").add_argument
+    add("--schema", type=values.name, metavar="SUBJECT", help="encode the values with the subject's latest schema")
+    add("--key-schema", type=values.name, metavar="SUBJECT", help="encode the keys of -k, -K or --key in the same way")
+    add("--message", metavar="NAME", help="encode the values as this Protobuf message (default: the first)")
     add = parser.add_argument_group("input format (uncertain guesses are reported)").add_argument
     formats = ("lines", "jsonl", "json", "csv", "tsv")
     add("--input", type=str.lower, choices=formats, help="read this format (default: by the file's name)")
@@ -136,11 +180,17 @@ def produce(arguments: list[str]) -> int:
         parser.error("-K splits plain lines; --key takes the key from a field")
     if (options.delimiter is not None or options.header_row) and (options.separator or options.input == "lines"):
         parser.error("--delimiter and --header-row are for CSV; -K splits plain lines into key and value")
+    if options.key_schema and options.key is None and not (options.field or options.separator):
+        parser.error("--key-schema needs keys: give -k, -K or --key")
+    if options.message is not None and not options.schema:
+        parser.error("--message needs --schema")
+    if options.registry is not None and not (options.schema or options.key_schema):
+        parser.error("--registry needs --schema or --key-schema")
     return _run(parser, "produce:run", options)
 
 
 def consume(arguments: list[str]) -> int:
-    parser = _parser("consume", "TOPIC ...", "Prints records.", _CONSUME)
+    parser = _parser("consume", "TOPIC ...", "Prints records.", _CONSUME, uses_registry=True)
     add = parser.add_argument
     add("topic", nargs="+", type=values.name, metavar="TOPIC", help="read these topics")
     add("-o", "--offset", type=values.position, metavar="POSITION", help=f"start each partition at {FORMS}")
@@ -157,6 +207,12 @@ def consume(arguments: list[str]) -> int:
     add("-n", "-c", "--count", type=values.count, metavar="N", help="stop after this many records")
     add("-f", "--format", type=Template, help=r"print each record in this format (default: '%%v\n')")
     add("-k", "--key", type=os.fsencode, help="print only records with this key")
+    add("--where", type=values.field_filter, metavar="FILTER", help="print only records whose fields match FILTER")
+    add(
+        "--decode",
+        action=BooleanOptionalAction,
+        help="print keys and values that have a schema as JSON (default: only on a terminal)",
+    )
     add("-p", "--partition", type=values.numbers, action="extend", metavar="N,N", help="read only these partitions")
     add("-g", "--group", type=values.name, help="read as a member of this group, and commit offsets")
     levels = ("read_committed", "read_uncommitted")
@@ -210,7 +266,7 @@ def load(arguments: list[str]) -> int:
     return _run(parser, "saving:load", parser.parse_in_any_order(arguments))
 
 
-def _parser(command: str, usage: str, description: str, examples: str) -> Parser:
+def _parser(command: str, usage: str, description: str, examples: str, *, uses_registry: bool = False) -> Parser:
     parser = Parser(f"pykbroker {command}", description, f"examples:\n{examples}\n\nmore: pykbroker help commands")
     parser.set_defaults(is_client=True)  # makes tab completion query the broker for names
     parser.usage = f"%(prog)s {usage} [options]"
@@ -238,6 +294,8 @@ def _parser(command: str, usage: str, description: str, examples: str) -> Parser
         metavar="SECONDS",
         help="stop trying to connect after SECONDS (default: 5)",
     )
+    if uses_registry:
+        add("--registry", metavar="URL", help="use this schema registry (default: that of --config, or the broker's)")
     return parser
 
 
@@ -246,9 +304,11 @@ def _with_verb(parser: Parser, command: str, arguments: list[str]) -> Namespace:
     names = options.names
     if len(names) > 1 and names[0] not in verbs:
         parser.error(f"{names[0]!r} is not one of {', '.join(verbs)}")
-    verb = options.verb = "list" if not names else names.pop(0) if names[0] in verbs else "describe"
+    usual, noun = ("show", "subject") if command == "schemas" else ("describe", command[:-1])
+    verb = options.verb = "list" if not names else names.pop(0) if names[0] in verbs else usual
     if (verb == "list") == bool(names):
-        parser.error("list takes no name" if names else f"{verb} needs the name of a {command[:-1]}")
+        noun = "file or folder" if verb in ("register", "check") else noun
+        parser.error("list takes no name" if names else f"{verb} needs the name of a {noun}")
     for other, own in verbs.items():
         for option in own:
             if getattr(options, option) and option not in verbs[verb]:

@@ -35,6 +35,8 @@ _USED = (
     "client.id",
     "isolation.level",
     "security.protocol",
+    "schema.registry.url",
+    "basic.auth.user.info",
     *(f"sasl.{name}" for name in ("mechanism", "username", "password", "jaas.config")),
     *(f"ssl.{name}.location" for name in ("ca", "certificate", "key")),
     *(f"ssl.{store}.{name}" for store in ("keystore", "truststore") for name in ("type", "location", "password")),
@@ -44,7 +46,7 @@ _USED = (
 # The prefix that Spring, Quarkus, Micronaut and environment variables put before a setting's name.
 _PREFIX = re.compile(r"(?:spring\.)?kafka\.(?:properties\.)?")
 # Spaces around these values are kept if the value is quoted or comes from JSON.
-_CREDENTIALS = ("sasl.username", "sasl.password", "ssl.key.password")
+_CREDENTIALS = ("sasl.username", "sasl.password", "ssl.key.password", "basic.auth.user.info")
 _MAX_NAME_LENGTH = 100
 
 
@@ -151,9 +153,9 @@ def security(settings: dict[str, str]) -> dict[str, Any]:
     arguments: dict[str, Any] = {"security_protocol": protocol}
     if "SASL" in protocol:
         arguments["sasl_mechanism"] = _choice(settings, "sasl.mechanism", _MECHANISMS)
-        arguments["sasl_plain_username"], arguments["sasl_plain_password"] = _login(settings)
+        arguments["sasl_plain_username"], arguments["sasl_plain_password"] = login(settings)
     if "SSL" in protocol:
-        context = _tls(settings)
+        context = tls_context(settings)
         arguments |= {"ssl_context": context, "ssl_check_hostname": context.check_hostname}
     return arguments
 
@@ -165,7 +167,8 @@ def _choice(settings: dict[str, str], name: str, known: tuple[str, ...]) -> str:
     return value
 
 
-def _login(settings: dict[str, str]) -> tuple[str, str]:
+def login(settings: dict[str, str]) -> tuple[str, str]:
+    """Returns the name and the password for SASL. Raises UsageError."""
     try:
         modules = parse_jaas(settings["sasl.jaas.config"]) if "sasl.jaas.config" in settings else []
     except ValueError as error:
@@ -176,7 +179,7 @@ def _login(settings: dict[str, str]) -> tuple[str, str]:
     return given["username"], given["password"]
 
 
-def _tls(settings: dict[str, str]) -> ssl.SSLContext:
+def tls_context(settings: dict[str, str]) -> ssl.SSLContext:
     """Builds the client's TLS context. Java key and trust stores are read with the broker's own code."""
     from pykbroker.config.broker_config import BrokerConfig
     from pykbroker.config.listener_config import ListenerConfig

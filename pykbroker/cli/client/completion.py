@@ -77,10 +77,12 @@ def complete(parser: ArgumentParser) -> None:
     autocomplete(parser, always_complete_options=False)
 
 
-def _values(command: str, option: str, parsed_args: Namespace, **_: Any) -> dict[str, str]:
+def _values(command: str, option: str, parsed_args: Namespace, prefix: str = "", **_: Any) -> dict[str, str]:
     words: list[str] = []
     if option in ("topic", "group"):
         words = _names(f"{option}s", parsed_args)
+    elif option in ("schema", "key_schema", "subject"):
+        words = _names("schemas", parsed_args)
     elif option in ("offset", "to"):
         words = ["start", "end"]
     elif option in ("set", "unset"):
@@ -93,23 +95,37 @@ def _values(command: str, option: str, parsed_args: Namespace, **_: Any) -> dict
                 words = [*VERBS[command], *_names(command, parsed_args)]
             case ["reset", _, *_]:
                 words = _names("topics", parsed_args)
-            case ["describe" | "alter" | "delete" | "reset", *_]:
+            case ["register" | "check", *_] | ["diff", _, *_]:
+                from argcomplete.completers import FilesCompleter
+
+                words = list(FilesCompleter()(prefix))  # type: ignore[no-untyped-call]
+            case ["describe" | "alter" | "delete" | "reset" | "show" | "diff", *_]:
                 words = _names(command, parsed_args)
     return dict.fromkeys(words, "")
 
 
 def _names(kind: str, options: Namespace) -> list[str]:
-    """Returns the topic or group names to complete, or an empty list if no broker responds."""
+    """Returns the topics, groups or subjects to complete, or an empty list if no broker responds."""
+    from pykbroker.cli.client.screen import Failure
+
+    try:
+        names = _fetch_names(kind, options)
+    except (Failure, OSError):
+        return []
+    # Any client can name a group, so names that could mean something to a shell are not offered.
+    return [name for name in names if re.fullmatch(r"[\w.][\w .:@/+-]*", name)]
+
+
+def _fetch_names(kind: str, options: Namespace) -> list[str]:
+    if kind == "schemas":
+        from pykbroker.cli.schemas.command import subject_names
+
+        return subject_names(options)
     from pykbroker.cli.client import library
 
     if library.lack():
         return []
-    from pykbroker.cli.client import connection, group_facts, screen, topic_facts
+    from pykbroker.cli.client import connection, group_facts, topic_facts
 
-    try:
-        with connection.connected(options) as kafka:
-            names = list(topic_facts.find(kafka) if kind == "topics" else group_facts.listed(kafka))
-    except (screen.Failure, OSError):
-        return []
-    # Any client can name a group, so names that could mean something to a shell are not offered.
-    return [name for name in names if re.fullmatch(r"[\w.][\w .:@/+-]*", name)]
+    with connection.connected(options) as kafka:
+        return list(topic_facts.find(kafka) if kind == "topics" else group_facts.listed(kafka))

@@ -4,6 +4,9 @@ import sys
 from argparse import Namespace
 from collections.abc import Callable
 from contextlib import closing
+from functools import partial
+from itertools import islice
+from typing import TYPE_CHECKING
 
 from pykbroker.cli.client import topic_facts
 from pykbroker.cli.client.connection import Kafka
@@ -19,10 +22,25 @@ from pykbroker.serde.saved_topic import json_line
 from pykbroker.text import words
 from pykbroker.text.escaping import escape_json
 
+if TYPE_CHECKING:
+    from pykbroker.cli.schemas.decoding import Decoder
+
 _JSON_FIELDS = ("topic", "partition", "offset", "timestamp", "key", "value")
 
 
 def run(kafka: Kafka, options: Namespace) -> None:
+    if options.decode is None:
+        options.decode = sys.stdout.isatty()
+    if not (options.decode or options.where):
+        _consume(kafka, options, None)
+        return
+    from pykbroker.cli.schemas.decoding import Decoder
+
+    with closing(Decoder(kafka, options)) as decoder:
+        _consume(kafka, options, decoder)
+
+
+def _consume(kafka: Kafka, options: Namespace, decoder: "Decoder | None") -> None:
     isolation = options.isolation_level or kafka.settings.get("isolation.level", "read_committed").lower()
     if isolation not in ("read_committed", "read_uncommitted"):
         raise UsageError(f"isolation.level={isolation}: must be read_committed or read_uncommitted")
@@ -44,18 +62,20 @@ def run(kafka: Kafka, options: Namespace) -> None:
             remark(f"Reading {words.names(options.topic)} {how}. Ctrl-C ends it.")
         has_bar = bool(total and options.exit and goes_to_file())
         with Progress(total, sys.stderr, "records", is_wanted=has_bar) as bar:
-            count = _print_all(reader, options, bar)
+            count = _print_all(reader, options, bar, decoder)
     if not count and sys.stderr.isatty():
         look = f"groups {words.name(options.group)}" if options.group else f"topics {options.topic[0]}"
-        remark(f"No records{' with this key' if options.key else ''} there. `pykbroker {look}` shows the offsets.")
+        which = " that match --where" if options.where else " with this key" if options.key else ""
+        remark(f"No records{which} there. `pykbroker {look}` shows the offsets.")
 
 
-def _print_all(reader: Reader, options: Namespace, bar: Progress) -> int:
-    shown, count, most = _format(options), 0, options.count or sys.maxsize
+def _print_all(reader: Reader, options: Namespace, bar: Progress, decoder: "Decoder | None") -> int:
+    shown, count, most = _format(options, decoder if options.decode else None), 0, options.count or sys.maxsize
     while count < most and not reader.is_done:
         # A group commits all that it has polled, so it must not poll more than it prints.
         records = reader.poll(most - count) if options.group else reader.poll()
-        records = [record for record in records if options.key in (None, record.key)][: most - count]
+        records = [record for record in records if options.key in (None, record.key)]
+        records = list(islice(filter(decoder.matches, records) if decoder else records, most - count))
         sys.stdout.buffer.writelines(map(shown, records))
         sys.stdout.buffer.flush()
         count += len(records)
@@ -65,13 +85,26 @@ def _print_all(reader: Reader, options: Namespace, bar: Progress) -> int:
     return count
 
 
-def _format(options: Namespace) -> Callable[[Record], bytes]:
+def _format(options: Namespace, decoder: "Decoder | None") -> Callable[[Record], bytes]:
     if options.json:
-        return _as_json
+        return partial(_as_json, decoder)
     template: Template = options.format or Template(r"%v\n")
+    if decoder:
+        template.show_with(decoder.readable)
     return template.for_terminal if sys.stdout.isatty() else template.raw
 
 
-def _as_json(record: Record) -> bytes:
+def _as_json(decoder: "Decoder | None", record: Record) -> bytes:
+    """Returns a line of JSON. A decoded key or value is JSON data, and key_schema or value_schema has its id."""
     fields = {key: getattr(record, key) for key in _JSON_FIELDS} | {"headers": exact_headers(record.headers)}
-    return escape_json(json_line(fields)).encode()
+    texts = {}
+    for name in ("key", "value"):
+        if decoder and (decoded := decoder.decoded(record, name == "key")):
+            texts[name], fields[f"{name}_schema"] = decoded.as_text(), decoded.key
+    if not texts:
+        return escape_json(json_line(fields)).encode()
+    # The decoded text is inserted as it is, so that numbers keep their digits.
+    members = (
+        f'"{name}": {texts[name]}' if name in texts else json_line({name: fields[name]})[1:-2] for name in fields
+    )
+    return escape_json(f"{{{', '.join(members)}}}\n").encode()

@@ -6,30 +6,51 @@ from argparse import Namespace
 from collections import deque
 from collections.abc import Iterator
 from contextlib import closing
+from typing import TYPE_CHECKING, NamedTuple
 
 from pykbroker.cli.client import source, topic_facts
 from pykbroker.cli.client.connection import Kafka
 from pykbroker.cli.client.screen import UsageError, remark
 from pykbroker.cli.client.writer import Writer, before_writing
 from pykbroker.serde import file_records, saved_topic
+from pykbroker.serde.json_file import Row, bytes_of
 from pykbroker.serde.options import ReadOptions
 from pykbroker.serde.record import NewRecord
 from pykbroker.serde.text import plain_lines
 
+if TYPE_CHECKING:
+    from pykbroker.cli.schemas.encoding import Encoder
+
+
+class _Schemas(NamedTuple):
+    """The encoders of --schema and --key-schema."""
+
+    value: "Encoder | None" = None
+    key: "Encoder | None" = None
+
 
 def run(kafka: Kafka, options: Namespace) -> None:
-    reading = _read_options(options)
+    reading, schemas, common_key = _read_options(options), _Schemas(), options.key
+    if options.schema or options.key_schema:
+        from pykbroker.cli.schemas.encoding import encoders
+
+        schemas = _Schemas(*encoders(kafka, options))
+    if schemas.key and common_key is not None:
+        try:
+            common_key = schemas.key.of_text(common_key, "the key of -k")
+        except ValueError as error:
+            raise UsageError(str(error)) from None
     if source.can_be_read_twice(options.file):
         with before_writing(), source.opened(options.file) as file:
-            deque(_read(file, options, reading), maxlen=0)
+            deque(_read(file, options, reading, schemas), maxlen=0)
     with source.opened(options.file) as file, closing(Writer(kafka, options.topic, options.compression)) as writer:
         if options.partition is not None:
             topic_facts.chosen([writer.topic], [options.partition])
         if options.file == "-" and sys.stdin.isatty():
             remark("Each line that you type is a record. Ctrl-C ends it.")
         writer.write(
-            NewRecord(value, options.key if key is None else key, options.header, options.partition, line=line)
-            for value, key, _, _, _, line in _read(file, options, reading)
+            NewRecord(value, common_key if key is None else key, options.header, options.partition, line=line)
+            for value, key, _, _, _, line in _read(file, options, reading, schemas)
         )
     writer.report(options)
     if options.key and options.file.lower().endswith(file_records.SUFFIXES):
@@ -46,32 +67,48 @@ def _read_options(options: Namespace) -> ReadOptions:
         raise UsageError(str(error)) from None
 
 
-def _read(file: source.File, options: Namespace, reading: ReadOptions) -> Iterator[NewRecord]:
+def _read(file: source.File, options: Namespace, reading: ReadOptions, schemas: _Schemas) -> Iterator[NewRecord]:
     """Yields the values and keys of the file. Raises ValueError."""
     head = file.peek(1)
     if not options.input and head.startswith(f'{{"format": "{saved_topic.FORMAT}"'.encode()):
         raise ValueError("it is a saved topic, which you can restore with `pykbroker load`")
     suffix = f".{options.input}" if options.input else os.path.splitext(options.file)[1].lower()
-    if options.separator or not (options.field or reading.implies_csv or suffix in file_records.SUFFIXES):
-        yield from _lines(file, options, reading)
+    has_rows = options.field or reading.implies_csv or suffix in file_records.SUFFIXES
+    if options.separator or not (has_rows or (schemas.value and not options.input)):
+        yield from _lines(file, options, reading, schemas)
         return
     first_line = head.partition(b"\n")[0].strip()
     is_object = first_line.startswith(b"{") and first_line.endswith(b"}")
     if options.file == "-" and is_object and not options.input and not reading.implies_csv:
         suffix = ".jsonl"  # detecting the format would delay the first line of a pipe until the second arrives
-    record = None
-    for record in file_records.records_of(file, suffix, options.field, reading):
-        yield record
-    if record is None and options.field and suffix not in file_records.SUFFIXES and head.strip():
-        raise ValueError("--key names a field of JSON or CSV, and there is no row; -k gives the key itself")
+    row = None
+    for row in file_records.rows_of(file, suffix, options.field, reading):
+        yield _record(row, options.field, reading, schemas)
+    if row is None and suffix not in file_records.SUFFIXES and head.strip():
+        if options.field:
+            raise ValueError("--key names a field of JSON or CSV, and there is no row; -k gives the key itself")
+        if schemas.value:
+            raise ValueError("--schema reads JSON or CSV, and there is no row; --input lines reads plain values")
 
 
-def _lines(file: source.File, options: Namespace, reading: ReadOptions) -> Iterator[NewRecord]:
+def _record(row: Row, field: str | None, reading: ReadOptions, schemas: _Schemas) -> NewRecord:
+    key = None
+    if field is not None:
+        name = file_records.key_field(row, field, reading)
+        key = schemas.key.of_field(row, name) if schemas.key else bytes_of(row.value[name], row)
+    return NewRecord(schemas.value.of_row(row) if schemas.value else row.raw, key, line=row.line)
+
+
+def _lines(file: source.File, options: Namespace, reading: ReadOptions, schemas: _Schemas) -> Iterator[NewRecord]:
+    def encoded(encoder: "Encoder | None", data: bytes, place: str, number: int) -> bytes | None:
+        return encoder.of_text(data, f"{place} {number}") if encoder else data
+
     for number, line in plain_lines(file, reading, keeps_bytes=True, is_literal=options.input == "lines"):
         if options.separator:
             key, found, value = line.partition(options.separator)
             if not found:
                 raise ValueError(f"line {number} has no {os.fsdecode(options.separator)!r} between key and value")
-            yield NewRecord(None if options.tombstones and not value else value, key, line=number)
+            data = None if options.tombstones and not value else encoded(schemas.value, value, "line", number)
+            yield NewRecord(data, encoded(schemas.key, key, "the key of line", number), line=number)
         else:
-            yield NewRecord(line, line=number)
+            yield NewRecord(encoded(schemas.value, line, "line", number), line=number)

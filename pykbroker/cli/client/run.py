@@ -1,6 +1,7 @@
 """Runs a client command and returns its exit code: 0 success, 1 failure, 2 usage error, 130 Ctrl-C."""
 
 from argparse import Namespace
+from collections.abc import Callable
 from importlib import import_module
 
 from pykbroker.cli.client import library
@@ -11,9 +12,19 @@ from pykbroker.cli.output import run_quietly
 
 def run(program: str, command: str, options: Namespace) -> int:
     """Runs `command`, given as MODULE:FUNCTION in this package, and returns the exit code."""
+    return run_function(program, lambda: _run(command, options))
+
+
+def run_function(program: str, function: Callable[[], None]) -> int:
+    """Runs a command that makes its own connection, and returns the exit code."""
+
+    def work() -> int:
+        function()
+        return 0
+
     try:
         with interruptible():
-            return run_quietly(lambda: _run(command, options))
+            return run_quietly(work)
     except Failure as failure:
         remark(f"{program}: {failure}")
         return failure.exit_code
@@ -22,7 +33,7 @@ def run(program: str, command: str, options: Namespace) -> int:
         return Failure.exit_code
 
 
-def _run(command: str, options: Namespace) -> int:
+def _run(command: str, options: Namespace) -> None:
     if lack := library.lack():
         raise Failure(lack)
     from pykbroker.cli.client.connection import connected
@@ -31,4 +42,3 @@ def _run(command: str, options: Namespace) -> int:
     module, _, function = command.partition(":")
     with connected(options) as kafka:
         getattr(import_module(f"pykbroker.cli.client.{module}"), function)(kafka, options)
-    return 0

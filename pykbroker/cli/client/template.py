@@ -56,6 +56,14 @@ class Template:
     def __init__(self, text: str) -> None:
         self._parts = [_part(piece) for piece in re.split(r"(%.?|\\x[0-9a-fA-F]{2}|\\.)", text) if piece]
 
+    def show_with(self, content: Callable[["Record", bool], bytes]) -> None:
+        """Makes %v and %k print `content(record, is_key)`. The sizes stay those of the stored bytes."""
+        replaced: dict[object, Callable[[Record], bytes]] = {
+            _FIELDS["%v"]: lambda record: content(record, False),
+            _FIELDS["%k"]: lambda record: content(record, True),
+        }
+        self._parts = [replaced.get(part, part) for part in self._parts]
+
     def raw(self, record: "Record") -> bytes:
         return b"".join([part if isinstance(part, bytes) else part(record) for part in self._parts])
 

@@ -4,8 +4,12 @@ import os
 import re
 import time
 from argparse import ArgumentTypeError
+from typing import TYPE_CHECKING
 
 from pykbroker.serde import position as moments
+
+if TYPE_CHECKING:
+    from pykbroker.serde.field_filter import FieldFilter
 
 _MAX_NAME = 32_767  # the maximum bytes of a string in Kafka's protocol
 
@@ -45,6 +49,15 @@ def seconds(text: str) -> float:
 def position(text: str) -> moments.Position:
     try:
         return moments.parse(text, time.time(), None)
+    except ValueError as error:
+        raise ArgumentTypeError(str(error)) from None
+
+
+def field_filter(text: str) -> "FieldFilter":
+    from pykbroker.serde.field_filter import FieldFilter
+
+    try:
+        return FieldFilter(text)
     except ValueError as error:
         raise ArgumentTypeError(str(error)) from None
 

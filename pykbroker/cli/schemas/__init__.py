@@ -1,0 +1,14 @@
+"""What the commands do with schemas. Only `location` and `at_start` depend on the registry being pykbroker's.
+
+location      finds the registry and its credentials
+rest          a blocking client of Confluent's REST API
+responses     checks the shape of its responses
+sources       parsed schemas from that API, or from the topic _schemas
+files         reads schema files, resolves their imports, and orders them
+registration  registers such files
+checking      checks whether the registry would accept them
+command       pykbroker schemas
+at_start      pykbroker serve --schemas
+encoding      pykbroker produce --schema
+decoding      pykbroker consume --decode and --where
+"""

@@ -1,0 +1,43 @@
+"""pykbroker serve --schemas DIR: reads the files before the broker starts, and registers them before it is ready."""
+
+import logging
+from collections.abc import Awaitable, Callable
+from functools import partial
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+import trio
+
+from pykbroker.admin.registry import Registry
+from pykbroker.cli.schemas import files, registration
+from pykbroker.node.shared_server import StartError
+from pykbroker.observability.log_setup import one_line
+from pykbroker.text import words
+
+if TYPE_CHECKING:
+    from pykbroker.admin.cluster import Cluster
+
+LOG = logging.getLogger("pykbroker.registry")
+
+
+def prepare(folder: str) -> "Callable[[Cluster], Awaitable[None]]":
+    """Reads the files, and returns the function that registers them. Both raise StartError."""
+    try:
+        entries = files.read(Path(folder), partial(LOG.warning, "--schemas: %s"))
+    except files.FileError as error:
+        raise _start_error(error) from None
+    return partial(_register, folder, entries)
+
+
+async def _register(folder: str, entries: list[files.Entry], cluster: "Cluster") -> None:
+    call = partial(trio.from_thread.run, cluster.part(Registry).call)
+    try:
+        outcomes = await trio.to_thread.run_sync(lambda: list(registration.register(call, entries)))
+    except files.FileError as error:
+        raise _start_error(error) from None
+    new = sum(outcome.is_new for outcome in outcomes)
+    LOG.info("The registry has the %s of %s (%d new)", words.count(len(outcomes), "schema"), folder, new)
+
+
+def _start_error(error: files.FileError) -> StartError:
+    return StartError(one_line(f"--schemas: {error}"))

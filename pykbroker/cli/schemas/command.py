@@ -1,0 +1,217 @@
+"""pykbroker schemas: lists, shows, registers, checks, compares and deletes the schemas of any registry."""
+
+import sys
+from argparse import Namespace
+from contextlib import closing
+from pathlib import Path
+from typing import Any
+
+from pykbroker.cli.client import client_config
+from pykbroker.cli.client.screen import Failure, UsageError, confirm, missing, remark, result, table
+from pykbroker.cli.output import as_json, is_coloured
+from pykbroker.cli.schemas import checking, files, location, registration
+from pykbroker.cli.schemas.responses import Version, expect, expect_list
+from pykbroker.cli.schemas.rest import Client
+from pykbroker.observability.log_setup import one_line
+from pykbroker.registry.errors import Code, RegistryError
+from pykbroker.registry.rest import path_of
+from pykbroker.schemas.difference import ADDED, REMOVED, SAME, difference, lines_of
+from pykbroker.text import words
+from pykbroker.text.escaping import escape_text
+
+_COLOURS = {ADDED: "\x1b[32m", REMOVED: "\x1b[31m"}
+
+
+def run(options: Namespace) -> None:
+    verbs = {"list": _list, "show": _show, "register": _register, "check": _check, "diff": _diff, "delete": _delete}
+    with closing(_client(options)) as client:
+        try:
+            verbs[options.verb](client, options)
+        except (RegistryError, files.FileError) as error:
+            raise Failure(str(error)) from None
+
+
+def subject_names(options: Namespace) -> list[str]:
+    """Returns the subjects, for tab completion. Raises Failure or OSError."""
+    with closing(_client(options)) as client:
+        return _subjects(client)
+
+
+def _client(options: Namespace) -> Client:
+    return Client(location.find(options, client_config.read(options.config)), options.timeout)
+
+
+def _subjects(client: Client, *, deleted: bool = False) -> list[str]:
+    try:
+        return sorted(expect_list(client.call("GET", "/subjects", deleted=deleted), str))
+    except RegistryError as error:
+        raise Failure(str(error)) from None
+
+
+def _versions(client: Client, subject: str, *, deleted: bool = False) -> list[int]:
+    """Returns the subject's version numbers, of which there is at least one. Raises Failure."""
+    try:
+        numbers = expect_list(client.call("GET", path_of("subjects", subject, "versions"), deleted=deleted), int)
+    except RegistryError as error:
+        if error.code != Code.SUBJECT_NOT_FOUND:
+            raise
+        numbers = []
+    if not numbers:
+        raise missing("subject", subject, _subjects(client, deleted=deleted))
+    return sorted(numbers)
+
+
+def _version(client: Client, subject: str, number: int | str, *, deleted: bool = False) -> Version:
+    return Version.of(client.call("GET", path_of("subjects", subject, "versions", number), deleted=deleted))
+
+
+def _require(subject: str, number: int, numbers: list[int]) -> int:
+    if number not in numbers:
+        raise Failure(f"{words.name(subject)} has no version {number}: it has {_listed(numbers)}")
+    return number
+
+
+def _listed(numbers: list[int]) -> str:
+    is_range = len(numbers) > 3 and numbers[-1] - numbers[0] == len(numbers) - 1
+    return f"{numbers[0]} to {numbers[-1]}" if is_range else ", ".join(map(str, numbers))
+
+
+def _report(version: Version) -> dict[str, Any]:
+    return {"subject": version.subject, "version": version.version, "id": version.id, "type": version.type}
+
+
+def _list(client: Client, options: Namespace) -> None:
+    living = set(_subjects(client))
+    names = _subjects(client, deleted=True) if options.deleted else sorted(living)
+    latest = {name: _version(client, name, "latest", deleted=name not in living) for name in names}
+    if options.json:
+        print(as_json([_report(version) | {"deleted": name not in living} for name, version in latest.items()]))
+    elif latest:
+        table(
+            [name, version.type, f"version {version.version}", f"id {version.id}", *["deleted"] * (name not in living)]
+            for name, version in latest.items()
+        )
+    else:
+        remark("There are no schemas yet. `pykbroker schemas register orders-value.avsc` registers one.")
+
+
+def _show(client: Client, options: Namespace) -> None:
+    """Prints the facts to standard error, so that a redirection saves only the schema."""
+    for subject in options.names:
+        numbers = _versions(client, subject, deleted=options.deleted)
+        number = _require(subject, options.version or numbers[-1], numbers)
+        version = _version(client, subject, number, deleted=options.deleted)
+        config = expect(client.call("GET", path_of("config", subject), defaultToGlobal=True), dict)
+        level = config.get("compatibilityLevel")
+        if options.json:
+            references = [dict(zip(("name", "subject", "version"), row, strict=True)) for row in version.references]
+            facts = {"versions": numbers, "compatibility": level, "references": references, "schema": version.text}
+            print(as_json(_report(version) | facts))
+            continue
+        others = f"versions: {_listed(numbers)}; compatibility: {level}"
+        remark(f"{words.name(subject)} version {number}: {version.type}, id {version.id} ({others})")
+        for name, target, target_number in version.references:
+            remark(f"imports {words.name(name)} from {words.name(target)} version {target_number}")
+        for line in lines_of(version.type, version.text):
+            print(_harmless(line))
+
+
+def _harmless(line: str) -> str:
+    return escape_text(line) if sys.stdout.isatty() else line
+
+
+def _entries(options: Namespace) -> list[files.Entry]:
+    """Reads all files before the first is sent. A file that several others import is kept once."""
+    entries: dict[tuple[str, str, str], files.Entry] = {}
+    for name in options.names:
+        for entry in _read(name, options.subject):
+            entries.setdefault((entry.subject, entry.text, str(entry.references)), entry)
+    return list(entries.values())
+
+
+def _read(name: str, subject: str | None) -> list[files.Entry]:
+    return files.read(Path(name), lambda warning: remark(f"Warning: {warning}."), subject)
+
+
+def _register(client: Client, options: Namespace) -> None:
+    for entry, version, is_new in registration.register(client.call, _entries(options)):
+        place = f"{words.name(entry.subject)} version {version.version}, id {version.id}"
+        text = f"Registered {entry.path} as {place}." if is_new else f"{entry.path} is already {place}."
+        result(options, text, **_report(version), file=str(entry.path), new=is_new)
+
+
+def _check(client: Client, options: Namespace) -> None:
+    rejected = 0
+    for entry, registered, messages in checking.check(client, _entries(options)):
+        problems, subject = checking.sentences(messages), words.name(entry.subject)
+        rejected += bool(problems)
+        if registered is not None:
+            text = f"{entry.path} is already {subject} version {registered.version}."
+        else:
+            text = f"{entry.path} is incompatible with {subject}:" if problems else f"{entry.path} fits {subject}."
+        facts = {"compatible": not problems, "version": registered and registered.version, "problems": problems}
+        result(options, text, subject=entry.subject, file=str(entry.path), **facts)
+        if not options.json:
+            sys.stdout.writelines(f"  {one_line(problem)}\n" for problem in problems)
+    if rejected:
+        raise Failure(f"the registry would reject {words.count(rejected, 'schema')}")
+
+
+def _diff(client: Client, options: Namespace) -> None:
+    subject, *sides = options.names
+    numbers = _versions(client, subject, deleted=options.deleted)
+    if not sides and len(numbers) == 1:
+        raise Failure(f"{words.name(subject)} has only version {numbers[0]}: give a file to compare it with")
+    if len(sides) < 2:
+        sides = sides or [str(numbers[-2])]
+        sides = [*sides, "latest"] if sides[0].isdecimal() else ["latest", *sides]
+
+    def side(name: str) -> tuple[str, list[str], list[str]]:
+        if name != "latest" and not (name.isdecimal() and len(name) <= 10):
+            if Path(name).is_dir():
+                raise UsageError(f"{name} is a folder: give a version number or a file")
+            schema = _read(name, None)[-1].schema
+            return name, lines_of(schema.TYPE, schema.text), []
+        number = numbers[-1] if name == "latest" else _require(subject, int(name), numbers)
+        version = _version(client, subject, number, deleted=options.deleted)
+        imports = [f"(imports {row[0]} from {row[1]} version {row[2]})" for row in version.references]
+        return f"version {number}", lines_of(version.type, version.text), imports
+
+    (old, old_lines, old_imports), (new, new_lines, new_imports) = map(side, sides)
+    if old_imports and new_imports:  # a file does not fix the versions of its imports
+        old_lines, new_lines = old_imports + old_lines, new_imports + new_lines
+    lines = difference(old_lines, new_lines)
+    is_same = all(line.sign == SAME for line in lines)
+    if options.json:
+        rows = [line._asdict() for line in lines]
+        print(as_json({"subject": subject, "old": old, "new": new, "same": is_same, "lines": rows}))
+    elif is_same:
+        remark(f"{words.name(subject)}: {old} and {new} do not differ.")
+    else:
+        print(one_line(f"--- {old}"), one_line(f"+++ {new}"), sep="\n")
+        colours = _COLOURS if is_coloured(sys.stdout) else {}
+        for sign, text in lines:
+            line = _harmless(sign + text)
+            print(f"{colours[sign]}{line}\x1b[0m" if sign in colours else line)
+
+
+def _delete(client: Client, options: Namespace) -> None:
+    chosen = {subject: _versions(client, subject, deleted=options.permanent) for subject in options.names}
+    if options.version:
+        chosen = {subject: [_require(subject, options.version, numbers)] for subject, numbers in chosen.items()}
+    count = words.count(sum(map(len, chosen.values())), "version")
+    what = f"{f'version {options.version}' if options.version else count} of {words.names(chosen)}"
+    question = f"Permanently delete {what}? Their records become unreadable." if options.permanent else None
+    confirm(options, question or f"Delete {what}?")
+    for subject, numbers in chosen.items():
+        path = path_of("subjects", subject, *(("versions", options.version) if options.version else ()))
+        try:
+            client.call("DELETE", path)  # a permanent deletion must follow a soft one
+        except RegistryError as error:
+            if not options.permanent or error.code not in (Code.SUBJECT_SOFT_DELETED, Code.VERSION_SOFT_DELETED):
+                raise
+        if options.permanent:
+            client.call("DELETE", path, permanent=True)
+        text = f"Deleted {'version' if len(numbers) == 1 else 'versions'} {_listed(numbers)} of {words.name(subject)}"
+        text += " permanently." if options.permanent else ". Existing records stay readable."
+        result(options, text, subject=subject, versions=numbers, deleted=True, permanent=options.permanent)

@@ -1,0 +1,89 @@
+"""Decodes and filters records for pykbroker consume. Data that cannot be decoded keeps its bytes, with a warning."""
+
+import time
+from argparse import Namespace
+from typing import TYPE_CHECKING
+
+from pykbroker.cli.client.connection import Kafka
+from pykbroker.cli.client.screen import Failure, remark
+from pykbroker.schemas.base import Schema
+from pykbroker.serde.decoding import Decoded, decode
+from pykbroker.serde.field_filter import FieldFilter
+from pykbroker.serde.framing import SchemaKey
+from pykbroker.serde.record import Record
+
+if TYPE_CHECKING:
+    from pykbroker.cli.schemas.sources import Source
+
+MAX_WARNINGS = 5
+RETRY_DELAY = 30.0  # seconds without a request, after the registry could not be read
+
+
+class Decoder:
+    """Contacts the registry when the first record names a schema. The constructor raises UsageError."""
+
+    def __init__(self, kafka: Kafka, options: Namespace) -> None:
+        self._kafka, self._options = kafka, options
+        self._filter: FieldFilter | None = options.where
+        self._source: Source | None = None
+        self._known: set[SchemaKey] = set()
+        self._failure, self._retry_time = "", 0.0
+        self._warned: set[str] = set()
+        if options.registry is not None:
+            self._opened()
+
+    def close(self) -> None:
+        if self._source is not None:
+            self._source.close()
+
+    def matches(self, record: Record) -> bool:
+        """Applies --where. Raises Failure without the registry, because every record would be left out."""
+        return self._filter is None or self._filter.accepts(lambda is_key: self._for_filter(record, is_key))
+
+    def decoded(self, record: Record, is_key: bool) -> Decoded | None:
+        """Returns the key or value, or None if it has no schema or cannot be decoded."""
+        decoded = self._decode(record, is_key, "is not decoded")
+        return decoded if decoded.has_schema else None
+
+    def readable(self, record: Record, is_key: bool) -> bytes:
+        """Returns the key or value as JSON if it can be decoded, and otherwise unchanged."""
+        decoded = self.decoded(record, is_key)
+        return decoded.as_text().encode() if decoded else (record.key if is_key else record.value) or b""
+
+    def _for_filter(self, record: Record, is_key: bool) -> Decoded:
+        decoded = self._decode(record, is_key, "cannot match --where")
+        if self._failure and decoded.problem and decoded.key and decoded.key not in self._known:
+            raise Failure(f"--where needs the schema {decoded.key}, but {self._failure}")
+        return decoded
+
+    def _decode(self, record: Record, is_key: bool, consequence: str) -> Decoded:
+        decoded = decode(record.key if is_key else record.value, record.headers, self._schema, is_key=is_key)
+        # A binary number, which is a common key, looks like data with the schema id 0.
+        problem = decoded.problem if decoded.key != 0 else None
+        if problem and problem not in self._warned and len(self._warned) < MAX_WARNINGS:
+            self._warned.add(problem)
+            part = f"the {'key' if is_key else 'value'} at {record.topic}:{record.partition}:{record.offset}"
+            last = " Further problems are not reported." if len(self._warned) == MAX_WARNINGS else ""
+            remark(f"Warning: {part} {consequence}. {problem}{last}")
+        return decoded
+
+    def _schema(self, key: SchemaKey) -> Schema:
+        if key not in self._known and self._failure and time.monotonic() < self._retry_time:
+            raise LookupError(self._failure)
+        try:
+            if key not in self._known:
+                self._failure = ""
+            schema = self._opened().cache.schema(key)
+        except Failure as failure:
+            self._known.discard(key)
+            self._failure, self._retry_time = str(failure), time.monotonic() + RETRY_DELAY
+            raise LookupError(self._failure) from None
+        self._known.add(key)
+        return schema
+
+    def _opened(self) -> "Source":
+        if self._source is None:
+            from pykbroker.cli.schemas.sources import Source
+
+            self._source = Source(self._kafka, self._options, self._options.timeout)
+        return self._source

@@ -1,0 +1,56 @@
+"""Registers schema files through the REST API, for `schemas register` and `serve --schemas`."""
+
+from collections.abc import Iterator
+from typing import Any, NamedTuple, Protocol
+
+from pykbroker.cli.schemas.files import Entry, FileError
+from pykbroker.cli.schemas.responses import Version
+from pykbroker.registry.errors import Code, RegistryError
+from pykbroker.registry.rest import path_of
+
+
+class Call(Protocol):
+    """Makes a REST call, and returns its JSON response. Raises RegistryError."""
+
+    def __call__(self, method: str, path: str, body: Any = None, /) -> Any: ...
+
+
+class Outcome(NamedTuple):
+    entry: Entry
+    version: Version
+    is_new: bool
+
+
+def register(call: Call, entries: list[Entry]) -> Iterator[Outcome]:
+    """Registers the entries in their order, and stops at the first that is rejected. Raises FileError."""
+    versions: dict[str, int] = {}
+    for entry in entries:
+        body = body_of(entry, versions)
+        try:
+            version = known = look_up(call, entry.subject, body)
+            if version is None:
+                call("POST", path_of("subjects", entry.subject, "versions"), body)
+                # Before Confluent's release 8, the response to a registration has only the id.
+                version = Version.of(call("POST", path_of("subjects", entry.subject), body))
+        except RegistryError as error:
+            raise FileError(entry.path, error) from None
+        versions[entry.subject] = version.version
+        yield Outcome(entry, version, is_new=known is None)
+
+
+def body_of(entry: Entry, versions: dict[str, int]) -> dict[str, Any]:
+    """Returns the body of a request. `versions` has the version of each subject that the entry imports."""
+    references = [
+        {"name": name, "subject": subject, "version": versions[subject]} for name, subject in entry.references.items()
+    ]
+    return {"schemaType": entry.schema.TYPE, "schema": entry.text, "references": references}
+
+
+def look_up(call: Call, subject: str, body: dict[str, Any]) -> Version | None:
+    """Returns the subject's version that has this schema, or None. Raises RegistryError."""
+    try:
+        return Version.of(call("POST", path_of("subjects", subject), body))
+    except RegistryError as error:
+        if error.code not in (Code.SUBJECT_NOT_FOUND, Code.SCHEMA_NOT_FOUND):
+            raise
+        return None

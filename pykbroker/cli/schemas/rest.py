@@ -1,0 +1,108 @@
+"""A blocking client of Confluent's REST API. It uses no proxy, follows no redirect, and limits each response."""
+
+import json
+import ssl
+import time
+from http.client import HTTPConnection, HTTPException, HTTPSConnection
+from typing import Any
+from urllib.parse import urlencode
+
+from pykbroker.cli.client import client_config
+from pykbroker.cli.client.screen import Failure
+from pykbroker.cli.schemas.location import Location
+from pykbroker.registry.errors import RegistryError
+
+MAX_RESPONSE_BYTES = 32 << 20
+RESPONSE_TIMEOUT = 30.0  # seconds; a registration may first have to create the topic _schemas
+_MAX_MESSAGE_LENGTH = 4000
+_CONTENT_TYPE = "application/vnd.schemaregistry.v1+json"
+_CREDENTIALS = "give --config with the broker's client file or with basic.auth.user.info=NAME:PASSWORD"
+
+
+class Client:
+    """One connection to a registry. The timeouts are in seconds. The constructor raises UsageError."""
+
+    def __init__(self, location: Location, connect_timeout: float, response_timeout: float = RESPONSE_TIMEOUT) -> None:
+        self._location = location
+        self._response_timeout = max(connect_timeout, response_timeout)
+        host = location.host.strip("[]")
+        if location.scheme == "http":
+            self._connection = HTTPConnection(host, location.port or 80, connect_timeout)
+        else:
+            context = client_config.tls_context(dict(location.tls)) if location.tls else ssl.create_default_context()
+            self._connection = HTTPSConnection(host, location.port or 443, timeout=connect_timeout, context=context)
+
+    def close(self) -> None:
+        self._connection.close()
+
+    def call(self, method: str, path: str, body: Any = None, **query: bool) -> Any:
+        """Returns the JSON response. Raises RegistryError if a schema or subject is at fault, and otherwise Failure."""
+        flags = urlencode({name: "true" for name, is_set in query.items() if is_set})
+        target = self._location.path + path + (f"?{flags}" if flags else "")
+        payload = None if body is None else json.dumps(body).encode()
+        return self._result(*self._exchange(method, target, payload))
+
+    def _result(self, status: int, data: bytes) -> Any:
+        if status == 401:
+            problem = "rejects the credentials" if self._location.authorization else "needs credentials"
+            raise Failure(f"{self._location} {problem}: {_CREDENTIALS}")
+        if 300 <= status < 400:
+            raise Failure(f"{self._location} redirects, which is not followed: give the final URL with --registry")
+        try:
+            body = json.loads(data)
+        except (ValueError, RecursionError):
+            raise self._foreign(f"HTTP {status}, no JSON") from None
+        if status < 300:
+            return body
+        match body:
+            case {"error_code": int(code), "message": str(message)} if status in (404, 409, 422) and code > 404:
+                raise RegistryError(code, message[:_MAX_MESSAGE_LENGTH])
+            case {"error_code": int(), "message": str(message)} if status != 404:
+                raise Failure(f"{self._location} responds with HTTP {status}: {message[:_MAX_MESSAGE_LENGTH]}")
+        raise self._foreign(f"HTTP {status}")
+
+    def _foreign(self, detail: str) -> Failure:
+        return Failure(
+            f"{self._location} does not respond as a schema registry ({detail}): "
+            "check the URL, which on pykbroker's HTTP port ends in /registry"
+        )
+
+    def _exchange(self, method: str, target: str, payload: bytes | None) -> tuple[int, bytes]:
+        if method != "GET":
+            self.close()  # only a GET is repeated, so other requests do not risk a stale connection
+        is_reused = self._connection.sock is not None
+        try:
+            return self._send(method, target, payload)
+        except (OSError, UnicodeError) as error:
+            self.close()
+            if is_reused and not isinstance(error, TimeoutError):
+                return self._exchange(method, target, payload)
+            cause = getattr(error, "verify_message", None) or getattr(error, "strerror", None) or error
+            advice = "check the URL, and that the registry runs"
+            if isinstance(error, ssl.SSLError):
+                advice = "check the URL, and schema.registry.ssl.ca.location in --config"
+            raise Failure(f"cannot reach the registry at {self._location} ({cause}): {advice}") from None
+        except (HTTPException, ValueError):
+            self.close()
+            raise self._foreign("invalid HTTP") from None
+
+    def _send(self, method: str, target: str, payload: bytes | None) -> tuple[int, bytes]:
+        connection = self._connection
+        headers = {"Accept": f"{_CONTENT_TYPE}, application/json", "Content-Type": _CONTENT_TYPE}
+        if self._location.authorization:
+            headers["Authorization"] = self._location.authorization
+        if connection.sock is None:
+            connection.connect()
+            connection.sock.settimeout(self._response_timeout)
+        deadline = time.monotonic() + self._response_timeout
+        connection.request(method, target, payload, headers)
+        data = bytearray()
+        with connection.getresponse() as response:
+            while piece := response.read1(1 << 16):
+                data += piece
+                if time.monotonic() > deadline:
+                    raise TimeoutError("timed out")
+                if len(data) > MAX_RESPONSE_BYTES:
+                    self.close()
+                    raise self._foreign(f"more than {MAX_RESPONSE_BYTES >> 20} MiB")
+        return response.status, bytes(data)

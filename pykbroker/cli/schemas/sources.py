@@ -1,0 +1,73 @@
+"""Gets schemas for produce and consume: from a registry's REST API, or else by replaying `_schemas` through Kafka."""
+
+from argparse import Namespace
+from contextlib import closing, suppress
+from typing import Any
+from urllib.parse import urlencode
+
+from kafka import errors
+
+from pykbroker.cli.client import topic_facts
+from pykbroker.cli.client.connection import Kafka, told
+from pykbroker.cli.client.reader import Reader
+from pykbroker.cli.client.screen import Failure
+from pykbroker.cli.schemas import location
+from pykbroker.cli.schemas.rest import Client
+from pykbroker.registry.errors import RegistryError
+from pykbroker.registry.rest import decide, path_of
+from pykbroker.registry.state import State
+from pykbroker.serde.schema_cache import Place, SchemaCache, StoredSchema
+
+_TOPIC = "_schemas"
+
+
+class Source:
+    """A read-only registry. `cache` has its parsed schemas. Raises Failure if the registry cannot be read."""
+
+    def __init__(self, kafka: Kafka, options: Namespace, response_timeout: float) -> None:
+        self._kafka = kafka
+        self._client: Client | None = None
+        self._state = State()
+        self._replayed: topic_facts.Offsets = {}
+        with suppress(location.NoRegistry):  # the topic is read instead
+            self._client = Client(location.find(options, kafka.settings), options.timeout, response_timeout)
+        self.cache = SchemaCache(self._stored)
+
+    def close(self) -> None:
+        if self._client is not None:
+            self._client.close()
+
+    def get(self, path: str, **query: bool) -> Any:
+        """Returns the response to a GET. Raises RegistryError for an unknown schema or subject."""
+        if self._client is not None:
+            return self._client.call("GET", path, **query)
+        try:
+            return decide(self._state, "GET", path, urlencode(query)).body
+        except RegistryError:
+            self._catch_up()
+        return decide(self._state, "GET", path, urlencode(query)).body
+
+    def _stored(self, place: Place) -> StoredSchema:
+        if isinstance(place, tuple):
+            return StoredSchema.of(self.get(path_of("subjects", place[0], "versions", place[1]), deleted=True))
+        return StoredSchema.of(self.get(path_of("schemas", "ids" if isinstance(place, int) else "guids", place)))
+
+    def _catch_up(self) -> None:
+        try:
+            topics = topic_facts.find(self._kafka, [_TOPIC])
+            if not topics:
+                raise Failure("the topic does not exist")
+            self._replay(topic_facts.offsets(self._kafka, topic_facts.chosen(topics.values()), topic_facts.END))
+        except (Failure, errors.KafkaError) as error:
+            raise Failure(f"no schemas can be read from {_TOPIC} ({told(error)}): give --registry URL") from None
+
+    def _replay(self, ends: topic_facts.Offsets) -> None:
+        if ends == self._replayed:
+            return
+        with closing(Reader(self._kafka, ends, "read_uncommitted")) as reader:
+            reader.assign(self._replayed or topic_facts.offsets(self._kafka, ends, topic_facts.START))
+            while not reader.is_done:
+                for record in reader.poll():
+                    with suppress(ValueError):  # every registry skips an invalid record
+                        self._state.replay(record.key or b"", record.value, record.timestamp)
+        self._replayed = ends

@@ -10,11 +10,24 @@ from types import NoneType, UnionType
 from typing import Any, NamedTuple, Union, get_args, get_origin, get_type_hints
 
 from pykbroker.serde.json_bytes import bytes_from_json, bytes_to_json
+from pykbroker.serde.record import Record
 from pykbroker.text import json_text
 
 Schema = dict[str, Any]
 _PLAIN = {NoneType: "null", bool: "boolean", int: "integer", float: "number", str: "string"}
 _BYTES = {"description": 'Bytes: a string for UTF-8, else {"base64": "..."}. Other JSON is written as its text.'}
+_DECODED = {
+    "decoded": {"description": "The value, decoded with its schema. Absent if it has none."},
+    "decoded_key": {"description": "The key, decoded with its schema. Absent if it has none."},
+    "decoded_error": {"type": "string", "description": "Why the value's schema could not be applied."},
+    "decoded_key_error": {"type": "string", "description": "Why the key's schema could not be applied."},
+}
+
+
+class SentBytes(bytes):
+    """Bytes from a JSON argument. `sent` is that JSON, in which the string "7" still differs from the number 7."""
+
+    sent: Any
 
 
 class Shape(NamedTuple):
@@ -46,6 +59,8 @@ def shape_of(kind: Any) -> Shape:
         return Shape({}, lambda value, _: value)
     if kind is bytes:
         return Shape(_BYTES, _read_bytes)
+    if kind is SentBytes:
+        return Shape(_BYTES, _read_sent_bytes)
     if kind in _PLAIN:
         return _plain(kind)
     if origin in (Union, UnionType):
@@ -63,6 +78,8 @@ def shape_of(kind: Any) -> Shape:
         schema = {"title": kind.__name__, **fields.schema}
         if (text := inspect.getdoc(kind)) and not text.startswith(f"{kind.__name__}("):
             schema["description"] = text
+        if kind is Record:  # the HTTP port adds these fields
+            schema["properties"] = schema["properties"] | _DECODED
         return Shape(schema, lambda value, name: kind(**fields.read(value, name)))
     if isinstance(kind, type) and issubclass(kind, Enum):
         return Shape({"enum": [one.value for one in kind]}, lambda value, _: kind(value))
@@ -140,6 +157,12 @@ def _read_bytes(value: Any, name: str) -> bytes | None:
         raise _wrong(name, "text without half a surrogate pair", value) from None
 
 
+def _read_sent_bytes(value: Any, name: str) -> SentBytes:
+    data = SentBytes(_read_bytes(value, name) or b"")
+    data.sent = value
+    return data
+
+
 def _union(kinds: Sequence[Any]) -> Shape:
     shapes = [shape_of(kind) for kind in kinds]
 
@@ -152,7 +175,7 @@ def _union(kinds: Sequence[Any]) -> Shape:
                 errors.append(str(error))
         raise ValueError(errors[0])
 
-    return Shape({"anyOf": [shape.schema for shape in shapes]}, read)
+    return Shape({"anyOf": list({id(shape.schema): shape.schema for shape in shapes}.values())}, read)
 
 
 def _list(item: Shape, make: Callable[[Any], Any]) -> Shape:

@@ -17,6 +17,7 @@ from pykbroker.state import model
 from pykbroker.state.topics import led_logs, offsets_of, read_topic
 
 TIMEOUT = 10  # seconds for the brokers to agree on a change
+SCHEMAS_TOPIC = "_schemas"
 BROKER_DEFAULT = -1  # as the number of partitions or replicas
 
 
@@ -122,13 +123,13 @@ async def topic_id(local: LocalBroker, name: str) -> str | None:
 
 @operation
 async def topics(cluster: Cluster) -> list[str]:
-    """Returns the names of all topics, except Kafka's internal ones."""
+    """Returns the names of all topics, except Kafka's internal ones and the registry's `_schemas`."""
     return await cluster.brokers.call_any(topic_names)
 
 
 @broker_call
 async def topic_names(local: LocalBroker) -> list[str]:
-    return sorted(name for name in local.broker.image.topics.names() if not is_internal(name))
+    return sorted(name for name in local.broker.image.topics.names() if not is_internal(name) and name != SCHEMAS_TOPIC)
 
 
 @operation

@@ -2,14 +2,18 @@
 
 import json
 from collections.abc import Callable
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple, cast
 
 from pykbroker.schemas.base import AVRO, JSON, PROTOBUF, DataError, Schema, SchemaError
 from pykbroker.schemas.formats import schema_class
-from pykbroker.serde.avro_container import read_container
-from pykbroker.serde.framing import AVRO_CONTAINER, Frame, Headers, SchemaKey, frame_of, framed
+from pykbroker.serde.framing import AVRO_CONTAINER, Frame, Headers, SchemaKey, frame_of, framed, with_payload
 from pykbroker.text import json_text
 
+if TYPE_CHECKING:
+    from pykbroker.schemas.avro.schema import AvroSchema
+    from pykbroker.schemas.protobuf.schema import ProtobufSchema
+
+MAX_TEXT_BYTES = 64_000_000  # a few bytes can stand for many fields with long names
 # The formats of data without a schema. The others are AVRO, JSON and PROTOBUF.
 NULL, PLAIN_JSON, TEXT, BINARY = "null", "json", "text", "binary"
 _NAMES = {AVRO: "Avro", JSON: "JSON with a schema", PROTOBUF: "Protobuf"}
@@ -22,21 +26,22 @@ class Decoded(NamedTuple):
     """A decoded key or value. For TEXT `value` is a string, and for BINARY it is the unchanged bytes.
 
     `key` is the id or GUID that the data names. `problem` is a sentence that says why a schema could not be applied;
-    the format is then BINARY.
+    the format is then BINARY. `message` is the full name of a Protobuf message.
     """
 
     value: Any
     format: str
     key: SchemaKey | None = None
     problem: str | None = None
+    message: str | None = None
 
     @property
     def has_schema(self) -> bool:
         return self.format in _NAMES
 
-    def as_text(self) -> str:
-        """Returns a value that was decoded with `as_json` as JSON text without spaces. It must not be BINARY."""
-        return json_text.dumps(self.value).decode()
+    def as_text(self, max_bytes: int = MAX_TEXT_BYTES, *, is_spaced: bool = False) -> str:
+        """Returns a value that was decoded with `as_json`, and is not BINARY, as JSON text. Raises ValueError."""
+        return json_text.dumps(self.value, is_spaced=is_spaced, max_bytes=max_bytes).decode()
 
 
 def decode(
@@ -50,8 +55,8 @@ def decode(
 ) -> Decoded:
     """Decodes a key or value. Bad data and unknown schemas give a `problem`, and raise nothing.
 
-    It tries the schema that the data contains or names, and then `given`. Without any, the data is JSON, text or
-    binary. For `as_json`, see Schema.decode().
+    It tries the schema that the data contains or names, and then the Avro schema `given`. Without any, the data is
+    JSON, text or binary. For `as_json`, see Schema.decode().
     """
     if data is None:
         return Decoded(None, NULL)
@@ -60,9 +65,9 @@ def decode(
     if frame is not None:
         result = _by_frame(data, frame, lookup, as_json)
     elif data.startswith(AVRO_CONTAINER):
-        result = _attempt(data, AVRO, lambda: read_container(data, as_json=as_json))
+        result = _attempt(data, AVRO, lambda: _container(data, as_json))
     if given is not None and (result is None or result.problem):
-        result = _attempt(data, given.TYPE, lambda: given.decode(data, as_json=as_json))
+        result = _attempt(data, given.TYPE, lambda: _unframed(given, data, as_json))
         if result.problem and frame is not None:
             result = _attempt(data, given.TYPE, lambda: given.decode(frame.payload, as_json=as_json))
     return result or _plain(data, as_json)
@@ -71,6 +76,14 @@ def decode(
 def encode(value: Any, number: int, schema: Schema, *, is_text: bool = False, message: str | None = None) -> bytes:
     """Returns the value with the schema id `number` as its prefix. Raises DataError. See Schema.encode()."""
     return framed(number, schema.encode(value, is_text=is_text, message=message))
+
+
+def encode_like(value: Any, original: bytes, headers: Headers, lookup: Lookup, *, is_key: bool = False) -> bytes:
+    """Encodes a value with the schema, the framing and the Protobuf message of `original`. Raises ValueError."""
+    if (frame := frame_of(original, headers, is_key=is_key)) is None:
+        raise DataError("the record names no schema")
+    schema = lookup(frame.key)
+    return with_payload(original, frame, schema.encode(value, message=_message(schema, frame)))
 
 
 def parse_json(data: bytes) -> Any:
@@ -106,7 +119,26 @@ def _by_frame(data: bytes, frame: Frame, lookup: Lookup, as_json: bool) -> Decod
             return None  # much binary data starts with a one
         name = f"the {'GUID' if isinstance(frame.key, str) else 'id'} {frame.key}"
         return Decoded(data, BINARY, frame.key, _sentence(f"The schema with {name} is not available", error))
-    return _attempt(data, schema.TYPE, lambda: schema.decode(frame.payload, as_json=as_json))._replace(key=frame.key)
+    result = _attempt(data, schema.TYPE, lambda: schema.decode(frame.payload, as_json=as_json))
+    return result._replace(key=frame.key, message=None if result.problem else _message(schema, frame))
+
+
+def _message(schema: Schema, frame: Frame) -> str | None:
+    return cast("ProtobufSchema", schema).message_name(frame.payload) if schema.TYPE == PROTOBUF else None
+
+
+def _container(data: bytes, as_json: bool) -> Any:
+    from pykbroker.schemas.avro.container import read_container
+
+    items = read_container(data, as_json=as_json)
+    return items[0] if len(items) == 1 else items
+
+
+def _unframed(schema: Schema, data: bytes, as_json: bool) -> Any:
+    """Decodes plain Avro, which differs from Confluent's payload in that the schema "bytes" has a length."""
+    from pykbroker.schemas.avro import decoder
+
+    return decoder.decode(cast("AvroSchema", schema).root, data, as_json=as_json)
 
 
 def _attempt(data: bytes, schema_type: str, read: Callable[[], Any]) -> Decoded:

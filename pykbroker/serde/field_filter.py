@@ -130,9 +130,8 @@ class _Parser:
             literal = _CONSTANTS[spelling]
             if name in _ORDERS:
                 raise self._error(token.start(), f"a number or a string after {name}")
-        elif not token["quoted"] and _NUMBER.fullmatch(spelling):
-            if (literal := _number(spelling)) is None:
-                raise self._error(token.start(), "a number with a smaller exponent")
+        elif not token["quoted"] and _NUMBER.fullmatch(spelling) and (literal := _number(spelling)) is None:
+            raise self._error(token.start(), "a number with a smaller exponent")
         return _Condition(first[0] == "$key", path, name, literal, spelling)
 
     def _take(self, pattern: re.Pattern[str]) -> re.Match[str] | None:

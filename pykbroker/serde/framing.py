@@ -46,9 +46,22 @@ def schema_keys(key: bytes | None, value: bytes | None, headers: Headers) -> set
     return {frame.key for frame in frames if frame}
 
 
+def has_schema(key: bytes | None, value: bytes | None, headers: Headers) -> bool:
+    """Returns whether the key or the value seems to name a schema, or to contain one."""
+    is_container = any(data and data.startswith(AVRO_CONTAINER) for data in (key, value))
+    return is_container or bool(schema_keys(key, value, headers))
+
+
 def framed(number: int, payload: bytes) -> bytes:
     """Puts the schema id before the result of Schema.encode()."""
     return b"\0" + number.to_bytes(FRAME_BYTES - 1) + payload
+
+
+def with_payload(data: bytes, frame: Frame, payload: bytes) -> bytes:
+    """Returns `data` with another payload, which must have the same message indexes. `frame` is that of `data`."""
+    if frame.is_in_header:
+        return payload[len(frame.payload) - len(data) :]
+    return data[: len(data) - len(frame.payload)] + payload
 
 
 def without_schema_header(headers: Headers, *, is_key: bool = False) -> list[tuple[str | bytes, bytes | None]]:

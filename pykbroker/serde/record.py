@@ -2,9 +2,12 @@
 
 import json
 from collections.abc import Iterable, Sequence
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from pykbroker.record.builder import BinaryName
+
+if TYPE_CHECKING:
+    from pykbroker.serde.schema_cache import SchemaCache, SchemaTexts
 
 
 class Record(NamedTuple):
@@ -27,6 +30,53 @@ class Record(NamedTuple):
     def json(self) -> Any:
         """Returns the value parsed as JSON, or None for a tombstone. Raises ValueError."""
         return None if self.value is None else json.loads(self.value)
+
+    @property
+    def decoded(self) -> Any:
+        """Returns the value decoded with the schema that its prefix or a header names, or None for a tombstone.
+
+        Logical types become Python's, such as Decimal and datetime. A value without a schema is returned as parsed
+        JSON, or else as text, or else as bytes. Raises ValueError if the schema is unknown or the bytes do not fit it.
+        """
+        return _decode(self, is_key=False)
+
+    @property
+    def decoded_key(self) -> Any:
+        """Returns the key, decoded in the same way as `decoded`. Raises ValueError."""
+        return _decode(self, is_key=True)
+
+
+class RecordWithSchemas(Record):
+    """A record that carries the schemas that it names. It compares, unpacks and prints as any Record does."""
+
+    texts: "SchemaTexts"
+    cache: "SchemaCache"
+
+    @classmethod
+    def of(cls, record: Record, texts: "SchemaTexts", cache: "SchemaCache | None" = None) -> "RecordWithSchemas":
+        result = cls(*record)
+        result.texts, result.cache = texts, cache or texts.cache()
+        return result
+
+    def _replace(self, /, **changes: Any) -> "RecordWithSchemas":  # type: ignore[misc]  # mypy forbids the override
+        return self.of(Record(*self)._replace(**changes), self.texts, self.cache)
+
+    def __repr__(self) -> str:
+        return repr(Record(*self))
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return self.of, (Record(*self), self.texts)
+
+
+def _decode(record: Record, *, is_key: bool) -> Any:
+    from pykbroker.serde.decoding import decode
+    from pykbroker.serde.schema_cache import SchemaTexts
+
+    cache = getattr(record, "cache", None) or SchemaTexts().cache()
+    result = decode(record.key if is_key else record.value, record.headers, cache.schema, is_key=is_key, as_json=False)
+    if result.problem:
+        raise ValueError(f"Offset {record.offset} of {record.topic}-{record.partition}: {result.problem}")
+    return result.value
 
 
 class NewRecord(NamedTuple):

@@ -1,7 +1,9 @@
 """Parses the schemas of any registry with their references, and keeps the most recently used ones."""
 
+import threading
 from collections import OrderedDict
 from collections.abc import Callable
+from functools import lru_cache
 from typing import Any, NamedTuple
 
 from pykbroker.schemas.base import AVRO, MAX_REFERENCE_DEPTH, Schema, SchemaError
@@ -11,15 +13,18 @@ from pykbroker.serde.framing import SchemaKey
 MAX_CACHED_CHARACTERS = 16_000_000
 MAX_REFERENCED_SCHEMAS = 1000  # for one schema, directly and indirectly
 _ENTRY_CHARACTERS = 1000  # added for each entry, which also limits their number
+NO_REGISTRY = "the registry does not have it"
 
 Version = tuple[str, int]  # subject and version
 Place = SchemaKey | Version
 
 
 class Reference(NamedTuple):
+    """A name that a schema imports. The version -1 is the latest."""
+
     name: str
     subject: str
-    version: int
+    version: int = -1
 
 
 class StoredSchema(NamedTuple):
@@ -42,6 +47,17 @@ class StoredSchema(NamedTuple):
         raise SchemaError("The registry's response is not a schema.")
 
 
+class SchemaTexts(NamedTuple):
+    """Schemas by id, GUID or subject and version. `problem` says why the registry could not be read."""
+
+    schemas: tuple[tuple[Place, StoredSchema], ...] = ()
+    problem: str | None = None
+
+    def cache(self) -> "SchemaCache":
+        """Returns a cache with these schemas as its source. Equal texts share one."""
+        return _cache_of(self)
+
+
 class SchemaCache:
     """Caches schemas, and also failures, so that a topic with an unknown id does not cause a request for each record.
 
@@ -53,17 +69,19 @@ class SchemaCache:
         self._source = source
         self._entries: OrderedDict[Place, tuple[Schema | str, int]] = OrderedDict()
         self._size = 0
+        self._lock = threading.Lock()
 
     def schema(self, place: Place) -> Schema:
         """Returns the parsed schema. Raises SchemaError."""
-        if (entry := self._entries.pop(place, None)) is not None:
-            self._entries[place] = entry
-        else:
-            try:
-                entry = self._load(place, {}, 0)
-            except (LookupError, ValueError) as error:
-                entry = str(error), _ENTRY_CHARACTERS
-            self._keep(place, entry)
+        with self._lock:
+            if (entry := self._entries.pop(place, None)) is not None:
+                self._entries[place] = entry
+            else:
+                try:
+                    entry = self._load(place, {}, 0)
+                except (LookupError, ValueError) as error:
+                    entry = str(error), _ENTRY_CHARACTERS
+                self._keep(place, entry)
         if isinstance(entry[0], str):
             raise SchemaError(entry[0])
         return entry[0]
@@ -88,3 +106,16 @@ class SchemaCache:
         self._size += entry[1]
         while self._size > MAX_CACHED_CHARACTERS and len(self._entries) > 1:
             self._size -= self._entries.popitem(last=False)[1][1]
+
+
+@lru_cache(maxsize=16)
+def _cache_of(texts: SchemaTexts) -> SchemaCache:
+    stored = dict(texts.schemas)
+
+    def source(place: Place) -> StoredSchema:
+        if place not in stored:
+            missing = f"version {place[1]} of {place[0]!r} is missing" if isinstance(place, tuple) else NO_REGISTRY
+            raise SchemaError(texts.problem or missing)
+        return stored[place]
+
+    return SchemaCache(source)

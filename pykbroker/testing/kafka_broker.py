@@ -12,6 +12,7 @@ from pykbroker.testing.api.brokers import AsyncBrokers, Brokers
 from pykbroker.testing.api.faults import AsyncBreaking, Breaking
 from pykbroker.testing.api.filling import AsyncFilling, Filling
 from pykbroker.testing.api.inspection import AsyncLooking, Looking
+from pykbroker.testing.api.schemas import AsyncSchemas, Schemas
 from pykbroker.testing.api.timing import AsyncTiming, Timing
 from pykbroker.testing.api.waits import AsyncWaiting, Waiting
 from pykbroker.testing.link import Link, method
@@ -19,7 +20,7 @@ from pykbroker.testing.monkey_patching import patching_library
 from pykbroker.testing.thread_link import ThreadLink
 
 
-class KafkaBroker(Brokers, Looking, Filling, Waiting, Breaking, Timing):
+class KafkaBroker(Brokers, Looking, Filling, Schemas, Waiting, Breaking, Timing):
     """A real Kafka broker or cluster for tests.
 
     Start it with start() or a `with` block. close(), or the end of the block, stops it and deletes its data.
@@ -112,7 +113,9 @@ class KafkaBroker(Brokers, Looking, Filling, Waiting, Breaking, Timing):
         return AsyncKafkaBroker(self)
 
 
-class AsyncKafkaBroker(AsyncBrokers, AsyncLooking, AsyncFilling, AsyncWaiting, AsyncBreaking, AsyncTiming):
+class AsyncKafkaBroker(
+    AsyncBrokers, AsyncLooking, AsyncFilling, AsyncSchemas, AsyncWaiting, AsyncBreaking, AsyncTiming
+):
     """The type of KafkaBroker.aio. Has an awaitable form of each method."""
 
     _waiting: KafkaBroker

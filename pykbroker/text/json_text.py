@@ -45,25 +45,31 @@ def pairs_of(value: dict[str, Any]) -> list[tuple[str, Any]]:
     return value.pairs if isinstance(value, RepeatedNames) else list(value.items())
 
 
-def dumps(value: Any) -> bytes:
-    """Writes a decoded value as UTF-8 without spaces. It does not recurse, so it writes any depth that was parsed."""
-    parts: list[bytes] = []
+def dumps(value: Any, *, is_spaced: bool = False, max_bytes: int | None = None) -> bytes:
+    """Writes a decoded value as UTF-8. It does not recurse, so it writes any depth that was parsed.
+
+    `is_spaced` puts a space after each comma and colon. Raises ValueError if the text exceeds `max_bytes`.
+    """
+    comma, colon = (b", ", b": ") if is_spaced else (b",", b":")
+    text = bytearray()
     stack = [value]  # bytes on the stack are finished output
     while stack:
         value = stack.pop()
         if isinstance(value, bytes):
-            parts.append(value)
+            text += value
         elif isinstance(value, Number):
-            parts.append(value.text.encode())
+            text += value.text.encode()
         elif isinstance(value, dict):
-            members = [part for name, member in pairs_of(value) for part in (b",", name, b":", member)]
+            members = [part for name, member in pairs_of(value) for part in (comma, name, colon, member)]
             stack += reversed([b"{", *members[1:], b"}"])
         elif isinstance(value, list):
-            items = [part for item in value for part in (b",", item)]
+            items = [part for item in value for part in (comma, item)]
             stack += reversed([b"[", *items[1:], b"]"])
         else:
-            parts.append(_encode(value).encode(errors="backslashreplace"))  # escapes half a surrogate pair
-    return b"".join(parts)
+            text += _encode(value).encode(errors="backslashreplace")  # escapes half a surrogate pair
+        if max_bytes is not None and len(text) > max_bytes:
+            raise ValueError(f"its JSON text has more than {max_bytes:,} bytes")
+    return bytes(text)
 
 
 def to_bytes(value: Any) -> bytes | None:

@@ -6,7 +6,9 @@ from functools import partial
 from pykbroker.admin.catalog import catalog
 from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.json_values import shape_of, to_json
+from pykbroker.testing import registry_url  # noqa: F401  # registers an operation
 from pykbroker.web.fresh_kits import FreshKits, KitOptions
+from pykbroker.web.kit_records import response_with_decoded
 from pykbroker.web.messages import HttpError, Request, Response, Route, json_response
 from pykbroker.web.openapi import document
 from pykbroker.web.statuses import with_status
@@ -51,4 +53,5 @@ class KitRoutes:
             raise HttpError(404, f"there is no operation {name}: {advice}")
         entry = self._catalog[name]
         target = self._own.run if kit is None else partial(self._kits.call, kit)
-        return json_response(to_json(await target(entry.function, entry.parameters.read(request.json(), name))))
+        result = await target(entry.function, entry.parameters.read(request.json(), name))
+        return await response_with_decoded(result, target)

@@ -5,7 +5,8 @@ from io import BytesIO
 import fastavro
 import pytest
 
-from pykbroker.serde.avro import AvroReader, parse_schema
+from pykbroker.serde import decoding
+from pykbroker.serde.schema_cache import SchemaTexts
 
 
 def record_type(name, /, **fields):
@@ -29,7 +30,12 @@ def container(schema, items, codec="null"):
 
 
 def decode(data, schema=None):
-    return AvroReader({}).decode(data, json.dumps(schema) if schema else "")
+    given = decoding.parse_given(json.dumps(schema)) if schema else None
+    decoded = decoding.decode(data, [], SchemaTexts().cache().schema, given=given)
+    if decoded.problem:
+        assert (decoded.value, decoded.format) == (data, decoding.BINARY)
+        raise ValueError(decoded.problem)
+    return decoded.as_text(is_spaced=True)
 
 
 @pytest.mark.parametrize("codec", ["null", "deflate", "snappy", "bzip2", "xz"])
@@ -49,16 +55,27 @@ def test_raw_data_may_begin_like_a_frame():
     assert json.loads(decode(encoded(ORDER, DATUM | {"id": 0}), ORDER))["id"] == 0
 
 
+def test_a_huge_decimal_is_shown_raw():
+    assert "base64" in decode(encoded("bytes", b"x" * 900_000), MONEY)
+
+
+def test_plain_bytes_have_a_length():
+    assert decode(encoded("bytes", b"abc"), "bytes") == '"abc"'
+
+
+def test_a_pasted_schema_may_be_a_response_of_a_registry():
+    assert decode(encoded(ORDER, DATUM), {"id": 1, "schema": json.dumps(ORDER)}) == SHOWN
+
+
 def doubling(depth):
     return record_type(f"R{depth}", a=doubling(depth - 1), b=f"R{depth - 1}") if depth else record_type("R0")
 
 
 MISFITS = {
-    "endless nulls": ({"type": "array", "items": "null"}, encoded("long", 2**60), "too long"),
+    "endless nulls": ({"type": "array", "items": "null"}, encoded("long", 2**60), "too many"),
     "a huge string": ("string", encoded("long", 2**60), "too early"),
-    "endless nesting": (record_type("Link", next=["null", "Link"]), b"\2" * 100_000, "recursion"),
-    "empty records": (doubling(60), b"x", "too long"),
-    "a huge decimal": (MONEY, encoded("bytes", b"x" * 900_000), "decimal"),
+    "endless nesting": (record_type("Link", next=["null", "Link"]), b"\2" * 100_000, "levels"),
+    "empty records": (doubling(30), b"x", "too many"),
     "bytes left over": ("int", b"plain text", "only 1 of 10"),
     "no schema": (None, b"\0\0\0\0\7abc", "the id 7"),
 }
@@ -73,4 +90,4 @@ def test_bytes_that_do_not_fit_end_with_a_reason(schema, data, words):
 @pytest.mark.parametrize("text", ["{", '{"type": "record"}', '"Nothing"', "7", "[" * 5000], ids=range(5))
 def test_a_wrong_schema_is_refused(text):
     with pytest.raises(ValueError, match="schema"):
-        parse_schema(text)
+        decoding.parse_given(text)

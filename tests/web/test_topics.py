@@ -216,12 +216,18 @@ def test_framed_avro_finds_its_schema(cluster, topic):
     cluster.call("records/produce", topic=topic, value=binary(b"\0\0\0\0\2" + encoded(ORDER, DATUM)))
     assert "the id 2" in find(cluster, topic)[0]["value"]["problem"]
     cluster.call("topics/create", name="_schemas", partitions=1)
+
+    def store(**value):
+        key = {"keytype": "SCHEMA", "subject": value["subject"], "version": 1, "magic": 1}
+        cluster.call("records/produce", topic="_schemas", key=key, value=value)
+
     order = {"subject": "order", "version": 1}
     outer = {"subject": "paid", "version": 1, "id": 2, "schema": json.dumps(record_type("Paid", order="Order"))}
-    for value in (None, {"compatibilityLevel": "FULL"}, order | {"id": 1, "schema": json.dumps(ORDER)}):
+    for value in (None, {"compatibilityLevel": "FULL"}):
         cluster.call("records/produce", topic="_schemas", value=value)
+    store(**order, id=1, schema=json.dumps(ORDER))
     assert find(cluster, topic)[0]["value"]["avro"] is None
-    cluster.call("records/produce", topic="_schemas", value=outer | {"references": [order | {"name": "Order"}]})
+    store(**outer, references=[order | {"name": "Order"}])
     assert find(cluster, topic)[0]["value"]["avro"] == f'{{"order": {SHOWN}}}'
 
 

@@ -17,7 +17,7 @@ from pykbroker.admin.faults.match import RuleOptions
 from pykbroker.admin.topics import Topic
 from pykbroker.diagnostics.event import Event
 from pykbroker.testing import Fault, KafkaBroker, KafkaError, Record, Request, plugin
-from pykbroker.testing.api import brokers, faults, filling, inspection, timing, waits
+from pykbroker.testing.api import brokers, faults, filling, inspection, schemas, timing, waits
 
 PAGE = "pykbroker/manual/reference-kit.md"
 _INTRODUCTION = """\
@@ -31,6 +31,7 @@ For examples, see [testing](testing.md), [faults](faults.md) and [time](time.md)
 _SECTIONS: dict[type, str] = {
     inspection.Looking: "Topics and records",
     filling.Filling: "Records from files",
+    schemas.Schemas: "Schema registry",
     waits.Waiting: "Waiting",
     faults.Breaking: "Requests and request faults",
     brokers.Brokers: "Brokers and broker faults",

@@ -1,10 +1,12 @@
 """A record as a search returns it, with long keys, values and headers cut."""
 
+from collections.abc import Iterable
 from typing import NamedTuple
 
 from pykbroker.admin.records.scanner import Hit
+from pykbroker.record.builder import decode_header_name
 from pykbroker.record.compression import Codec
-from pykbroker.serde.record import exact_name
+from pykbroker.serde.record import exact_name, name_bytes
 
 UNCUT = 2**31  # a `cut` that truncates nothing, and keeps header names that are not UTF-8 as bytes
 _HEADER_OVERHEAD_BYTES = 20
@@ -13,13 +15,20 @@ _HEADER_OVERHEAD_BYTES = 20
 class Content(NamedTuple):
     """A key or a value. `data` may be cut. `size` is the uncut size.
 
-    `avro` is the content as JSON text, if it was decoded as Avro. `problem` says why decoding failed.
+    `avro` is the content as JSON text, if it was decoded with a schema of any `format`: AVRO, JSON or PROTOBUF.
+    `problem` says why decoding failed. `schema_id`, `subject` and `version` are those of a registered schema, and
+    `message` is the name of a Protobuf message.
     """
 
     data: bytes
     size: int
     avro: str | None = None
     problem: str | None = None
+    format: str | None = None
+    schema_id: int | None = None
+    subject: str | None = None
+    version: int | None = None
+    message: str | None = None
 
 
 class FoundRecord(NamedTuple):
@@ -41,14 +50,8 @@ class FoundRecord(NamedTuple):
 
 def found_record(partition: int, hit: Hit, transaction: str | None, cut: int) -> FoundRecord:
     """Limits the key, the value and all headers together to `cut` bytes each."""
-    record, room = hit.record, cut
-    headers = []
-    for name, data in record.headers:
-        room -= len(name) + _HEADER_OVERHEAD_BYTES
-        if room < 0:
-            break
-        headers.append((exact_name(name) if cut == UNCUT else name, _content(data, room)))
-        room -= len(data or b"")
+    record = hit.record
+    headers, are_headers_cut = _headers(record.headers, cut)
     return FoundRecord(
         partition,
         record.offset,
@@ -58,8 +61,31 @@ def found_record(partition: int, hit: Hit, transaction: str | None, cut: int) ->
         headers,
         Codec(hit.batch.codec).name.lower() if hit.batch and hit.batch.codec else None,
         transaction,
-        is_cut=room < 0 or max(len(record.key or b""), len(record.value or b"")) > cut,
+        is_cut=are_headers_cut or max(len(record.key or b""), len(record.value or b"")) > cut,
     )
+
+
+def cut_record(record: FoundRecord, cut: int) -> FoundRecord:
+    """Cuts a record that was found with UNCUT, as found_record() does."""
+    pairs = [(decode_header_name(name_bytes(name)), content and content.data) for name, content in record.headers]
+    headers, are_headers_cut = _headers(pairs, cut)
+    key, value = (content and _content(content.data, cut) for content in (record.key, record.value))
+    is_cut = are_headers_cut or any(content and content.size > cut for content in (key, value))
+    return record._replace(key=key, value=value, headers=headers, is_cut=is_cut)
+
+
+def _headers(
+    pairs: Iterable[tuple[str, bytes | None]], cut: int
+) -> tuple[list[tuple[str | bytes, Content | None]], bool]:
+    """Returns the headers that fit into `cut` bytes, and whether anything is left out."""
+    headers, room = [], cut
+    for name, data in pairs:
+        room -= len(name) + _HEADER_OVERHEAD_BYTES
+        if room < 0:
+            break
+        headers.append((exact_name(name) if cut == UNCUT else name, _content(data, room)))
+        room -= len(data or b"")
+    return headers, room < 0
 
 
 def _content(data: bytes | None, cut: int) -> Content | None:

@@ -7,8 +7,10 @@ from typing import NamedTuple
 import trio
 
 from pykbroker.admin.cluster import Cluster
+from pykbroker.admin.json_values import SentBytes
 from pykbroker.admin.local_broker import BrokerUnavailable, LocalBroker
 from pykbroker.admin.operation import broker_call, operation
+from pykbroker.admin.schemas import encode_with
 from pykbroker.admin.topics import ensure_topic, no_such_topic
 from pykbroker.errors import KafkaError
 from pykbroker.pending import Turn, compute, in_thread
@@ -16,6 +18,7 @@ from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages.produce import PartitionProduceData, ProduceRequest, TopicProduceData
 from pykbroker.record.builder import decode_header_name
 from pykbroker.serde.batches import batch_of, fitting_batch, size_of
+from pykbroker.serde.framing import without_schema_header
 from pykbroker.serde.partitioners import CRC32, MURMUR2, choose_partition
 from pykbroker.serde.record import NewRecord, Record, name_bytes
 from pykbroker.text import words
@@ -76,18 +79,30 @@ class _RoundRobin:
 async def produce(
     cluster: Cluster,
     topic: str,
-    value: bytes | None = None,
-    key: bytes | None = None,
+    value: SentBytes | bytes | None = None,
+    key: SentBytes | bytes | None = None,
     headers: list[tuple[str | bytes, bytes | None]] | None = None,
     partition: int | None = None,
     timestamp: int | None = None,
     partitioner: str = "java",
+    schema: str | None = None,
+    key_schema: str | None = None,
+    message: str | None = None,
 ) -> Record:
     """Writes a record and returns it as it is stored.
 
-    A key chooses the partition as in Java's client, or with `partitioner` "librdkafka" as in confluent-kafka."""
+    A key chooses the partition as in Java's client, or with `partitioner` "librdkafka" as in confluent-kafka.
+
+    `schema` and `key_schema` name subjects, whose latest versions encode the value and the key. `message` selects the
+    value's Protobuf message (default: the first)."""
     if partitioner not in _PARTITIONERS:
         raise ValueError(f"unknown partitioner {partitioner!r}: use {' or '.join(map(repr, _PARTITIONERS))}")
+    if schema is not None and value is not None:
+        value = await encode_with(cluster, schema, _as_sent(value), topic, message)
+        headers = without_schema_header(headers or ())
+    if key_schema is not None and key is not None:
+        key = await encode_with(cluster, key_schema, _as_sent(key), topic)
+        headers = without_schema_header(headers or (), is_key=True)
     record, target = NewRecord(value, key, headers, partition, timestamp), await target_or_create(cluster, topic)
     round_robin = cluster.part(_RoundRobin).of(topic)
     partition = choose_partition(topic, len(target.leaders), record, round_robin, _PARTITIONERS[partitioner])
@@ -96,6 +111,10 @@ async def produce(
         timestamp = appended.log_append_time
     stored = [(decode_header_name(name_bytes(name)), content) for name, content in headers or ()]
     return Record(topic, partition, appended.offset, key, value, stored, target.now if timestamp is None else timestamp)
+
+
+def _as_sent(data: bytes) -> object:
+    return data.sent if isinstance(data, SentBytes) else data
 
 
 @operation

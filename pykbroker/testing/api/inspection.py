@@ -15,8 +15,10 @@ from pykbroker.config.broker_config import BrokerConfig
 from pykbroker.config.validate import validate_topic_overrides
 from pykbroker.errors import KafkaError
 from pykbroker.serde import saved_topic
+from pykbroker.serde.framing import without_schema_header
 from pykbroker.serde.record import Record, as_bytes, exact_headers
 from pykbroker.testing.aio import AsyncFace, awaitable
+from pykbroker.testing.api.schemas import encoder_of, with_schemas
 from pykbroker.testing.link import Face, method
 
 
@@ -41,7 +43,7 @@ class Looking(Face):
         self._call(topics.delete_topic, topic)
 
     def topics(self) -> list[str]:
-        """Returns the names of all topics except Kafka's internal ones."""
+        """Returns the names of all topics except Kafka's internal ones and the registry's `_schemas`."""
         return self._call(topics.topics)
 
     def describe_topic(self, topic: str) -> Topic:
@@ -58,15 +60,27 @@ class Looking(Face):
         partition: int | None = None,
         timestamp: int | None = None,
         partitioner: str = "java",
+        schema: str | None = None,
+        key_schema: str | None = None,
+        message: str | None = None,
     ) -> Record:
         """Writes one record and returns it. Raises KafkaError.
 
         Bytes are written unchanged, a string as UTF-8, and other objects as JSON. A `value` of None is a tombstone. The
         key selects the partition as in the Java client, or with `partitioner="librdkafka"` as in confluent-kafka.
+
+        `schema` and `key_schema` name subjects, whose latest versions encode the value and the key as Confluent's
+        serializers do. `message` selects the value's Protobuf message (default: the first). A value that does not fit
+        raises ValueError with the path of the field.
         """
         pairs = headers.items() if isinstance(headers, Mapping) else headers or ()
         raw = exact_headers((name, as_bytes(content)) for name, content in pairs)
-        return self._call(write.produce, topic, as_bytes(value), as_bytes(key), raw, partition, timestamp, partitioner)
+        if schema is not None and value is not None:
+            value, raw = encoder_of(self._call, schema, message)(value, False), without_schema_header(raw)
+        if key_schema is not None and key is not None:
+            key, raw = encoder_of(self._call, key_schema)(key, False), without_schema_header(raw, is_key=True)
+        arguments = topic, as_bytes(value), as_bytes(key), raw, partition, timestamp, partitioner
+        return with_schemas(self._call, [self._call(write.produce, *arguments)])[0]
 
     def copy(self, source: str, target: str) -> int:
         """Copies the records of topic `source` to topic `target`, and returns their number.
@@ -105,7 +119,7 @@ class Looking(Face):
         If `committed` is true, records of open and aborted transactions are left out.
         Partitions without a leader are skipped.
         """
-        return self._call(read.records, topic, partition, committed)
+        return with_schemas(self._call, self._call(read.records, topic, partition, committed))
 
     def committed(self, group: str, topic: str) -> dict[int, int]:
         """Returns the group's committed offsets by partition. Partitions without a commit are left out."""
@@ -118,7 +132,10 @@ class Looking(Face):
         return self._call(report.report)
 
     def clear(self) -> None:
-        """Removes all records and faults, and empties requests(). Keeps topics, connections, members and offsets."""
+        """Removes all records, schemas and faults, and empties requests().
+
+        Keeps topics, connections, members and offsets.
+        """
         self._call(transfer.clear)
 
 

@@ -7,6 +7,7 @@ from pykbroker.admin.records import read
 from pykbroker.node.advanceable_clock import MACHINE
 from pykbroker.serde.record import Record
 from pykbroker.testing.aio import AsyncFace, awaitable
+from pykbroker.testing.api.schemas import with_schemas
 from pykbroker.testing.link import Face, method
 
 __tracebackhide__ = True
@@ -24,7 +25,7 @@ class Waiting(Face):
         are counted and returned.
         """
         if where is None:
-            return self._wait(read.wait_for_records, topic, count, timeout)
+            return with_schemas(self._call, self._wait(read.wait_for_records, topic, count, timeout))
         # `where` runs in the test's thread, so it may be slow or call the kit.
         ends = MACHINE.monotonic() + timeout
         found: list[Record] = []
@@ -32,7 +33,7 @@ class Waiting(Face):
         seen = 0
         while True:
             left = max(ends - MACHINE.monotonic(), 0) if count else 0
-            more = self._wait(read.poll_records, topic, offsets, left)
+            more = with_schemas(self._call, self._wait(read.poll_records, topic, offsets, left))
             seen += len(more)
             found += filter(where, more)
             offsets |= {record.partition: record.offset + 1 for record in more}

@@ -17,6 +17,7 @@ from pykbroker.admin.catalog import catalog
 from pykbroker.admin.failures import describe
 from pykbroker.admin.json_values import to_json
 from pykbroker.admin.local.options import Options
+from pykbroker.testing import registry_url  # noqa: F401  # registers an operation
 from pykbroker.testing.remote.call import Call
 from pykbroker.testing.thread_link import ThreadLink
 

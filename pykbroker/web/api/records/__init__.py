@@ -2,5 +2,4 @@
 
 finding    the endpoints that read
 producing  the endpoints that write
-registry   the schemas in the topic _schemas
 """

@@ -6,18 +6,17 @@ from typing import NamedTuple
 
 from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.local_broker import BrokerUnavailable
+from pykbroker.admin.records.decoded import MAX_DECODED_BYTES, Given, filtered_step, with_decoded
 from pykbroker.admin.records.found import Content, FoundRecord
 from pykbroker.admin.records.reader import COMMITTED
 from pykbroker.admin.records.search import MAX_STEP_WORK, NoSuchTopic, Search, Step, step
 from pykbroker.config.sources.text_file import decode
 from pykbroker.pending import in_thread
 from pykbroker.serde import saved_topic
-from pykbroker.serde.avro import MAX_AVRO_BYTES, AvroReader, may_be_avro, parse_schema
-from pykbroker.serde.framing import schema_id
+from pykbroker.serde.decoding import parse_given
 from pykbroker.serde.position import OffsetChanges
 from pykbroker.serde.record import NewRecord
 from pykbroker.web.api.endpoint import endpoint
-from pykbroker.web.api.records.registry import Registry
 from pykbroker.web.api.topics.describing import metadata_of
 from pykbroker.web.messages import Response
 
@@ -53,10 +52,12 @@ async def find_records(
     schema: str = "",
     key_schema: str = "",
     utc_offset_changes: OffsetChanges = (),
+    where: str = "",
 ) -> Step:
     """Runs one step of a search for records, newest first. It changes nothing.
 
     `key` must be the whole key. `text` may appear in the key, the value or a header, in upper or lower case.
+    `where` filters by the fields of the decoded value, as in `customer.id = 7 and price > 10`.
     The search covers each partition from `low` to before `high`. Without `low` it starts `at` an offset, -10, 5m,
     14:00 or a date, in the zone `utc_offset` seconds east of UTC. For a zone with daylight saving time,
     `utc_offset_changes` lists pairs of a time in seconds since 1970 and the UTC offset from then on.
@@ -66,12 +67,16 @@ async def find_records(
 
     Keys, values and headers end after `cut` bytes. `schema` and `key_schema` are for Avro that names no known schema.
     """
-    if not (1 <= limit <= _MAX_RECORDS and 0 <= cut <= MAX_AVRO_BYTES):
-        raise ValueError(f"limit must be from 1 to {_MAX_RECORDS}, and cut from 0 to {MAX_AVRO_BYTES}")
+    if not (1 <= limit <= _MAX_RECORDS and 0 <= cut <= MAX_DECODED_BYTES):
+        raise ValueError(f"limit must be from 1 to {_MAX_RECORDS}, and cut from 0 to {MAX_DECODED_BYTES}")
     position = _position(at, utc_offset, utc_offset_changes)
     search = Search(topic, partition, key, text, position, low, high, oldest_first, limit, cut)
-    result = await step(cluster, search._replace(work=_QUICK_STEP_WORK if quick else MAX_STEP_WORK))
-    return result._replace(records=await _with_avro(cluster, result.records, key_schema, schema))
+    search, given = (
+        search._replace(work=_QUICK_STEP_WORK if quick else MAX_STEP_WORK),
+        await Given.of(key_schema, schema),
+    )
+    result = await filtered_step(cluster, search, where, given)
+    return result._replace(records=await with_decoded(cluster, topic, result.records, given))
 
 
 @endpoint("GET", "/api/records/value")
@@ -96,10 +101,14 @@ async def save_records(
     low: dict[int, int] | None = None,
     high: dict[int, int] | None = None,
     utc_offset_changes: OffsetChanges = (),
+    where: str = "",
+    schema: str = "",
+    key_schema: str = "",
 ) -> SavedPart:
     """Returns a part of a file for `pykbroker load`, with the committed records that /api/records/find would find."""
     search = Search(topic, partition, key, text, _position(at, utc_offset, utc_offset_changes), low, high)
-    result = await step(cluster, search._replace(oldest_first=True, limit=_MAX_RECORDS))
+    given = await Given.of(key_schema, schema)
+    result = await filtered_step(cluster, search._replace(oldest_first=True, limit=_MAX_RECORDS), where, given)
     _need_leaders(result)
     records = [record for record in result.records if record.transaction in (None, COMMITTED)]
     head = await _head(cluster, topic) if low is None else ""
@@ -112,7 +121,7 @@ async def save_records(
 async def check_schema(_: Cluster, content: bytes) -> str:
     """Returns the text of an Avro schema file in any encoding, or an error that says what is wrong with it."""
     if text := decode(content)[0].strip():
-        await in_thread(partial(parse_schema, text))
+        await in_thread(partial(parse_given, text))
     return text
 
 
@@ -123,37 +132,6 @@ def _position(at: str, utc_offset: int, changes: OffsetChanges) -> tuple[str, fl
 def _need_leaders(result: Step) -> None:
     if result.absent:
         raise BrokerUnavailable(f"the leader of partition {result.absent[0]} does not respond")
-
-
-async def _with_avro(cluster: Cluster, records: list[FoundRecord], key_schema: str, schema: str) -> list[FoundRecord]:
-    contents = [content.data for record in records for content in (record.key, record.value) if content]
-    if not records or not (schema or key_schema or any(map(may_be_avro, contents))):
-        return records
-    ids = {number for data in contents if (number := schema_id(data)) is not None}
-    registered = await cluster.part(Registry).schemas(ids) if ids else {}
-
-    def decode_all() -> list[FoundRecord]:
-        reader = AvroReader(registered)
-        for given in filter(None, (key_schema, schema)):
-            reader.schema(given)
-        return [
-            record._replace(key=_decoded(reader, record.key, key_schema), value=_decoded(reader, record.value, schema))
-            for record in records
-        ]
-
-    return await in_thread(decode_all)
-
-
-def _decoded(reader: AvroReader, content: Content | None, schema: str) -> Content | None:
-    """Adds `avro` or `problem`, if the content looks like Avro or a schema is given."""
-    if content is None or not (schema or may_be_avro(content.data)):
-        return content
-    if len(content.data) < content.size:
-        return content._replace(problem="Only a whole value can be read as Avro, and this one is cut.")
-    try:
-        return content._replace(avro=reader.decode(content.data, schema))
-    except ValueError as error:
-        return content._replace(problem=str(error))
 
 
 async def _head(cluster: Cluster, name: str) -> str:

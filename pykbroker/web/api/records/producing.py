@@ -2,6 +2,7 @@
 
 import json
 from collections.abc import Iterator
+from functools import partial
 from itertools import count
 from pathlib import PurePath
 from secrets import randbelow
@@ -12,10 +13,13 @@ from pykbroker.admin.json_values import to_json
 from pykbroker.admin.local_broker import BrokerUnavailable
 from pykbroker.admin.records.search import NoSuchTopic
 from pykbroker.admin.records.write import Batch, Target, encode_batches, send, target_of
+from pykbroker.admin.schemas import encode_with
 from pykbroker.errors import KafkaError
 from pykbroker.metadata.topic_names import is_internal
 from pykbroker.pending import in_thread
 from pykbroker.serde import file_records, saved_topic
+from pykbroker.serde.decoding import parse_json
+from pykbroker.serde.framing import without_schema_header
 from pykbroker.serde.options import ReadOptions
 from pykbroker.serde.record import NewRecord
 from pykbroker.serde.text import in_memory, plain_lines, text_lines
@@ -46,10 +50,25 @@ async def produce_record(
     key: bytes | None = None,
     headers: list[tuple[str, bytes | None]] | None = None,
     partition: int | None = None,
+    schema: str | int | None = None,
+    key_schema: str | int | None = None,
+    message: str | None = None,
+    key_message: str | None = None,
 ) -> Written:
-    """Writes a record with acks=all. A null value is a tombstone. A key chooses the partition as in Java's client."""
-    target = await _target(cluster, topic)
-    [batch] = await in_thread(lambda: _batches(target, [NewRecord(value, key, headers, partition)]))
+    """Writes a record with acks=all. A null value is a tombstone. A key chooses the partition as in Java's client.
+
+    `schema` is a subject or a schema id. With it, `value` is JSON text, which that schema encodes. `message` selects
+    a Protobuf message. `key_schema` and `key_message` do the same for the key.
+    """
+    target = await existing_target(cluster, topic)
+    record = NewRecord(value, key, headers, partition)
+    if schema is not None and value is not None:
+        value = await encode_with(cluster, schema, await in_thread(partial(parse_json, value)), topic, message)
+        record = record._replace(value=value, headers=without_schema_header(record.headers or ()))
+    if key_schema is not None and key is not None:
+        key = await encode_with(cluster, key_schema, await in_thread(partial(parse_json, key)), topic, key_message)
+        record = record._replace(key=key, headers=without_schema_header(record.headers or (), is_key=True))
+    [batch] = await in_thread(lambda: checked_batches(target, [record]))
     return Written(batch.partition, (await send(cluster, target, batch)).offset)
 
 
@@ -77,7 +96,7 @@ async def produce_file(
         raise ValueError(f"{name} has more than 10 MB: use pykbroker produce")
     warnings: list[str] = []
     options = await in_thread(lambda: ReadOptions(warnings.append, delimiter, header_row, encoding))  # imports a codec
-    target = await _target(cluster, topic)
+    target = await existing_target(cluster, topic)
     batches = await in_thread(lambda: _file_batches(target, name, content, key if key.strip() else None, options))
     written, total = 0, sum(len(batch.indexes) for batch in batches)
     for batch in batches:
@@ -90,7 +109,7 @@ async def produce_file(
     return json_response(to_json(Produced(written, warnings)) if details else written, headers=headers)
 
 
-async def _target(cluster: Cluster, topic: str) -> Target:
+async def existing_target(cluster: Cluster, topic: str) -> Target:
     if is_internal(topic):
         raise ValueError(f"{topic} is an internal topic, which only the brokers write")
     if (target := await cluster.brokers.call_any(target_of, topic)) is None:
@@ -109,7 +128,7 @@ def _file_batches(target: Target, name: str, content: bytes, key: str | None, op
         raise ValueError(f"{name}: {error}") from None
     if not records:
         raise ValueError(f"{name} holds no records")
-    return _batches(target, records, may_compress=is_saved)
+    return checked_batches(target, records, may_compress=is_saved)
 
 
 def _within_limits(records: Iterator[NewRecord]) -> Iterator[NewRecord]:
@@ -138,7 +157,7 @@ def _records_in(name: str, content: bytes, key: str | None, options: ReadOptions
     return (NewRecord(line, line=number) for number, line in plain_lines(file, options, keeps_bytes=False))
 
 
-def _batches(target: Target, records: list[NewRecord], *, may_compress: bool = False) -> list[Batch]:
+def checked_batches(target: Target, records: list[NewRecord], *, may_compress: bool = False) -> list[Batch]:
     """Encodes the records. Raises ValueError if one is too large, so that nothing is written."""
     batches = encode_batches(target, records, count(randbelow(len(target.leaders))), may_compress=may_compress)
     for batch in batches:

@@ -1,0 +1,174 @@
+"""Gets the schemas that records name from the registry, and decodes and filters the records of a search."""
+
+import time
+from collections.abc import Collection
+from typing import TYPE_CHECKING, NamedTuple
+
+from pykbroker.admin.cluster import Cluster
+from pykbroker.admin.records.found import UNCUT, Content, FoundRecord, cut_record
+from pykbroker.admin.records.search import MAX_STEP_WORK, Search, Step, step
+from pykbroker.admin.schemas import find_version, has_registry, registry_of
+from pykbroker.pending import in_thread
+from pykbroker.schemas.base import Schema, SchemaError
+from pykbroker.serde.decoding import Decoded, decode, parse_given
+from pykbroker.serde.field_filter import FieldFilter
+from pykbroker.serde.framing import KEY_HEADER, VALUE_HEADER, Headers, SchemaKey, has_schema, schema_keys
+from pykbroker.serde.schema_cache import NO_REGISTRY
+
+if TYPE_CHECKING:
+    from pykbroker.registry.state import Registered, State
+
+MAX_DECODED_BYTES = 1_000_000  # of the JSON text of one key or value
+MAX_DECODING_SECONDS = 1.0  # of CPU, for the records of one response
+MAX_FILTERING_SECONDS = 0.25  # of CPU, for one step; the record that exceeds it is finished
+MAX_FILTERED_RECORDS = 4000  # in one step
+
+
+class KnownSchemas:
+    """Parsed schemas by id or GUID. `problems` says why the others are missing."""
+
+    def __init__(self) -> None:
+        self.registered: dict[SchemaKey, Registered] = {}
+        self.problems: dict[SchemaKey, str] = {}
+
+    def schema(self, key: SchemaKey) -> Schema:
+        """Raises SchemaError."""
+        if key not in self.registered:
+            raise SchemaError(self.problems.get(key, NO_REGISTRY))
+        return self.registered[key].schema
+
+
+class Given(NamedTuple):
+    """The Avro schemas that a user has pasted, for data that names no known schema."""
+
+    key: Schema | None = None
+    value: Schema | None = None
+
+    @classmethod
+    async def of(cls, key_text: str, value_text: str) -> "Given":
+        """Raises SchemaError."""
+        if not (key_text or value_text):
+            return cls()
+        return await in_thread(lambda: cls(*(parse_given(text) if text else None for text in (key_text, value_text))))
+
+
+async def registered_schemas(cluster: Cluster, topic: str, keys: Collection[SchemaKey]) -> KnownSchemas:
+    """Looks the keys up. It loads the registry only if there are keys and the topic `_schemas` exists."""
+    known = KnownSchemas()
+
+    def look_up(state: "State") -> None:
+        for key in keys:
+            try:
+                version = find_version(state, topic, key)
+                known.registered[key] = state.by_id(version.id, version.subject)
+            except ValueError as error:
+                known.problems[key] = str(error)
+
+    if keys and await has_registry(cluster):
+        try:
+            await (await registry_of(cluster)).read(look_up)
+        except ValueError as error:
+            known.problems = dict.fromkeys(keys, str(error))
+    return known
+
+
+async def with_decoded(cluster: Cluster, topic: str, records: list[FoundRecord], given: Given) -> list[FoundRecord]:
+    """Adds the JSON text or a problem to each key and value that has a schema."""
+    if given == Given() and not await in_thread(lambda: any(has_schema(*_parts(record)) for record in records)):
+        return records
+    known = await _schemas_of(cluster, topic, records)
+
+    def decode_all() -> list[FoundRecord]:
+        deadline = time.thread_time() + MAX_DECODING_SECONDS
+        return [
+            record._replace(
+                key=_shown(record, known, given.key, deadline, is_key=True),
+                value=_shown(record, known, given.value, deadline, is_key=False),
+            )
+            for record in records
+        ]
+
+    return await in_thread(decode_all)
+
+
+async def filtered_step(cluster: Cluster, search: Search, where: str, given: Given) -> Step:
+    """Runs a step that returns only the records that match the field filter `where`, if that is not empty."""
+    if not where.strip():
+        return await step(cluster, search)
+    field_filter = FieldFilter(where)
+    limit = max(search.limit, MAX_FILTERED_RECORDS * search.work // MAX_STEP_WORK)
+    result = await step(cluster, search._replace(limit=limit, cut=UNCUT))
+    known = await _schemas_of(cluster, search.topic, result.records)
+
+    def is_match(record: FoundRecord) -> bool:
+        return field_filter.accepts(
+            lambda is_key: _decode(record, known, given.key if is_key else given.value, is_key=is_key)
+        )
+
+    def select() -> Step:
+        deadline = time.thread_time() + MAX_FILTERING_SECONDS
+        matches: list[FoundRecord] = []
+        for count, record in enumerate(result.records, 1):
+            if is_match(record):
+                matches.append(cut_record(record, search.cut))
+            if len(matches) == search.limit or time.thread_time() > deadline:
+                return _ending_before(result.records[count:], result, search)._replace(records=matches)
+        return result._replace(records=matches)
+
+    return await in_thread(select)
+
+
+def _ending_before(rest: list[FoundRecord], result: Step, search: Search) -> Step:
+    """Shrinks the searched range, so that the next step starts with the records in `rest`."""
+    first = {record.partition: record.offset for record in reversed(rest)}
+    low, high = result.low, result.high
+    if search.oldest_first:
+        high = high | first
+    else:
+        low = low | {partition: offset + 1 for partition, offset in first.items()}
+    searched = sum(high.values()) - sum(low.values())
+    older = result.older + sum(low.values()) - sum(result.low.values())
+    return result._replace(
+        low=low, high=high, searched=searched, left=result.left + result.searched - searched, older=older
+    )
+
+
+async def _schemas_of(cluster: Cluster, topic: str, records: list[FoundRecord]) -> KnownSchemas:
+    keys = await in_thread(lambda: {key for record in records for key in schema_keys(*_parts(record))})
+    return await registered_schemas(cluster, topic, keys)
+
+
+def _parts(record: FoundRecord) -> tuple[bytes | None, bytes | None, Headers]:
+    headers = [(name, content and content.data) for name, content in record.headers]
+    return record.key and record.key.data, record.value and record.value.data, headers
+
+
+def _decode(record: FoundRecord, known: KnownSchemas, given: Schema | None, *, is_key: bool) -> Decoded:
+    key, value, headers = _parts(record)
+    return decode(key if is_key else value, headers, known.schema, is_key=is_key, given=given)
+
+
+def _shown(
+    record: FoundRecord, known: KnownSchemas, given: Schema | None, deadline: float, *, is_key: bool
+) -> Content | None:
+    key, value, headers = _parts(record)
+    content, header = (record.key, KEY_HEADER) if is_key else (record.value, VALUE_HEADER)
+    if content is None or not (
+        given or (has_schema(key, None, headers) if is_key else has_schema(None, value, headers))
+    ):
+        return content
+    needed = [content, *(part for name, part in record.headers if name == header and part)]
+    if any(len(part.data) < part.size for part in needed):
+        return content._replace(problem="Only a whole value can be decoded, and this one is cut.")
+    if time.thread_time() > deadline:
+        return content._replace(problem="Decoding these records takes too long. Open this one to decode it.")
+    decoded = _decode(record, known, given, is_key=is_key)
+    if decoded.key is not None and (registered := known.registered.get(decoded.key)):
+        content = content._replace(schema_id=registered.id, subject=registered.subject, version=registered.version)
+    if not decoded.has_schema:
+        return content._replace(problem=decoded.problem)
+    try:
+        text = decoded.as_text(MAX_DECODED_BYTES, is_spaced=True)
+    except ValueError as error:
+        return content._replace(problem=f"The decoded value cannot be shown: {error}.")
+    return content._replace(avro=text, format=decoded.format, message=decoded.message)

@@ -1,0 +1,126 @@
+"""The operations that register schemas and return their texts. The registry is imported when it is first needed."""
+
+from collections.abc import Sequence
+from importlib import import_module
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+from pykbroker.admin.cluster import Cluster
+from pykbroker.admin.local_broker import BrokerUnavailable
+from pykbroker.admin.operation import operation
+from pykbroker.admin.topics import SCHEMAS_TOPIC, topic_id
+from pykbroker.pending import in_thread
+from pykbroker.serde.framing import SchemaKey, framed
+from pykbroker.serde.schema_cache import Place, Reference, SchemaTexts, StoredSchema
+from pykbroker.serde.schema_type import guess_type
+from pykbroker.text import json_text
+
+if TYPE_CHECKING:
+    from pykbroker.admin.registry import Registry
+    from pykbroker.registry.records import Version
+    from pykbroker.registry.state import State
+
+
+class LatestSchema(NamedTuple):
+    id: int
+    texts: SchemaTexts
+
+
+@operation
+async def register_schema(
+    cluster: Cluster, subject: str, schema: Any, schema_type: str | None = None, references: Sequence[Reference] = ()
+) -> int:
+    """Registers a schema, which is a text or JSON, and returns its id.
+
+    `schema_type` is AVRO, JSON or PROTOBUF. If it is null, it is inferred from the schema."""
+    registry = await registry_of(cluster)
+    from pykbroker.registry.rest import path_of
+
+    text = schema if isinstance(schema, str) else (await in_thread(lambda: json_text.dumps(schema))).decode()
+    body = {
+        "schema": text,
+        "schemaType": schema_type.upper() if schema_type else await in_thread(lambda: guess_type(text)),
+        "references": [reference._asdict() for reference in references],
+    }
+    return int((await registry.call("POST", path_of("subjects", subject, "versions"), body))["id"])
+
+
+@operation
+async def latest_schema(cluster: Cluster, subject: str) -> LatestSchema:
+    """Returns the id of the subject's latest version, and its text with those of its references."""
+
+    def read(state: "State") -> LatestSchema:
+        found = state.by_subject(subject)
+        return LatestSchema(found.id, _texts(state, {found.id: state.version_at(found.subject, found.version)}))
+
+    return await (await registry_of(cluster)).read(read)
+
+
+@operation
+async def schema_texts(cluster: Cluster, topic: str, keys: list[SchemaKey]) -> SchemaTexts | None:
+    """Returns the known schemas among the ids and GUIDs that the topic's records name, with their references.
+
+    Returns null if no schema was ever registered."""
+
+    def read(state: "State") -> SchemaTexts:
+        versions: dict[Place, Version] = {}
+        for key in keys:
+            try:
+                versions[key] = find_version(state, topic, key)
+            except ValueError:
+                continue  # the decoder reports it for the record
+        return _texts(state, versions)
+
+    try:
+        return await (await registry_of(cluster)).read(read) if await has_registry(cluster) else None
+    except (ValueError, BrokerUnavailable) as error:  # this must not hide the records
+        return SchemaTexts(problem=str(error))
+
+
+async def encode_with(cluster: Cluster, schema: str | int, value: Any, topic: str, message: str | None = None) -> bytes:
+    """Encodes a value with a subject's latest schema, or with the schema that has an id. Raises ValueError."""
+
+    def read(state: "State") -> Any:
+        if isinstance(schema, str):
+            return state.by_subject(schema)
+        return state.by_id(schema, find_version(state, topic, schema).subject)
+
+    found = await (await registry_of(cluster)).read(read)
+    return framed(found.id, await in_thread(lambda: found.schema.encode(value, message=message)))
+
+
+async def has_registry(cluster: Cluster) -> bool:
+    return await cluster.brokers.call_any(topic_id, SCHEMAS_TOPIC) is not None
+
+
+async def registry_of(cluster: Cluster) -> "Registry":
+    kind: type[Registry] = (await in_thread(lambda: import_module("pykbroker.admin.registry"))).Registry
+    return cluster.part(kind)
+
+
+def find_version(state: "State", topic: str, key: SchemaKey) -> "Version":
+    """Returns a version with the id or GUID. Each context has its own ids, so the topic's subjects are preferred."""
+    if isinstance(key, str):
+        return state.version_with_guid(key)
+    for name in (f"{topic}-value", f"{topic}-key"):
+        for subject in state.in_any_context(name):
+            if (latest := state.latest(subject, deleted=True)) and any(state.holders(latest.context, key)):
+                return state.version_with_id(key, subject)
+    return state.version_with_id(key)
+
+
+def _texts(state: "State", versions: "dict[Place, Version]") -> SchemaTexts:
+    from pykbroker.registry.subjects import within
+
+    stored: dict[Place, StoredSchema] = {}
+    pending = list(versions.items())
+    while pending:
+        place, version = pending.pop()
+        if place in stored:
+            continue
+        content = version.content
+        references = [Reference(name, within(version.context, to), number) for name, to, number in content.references]
+        stored[place] = StoredSchema(content.schema_type, content.text, tuple(references))
+        for _, subject, number in references:
+            if target := state.find(subject, number, deleted=True):
+                pending.append(((subject, number), target))
+    return SchemaTexts(tuple(stored.items()))

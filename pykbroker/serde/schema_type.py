@@ -1,0 +1,29 @@
+"""Infers the format of a schema from its text."""
+
+import json
+
+from pykbroker.schemas.base import AVRO, JSON, PROTOBUF
+
+_ONLY_AVRO_TYPES = ("record", "error", "enum", "fixed", "map", "int", "long", "float", "double", "bytes")
+_ONLY_JSON_TYPES = ("object", "integer", "number")
+_JSON_KEYWORDS = {"$schema", "$id", "$ref", "$defs", "definitions", "title", "description", "enum", "const", "format"}
+_JSON_KEYWORDS |= {"pattern", "minLength", "maxLength", "minItems", "maxItems", "uniqueItems", "prefixItems"}
+_JSON_KEYWORDS |= {"contains", "additionalItems", "allOf", "anyOf", "oneOf", "not"}
+
+
+def guess_type(text: str) -> str:
+    """Returns AVRO, JSON or PROTOBUF. A text that is valid in two, such as {"type": "string"}, counts as Avro."""
+    try:
+        schema = json.loads(text)
+    except (ValueError, RecursionError):  # the parser of the likely format reports the error
+        return AVRO if text.lstrip().startswith(("{", "[", '"')) else PROTOBUF
+    while isinstance(schema, dict):
+        kind = schema.get("type")
+        if kind in _ONLY_AVRO_TYPES or "fields" in schema:
+            return AVRO
+        if not isinstance(kind, str) or kind in _ONLY_JSON_TYPES or schema.keys() & _JSON_KEYWORDS:
+            return JSON
+        if kind != "array":
+            return AVRO
+        schema = schema.get("items", True)
+    return JSON if isinstance(schema, bool) else AVRO

@@ -1,0 +1,94 @@
+"""The methods for the schema registry, and the conversions that they run in the caller's thread."""
+
+import json
+from collections.abc import Callable, Iterable, Mapping
+from os import PathLike
+from pathlib import Path
+from typing import Any
+
+from pykbroker.admin import schemas
+from pykbroker.config.sources.text_file import decode
+from pykbroker.schemas.base import AVRO, PROTOBUF
+from pykbroker.schemas.formats import TYPE_OF_SUFFIX
+from pykbroker.serde.framing import framed, schema_keys
+from pykbroker.serde.record import Record, RecordWithSchemas
+from pykbroker.serde.schema_cache import Reference
+from pykbroker.testing import registry_url
+from pykbroker.testing.aio import AsyncFace, awaitable
+from pykbroker.testing.link import Face
+
+Call = Callable[..., Any]  # Face._call
+
+
+class Schemas(Face):
+    """Each KafkaBroker has a schema registry of its own. clear() empties it, so ids then start at 1 again."""
+
+    @property
+    def schema_registry_url(self) -> str:
+        """The URL of the schema registry. Its port opens on first use.
+
+        If the broker has `users`, the registry requires HTTP Basic authentication as one of them.
+        """
+        return self._call(registry_url.schema_registry_url)
+
+    def register_schema(
+        self,
+        subject: str,
+        schema: Mapping[str, Any] | list[Any] | str | PathLike[str],
+        *,
+        schema_type: str | None = None,
+        references: Mapping[str, str] | Iterable[Mapping[str, Any]] | None = None,
+    ) -> int:
+        """Registers a schema, which is a dict, a text or the path of a file, and returns its id.
+
+        `schema_type` is "AVRO", "JSON" or "PROTOBUF". If it is None, it is inferred; a schema that is valid as both
+        Avro and JSON Schema, such as `{"type": "string"}`, counts as Avro. `references` maps each imported name to a
+        subject, whose latest version is used. It may also list dicts with `name`, `subject` and `version`.
+
+        Raises ValueError if the schema is invalid or incompatible, or OSError.
+        """
+        if isinstance(schema, PathLike) or (isinstance(schema, str) and _is_file_name(schema)):
+            path = Path(schema)
+            schema = decode(path.read_bytes())[0]
+            if TYPE_OF_SUFFIX.get(path.suffix) in (AVRO, PROTOBUF):  # a .json file may hold Avro too
+                schema_type = schema_type or TYPE_OF_SUFFIX[path.suffix]
+        text = schema if isinstance(schema, str) else json.dumps(schema)
+        if isinstance(references, Mapping):
+            listed = [Reference(name, target) for name, target in references.items()]
+        else:
+            listed = [Reference(**reference) for reference in references or ()]
+        return self._call(schemas.register_schema, subject, text, schema_type, listed)
+
+
+class AsyncSchemas(AsyncFace):
+    register_schema = awaitable(Schemas.register_schema)
+
+    @property
+    def schema_registry_url(self) -> str:
+        """The URL of the schema registry. Its port opens on first use."""
+        return str(self._waiting.schema_registry_url)
+
+
+def encoder_of(call: Call, subject: str, message: str | None = None) -> Callable[[Any, bool], bytes]:
+    """Returns `encode(value, is_text)` for the subject's latest schema. Both raise ValueError."""
+    number, texts = call(schemas.latest_schema, subject)
+    schema = texts.cache().schema(number)
+    return lambda value, is_text: framed(number, schema.encode(value, is_text=is_text, message=message))
+
+
+def with_schemas(call: Call, records: list[Record]) -> list[Record]:
+    """Gives the records that name a schema its text, so that `decoded` also works after clear() or close()."""
+    named = {
+        index: keys
+        for index, (_, _, _, key, value, headers, _) in enumerate(records)
+        if (headers or (value and value[0] < 2) or (key and key[0] < 2)) and (keys := schema_keys(key, value, headers))
+    }
+    if named and (texts := call(schemas.schema_texts, records[0].topic, list(set().union(*named.values())))):
+        cache = texts.cache()
+        for index in named:
+            records[index] = RecordWithSchemas.of(records[index], texts, cache)
+    return records
+
+
+def _is_file_name(text: str) -> bool:
+    return text.endswith(tuple(TYPE_OF_SUFFIX)) and not any(mark in text for mark in "\n;{")

@@ -1,0 +1,69 @@
+"""Adds the decoded keys and values to the records that the kit's operations return over HTTP."""
+
+from collections.abc import Awaitable, Callable
+from typing import Any
+
+from pykbroker.admin.json_values import to_json
+from pykbroker.admin.schemas import schema_texts
+from pykbroker.pending import compute, in_thread
+from pykbroker.serde.decoding import MAX_TEXT_BYTES, decode
+from pykbroker.serde.framing import AVRO_CONTAINER, has_schema, schema_keys
+from pykbroker.serde.record import Record
+from pykbroker.serde.schema_cache import SchemaTexts
+from pykbroker.text import json_text
+from pykbroker.web.messages import JSON, Response, json_response
+
+Run = Callable[[Callable[..., Awaitable[Any]], dict[str, Any]], Awaitable[Any]]
+
+
+async def response_with_decoded(result: Any, run: Run) -> Response:
+    """Returns the response for an operation's result. `run` calls another operation of the same kit."""
+    records = result if isinstance(result, list) else [result]
+    if not records or not isinstance(records[0], Record):
+        return json_response(to_json(result))
+    named = await compute(lambda: [r for r in records if has_schema(r.key, r.value, r.headers)], len(records))
+    if not named:
+        return json_response(to_json(result))
+    keys = await compute(lambda: {key for r in named for key in schema_keys(r.key, r.value, r.headers)}, len(named))
+    texts = await run(schema_texts, {"topic": records[0].topic, "keys": list(keys)}) if keys else None
+
+    def body() -> bytes:
+        writer = _Writer(texts)
+        parts = b", ".join(map(writer.write, records))
+        return (b"[%b]\n" if isinstance(result, list) else b"%b\n") % parts
+
+    return Response(200, await in_thread(body), JSON)
+
+
+class _Writer:
+    """Writes records as JSON. MAX_TEXT_BYTES limits the decoded values of all of them together."""
+
+    def __init__(self, texts: SchemaTexts | None) -> None:
+        self._has_registry = texts is not None
+        self._cache = (texts or SchemaTexts()).cache()
+        self._room = MAX_TEXT_BYTES
+
+    def write(self, record: Record) -> bytes:
+        fields = to_json(record)
+        if has_schema(None, record.value, record.headers):
+            fields |= self._decoded("decoded", record.value or b"", record, is_key=False)
+        if has_schema(record.key, None, record.headers):
+            fields |= self._decoded("decoded_key", record.key or b"", record, is_key=True)
+        return json_text.dumps(fields, is_spaced=True)
+
+    def _decoded(self, name: str, data: bytes, record: Record, *, is_key: bool) -> dict[str, str | bytes]:
+        if not self._has_registry and not data.startswith(AVRO_CONTAINER):
+            return {}  # the data is probably binary, and only looks framed
+        too_large: dict[str, str | bytes] = {f"{name}_error": f"The decoded values exceed {MAX_TEXT_BYTES:,} bytes."}
+        if self._room <= 0:
+            return too_large
+        decoded = decode(data, record.headers, self._cache.schema, is_key=is_key)
+        if not decoded.has_schema:
+            return {f"{name}_error": decoded.problem} if decoded.problem else {}
+        try:
+            text = json_text.dumps(decoded.value, is_spaced=True, max_bytes=self._room)
+        except ValueError:
+            self._room = 0
+            return too_large
+        self._room -= len(text)
+        return {name: text}  # dumps() copies bytes unchanged

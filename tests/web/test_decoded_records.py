@@ -1,0 +1,85 @@
+import json
+from urllib.request import urlopen
+
+import pytest
+
+from pykbroker.admin.records import decoded
+from pykbroker.admin.records.search import Search
+from tests.serde.test_avro import ORDER, SHOWN, record_type
+from tests.web.served import served
+
+pytestmark = pytest.mark.slow
+VALUE = json.loads(SHOWN)
+
+
+@pytest.fixture(scope="module")
+def cluster():
+    with served("--brokers", "2") as started:
+        yield started
+
+
+@pytest.mark.parametrize("is_fresh", [False, True])
+def test_the_kit_over_http(cluster, is_fresh):
+    kit = f"kits/{cluster.call('kits')['id']}/" if is_fresh else ""
+    cluster.call(f"{kit}register_schema", subject="order", schema=ORDER)
+    cluster.call(f"{kit}register_schema", subject="either", schema=["int", "string"])
+    for key in (7, "7"):
+        record = cluster.call(f"{kit}produce", topic="k", value=VALUE, key=key, schema="order", key_schema="either")
+        assert (record["decoded"], record["decoded_key"]) == (VALUE, key)
+    cluster.call(f"{kit}produce", topic="k", value="\0\0\0\0\x63")
+    cluster.call(f"{kit}produce", topic="k", value={"a": 1})
+    first, _, unknown, plain = cluster.call(f"{kit}records", topic="k")
+    assert first["decoded"] == VALUE
+    assert "the id 99" in unknown["decoded_error"]
+    assert list(plain) == ["topic", "partition", "offset", "key", "value", "headers", "timestamp"]
+    status, error = cluster.ask(f"/api/{kit}produce", {"topic": "k", "value": VALUE | {"id": "x"}, "schema": "order"})
+    assert (status, error["message"][:3]) == (400, "id:")
+    with urlopen(cluster.call(f"{kit}schema_registry_url") + "/subjects", timeout=60) as response:
+        assert {"either", "order"} <= set(json.load(response))
+
+
+def test_the_page_decodes_and_encodes_protobuf(cluster):
+    text = 'syntax = "proto3"; message A { string a = 1; } message B { int32 id = 1; }'
+    number = cluster.call("register_schema", subject="p-value", schema=text)
+    cluster.call("topics/create", name="p", partitions=1)
+    stale = [["__value_schema_id", "\0\0\0\0\x63"]]
+    for schema in (number, "p-value"):
+        cluster.call("records/produce", topic="p", value='{"id": 7}', schema=schema, message="B", headers=stale)
+    expected = {"avro": '{"id": 7}', "format": "PROTOBUF", "schema_id": number, "subject": "p-value", "message": "B"}
+    records = cluster.call("records/find", topic="p")["records"]
+    assert [{name: record["value"][name] for name in expected} for record in records] == [expected] * 2
+    assert "cut" in cluster.call("records/find", topic="p", cut=6)["records"][0]["value"]["problem"]
+
+
+@pytest.mark.parametrize("oldest_first", [False, True])
+def test_a_filtered_search_continues_without_gaps(cluster, oldest_first):
+    topic = f"where-{oldest_first}"
+    cluster.call("register_schema", subject="n", schema=record_type("N", n="int", pad="string"))
+    cluster.call("topics/create", name=topic, partitions=3)
+    for n in range(20):
+        cluster.call(
+            "produce", topic=topic, value={"n": n, "pad": "x" * 50}, schema="n" if n % 2 else None, timestamp=n
+        )
+    question = {"topic": topic, "where": "n >= 4 and n != 9", "limit": 4, "oldest_first": oldest_first, "cut": 10}
+    found, searched = [], 0
+    while True:
+        result = cluster.call("records/find", **question)
+        found += result["records"]
+        searched += result["searched"]
+        assert searched + result["left"] == 20
+        if not result["left"]:
+            break
+        question |= {"low": result["high"]} if oldest_first else {"high": result["low"]}
+    assert [record["timestamp"] for record in found] == sorted({*range(4, 20)} - {9}, reverse=not oldest_first)
+    assert all(record["is_cut"] for record in found)
+    assert cluster.call("records/save", topic=topic, where="n < 3")["records"] == 3
+    status, error = cluster.ask("/api/records/find", {"topic": topic, "where": "n >"})
+    assert (status, error["message"][:14]) == (400, "Invalid filter")
+
+
+def test_a_step_that_runs_out_of_time_still_makes_progress(kafka, monkeypatch):
+    monkeypatch.setattr(decoded, "MAX_FILTERING_SECONDS", -1)
+    for n in range(3):
+        kafka.produce("t", {"n": n})
+    result = kafka._call(decoded.filtered_step, Search("t"), "n = 0", decoded.Given())
+    assert (result.records, result.low, result.left) == ([], {0: 2}, 2)

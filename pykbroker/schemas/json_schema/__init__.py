@@ -14,5 +14,6 @@ limits     those of the rules that are for keywords without subschemas
 reasons    the sentences for each incompatibility
 hazards    changes that are compatible but change the meaning of data
 
-Values are not validated by a library, because none of them limits the work that a schema can cause.
+Values are not validated by a library, because the libraries do not limit the work that a schema can cause. Each level
+of an anyOf whose alternatives share a `$ref` doubles the time that jsonschema and jsonschema-rs need to reject a value.
 """

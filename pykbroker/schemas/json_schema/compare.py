@@ -14,7 +14,7 @@ from pykbroker.schemas.json_schema.reasons import Finding, Inside, explain
 from pykbroker.schemas.json_schema.shapes import COMBINATIONS, Shape, Shapes
 from pykbroker.schemas.json_schema.work import Budget, Call, TooComplex, run
 
-MAX_COMPARISON_STEPS: Final = 5_000_000
+MAX_COMPARISON_STEPS: Final = 3_000_000
 
 _ALLOWED_IF_LENIENT: Final = frozenset(
     {

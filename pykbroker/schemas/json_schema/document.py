@@ -4,6 +4,7 @@ import json
 import re
 from collections.abc import Mapping
 from decimal import Decimal, InvalidOperation
+from functools import cached_property
 from typing import Any, Final, NoReturn
 from urllib.parse import unquote, urljoin
 
@@ -72,7 +73,7 @@ class Document:
         uri = _join(self._bases.get(id(owner), ""), name)
         document: Document | None = self
         if uri not in self._resources:
-            document = self._by_uri.get(uri) or self.references.get(name) or self._indirect(name, uri)
+            document = self._by_uri.get(uri) or self.references.get(name) or self._indirect.get(name)
             if document is None and draft_of(uri):
                 return self, True
             if document is None:
@@ -97,18 +98,19 @@ class Document:
             return _follow(resource, fragment.replace("$defs", "definitions", 1))
         return found
 
-    def _indirect(self, name: str, uri: str) -> "Document | None":
-        """Finds a reference of a reference, which Confluent also accepts."""
+    @cached_property
+    def _indirect(self) -> "dict[str, Document]":
+        """The references of references by name, which Confluent also accepts. The nearest one has precedence."""
+        found: dict[str, Document] = {}
         documents = list(self.references.values())
         seen = set(documents)
         for document in documents:
-            found = document.references.get(name) or document.references.get(uri)
-            if found is not None:
-                return found
-            unseen = [other for other in document.references.values() if other not in seen]
-            seen.update(unseen)
-            documents += unseen
-        return None
+            for name, other in document.references.items():
+                found.setdefault(name, other)
+                if other not in seen:
+                    seen.add(other)
+                    documents.append(other)
+        return found
 
     def _index(self) -> None:
         stack: list[tuple[Any, str]] = [(self.root, "")]

@@ -96,11 +96,12 @@ def _property_changes(old: Node, new: Node, path: str, budget: Budget) -> Iterat
     was_required, required = set(old.facts.get("required", ())), new.facts.get("required", ())
     budget.spend(len(before) + len(after) + len(was_required) + 3 * len(required))
     for name in required:
-        if name not in was_required and (name not in after or "default" in after[name].facts):
-            reason = "Validators do not fill in its default" if name in after else "It is not declared or compared"
+        has_default = name in after and "default" in after[name].facts
+        is_unchecked = name not in after or (name not in before and after[name].source in (True, {}))
+        if name not in was_required and (has_default or is_unchecked):
             yield (
-                f"The {field_name(shorten(f'{path}.{name}'))} is now required. {reason}, "
-                "so old records without it fail validation."
+                f"The {field_name(shorten(f'{path}.{name}'))} is now required, so old records without it fail "
+                f"validation.{' Validators do not fill in its default.' * has_default}"
             )
     removed, added = list(before.keys() - after.keys()), list(after.keys() - before.keys())
     if len(removed) == len(added) == 1 and before[removed[0]].types() == after[added[0]].types():

@@ -95,7 +95,8 @@ class _Search:
         if child.kind == "chars":
             return self._repeat_character(node, starts, direction)
         for _ in range(node.low):
-            if not (starts := (yield self.advance(child, starts, direction))):
+            before, starts = starts, (yield self.advance(child, starts, direction))
+            if starts == before:
                 break
         ends, count = set(starts), node.low
         while starts and count != node.high:

@@ -120,14 +120,17 @@ def with_python_numbers(value: Any) -> Any:
         return list(map(with_python_numbers, value))
     if isinstance(value, dict):
         return dict(zip(value, map(with_python_numbers, value.values()), strict=True))
-    if not isinstance(value, Number) or not _is_in_range(value):
+    if not isinstance(value, Number):
         return value
+    if not _is_decimal(value):
+        return value.text
     return float(value) if exact(float(value)) == exact(value) else exact(value)
 
 
-def _is_in_range(number: Number) -> bool:
+def _is_decimal(number: Number) -> bool:
+    """Returns whether the exponent is within the range of Decimal, which is 18 digits."""
     try:
-        return len(number.text) <= MAX_NUMBER_LENGTH and Decimal(number.text).is_finite()
+        return Decimal(number.text).is_finite()
     except InvalidOperation:
         return False
 
@@ -164,7 +167,7 @@ def _number(value: float | Decimal, path: Path) -> float:
     if isinstance(value, Decimal) and value.is_finite():
         value = Number(str(value))
     if isinstance(value, Number):
-        if _is_in_range(value):
+        if len(value.text) <= MAX_NUMBER_LENGTH and _is_decimal(value):
             return value
     elif isinstance(value, int):
         if abs(value) < _MAX_INTEGER:

@@ -1,0 +1,112 @@
+"""Encoding and decoding with a JSON Schema."""
+
+import datetime
+import uuid
+from decimal import Decimal
+from typing import Any
+
+import pytest
+
+from pykbroker.schemas.base import DataError
+from pykbroker.text.json_text import dumps
+from tests.schemas.json_schema.support import DRAFTS, INTEGER, STRING, closed, modern, parse, record
+
+CUSTOMER = closed(id=INTEGER, phones={"type": "array", "items": STRING}) | {"required": ["id"]}
+ORDER = parse(record(customer={"oneOf": [{"type": "null"}, CUSTOMER]}, price={"multipleOf": 0.01, "minimum": 0}))
+
+
+@pytest.mark.parametrize(
+    ("value", "message"),
+    [
+        ([], "expected object, got []"),
+        ({"customer": 1}, "customer: expected null or object, got 1"),
+        ({"customer": {}}, "customer.id: the property is missing, but it is required"),
+        ({"customer": {"id": True}}, "customer.id: expected integer, got true"),
+        ({"customer": {"id": 1, "phones": ["", "", 3]}}, "customer.phones[2]: expected string, got 3"),
+        ({"customer": {"id": 1, "x": 1}}, "customer.x: the schema does not allow this property"),
+        ({"price": 0.075}, "price: expected a multiple of 0.01, got 0.075"),
+        ({"price": Decimal("-1E-400")}, "price: expected at least 0, got -1E-400"),
+        ({"price": float("nan")}, "price: the number must be finite, and have at most 600 digits"),
+        ({"x": [{1}]}, "x[0]: JSON has no form for a set"),
+        ({"x": {1: 2}}, "x: the keys of an object must be strings"),
+    ],
+)
+def test_the_error_has_the_path(value: Any, message: str) -> None:
+    with pytest.raises(DataError) as error:
+        ORDER.encode(value)
+    assert str(error.value) == message
+
+
+def test_numbers_keep_their_digits() -> None:
+    data = b'{"price":19.90,"x":[0.07,1e400,0.12345678901234567890123,12345678901234567890123]}'
+    assert ORDER.encode(ORDER.decode(data, as_json=True)) == dumps(ORDER.decode(data, as_json=True)) == data
+    assert ORDER.encode({"price": Decimal("0.070")}) == b'{"price":0.070}'
+    numbers = [0.07, Decimal("1e400"), Decimal("0.12345678901234567890123"), 12345678901234567890123]
+    assert ORDER.decode(data) == {"price": 19.9, "x": numbers}
+
+
+def test_pythons_types_become_strings() -> None:
+    data = parse({"items": STRING}).encode((datetime.date(2020, 1, 2), uuid.UUID(int=0), b"\xff", "é"))
+    assert data.decode() == '["2020-01-02","00000000-0000-0000-0000-000000000000","/w==","é"]'
+
+
+def test_a_record_that_does_not_fit_is_still_decoded() -> None:
+    assert ORDER.decode(b'{"customer": 1}') == {"customer": 1}
+
+
+@pytest.mark.parametrize("data", [b"", b"{", b"\xff", b"NaN", b"1 2"])
+def test_bytes_that_are_no_json_are_rejected(data: bytes) -> None:
+    with pytest.raises(DataError, match="not valid JSON"):
+        ORDER.decode(data)
+
+
+@pytest.mark.parametrize(
+    ("schema", "cell", "member"),
+    [
+        (STRING, "007", '"a":"007"'),
+        (STRING, "", '"a":""'),
+        ({}, "1", '"a":"1"'),
+        (INTEGER, " +007 ", '"a":7'),
+        (INTEGER, "0", '"a":0'),
+        (INTEGER, "", ""),
+        ({"type": "number"}, "-.50", '"a":-0.50'),
+        ({"type": ["number", "null"]}, "", '"a":null'),
+        ({"type": ["integer", "string"]}, "1", '"a":"1"'),
+        ({"type": "boolean"}, "TRUE", '"a":true'),
+        ({"enum": [1, "x"]}, "1", '"a":1'),
+        ({**STRING, "minLength": 1}, "", ""),
+        ({"oneOf": [{"type": "null"}, {"$ref": "#/definitions/n"}]}, "5", '"a":5'),
+        ({"type": "array"}, "[1.0]", '"a":[1.0]'),
+        (record(b=INTEGER), {"b": "1"}, '"a":{"b":1}'),
+    ],
+)
+def test_a_cell_gets_the_type_of_its_property(schema: Any, cell: Any, member: str) -> None:
+    row = parse(record(a=schema) | {"definitions": {"n": INTEGER}})
+    assert row.encode({"a": cell}, is_text=True).decode() == f"{{{member}}}"
+
+
+@pytest.mark.parametrize("cell", ["x", "1.5", "1,000", "-", "true"])
+def test_a_wrong_cell_is_rejected(cell: str) -> None:
+    with pytest.raises(DataError, match="a: expected integer"):
+        parse(record(a=INTEGER)).encode({"a": cell}, is_text=True)
+
+
+def test_draft_4_has_exclusive_flags_and_strict_integers() -> None:
+    schema = parse({"$schema": DRAFTS[4], "type": "integer", "minimum": 1, "exclusiveMinimum": True})
+    assert schema.encode(2) == b"2"
+    assert parse(INTEGER).encode(2.0) == b"2.0"
+    for value in (1, 2.0):
+        with pytest.raises(DataError):
+            schema.encode(value)
+
+
+def test_a_dynamic_ref_leads_to_the_main_schema() -> None:
+    tree = parse(modern({"$dynamicAnchor": "node", **record(next={"$dynamicRef": "#node"})}))
+    strict = parse(modern({"$dynamicAnchor": "node", "$ref": "tree", "unevaluatedProperties": False}), {"tree": tree})
+    with pytest.raises(DataError, match=r"next\.x"):
+        strict.encode({"next": {"x": 1}})
+
+
+def test_a_pattern_that_cannot_be_matched_is_reported() -> None:
+    with pytest.raises(DataError, match="is not supported"):
+        parse({"pattern": r"(a)\1"}).encode("aa")

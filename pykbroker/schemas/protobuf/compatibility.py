@@ -1,6 +1,5 @@
 """Compares two files by the rules of Confluent's registry, with its error types and paths."""
 
-from collections.abc import Iterator
 from typing import Final
 
 from pykbroker.schemas.base import Incompatibility
@@ -17,7 +16,7 @@ _FAMILIES: Final = (
     ("double",),
 )
 _FAMILY_OF: Final = {name: family for family in _FAMILIES for name in family}
-_NEW_NUMBER: Final = "Keep the type, or add a field with a new number and reserve the old one."
+MAX_PROBLEMS: Final = 1000
 
 Pair = tuple[Message, Message]  # the reader's message and the writer's
 
@@ -28,10 +27,11 @@ class Comparison:
     def __init__(self, reader: File, writer: File) -> None:
         self._reader, self._writer = reader, writer
         self.problems: list[Incompatibility] = []
+        self._count = 0  # also of the problems beyond MAX_PROBLEMS
         self.pairs: list[Pair] = []
         # The pairs that depend on each pair. A queue is used, because chains of messages can be long or circular.
         self._users: dict[Pair, list[Pair]] = {}
-        self._imported_fields: list[tuple[Pair, Incompatibility]] = []
+        self._imported_fields: list[tuple[Pair, Message, Field]] = []
         self._compare()
 
     def _compare(self) -> None:
@@ -45,19 +45,29 @@ class Comparison:
         self._compare_nested(reader, writer, None)
         broken = []
         for pair in self.pairs:
-            count = len(self.problems)
+            count = self._count
             self._compare_messages(pair)
-            if len(self.problems) > count:
+            if self._count > count:
                 broken.append(pair)
         seen = set(broken)
         for pair in broken:
             users = set(self._users[pair]) - seen
             seen |= users
             broken += users
-        self.problems += [problem for pair, problem in self._imported_fields if pair in seen]
+        for targets, message, field in self._imported_fields:
+            if targets in seen:
+                self._report(
+                    "FIELD_NAMED_TYPE_CHANGED",
+                    _path(message, field),
+                    f"The field {_name(message, field)} has the imported type {targets[0].full_name}, "
+                    "whose version in {reader} cannot read the one in {writer}.",
+                    "Refer to a compatible version of the imported file.",
+                )
 
     def _report(self, code: str, path: str, problem: str, remedy: str) -> None:
-        self.problems.append(Incompatibility(code, f"#/{path}", problem, remedy))
+        self._count += 1
+        if self._count <= MAX_PROBLEMS:
+            self.problems.append(Incompatibility(code, f"#/{path}", problem, remedy))
 
     def _enqueue(self, pair: Pair, user: Pair | None) -> None:
         if pair not in self._users:
@@ -123,44 +133,46 @@ class Comparison:
                     )
 
     def _compare_fields(self, pair: Pair, new: Field, old: Field) -> None:
-        path, name = _path(pair[0], new), _name(pair[0], new)
-        for code, remedy in self._compare_types(pair, new, old, path, name):
-            problem = f"The field {name} is {_declaration(new)} in {{reader}}, but {_declaration(old)} in {{writer}}."
-            self._report(code, path, problem, remedy)
+        parts = [(new, old)]
+        if new.entry and old.entry:
+            parts = list(zip(new.entry.by_number.values(), old.entry.by_number.values(), strict=True))
+        for new_part, old_part in parts:
+            code = _type_change(new_part, old_part)
+            if not code and not new.entry and _is_numeric_label_change(new, old):
+                code = "FIELD_NUMERIC_LABEL_CHANGED"
+            if code:
+                self._report(
+                    code,
+                    _path(pair[0], new),
+                    f"The field {_name(pair[0], new)} is {_declaration(new)} in {{reader}}, "
+                    f"but {_declaration(old)} in {{writer}}.",
+                    "Leave it as it is, or add a field with a new number and reserve the old one.",
+                )
+            elif isinstance(new_part.target, Message) and isinstance(old_part.target, Message):
+                self._follow(pair, new, (new_part.target, old_part.target))
 
-    def _compare_types(self, pair: Pair, new: Field, old: Field, path: str, name: str) -> Iterator[tuple[str, str]]:
-        is_in_map = pair[0].by_number.get(new.number) is not new
-        if _kind(new) != _kind(old):
-            yield "FIELD_KIND_CHANGED", _NEW_NUMBER
-        elif new.entry and old.entry:
-            for number in (1, 2):
-                yield from self._compare_types(
-                    pair, new.entry.by_number[number], old.entry.by_number[number], path, name
-                )
-        elif isinstance(new.target, Message) and isinstance(old.target, Message):
-            targets = new.target, old.target
-            is_local = new.target.full_name in self._reader.symbols and old.target.full_name in self._writer.symbols
-            if new.target.local_name != old.target.local_name:
-                yield "FIELD_NAMED_TYPE_CHANGED", _NEW_NUMBER
-            elif new.group or old.group:
-                self._enqueue(targets, pair)
-            elif not is_local and new.target is not old.target:
-                self._enqueue(targets, pair)
-                problem = (
-                    f"The field {name} has the imported type {new.target.full_name}, "
-                    "whose version in {reader} cannot read the one in {writer}."
-                )
-                remedy = "Refer to a compatible version of the imported file."
-                self._imported_fields.append(
-                    (targets, Incompatibility("FIELD_NAMED_TYPE_CHANGED", f"#/{path}", problem, remedy))
-                )
-        else:
-            family = _FAMILY_OF[wire.scalar_type(old)]
-            if not is_same_family(new, old):
-                yield "FIELD_SCALAR_KIND_CHANGED", _NEW_NUMBER
-            # Confluent compares labels only if both are written.
-            elif not is_in_map and new.label and old.label and new.label != old.label and "string" not in family:
-                yield "FIELD_NUMERIC_LABEL_CHANGED", "Keep the label, or add a field with a new number."
+    def _follow(self, pair: Pair, field: Field, targets: Pair) -> None:
+        """Compares the messages of a field, unless they are compared anyway as declarations of the two files."""
+        is_local = targets[0].full_name in self._reader.symbols and targets[1].full_name in self._writer.symbols
+        if field.group:
+            self._enqueue(targets, pair)
+        elif not is_local and targets[0] is not targets[1]:
+            self._enqueue(targets, pair)
+            self._imported_fields.append((targets, pair[0], field))
+
+
+def _type_change(new: Field, old: Field) -> str | None:
+    if _kind(new) != _kind(old):
+        return "FIELD_KIND_CHANGED"
+    if isinstance(new.target, Message) and isinstance(old.target, Message):
+        return None if new.target.local_name == old.target.local_name else "FIELD_NAMED_TYPE_CHANGED"
+    return None if is_same_family(new, old) else "FIELD_SCALAR_KIND_CHANGED"
+
+
+def _is_numeric_label_change(new: Field, old: Field) -> bool:
+    """Returns whether a number has another label. Confluent compares labels only if both are written."""
+    is_number = wire.wire_type(new) not in (wire.LENGTH, wire.GROUP)
+    return bool(is_number and new.label and old.label and new.label != old.label)
 
 
 def is_same_family(new: Field, old: Field) -> bool:

@@ -93,7 +93,8 @@ class Decoder:
         if isinstance(target, Message):
             return self.message(target, payloads, depth + 1)
         if isinstance(target, Enum):
-            number = wire.unpack("int32", payloads[-1]) if payloads else target.values[0].number
+            default = target.values[0].number if target.is_closed else 0
+            number = wire.unpack("int32", payloads[-1]) if payloads else default
             is_null = number == 0 and target.full_name == "google.protobuf.NullValue"
             return None if is_null else target.names.get(number, number)
         value = wire.unpack(field.type_name, payloads[-1] if payloads else wire.ZEROS[wire.wire_type(field)])

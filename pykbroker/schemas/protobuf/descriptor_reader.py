@@ -69,7 +69,7 @@ class _Record:
 
     def name(self, number: int = 1, pattern: re.Pattern[str] = _NAME) -> str:
         name = self.text(number) or ""
-        if len(name) > MAX_NAME_LENGTH or not pattern.fullmatch(name):
+        if len(name.removeprefix(".")) > MAX_NAME_LENGTH or not pattern.fullmatch(name):
             raise SourceError(f"The descriptor has the invalid name {name[:50]!r}")
         return name
 

@@ -45,14 +45,14 @@ class _Writer:
     def __init__(self, file: File) -> None:
         self._file = file
         self._options: dict[Node, bytes | None] = {
-            node: options.encode(file, node, scope)[0] or None for node, scope in file.nodes()
+            node: options.encode(file, node, scope) or None for node, scope in file.nodes()
         }
 
     def write(self) -> bytes:
         file = self._file
         # A runtime cannot load a file whose import is missing, and no type of such an import is in use.
         kinds = dict(sorted(file.imports, key=lambda entry: entry.kind == "public"))
-        paths = [path for path in file.dependencies if kinds[path] != "option"]
+        paths = [path for path in file.dependencies if kinds.get(path) != "option"]
         services = (
             _one(1, service.name) + _many(2, map(self._method, service.methods)) + _one(3, self._options[service])
             for service in file.services
@@ -66,11 +66,11 @@ class _Writer:
             _many(6, services),
             _many(7, self._extensions(file)),
             _one(8, self._options[file]),
-            _many(10, (index for index, path in enumerate(paths) if kinds[path] == "public")),
-            _many(11, (index for index, path in enumerate(paths) if kinds[path] == "weak")),
+            _many(10, (index for index, path in enumerate(paths) if kinds.get(path) == "public")),
+            _many(11, (index for index, path in enumerate(paths) if kinds.get(path) == "weak")),
             _one(12, "editions" if file.syntax in EDITIONS else file.syntax or None),
             _one(14, EDITIONS.get(file.syntax)),
-            _many(15, (path for path in file.dependencies if kinds[path] == "option")),
+            _many(15, (path for path in file.dependencies if kinds.get(path) == "option")),
         ]
         return b"".join(parts)
 
@@ -128,7 +128,7 @@ class _Writer:
             _one(4, 3 if field.is_repeated else 2 if field.label == "required" else 1),
             _one(5, kind),
             _one(6, f".{field.target.full_name}" if field.target else None),
-            _one(7, _default(field)),
+            _one(7, None if self._file.syntax == "proto3" else _default(field)),
             _one(8, self._options[field]),
             _one(9, oneof_index),
             _one(10, field.json_name),
@@ -137,7 +137,9 @@ class _Writer:
         return b"".join(parts)
 
     def _enum(self, enum: Enum) -> bytes:
-        values = (_one(1, value.name) + _one(2, value.number) + _one(3, self._options[value]) for value in enum.values)
+        # An open enum must start with 0, but normalization puts negative numbers first.
+        ordered = sorted(enum.values, key=lambda value: not enum.is_closed and value.number != 0)
+        values = (_one(1, value.name) + _one(2, value.number) + _one(3, self._options[value]) for value in ordered)
         head = _one(1, enum.name) + _many(2, values) + _one(3, self._options[enum])
         return head + _reserved(enum, 4, 0) + _one(6, _VISIBILITIES.get(enum.visibility))
 

@@ -52,7 +52,7 @@ class Encoder:
                 field = self._find(message, key)
                 if field is None:
                     unknown.append(self._unknown(message, key, member))
-                elif not self._is_absent(field, member):
+                elif members is not value or not self._is_absent(field, member):
                     if field in encoded:
                         raise DataError(f"the field {field.name} is given twice")
                     if field.oneof and (other := chosen.setdefault(field.oneof, field)) is not field:

@@ -1,32 +1,35 @@
 """Finds the changes that Confluent's rules allow, but that lose or distort data."""
 
 from collections.abc import Iterator
+from itertools import islice
 
-from pykbroker.schemas.protobuf import checks, wire
-from pykbroker.schemas.protobuf.compatibility import Comparison, is_same_family
+from pykbroker.schemas.protobuf import checks, options, wire
+from pykbroker.schemas.protobuf.compatibility import MAX_PROBLEMS, Comparison, is_same_family
 from pykbroker.schemas.protobuf.tree import Enum, Field, File, Message
 
 
 def find(new: File, old: File) -> list[str]:
     """Returns a sentence for each such change from `old` to `new`."""
-    sentences: list[str] = []
+    return list(islice(_sentences(new, old), MAX_PROBLEMS))
+
+
+def _sentences(new: File, old: File) -> Iterator[str]:
     enums: dict[tuple[Enum, Enum], None] = {}
     for message, previous in Comparison(new, old).pairs:
-        sentences += _numbers(message, previous)
+        yield from _numbers(message, previous)
         for number, field in message.by_number.items():
             if earlier := previous.by_number.get(number):
                 name = f"{message.local_name}.{field.name}"
-                sentences += _labels(name, field, earlier)
+                yield from _labels(name, field, earlier)
                 pairs = [(field, earlier)]
                 if field.entry and earlier.entry:
                     pairs = list(zip(field.entry.by_number.values(), earlier.entry.by_number.values(), strict=True))
                 for after, before in pairs:
-                    sentences += _types(name, after, before)
+                    yield from _types(name, after, before)
                     if isinstance(after.target, Enum) and isinstance(before.target, Enum):
                         enums[after.target, before.target] = None
     for enum, earlier_enum in enums:
-        sentences += _enum_values(enum, earlier_enum)
-    return sentences
+        yield from _enum_values(enum, earlier_enum)
 
 
 def _numbers(message: Message, previous: Message) -> Iterator[str]:
@@ -58,8 +61,13 @@ def _labels(name: str, field: Field, earlier: Field) -> Iterator[str]:
         yield f"The field {name} is no longer repeated, so its old items {'are lost' if earlier.is_packed else effect}."
     elif field.is_packed and not earlier.is_repeated:
         yield f"The field {name} became a packed list, which readers with the previous schema ignore."
-    elif field.default != earlier.default:
+    elif _default(field) != _default(earlier):
         yield f"The default of {name} changed, so old records without the field are read with another value."
+
+
+def _default(field: Field) -> str:
+    """Returns the default in a form that does not depend on its spelling. All zero values are the same."""
+    return repr((options.scalar(field, field.default) if field.default else None) or None)
 
 
 def _types(name: str, field: Field, earlier: Field) -> Iterator[str]:

@@ -13,6 +13,7 @@ from pykbroker.schemas.protobuf.tree import (
     Field,
     File,
     Message,
+    Method,
     Node,
     Option,
     Scope,
@@ -36,14 +37,18 @@ _FEATURES: Final = {
 }
 
 
+class UnknownTypeError(SourceError):
+    """No imported file declares a type that the file uses."""
+
+
 def imported_files(file: File, *, is_public_only: bool) -> list[File]:
     """Returns the direct imports of `file` and theirs, each once. `is_public_only` applies to the indirect ones."""
     files = list(dict.fromkeys(file.dependencies.values()))
     seen = set(files)
     for importer in files:
-        for path, kind in importer.imports:
-            imported = importer.dependencies.get(path)
-            if imported and imported not in seen and (kind == "public" or not is_public_only):
+        public = {path for path, kind in importer.imports if kind == "public"}
+        for path, imported in importer.dependencies.items():
+            if imported not in seen and (path in public or not is_public_only):
                 seen.add(imported)
                 files.append(imported)
     return files
@@ -70,6 +75,17 @@ def link(file: File, imported: Iterable[File]) -> None:
         for method in service.methods:
             method.targets = [_find_message(file, name, file.full_name, method) for name in method.type_names]
     apply_features(file)
+
+
+def used_types(file: File) -> set[Node | None]:
+    """Returns the messages and enums that the fields and rpcs of a linked file use."""
+    used: set[Node | None] = set()
+    for node, _ in file.nodes():
+        if isinstance(node, Field):
+            used.update((node.target, node.extendee))
+        elif isinstance(node, Method):
+            used.update(node.targets)
+    return used
 
 
 def _declare(file: File, node: Node, scope: str) -> None:
@@ -141,7 +157,7 @@ def _find_type(file: File, name: str, scope: str, user: Node) -> Message | Enum:
         return target
     missing = [path[:200] for path, _ in file.imports if path not in file.dependencies]
     remedy = f"add a reference for the import {missing[0]!r}" if missing else "declare it, or import its file"
-    raise SourceError(f"Unknown type {name} in {user.full_name or 'extend'}: {remedy}", user.at)
+    raise UnknownTypeError(f"Unknown type {name} in {user.full_name or 'extend'}: {remedy}", user.at)
 
 
 def _find_message(file: File, name: str, scope: str, user: Node) -> Message:

@@ -110,12 +110,8 @@ def scalar(field: Field, constant: Value) -> Any:
     )
 
 
-def encode(file: File, node: Node, scope: str) -> tuple[bytes, list[str]]:
-    """Returns the bytes of the node's options, and the names of the options that have a value of the wrong type.
-
-    Those are left out, as are options that no imported file declares.
-    """
-    misfits: list[str] = []
+def encode(file: File, node: Node, scope: str) -> bytes:
+    """Returns the bytes of the node's options, without those that are undeclared or have a value of another type."""
 
     def encode_member(message: Message, key: str, value: Value) -> bytes:
         field = _find_extension(file, key, scope) or message.by_name.get(key)
@@ -128,13 +124,12 @@ def encode(file: File, node: Node, scope: str) -> tuple[bytes, list[str]]:
             elif (plain := scalar(field, item)) is not None:
                 payload = plain if isinstance(plain, bytes) else wire.pack(wire.scalar_type(field), plain)
             else:
-                misfits.append(f"{field.name}, whose type is {field.describe_type()}")
                 continue
             encoded.append(wire.tagged(field.number, wire.wire_type(field), payload))
         return b"".join(encoded)
 
     parts = [encode_member(_options_message(node), path[0], value) for path, value in merged(file, node, scope)]
-    return b"".join(parts), misfits
+    return b"".join(parts)
 
 
 def decode(file: File, node: Node, scope: str, budget: wire.Budget) -> list[Option]:

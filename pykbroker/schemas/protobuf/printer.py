@@ -131,10 +131,7 @@ class _Printer:
         self._section(self._reserved(enum, MAX_ENUM_NUMBER), self._line)
         for option in self._options(enum):
             self._option_statement(option)
-        # An open enum must start with 0, even if it has negative numbers.
-        values = sorted(
-            enum.values, key=lambda value: (not enum.is_closed and value.number != 0, value.number, value.name)
-        )
+        values = sorted(enum.values, key=lambda value: (value.number, value.name))
         for value in values if self._is_normalized else enum.values:
             self._line(f"{value.name} = {value.number}")
             self._option_list(self._options(value))

@@ -61,16 +61,18 @@ class ProtobufSchema(Schema):
         if depth > MAX_REFERENCE_DEPTH:
             raise SchemaError(f"The chain of references is longer than {MAX_REFERENCE_DEPTH} schemas")
         with _explaining_errors(text):
+            files = {name: schema.file for name, schema in schemas.items()}
             file = _read(text, MAX_SCHEMA_LENGTH if is_new else MAX_PRINTED_LENGTH)
-            for path, _ in file.imports:
-                if path in schemas or path in well_known.PATHS:
-                    file.dependencies[path] = schemas[path].file if path in schemas else well_known.load(path)
-            imported = linker.imported_files(file, is_public_only=is_new)
-            linker.link(file, imported)
+            try:
+                _add_imports(file, files)
+                linker.link(file, linker.imported_files(file, is_public_only=True))
+            except linker.UnknownTypeError:
+                file = _read(text, MAX_PRINTED_LENGTH)
+                _link_without_imports(file, files)
             checks.check_usable(file)
             _decode_options(file)
             if is_new:
-                checks.check_new(file, imported)
+                checks.check_new(file)
         schema = cls(file, depth)
         if is_new:
             schema.normalized()  # rejects a schema whose other forms would be too long
@@ -132,6 +134,26 @@ def _read(text: str, max_length: int) -> File:
     if _BASE64.fullmatch(stripped) and len(digits) % 4 != 1:
         return descriptor_reader.read(base64.b64decode(digits + "=="))
     return parser.parse(text)
+
+
+def _add_imports(file: File, references: Mapping[str, File]) -> None:
+    for path, _ in file.imports:
+        if path in references or path in well_known.PATHS:
+            file.dependencies[path] = references.get(path) or well_known.load(path)
+
+
+def _link_without_imports(file: File, references: Mapping[str, File]) -> None:
+    """Links a file that lacks an import. Confluent's registry finds types in all well-known and referenced files."""
+    _add_imports(file, references)
+    candidates = {path: well_known.load(path) for path in sorted(well_known.PATHS)}
+    for referenced in linker.imported_files(File(dependencies=dict(references)), is_public_only=False):
+        candidates |= referenced.dependencies
+    candidates |= references
+    linker.link(file, [*candidates.values(), *linker.imported_files(file, is_public_only=True)])
+    used = linker.used_types(file)
+    for path, candidate in candidates.items():
+        if candidate not in file.dependencies.values() and not used.isdisjoint(candidate.symbols.values()):
+            file.dependencies[path] = candidate
 
 
 def _decode_options(file: File) -> None:

@@ -76,7 +76,9 @@ def stock_class(schema, name=None):
     loaded = set()
 
     def add(file):
-        for path in set(file.dependency) - loaded:
+        for path in file.dependency:
+            if path in loaded:
+                continue
             loaded.add(path)
             imported = descriptor_pb2.FileDescriptorProto.FromString(descriptor_writer.write(well_known.load(path)))
             imported.name = path

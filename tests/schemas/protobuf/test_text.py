@@ -123,8 +123,9 @@ def test_the_well_known_files_match_the_runtimes(path):
     assert parse(parse(stock.text).formatted("serialized")).text == stock.text
 
 
+@pytest.mark.slow
 def test_all_well_known_files_load_in_the_runtime():
-    imports = "".join(f'import "{path}";' for path in well_known.PATHS if "/types/" not in path)
+    imports = "".join(f'import "{path}";' for path in sorted(well_known.PATHS) if "/types/" not in path)
     schema = proto3(imports + "message A { google.type.Money m = 1; confluent.type.Decimal d = 2; }")
     assert stock_class(schema)(m={"units": 3}).m.units == 3
     assert ProtobufSchema.imports(f'import "b.proto"; {imports} import public "a.proto";') == ["b.proto", "a.proto"]

@@ -9,6 +9,7 @@ from playwright.sync_api import expect
 
 import pykbroker.web
 from compat_tests.node.programs import install
+from compat_tests.page.schemas import register_orders
 from tests.web.served import served
 
 pytestmark = pytest.mark.own_broker
@@ -28,6 +29,8 @@ VIEWS = {
     "faults": ("", "fault"),
     "find": ("?match=bill", "billing-1"),
     "now": ("", "web-1"),
+    "schemas": ("", "orders-value"),
+    "schema": ("?name=orders-value&from=1", "Warning"),
 }
 
 
@@ -44,6 +47,8 @@ def test_the_page_is_smaller_than_200_kb():
 @pytest.mark.parametrize("view", VIEWS)
 def test_a_view_is_accessible_fits_a_phone_and_uses_the_documented_api(page, busy, check, view):
     query, text = VIEWS[view]
+    if view.startswith("schema"):  # not for the earlier views, whose pictures would show its warning
+        register_orders(busy, "orders-value")
     asked = set()
     page.on("request", lambda one: asked.add((urlsplit(one.url).path, one.method.lower())))
     page.goto(f"{busy.url}/#{view}{query}")
@@ -59,6 +64,17 @@ def test_a_view_is_accessible_fits_a_phone_and_uses_the_documented_api(page, bus
         assert page.evaluate("document.documentElement.scrollWidth") <= width
     paths = busy.get("openapi.json")["paths"]
     assert all(paths[path][method]["description"] for path, method in asked if path.startswith("/api/"))
+
+
+@pytest.mark.node
+def test_the_editor_of_a_record_is_accessible(page, busy, check):
+    page.set_viewport_size({"width": 375, "height": 720})
+    page.goto(f"{busy.url}/#topic?name=orders&at=start&where=id%3D1")
+    page.locator(".records button[aria-expanded]").press("Enter")
+    page.get_by_role("button", name="Edit and send again").press("Enter")
+    expect(page.get_by_label("To topic")).to_be_focused()
+    page.evaluate((check.parent / "node_modules/axe-core/axe.min.js").read_text())
+    assert page.evaluate(check.read_text()) == []
 
 
 def test_a_sentence_leads_to_what_it_is_about(page, busy):

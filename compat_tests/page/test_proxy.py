@@ -64,6 +64,8 @@ def test_the_page_asks_for_the_token_and_works(page, proxy, prefix):
     press(page, "Produce")
     submit(page, "Produce", value="tea")
     expect(values(page)).to_have_text(["tea"])
+    page.get_by_role("link", name="Schemas").click()
+    expect(page.locator(".empty")).to_contain_text(f"{proxy}{prefix}/registry,")
 
 
 def test_a_link_may_have_a_token_with_a_plus_sign(page, proxy):

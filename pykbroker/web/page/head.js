@@ -10,6 +10,7 @@ const TABS = {
   now: "Now",
   topics: "Topics",
   groups: "Groups",
+  schemas: "Schemas",
   events: "What happened",
   wire: "Wire",
   cluster: "Cluster",
@@ -18,7 +19,7 @@ const TABS = {
   settings: "Settings",
   faults: "Faults",
 };
-export const TITLES = { ...TABS, topic: "Topic", group: "Group", find: "Find" };
+export const TITLES = { ...TABS, topic: "Topic", group: "Group", schema: "Schema", find: "Find" };
 
 const header = document.querySelector("header");
 const trouble = document.getElementById("trouble");

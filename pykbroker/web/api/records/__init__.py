@@ -1,5 +1,7 @@
 """The page's endpoints for records. They read and write through admin/records.
 
-finding    the endpoints that read
-producing  the endpoints that write
+finding       the endpoints that read
+producing     the endpoints that write
+resending     the endpoints that edit a stored record and send it again
+dead_letters  guesses the topic that a dead letter came from
 """

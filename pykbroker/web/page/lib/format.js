@@ -1,4 +1,4 @@
-// Formats numbers, sizes and times for display.
+// Formats numbers, sizes, times and schema types for display.
 
 const whole = new Intl.NumberFormat("en", { maximumFractionDigits: 0 });
 const rough = (value) => (Math.abs(value) < 10 ? String(Number(value.toFixed(1))) : whole.format(value));
@@ -16,6 +16,9 @@ export const rate = (perSecond) => (perSecond == null ? "–" : `${rough(perSeco
 export const bytes = (value) => scaled(value, [[1, "B"], [1e3, "kB"], [1e6, "MB"], [1e9, "GB"], [1e12, "TB"]]);
 export const duration = (ms) => scaled(ms, [[1, "ms"], [1e3, "s"], [6e4, "min"], [36e5, "h"], [864e5, "d"]]);
 export const ago = (ms) => (Date.now() - ms < 10_000 ? "now" : `${duration(Date.now() - ms)} ago`);
+
+const SCHEMA_FORMATS = { AVRO: "Avro", JSON: "JSON Schema", PROTOBUF: "Protobuf" };
+export const schemaFormat = (type) => SCHEMA_FORMATS[type] ?? type;
 
 // Whether the local time occurs twice, because the clocks go back.
 function isRepeated(ms) {

@@ -8,6 +8,8 @@ export const href = (view, query) => `#${view}${queryOf(query)}`;
 export const topicLink = (name) => h("a", { href: href("topic", { name }) }, name);
 export const groupLink = (name) => h("a", { href: href("group", { name }) }, name);
 export const clientLink = (client) => h("a", { href: href("wire", { client }) }, client || "(no client id)");
+export const subjectLink = (name, version) =>
+  h("a", { href: href("schema", { name, version }) }, name, version && `, version ${version}`);
 export const commas = (items) => items.map((item, at) => [at > 0 && ", ", item]);
 export const facts = (...items) => h("div.facts", items.filter(Boolean).map((item) => h("span", item)));
 export const empty = (...advice) => h("p.empty.sheet", advice);

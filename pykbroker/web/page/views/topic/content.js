@@ -1,4 +1,4 @@
-// A key or a value as text, JSON, Avro or hex.
+// A key or a value as text, JSON or hex. `avro` has the decoded JSON for all schema formats.
 
 import { h } from "../../lib/dom.js";
 
@@ -24,6 +24,8 @@ export function content(field, format, isOpen) {
   if (format === "json" || (format !== "text" && isJson(text, bytes.length < field.size))) return json(text, isOpen);
   return isOpen ? text : text.slice(0, PREVIEW);
 }
+
+export const indented = (text) => h("pre", json(text, true)).textContent;
 
 function isJson(text, isCut) {
   if (isCut) return /^\s*(\[\s*)*(\{\s*"|\[\s*("|\d+,))/.test(text);

@@ -17,8 +17,9 @@ export class Finder {
   }
 
   get question() {
-    const { name: topic, key, text, at, partition } = this.#view.query;
-    return { topic, key, text, at: at?.trim(), ...(at && zoneFor(at)), partition: numberOf(partition) };
+    const { name: topic, key, text, where, at, partition } = this.#view.query;
+    const start = { at: at?.trim(), ...(at && zoneFor(at)) };
+    return { topic, key, text, where: where?.trim(), ...start, partition: numberOf(partition) };
   }
 
   get schemas() {

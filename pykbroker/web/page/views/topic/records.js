@@ -2,13 +2,15 @@
 
 import { queryOf, request } from "../../lib/api.js";
 import { h } from "../../lib/dom.js";
-import { about, bytes, clock, count, number } from "../../lib/format.js";
-import { button, choice, download, empty, facts, filter, groupLink, table } from "../../lib/parts.js";
+import { about, bytes, clock, count, number, schemaFormat } from "../../lib/format.js";
+import { button, choice, download, empty, facts, filter, groupLink, subjectLink, table } from "../../lib/parts.js";
 import { content } from "./content.js";
 import { askForSchemas, save, some } from "./manage.js";
+import { resend } from "./resend.js";
 
 const FORMATS = [["", "Detect format"], ...["Text", "JSON", "Avro", "Hex"].map((one) => [one.toLowerCase(), one])];
 const TAGS = { aborted: "aborted", open: "open transaction" };
+const TOMBSTONE = "a tombstone, which tells readers to forget the key";
 const MAX_CUT = 1_000_000;
 const tag = (word) => [h("b.records-tag.amber", word), " "];
 const idOf = (record) => record && `${record.partition} ${record.offset}`;
@@ -26,11 +28,12 @@ export function records(view, topic, finder) {
     h("div.tools",
       filter(view, "text", "Text anywhere"),
       filter(view, "key", "Exact key"),
+      filter(view, "where", "Field: price > 10"),
       filter(view, "at", "From: 14:00, 5m, offset"),
       choice(view, "partition", "Partition", [["", "All partitions"], ...numbers]),
       choice(view, "format", "Show as", FORMATS),
       view.query.format === "avro" && button("Schema", () => askForSchemas(finder), { key: "schema" }),
-      button("Save", () => save(finder.question), { class: "push" })),
+      button("Save", () => save({ ...finder.question, ...finder.schemas }), { class: "push" })),
     page && [
       h("div.records-state.tools",
         button("Live", toggleLive, { "aria-pressed": isLive }),
@@ -38,7 +41,8 @@ export function records(view, topic, finder) {
         button("Older", () => finder.turn(false), { disabled: page.older === 0 }),
         state(finder)),
       page.absent?.length > 0 && h("p.red", "No leader answers for partition ", some(page.absent, String), "."),
-      page.rows.length ? list(view, finder) : !page.isSearching && empty(page.problem ?? nothing(topic, finder))]);
+      h("div.records-problem", { role: "status" }, page.problem && empty(h("span.red", page.problem))),
+      page.rows.length ? list(view, finder) : !page.isSearching && !page.problem && empty(nothing(topic, finder))]);
 }
 
 function state(finder) {
@@ -61,7 +65,7 @@ function nothing(topic, { page, question, isLive }) {
     return `The records of this topic were deleted${cause}, ${number(topic.deleted)} in all. Nobody can read them now.`;
   }
   if (page.isStopped) return "Nothing found so far.";
-  if (question.key || question.text) return `Nothing found in ${count(page.searched, "record")}.`;
+  if (question.key || question.text || question.where) return `Nothing found in ${count(page.searched, "record")}.`;
   return isLive ? "No records yet. Produce one, and it shows here." : "No records from here on.";
 }
 
@@ -88,6 +92,12 @@ function list(view, finder) {
   return table("Records", columns, finder.page.rows, { key: idOf, detail: below });
 }
 
+function schemaLink(role, field) {
+  return field?.subject && [
+    `${role} schema `, subjectLink(field.subject, field.version), `, id ${field.schema_id}`,
+    field.message && `, message ${field.message}`];
+}
+
 function detail(view, finder, { transaction }) {
   const { name: topic, format } = view.query;
   const { partition, offset, key, value, headers, ...record } = finder.opened;
@@ -105,15 +115,19 @@ function detail(view, finder, { transaction }) {
   return [
     facts(
       `partition ${partition}, ${clock(record.timestamp, { exact: true })}`,
-      value ? [bytes(value.size), value.avro && " of Avro"] : "a tombstone, which tells readers to forget the key",
+      value ? [bytes(value.size), value.avro && ` of ${schemaFormat(value.format)}`] : TOMBSTONE,
+      schemaLink("key", key),
+      schemaLink("value", value),
       record.compression,
       transaction && `transaction ${transaction}`,
       readers("groups past it: ", true),
       readers("not past it yet: ", false)),
     h("dl", part("Key", key), headers.map(([name, one]) => part(`Header ${name}`, one)), part("Value", value, format)),
     h("div.tools",
+      button("Edit and send again", () => resend(view, finder.opened, finder.schemas.schema), { key: "resend" }),
       record.is_cut && h("span.amber", "This is only the beginning."),
       record.is_cut && record.cut < MAX_CUT && button("Show more", () => finder.open(finder.opened, MAX_CUT)),
       value && button("Download value", saveValue),
-      problem && [button("Give an Avro schema", () => askForSchemas(finder)), h("span.dim", problem)])];
+      problem && [button("Give an Avro schema", () => askForSchemas(finder)), h("span.dim", problem)]),
+    key?.problem && h("p.dim", `Key: ${key.problem}`)];
 }

@@ -1,0 +1,168 @@
+"""The endpoints that send a stored record again. The broker copies it, so the page never needs all of its bytes."""
+
+import re
+from collections.abc import Callable
+from typing import Any, NamedTuple
+
+from pykbroker.admin.cluster import Cluster
+from pykbroker.admin.local_broker import BrokerUnavailable
+from pykbroker.admin.records.decoded import Given, registered_schemas
+from pykbroker.admin.records.found import Content
+from pykbroker.admin.records.search import Search, step
+from pykbroker.admin.records.write import send, target_of
+from pykbroker.pending import in_thread
+from pykbroker.schemas.base import AVRO, JSON, Schema
+from pykbroker.serde.decoding import BINARY, Decoded, Lookup, decode, encode_like, parse_json
+from pykbroker.serde.framing import FRAME_BYTES, schema_id, schema_keys
+from pykbroker.serde.record import NewRecord
+from pykbroker.web.api.endpoint import endpoint
+from pykbroker.web.api.records.dead_letters import source_candidates
+from pykbroker.web.api.records.producing import Written, checked_batches, existing_target
+
+MAX_EDITED_BYTES = 1_000_000
+_CONTROL = re.compile(rb"[\x00-\x08\x0e-\x1a]")  # the page shows such a value as hex
+_TOO_LARGE = "The value is larger than 1 MB, so it cannot be edited here."
+
+
+class Draft(NamedTuple):
+    """`text` is the value for editing, or null if it cannot be edited. With a schema's `format`, it is JSON.
+
+    `note` says why the value cannot be edited, or what else an edit would change.
+    `sources` lists the existing topics that the record may have come from as a dead letter.
+    """
+
+    topic_id: str
+    text: str | None
+    format: str | None
+    note: str | None
+    sources: list[str]
+
+
+class _Editable(NamedTuple):
+    """A value as text. `encode` turns the edited text into bytes, and raises ValueError."""
+
+    text: str
+    format: str | None
+    encode: Callable[[str], bytes]
+
+
+@endpoint("POST", "/api/records/draft")
+async def draft_record(cluster: Cluster, topic: str, partition: int, offset: int, schema: str = "") -> Draft:
+    """Returns what is needed to edit a record for /api/records/resend. It changes nothing.
+
+    `schema` is for Avro that names no known schema.
+    """
+    topic_id, record = await _stored(cluster, topic, partition, offset)
+    candidates = await in_thread(lambda: source_candidates(topic, record.headers or ()))
+    sources = [name for name in candidates if await cluster.brokers.call_any(target_of, name)]
+    try:
+        editable = await _editable(cluster, topic, record, schema)
+    except ValueError as error:
+        return Draft(topic_id, None, None, str(error), sources)
+    note = await in_thread(lambda: _side_effect(editable, record.value))
+    return Draft(topic_id, editable.text, editable.format, note, sources)
+
+
+@endpoint("POST", "/api/records/resend")
+async def resend_record(
+    cluster: Cluster,
+    topic: str,
+    partition: int,
+    offset: int,
+    to: str | None = None,
+    to_partition: int | None = None,
+    value: str | None = None,
+    schema: str = "",
+    topic_id: str | None = None,
+) -> Written:
+    """Writes a copy of a record to the topic `to` (default: its own). Key and headers stay; the timestamp is new.
+
+    `value` is the edited `text` of /api/records/draft, and is encoded like the stored value. If it is null, the stored
+    bytes are copied. With the draft's `topic_id`, the call fails if the topic has been deleted and created again.
+    """
+    stored_id, record = await _stored(cluster, topic, partition, offset)
+    if topic_id not in (None, stored_id):
+        raise LookupError(f"{topic} has been deleted and created again, so the record no longer exists")
+    target = await existing_target(cluster, topic if to is None else to)
+    if value is not None:
+        editable = await _editable(cluster, topic, record, schema)
+        record = record._replace(value=await in_thread(lambda: editable.encode(value)))
+    copy = record._replace(partition=to_partition)
+    # The stored record may fit into max.message.bytes only because it is compressed.
+    [batch] = await in_thread(lambda: checked_batches(target, [copy], may_compress=True))
+    return Written(batch.partition, (await send(cluster, target, batch)).offset)
+
+
+async def _stored(cluster: Cluster, topic: str, partition: int, offset: int) -> tuple[str, NewRecord]:
+    """Returns the topic's id and the whole record."""
+
+    def data(content: Content | None) -> bytes | None:
+        return None if content is None else content.data
+
+    result = await step(cluster, Search(topic, partition, low={partition: offset}, high={partition: offset + 1}))
+    if result.absent:
+        raise BrokerUnavailable(f"the leader of partition {partition} does not respond")
+    if not result.records:
+        raise LookupError(f"partition {partition} of {topic} has no record at offset {offset}")
+    [record] = result.records
+    headers = [(name, data(content)) for name, content in record.headers]
+    return result.topic_id, NewRecord(data(record.value), data(record.key), headers)
+
+
+async def _editable(cluster: Cluster, topic: str, record: NewRecord, schema: str) -> _Editable:
+    """Returns the record's value as text. Raises ValueError with the reason why it cannot be edited."""
+    if (data := record.value) is None:
+        raise ValueError("The record is a tombstone, so it has no value to edit.")
+    if len(data) > MAX_EDITED_BYTES:
+        raise ValueError(_TOO_LARGE)
+    known = await registered_schemas(cluster, topic, schema_keys(None, data, record.headers or ()))
+    given = await Given.of("", schema)
+    return await in_thread(lambda: _as_text(data, record, known.schema, given.value))
+
+
+def _as_text(data: bytes, record: NewRecord, lookup: Lookup, given: Schema | None) -> _Editable:
+    headers = record.headers or ()
+    decoded = decode(data, headers, lookup)
+    if decoded.has_schema and decoded.key is not None:
+        return _with_schema(_text_of(decoded), decoded.format, lambda value: encode_like(value, data, headers, lookup))
+    if decoded.has_schema:
+        raise ValueError("The value is an Avro container file, which cannot be edited here.")
+    if given is not None and (pasted := decode(data, headers, lookup, given=given)).has_schema:
+        return _by_given(_text_of(pasted), data, given)
+    if decoded.format == BINARY or _CONTROL.search(data):
+        raise ValueError(f"The value is binary, so it cannot be edited here. {decoded.problem or ''}".strip())
+    return _Editable(data.decode(), None, str.encode)
+
+
+def _text_of(decoded: Decoded) -> str:
+    try:
+        return decoded.as_text(MAX_EDITED_BYTES)
+    except ValueError:
+        raise ValueError(_TOO_LARGE) from None
+
+
+def _by_given(text: str, data: bytes, schema: Schema) -> _Editable:
+    """Encodes with a pasted schema. An unknown id before the stored value is kept."""
+    payload = schema.encode(parse_json(text.encode()))
+    prefix = data.removesuffix(payload)
+    if not data.endswith(payload) or (prefix and (len(prefix) != FRAME_BYTES or schema_id(prefix) is None)):
+        raise ValueError("The pasted schema does not reproduce the value's bytes, so the value cannot be edited here.")
+    return _with_schema(text, AVRO, lambda value: prefix + schema.encode(value))
+
+
+def _with_schema(text: str, schema_type: str, encode: Callable[[Any], bytes]) -> _Editable:
+    return _Editable(text, schema_type, lambda edited: encode(parse_json(edited.encode())))
+
+
+def _side_effect(editable: _Editable, stored: bytes | None) -> str | None:
+    """Returns a warning if the value's text does not encode to the stored bytes again."""
+    try:
+        encoded = editable.encode(editable.text)
+    except ValueError as error:
+        return f"The stored value does not fit its schema: {error}"
+    if encoded != stored and editable.format != JSON:  # JSON differs only in white space and escapes
+        return (
+            "An edit also changes other bytes of this value. It may have fields that its schema lacks, "
+            "which would be lost, or its producer chose another order or union branch."
+        )
+    return None

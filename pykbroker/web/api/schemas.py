@@ -1,0 +1,175 @@
+"""The endpoints of the Schemas view. They only read, so they never create the topic _schemas."""
+
+from collections.abc import Callable
+from itertools import groupby
+from operator import attrgetter
+from typing import TYPE_CHECKING, NamedTuple, TypeVar
+
+from pykbroker.admin.cluster import Cluster
+from pykbroker.admin.schemas import registry_of
+from pykbroker.pending import in_thread
+from pykbroker.schemas.difference import difference, lines_of
+from pykbroker.web.api.endpoint import endpoint
+from pykbroker.web.api.listing import Listing, page_of
+
+if TYPE_CHECKING:  # the registry is loaded on first use, because the other views do not need it
+    from pykbroker.registry.records import Version
+    from pykbroker.registry.state import State
+
+T = TypeVar("T")
+_LATEST = -1
+
+
+class ListedSubject(NamedTuple):
+    """A subject. `format` and `id` are those of its latest version. `versions` does not count deleted ones."""
+
+    name: str
+    format: str
+    compatibility: str
+    versions: int
+    id: int
+
+
+class SubjectList(NamedTuple):
+    total: int
+    subjects: list[ListedSubject]
+
+
+class SchemaReference(NamedTuple):
+    name: str
+    subject: str
+    version: int
+
+
+class SchemaVersion(NamedTuple):
+    """A version of a subject. `is_deleted` means softly deleted: its id still decodes records."""
+
+    version: int
+    id: int
+    guid: str
+    format: str
+    references: list[SchemaReference]
+    is_deleted: bool
+
+
+class SubjectDetail(NamedTuple):
+    """`versions` is one page of all `total` versions, newest first. An unknown `shown` or `other` is null."""
+
+    compatibility: str
+    total: int
+    versions: list[SchemaVersion]
+    shown: SchemaVersion | None
+    other: SchemaVersion | None
+
+
+class LineRun(NamedTuple):
+    """Consecutive lines that are added (`sign` is +), removed (-) or unchanged (a space)."""
+
+    sign: str
+    lines: list[str]
+
+
+class SchemaDifference(NamedTuple):
+    """`hazards` has a sentence for each change that is compatible but changes the meaning of data."""
+
+    runs: list[LineRun]
+    hazards: list[str]
+
+
+@endpoint("GET", "/api/schemas")
+async def list_subjects(cluster: Cluster, match: str = "", skip: int = 0, limit: int = 100) -> SubjectList:
+    """Lists the registry's subjects whose name contains each word of `match`, in order. Deleted ones are left out."""
+    listing = Listing(match, skip, limit).checked()
+
+    def row(state: "State", latest: "Version") -> ListedSubject:
+        name, schema_type = latest.subject, latest.content.schema_type
+        return ListedSubject(name, schema_type, _level(state, name), len(state.versions(name)), latest.id)
+
+    def page(state: "State") -> SubjectList:
+        found = [latest for name in state.subject_names() if listing.fits(name) and (latest := state.latest(name))]
+        return SubjectList(len(found), [row(state, latest) for latest in listing.cut(found)])
+
+    return await _read(cluster, page)
+
+
+@endpoint("GET", "/api/schemas/subject")
+async def describe_subject(
+    cluster: Cluster, name: str, version: int = _LATEST, other: int | None = None, skip: int = 0, limit: int = 100
+) -> SubjectDetail | None:
+    """Returns a subject's versions, including softly deleted ones, or null if there is no such subject.
+
+    The versions `version` (-1 is the latest) and `other` are also returned if they are not on the page.
+    """
+    page = page_of(skip, limit)
+
+    def detail(state: "State") -> SubjectDetail | None:
+        def chosen(number: int | None) -> SchemaVersion | None:
+            stored = None if number is None else state.find(name, number, deleted=True)
+            return None if stored is None else _described(stored)
+
+        if not (versions := list(state.newest_first(name, deleted=True))):
+            return None
+        listed = [_described(stored) for stored in versions[page]]
+        return SubjectDetail(_level(state, name), len(versions), listed, chosen(version), chosen(other))
+
+    return await _read(cluster, detail)
+
+
+@endpoint("GET", "/api/schemas/text")
+async def schema_text(cluster: Cluster, name: str, version: int = _LATEST) -> str:
+    """Returns the text of a subject's version, laid out with a line for each field."""
+    stored = await _read(cluster, lambda state: state.version_at(name, version, deleted=True))
+    return await in_thread(lambda: "\n".join(_lines(stored)))
+
+
+@endpoint("GET", "/api/schemas/diff")
+async def compare_versions(cluster: Cluster, name: str, old: int, new: int) -> SchemaDifference:
+    """Returns the lines of two versions of a subject, with the changes from `old` to `new`."""
+
+    def load(state: "State") -> tuple["Version", "Version", Callable[[], list[str]]]:
+        before, after = (state.version_at(name, number, deleted=True) for number in (old, new))
+        return before, after, _hazard_check(state, before, after)
+
+    before, after, check = await _read(cluster, load)
+
+    def compare() -> SchemaDifference:
+        runs = groupby(difference(_lines(before), _lines(after)), attrgetter("sign"))
+        return SchemaDifference([LineRun(sign, [line.text for line in lines]) for sign, lines in runs], check())
+
+    return await in_thread(compare)
+
+
+def _hazard_check(state: "State", before: "Version", after: "Version") -> Callable[[], list[str]]:
+    """Parses both versions, and returns the comparison as a function, which can run while the registry is unlocked."""
+    if before.content.schema_type != after.content.schema_type:
+        return list
+    try:
+        previous, schema = state.parser.stored(before), state.parser.stored(after)
+    except ValueError as error:  # another registry may have stored a text that ours cannot parse
+        problem = f"The versions are compared only as text. {error}"
+        return lambda: [problem]
+    return lambda: schema.hazards(previous)
+
+
+async def _read(cluster: Cluster, function: Callable[["State"], T]) -> T:
+    return await (await registry_of(cluster)).read(function)
+
+
+def _level(state: "State", subject: str) -> str:
+    from pykbroker.registry.settings import LEVEL, config_for
+
+    return str(config_for(state, subject)[LEVEL])
+
+
+def _lines(stored: "Version") -> list[str]:
+    return lines_of(stored.content.schema_type, stored.content.text)
+
+
+def _described(stored: "Version") -> SchemaVersion:
+    from pykbroker.registry.subjects import within
+
+    content = stored.content
+    references = [
+        SchemaReference(name, within(stored.context, subject), number) for name, subject, number in content.references
+    ]
+    return SchemaVersion(stored.version, stored.id, content.guid(), content.schema_type, references, stored.is_deleted)

@@ -1,0 +1,39 @@
+// The dialog that edits a record's value and sends the record again. The broker copies all that is not edited.
+
+import { post } from "../../lib/api.js";
+import { h } from "../../lib/dom.js";
+import { number, schemaFormat } from "../../lib/format.js";
+import { button, dialog, field, toast } from "../../lib/parts.js";
+import { numberOf } from "../../lib/typed.js";
+import { indented } from "./content.js";
+
+export async function resend(view, { partition, offset }, schema) {
+  const source = { topic: view.query.name, partition, offset, schema };
+  const draft = await post("records/draft", source, view.signal);
+  if (document.querySelector("dialog")) return; // after a double click
+  const editor = draft.text !== null &&
+    h("textarea", { name: "value", rows: 12, spellcheck: "false" }, draft.format ? indented(draft.text) : draft.text);
+  // The browser has already changed the line breaks, so an edit is detected by comparing with this text.
+  const unedited = editor.value;
+  const target = h("input", { name: "to", value: source.topic, required: true, autocomplete: "off" });
+  const offer = (name) => button(`Back to ${name}`, () => (target.value = name));
+  dialog(`Send offset ${number(offset)} of partition ${partition} again`, [
+    field("To topic", target),
+    draft.sources.length > 0 && h("div.tools", h("span.dim", "This looks like a dead letter."), draft.sources.map(offer)),
+    editor && field("Value", editor, hint(draft)),
+    draft.note && h("p.amber", draft.note),
+    field("Partition", h("input", { name: "to_partition", type: "number", min: 0, placeholder: "By the key" })),
+    h("p.dim", "The key, the headers and an unedited value are copied byte for byte. The timestamp is new."),
+  ], "Send", async ({ to, to_partition }) => {
+    const value = editor.value === unedited ? null : editor.value;
+    const copy = { to: to.trim(), to_partition: numberOf(to_partition), value };
+    const place = await post("records/resend", { ...source, topic_id: draft.topic_id, ...copy });
+    toast(`Written to ${copy.to}, partition ${place.partition}, at offset ${number(place.offset)}.`);
+    view.refresh();
+  });
+}
+
+function hint({ format }) {
+  if (format) return `An edited value is encoded with the record's schema (${schemaFormat(format)}).`;
+  return "An edited value is sent as typed, in UTF-8. The browser turns every line break into LF.";
+}

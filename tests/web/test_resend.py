@@ -1,0 +1,106 @@
+"""Sending a stored record again, over HTTP."""
+
+import json
+
+import pytest
+
+from pykbroker.web.api.records.dead_letters import source_candidates
+from tests.web.served import served
+from tests.web.test_topics import binary
+
+NUMBER = json.dumps({"type": "record", "name": "R", "fields": [{"name": "n", "type": "int"}]})
+
+
+@pytest.fixture(scope="module")
+def api():
+    with served() as api:
+        yield api
+
+
+def store(api, topic, value, **more):
+    api.call("create_topic", name=topic)
+    api.call("produce", topic=topic, value=value, **more)
+    return {"topic": topic, "partition": 0, "offset": 0}
+
+
+def register(api, subject, schema, schema_type):
+    _, response = api.ask(f"/registry/subjects/{subject}/versions", {"schema": schema, "schemaType": schema_type})
+    return b"\0" + response["id"].to_bytes(4)
+
+
+def both(api, topic):
+    """Returns the bytes of the first two records' values."""
+    with api.connect() as connection:
+        for offset in 0, 1:
+            connection.request("GET", f"/api/records/value?topic={topic}&partition=0&offset={offset}")
+            yield connection.getresponse().read()
+
+
+@pytest.mark.parametrize(
+    ("topic", "headers", "sources"),
+    [
+        ("orders.DLT", [], ["orders"]),
+        ("a.b_dead_letter_queue", [], ["a.b"]),
+        ("dead-letter-topic-orders", [], ["orders"]),
+        ("orders-dlq", [("kafka_dlt-original-topic", b"web"), ("x-original-topic", b"web")], ["web", "orders"]),
+        ("dlq", [("source_topic", b"\xff"), ("source_topic", None), ("source_topic", b"dlq"), (b"\xff", b"a")], []),
+        ("middlt", [], []),
+    ],
+)
+def test_the_sources_of_a_dead_letter(topic, headers, sources):
+    assert source_candidates(topic, headers) == sources
+
+
+@pytest.mark.slow
+def test_a_value_too_large_to_edit_is_copied_with_binary_header_names(api):
+    headers = [[binary(b"\xff"), binary(b"\xfe" * 30_000)], ["a", None], ["a", ""]]
+    place = store(api, "gone.dlq", "x" * 1_000_001, key="", headers=headers)
+    draft = api.call("records/draft", **place)
+    assert (draft["text"], draft["sources"]) == (None, [])
+    status, error = api.ask("/api/records/resend", place | {"value": "y"})
+    assert (status, error["message"]) == (400, draft["note"])
+    api.call("records/resend", **place)
+    _, *lines, _ = api.call("records/save", topic="gone.dlq")["lines"].splitlines()
+    old, new = (json.loads(line) | {"timestamp": 0} for line in lines)
+    assert new == old
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("prefix", [b"", b"\0\0\0\7\7"])
+def test_a_pasted_schema_encodes_the_edit(api, prefix):
+    place = store(api, f"pasted{len(prefix)}", binary(prefix + b"\2"))
+    assert api.call("records/draft", **place)["text"] is None
+    assert api.call("records/draft", **place, schema=NUMBER)["text"] == '{"n":1}'
+    api.call("records/resend", **place, schema=NUMBER, value='{"n": 2}')
+    assert list(both(api, place["topic"])) == [prefix + b"\2", prefix + b"\4"]
+
+
+@pytest.mark.slow
+def test_a_draft_warns_of_a_misfit_and_of_fields_that_an_edit_would_lose(api):
+    prefix = register(api, "j", '{"properties": {"n": {"type": "integer"}}}', "JSON")
+    place = store(api, "misfit", binary(prefix + b'{"n": "1", "m": 1.10}'))
+    assert "does not fit its schema: n: " in api.call("records/draft", **place)["note"]
+    api.call("records/resend", **place, value='{"n": 1, "m": 1.10}')
+    assert list(both(api, "misfit"))[1] == prefix + b'{"n":1,"m":1.10}'
+    prefix = register(api, "p", 'syntax = "proto3"; message M { int32 n = 1; }', "PROTOBUF")
+    assert api.call("records/draft", **store(api, "known", binary(prefix + b"\0\x08\1")))["note"] is None
+    assert "lost" in api.call("records/draft", **store(api, "unknown", binary(prefix + b"\0\x10\1\x08\1")))["note"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("change", "problem"),
+    [
+        ({"offset": 1}, "no record at offset 1"),
+        ({"offset": -1}, "no record at offset -1"),
+        ({"to": "missing"}, "no topic 'missing'"),
+        ({"to": "__consumer_offsets"}, "internal topic"),
+        ({"to_partition": 9}, "no partition 9"),
+        ({"topic_id": "old"}, "created again"),
+    ],
+)
+def test_a_copy_is_rejected(api, change, problem):
+    place = store(api, problem.replace(" ", "_").replace("'", ""), "v")
+    status, error = api.ask("/api/records/resend", place | change)
+    assert 400 <= status < 500
+    assert problem in error["message"]

@@ -19,6 +19,7 @@ plan                         the settings of the nodes of a cluster
 lifecycle, leaders, settling starting and stopping brokers, and moving leaders
 topics, records/, groups     topics, records and groups; data_loss logs what an operation has deleted
 registry                     the schema registry, which keeps its state in the topic _schemas
+schemas                      the operations that use the registry
 waits, fetches               waits for groups
 events, report               diagnoses, and the report of a failed test
 client_settings              settings for client libraries

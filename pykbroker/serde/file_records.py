@@ -1,8 +1,9 @@
 """Turns the rows of a JSON or CSV file into records."""
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from itertools import chain
 from pathlib import Path
+from typing import Any
 
 from pykbroker.serde.csv_file import csv_rows
 from pykbroker.serde.csv_layout import folded
@@ -16,20 +17,28 @@ _CSV_SUFFIXES = (".csv", ".tsv")
 _JSON_LINES_SUFFIXES = (".jsonl", ".ndjson")
 SUFFIXES = (*_CSV_SUFFIXES, ".json", *_JSON_LINES_SUFFIXES)
 
+Encode = Callable[[Any, bool], bytes]  # gets a row's value and `is_text`
 
-def read_table(path: Path, key: str | None, options: ReadOptions) -> list[NewRecord]:
+
+def read_table(path: Path, key: str | None, options: ReadOptions, encode: Encode | None = None) -> list[NewRecord]:
     """Returns a record for each row, with the field `key` as its key. Raises OSError, ValueError."""
     try:
-        return list(records_of(in_memory(path.read_bytes()), path.suffix.lower(), key, options))
+        return list(records_of(in_memory(path.read_bytes()), path.suffix.lower(), key, options, encode))
     except ValueError as error:
         raise ValueError(f"{path}: {error}") from None
 
 
-def records_of(file: File, suffix: str, key: str | None, options: ReadOptions) -> Iterator[NewRecord]:
+def records_of(
+    file: File, suffix: str, key: str | None, options: ReadOptions, encode: Encode | None = None
+) -> Iterator[NewRecord]:
     """Yields a record for each row. If `suffix` names no format, the first line decides. Raises OSError, ValueError."""
     for row in rows_of(file, suffix, key, options):
         key_bytes = None if key is None else bytes_of(row.value[key_field(row, key, options)], row)
-        yield NewRecord(row.raw, key_bytes, line=row.line)
+        try:
+            value = row.raw if encode is None or row.value is None else encode(row.value, row.is_text)
+        except ValueError as error:
+            raise ValueError(f"{row.place}: {error}") from None
+        yield NewRecord(value, key_bytes, line=row.line)
 
 
 def rows_of(file: File, suffix: str, key: str | None, options: ReadOptions) -> Iterator[Row]:

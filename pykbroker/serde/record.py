@@ -58,7 +58,7 @@ class RecordWithSchemas(Record):
         result.texts, result.cache = texts, cache or texts.cache()
         return result
 
-    def _replace(self, /, **changes: Any) -> "RecordWithSchemas":  # type: ignore[misc]  # mypy forbids the override
+    def _replace(self, /, **changes: Any) -> "RecordWithSchemas":
         return self.of(Record(*self)._replace(**changes), self.texts, self.cache)
 
     def __repr__(self) -> str:

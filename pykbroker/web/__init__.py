@@ -2,12 +2,13 @@
 
 port          the socket, and when a token is required
 own_broker    runs the broker of this process, and offers it as a Cluster
-site          the routes of --http-port
+site          what --http-port serves: the registry, and all_routes, which it loads for the first other request
 routing       finds the route of a request
 connection    HTTP/1.1 on one socket, using h11, with all limits
 messages      Request, Response, HttpError
 guard         checks the token, Host, Origin and content type
 kit_routes    the operations of admin/ as POST /api/NAME, and the routes of fresh kits
+kit_records   adds decoded keys and values to the records that operations return
 fresh_kits    kits that clients create and delete
 openapi       the description of the routes
 statuses      the HTTP status of each exception

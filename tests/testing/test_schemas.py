@@ -66,6 +66,17 @@ def test_files_formats_and_contexts(kafka, tmp_path):
         kafka.produce("t", {"id": "x"}, schema="j")
 
 
+def test_fill_encodes_the_rows_of_a_file(kafka, tmp_path):
+    kafka.register_schema("order", ORDER)
+    (file := tmp_path / "orders.csv").write_text("id,total,note\n7,12.50,soon\n")
+    assert kafka.fill("t", file, key="id", schema="order") == 1
+    (file := tmp_path / "orders.jsonl").write_text('{"id": 8, "total": 1.10, "note": null}\n{"id": "x"}\n')
+    with pytest.raises(ValueError, match="line 2: "):
+        kafka.fill("t", file, schema="order")
+    [record] = kafka.records("t")
+    assert (record.key, record.decoded) == (b"7", {"id": 7, "total": Decimal("12.50"), "note": "soon"})
+
+
 def test_undecodable_records_are_returned(kafka):
     kafka.register_schema("order", ORDER)
     for value in (b"\0\0\0\0\x09x", b"\0\0\0\0\1\xff", {"a": 1}, "text", b"\xff"):

@@ -4,6 +4,7 @@ scanner   decodes the matching records of a piece of a log; sans-I/O
 reader    reads one partition piece by piece, and knows the outcome of each record's transaction
 found     a record as a search returns it
 search    one bounded step of a search through all partitions, by timestamp
+decoded   decodes the records of a search with the registry's schemas, and filters them by field
 read      whole topics in order of arrival: records and the waits for records
 write     the write path: produce and fill
 transfer  save, load, copy and clear

@@ -5,6 +5,7 @@ from typing import Final, NamedTuple
 from pykbroker.admin.local_broker import LocalBroker
 from pykbroker.admin.operation import broker_call
 from pykbroker.admin.records.read import read_led_partitions
+from pykbroker.admin.topics import SCHEMAS_TOPIC
 from pykbroker.diagnostics.events.schemas import SchemaHazard
 from pykbroker.errors import KafkaError
 from pykbroker.pending import in_turns
@@ -16,7 +17,7 @@ from pykbroker.protocol.messages.incremental_alter_configs import (
 )
 from pykbroker.state.groups import coordinated_groups
 
-TOPIC: Final = "_schemas"
+TOPIC: Final = SCHEMAS_TOPIC
 CLEANUP_POLICY: Final = "cleanup.policy"
 _REGISTRY_PROTOCOL: Final = "sr"  # of the group in which Confluent's registry and Karapace elect their writer
 _TOPIC_RESOURCE, _SET = 2, 0  # in IncrementalAlterConfigs

@@ -9,6 +9,7 @@ from pykbroker.serde import saved_topic
 from pykbroker.serde.file_records import read_table
 from pykbroker.serde.options import ReadOptions
 from pykbroker.testing.aio import AsyncFace, awaitable
+from pykbroker.testing.api.schemas import encoder_of
 from pykbroker.testing.link import Face
 
 
@@ -22,17 +23,20 @@ class Filling(Face):
         delimiter: str | None = None,
         header_row: int | None = None,
         encoding: str | None = None,
+        schema: str | None = None,
     ) -> int:
         """Writes a record for each row of a JSON or CSV file, and returns the number of records.
 
         `key` names the field that holds the record key. `delimiter`, `header_row` (a line number, counted from 1) and
-        `encoding` are guessed if they are None. An uncertain guess issues a UserWarning.
+        `encoding` are guessed if they are None. An uncertain guess issues a UserWarning. `schema` names a subject,
+        whose latest version encodes the values. The cells of a CSV file are converted to the types of its fields.
 
         Raises OSError or KafkaError. Invalid input raises ValueError before anything is written.
         """
         guesses: list[str] = []
+        encode = None if schema is None else encoder_of(self._call, schema)
         try:
-            records = read_table(Path(file), key, ReadOptions(guesses.append, delimiter, header_row, encoding))
+            records = read_table(Path(file), key, ReadOptions(guesses.append, delimiter, header_row, encoding), encode)
             if records and saved_topic.FORMAT.encode() in (records[0].value or b"")[:40]:
                 guesses.append("it is a saved topic, and each of its lines is written as a value. load() restores it")
         finally:  # a wrong guess may be the cause of an error

@@ -5,6 +5,7 @@ start if it finds an unknown `keytype`, so there are no records of our own.
 """
 
 import json
+import re
 from typing import Any, Final, NamedTuple
 
 from pykbroker.registry import subjects
@@ -19,6 +20,9 @@ CONFIG: Final = "CONFIG"
 MODE: Final = "MODE"
 CONTEXT: Final = "CONTEXT"
 _TENANT: Final = "default"
+_USUAL_KEY: Final = re.compile(
+    rb'{"keytype":"SCHEMA","subject":"([ !#-\[\]-~]*)","version":([1-9][0-9]{0,8}),"magic":1}'
+)
 
 
 class Record(NamedTuple):
@@ -79,6 +83,8 @@ def context_record(context: str) -> Record:
 
 def read_key(data: bytes) -> Key | None:
     """Returns None for a record that does not change the state, such as NOOP. Raises ValueError."""
+    if usual := _USUAL_KEY.fullmatch(data):  # saves parsing JSON for nearly every record
+        return Key(SCHEMA, usual[1].decode(), int(usual[2]))
     members = _object(data)
     kind, subject, version = members.get("keytype"), members.get("subject"), members.get("version", 0)
     if kind == CONTEXT and isinstance(members.get("context"), str):

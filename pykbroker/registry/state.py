@@ -51,7 +51,7 @@ class State:
         self._subjects: dict[str, _Subject] = {}
         self._by_id: dict[tuple[str, int], Places] = {}
         self._by_content: dict[tuple[str, Content], Places] = {}
-        self._by_guid: dict[str, Places] = {}
+        self._by_guid: dict[str, Places] | None = None  # is built by the first look-up, to keep the load fast
         self._referrers: dict[Place, Places] = {}
         self._other_spellings: dict[Key, set[bytes]] = {}
 
@@ -99,10 +99,9 @@ class State:
         if new is not None and old is not None and (old.id, old.content) == (new.id, new.content):
             self._subjects[new.subject].versions[new.version] = new
             return
-        if new is not None:
-            holder = next(self.holders(new.context, new.id), None)
-            if holder is not None and holder.content.text != new.content.text:
-                raise ValueError(f"the id {new.id} belongs to another schema")
+        places = None if new is None else self._by_id.get((new.context, new.id))
+        if new is not None and places and next(self._at(places)).content.text != new.content.text:
+            raise ValueError(f"the id {new.id} belongs to another schema")
         if old is not None:
             self._remove(old)
         if new is not None:
@@ -121,7 +120,8 @@ class State:
             self.contexts.add(context)
         self._by_id.setdefault((context, version.id), {})[place] = None
         self._by_content.setdefault((context, version.content), {})[place] = None
-        self._by_guid.setdefault(version.content.guid(), {})[place] = None
+        if self._by_guid is not None:
+            self._by_guid.setdefault(version.content.guid(), {})[place] = None
         for _, name, number in version.content.references:
             self._referrers.setdefault((subjects.within(context, name), number), {})[place] = None
 
@@ -134,7 +134,8 @@ class State:
         context, place = version.context, (version.subject, version.version)
         _unindex(self._by_id, (context, version.id), place)
         _unindex(self._by_content, (context, version.content), place)
-        _unindex(self._by_guid, version.content.guid(), place)
+        if self._by_guid is not None:
+            _unindex(self._by_guid, version.content.guid(), place)
         for _, name, number in version.content.references:
             _unindex(self._referrers, (subjects.within(context, name), number), place)
         self.parser.forget()
@@ -238,6 +239,10 @@ class State:
         raise RegistryError(Code.SCHEMA_NOT_FOUND, f"Schema {schema_id} not found")
 
     def version_with_guid(self, guid: str) -> Version:
+        if self._by_guid is None:
+            self._by_guid = {}
+            for (_, content), places in self._by_content.items():
+                self._by_guid.setdefault(content.guid(), {}).update(places)
         if version := next(self._at(self._by_guid.get(guid.lower(), {})), None):
             return version
         raise RegistryError(Code.SCHEMA_NOT_FOUND, f"Schema {guid[:100]} not found")

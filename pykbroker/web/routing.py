@@ -13,6 +13,7 @@ from pykbroker.web.messages import HttpError, Request, Response, Route
 from pykbroker.web.port import LOG, MAX_STREAMS
 
 Serve = Callable[[trio.socket.SocketType], Awaitable[None]]
+LoadRoutes = Callable[[], Awaitable[Sequence[Route]]]
 
 
 class Service(Protocol):
@@ -28,7 +29,7 @@ class Service(Protocol):
 
 
 def server(
-    token: str | None, routes: Sequence[Route], *, limits_body: bool = True, service: Service | None = None
+    token: str | None, routes: Sequence[Route] | LoadRoutes, *, limits_body: bool = True, service: Service | None = None
 ) -> Serve:
     """Returns the function that serves one client."""
     streams = trio.CapacityLimiter(MAX_STREAMS)
@@ -41,7 +42,9 @@ def server(
 
     async def answer(request: Request) -> Response:
         try:
-            return await (service.answer(request) if service and service.serves(request) else _route(routes, request))
+            if service and service.serves(request):
+                return await service.answer(request)
+            return await _route(await routes() if callable(routes) else routes, request)
         except HttpError as error:
             return rejection(request, error)
         except Exception as error:

@@ -1,27 +1,50 @@
-"""The routes of --http-port."""
+"""The site of --http-port. Its routes take long to import, so a client of the registry alone does not load them."""
 
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import asynccontextmanager
+from importlib import import_module
+from typing import TYPE_CHECKING, Any
+
+import trio
 
 from pykbroker.admin.cluster import Cluster
-from pykbroker.web.api.endpoint import endpoints
-from pykbroker.web.diagnostics.routes import diagnostic_routes
-from pykbroker.web.fresh_kits import FreshKits
-from pykbroker.web.kit_routes import KitRoutes
-from pykbroker.web.page_routes import page_routes
+from pykbroker.web.messages import Route
 from pykbroker.web.registry.service import RegistryService
 from pykbroker.web.routing import Serve, server
 
-_ENDPOINTS, _PAGE = endpoints(), page_routes()  # built at import time, because the import runs in a worker thread
+if TYPE_CHECKING:
+    from pykbroker.web.all_routes import AllRoutes
+
+
+class _LazyRoutes:
+    def __init__(self, cluster: Cluster) -> None:
+        self._cluster = cluster
+        self._loading = trio.Lock()
+        self._loaded: AllRoutes | None = None
+
+    async def _load(self) -> "AllRoutes":
+        if self._loaded is None:
+            async with self._loading:
+                module = await trio.to_thread.run_sync(import_module, "pykbroker.web.all_routes")
+                self._loaded = self._loaded or module.AllRoutes(self._cluster)
+        return self._loaded
+
+    async def routes(self) -> Sequence[Route]:
+        return (await self._load()).routes
+
+    async def call_kit(self, name: str, function: Callable[..., Awaitable[Any]], arguments: dict[str, Any]) -> Any:
+        return await (await self._load()).kits.call(name, function, arguments)
+
+    async def close(self) -> None:
+        if self._loaded is not None:
+            await self._loaded.kits.close()
 
 
 @asynccontextmanager
 async def open_site(token: str | None, get_cluster: Callable[[], Cluster]) -> AsyncIterator[Serve]:
-    cluster, kits = get_cluster(), FreshKits()
+    cluster = get_cluster()
+    lazy = _LazyRoutes(cluster)
     try:
-        routes = [endpoint.route(cluster) for endpoint in _ENDPOINTS]
-        routes += diagnostic_routes(cluster, kits.call)
-        routes += [*KitRoutes(cluster, kits).routes(), *_PAGE]
-        yield server(token, routes, service=RegistryService(cluster, token, kits.call))
+        yield server(token, lazy.routes, service=RegistryService(cluster, token, lazy.call_kit))
     finally:
-        await kits.close()
+        await lazy.close()

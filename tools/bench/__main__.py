@@ -18,6 +18,7 @@ from tools.bench import (
     kit,
     page,
     partitions,
+    registry,
     report,
     restarts,
     secured,
@@ -27,7 +28,7 @@ from tools.bench.processes import Broker, Kafka, Pykbroker, compile_pykbroker
 
 Makers = dict[str, Callable[[], Broker]]
 Starters = dict[str, Callable[[Path], Broker]]  # each starts a broker on a new or existing folder
-ALONE = (kit.NAME, page.NAME, commands.NAME, flood.NAME)  # suites that print their own table
+ALONE = (kit.NAME, page.NAME, commands.NAME, flood.NAME, registry.NAME)  # suites that print their own table
 ALL = (*suites.NAMES, compaction.NAME, restarts.NAME, partitions.NAME, cluster.NAME, secured.NAME, *ALONE)
 CLUSTERS: dict[str, Callable[[Path], clusters.Brokers]] = {"pykbroker": clusters.Ours, "kafka": clusters.Real}
 
@@ -131,6 +132,15 @@ def secure_all(noted: Rounds, folders: Iterator[Path], rounds: int) -> None:
             broker.stop()
 
 
+def registry_table(rounds: int) -> str:
+    """Runs the schema registry suite and returns its table. Kafka has no registry to compare with."""
+    print(registry.NAME, flush=True)
+    noted = Rounds(["pykbroker"])
+    for number in range(1, rounds + 1):
+        noted.note("pykbroker", number, registry.measure())
+    return report.table(noted.results, registry.TARGETS)
+
+
 def kit_table(rounds: int) -> str:
     """Runs the test kit suite and returns its table. Kafka has no equivalent to compare with."""
     print(kit.NAME, flush=True)
@@ -217,6 +227,8 @@ def main() -> int:
         print("\n" + commands_table(arguments.rounds, arguments.only))
     if flood.NAME in arguments.suites:
         print("\n" + flood_table(arguments.rounds, arguments.largest))
+    if registry.NAME in arguments.suites:
+        print("\n" + registry_table(arguments.rounds))
     if arguments.suites and set(arguments.suites) <= set(ALONE):
         return 0
     with tempfile.TemporaryDirectory(prefix="pykbroker-bench-", ignore_cleanup_errors=True) as folder:

@@ -1,0 +1,23 @@
+"""The routes of --http-port, except the registry's. Import this in a worker thread."""
+
+from pykbroker.admin.cluster import Cluster
+from pykbroker.web.api.endpoint import endpoints
+from pykbroker.web.diagnostics.routes import diagnostic_routes
+from pykbroker.web.fresh_kits import FreshKits
+from pykbroker.web.kit_routes import KitRoutes
+from pykbroker.web.page_routes import page_routes
+
+_ENDPOINTS, _PAGE = endpoints(), page_routes()  # built at import time, because the import runs in a worker thread
+
+
+class AllRoutes:
+    """The caller closes `kits`."""
+
+    def __init__(self, cluster: Cluster) -> None:
+        self.kits = FreshKits()
+        self.routes = [
+            *(endpoint.route(cluster) for endpoint in _ENDPOINTS),
+            *diagnostic_routes(cluster, self.kits.call),
+            *KitRoutes(cluster, self.kits).routes(),
+            *_PAGE,
+        ]

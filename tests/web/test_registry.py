@@ -1,0 +1,273 @@
+"""The schema registry of real brokers, over HTTP."""
+
+import json
+import subprocess
+import sys
+from base64 import b64encode
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing, contextmanager
+from http.client import HTTPConnection
+from urllib.parse import urlsplit
+
+import pytest
+
+from pykbroker.admin import registry as running
+from pykbroker.admin.local.options import Options
+from pykbroker.admin.records.write import target_of
+from pykbroker.admin.registry import Registry
+from pykbroker.admin.topics import create_topic
+from pykbroker.protocol.messages.alter_user_scram_credentials import (
+    AlterUserScramCredentialsRequest,
+    ScramCredentialUpsertion,
+)
+from pykbroker.protocol.messages.find_coordinator import FindCoordinatorRequest
+from pykbroker.protocol.messages.join_group import JoinGroupRequest, JoinGroupRequestProtocol
+from pykbroker.protocol.messages.leave_group import LeaveGroupRequest
+from pykbroker.security.scram import MECHANISMS
+from pykbroker.testing.thread_link import ThreadLink
+from pykbroker.web.registry.loopback import serve_on_loopback
+from tests.registry.memory import optional, record
+from tests.registry.test_records import schema_record
+from tests.web.served import COMMAND, Served, served
+
+pytestmark = pytest.mark.slow
+CONFLUENT = "application/vnd.schemaregistry.v1+json"
+
+
+def send(url, request, body=None, **headers):
+    """Returns the status and the JSON of the response to a request such as "GET /subjects"."""
+    (method, path), parts = request.split(" "), urlsplit(url)
+    with closing(HTTPConnection(parts.netloc, timeout=60)) as connection:
+        headers = {"Content-Type": CONFLUENT} | {name.replace("_", "-"): text for name, text in headers.items()}
+        connection.request(method, parts.path + path, None if body is None else json.dumps(body), headers)
+        with connection.getresponse() as response:
+            assert response.headers["Content-Type"] == CONFLUENT
+            return response.status, json.load(response)
+
+
+def register(url, subject, schema, **headers):
+    """Returns the id, or else the error code."""
+    _, body = send(url, f"POST /subjects/{subject}/versions", {"schema": schema}, **headers)
+    return body.get("id", body.get("error_code"))
+
+
+def basic(credentials):
+    return f"Basic {b64encode(credentials.encode()).decode()}"
+
+
+def timestamps(unit):
+    return record({"name": "at", "type": {"type": "long", "logicalType": f"timestamp-{unit}"}})
+
+
+def hazards(api):
+    return [event["text"] for event in api.call("events") if event["rule"] == "schema_hazard"]
+
+
+@pytest.fixture(scope="module")
+def api():
+    with served() as api:
+        yield api
+
+
+@pytest.fixture
+def url(api):
+    assert api.ask("/api/delete_topic", {"topic": "_schemas"})[0] in (200, 422)
+    return f"{api.url}/registry"
+
+
+@contextmanager
+def kit(**options):
+    """Yields a function that runs a coroutine function on a kit's cluster, and the URL of its registry."""
+    with closing(ThreadLink(Options(**options))) as link:
+        yield link.call, link.call(serve_on_loopback)
+
+
+def ask(run, request, version=None):
+    return run(lambda cluster: cluster.brokers.by_id[1].client.ask(request, version))
+
+
+def test_only_the_first_write_creates_the_topic(api, url):
+    assert send(url, "GET /subjects") == (200, [])
+    assert register(url, "s", "{") == 42201
+    assert api.ask("/api/describe_topic", {"topic": "_schemas"})[0] == 422
+    assert register(url, "a%2Fb", '"int"') == 1
+    topic = api.call("describe_topic", topic="_schemas")
+    assert (topic["partitions"], topic["settings"]) == (1, {"cleanup.policy": "compact"})
+    assert send(url, "GET /subjects") == (200, ["a/b"])
+    assert send(url, "GET /schemas/ids/1/schema") == (200, "int")
+
+
+def test_the_registry_starts_over_when_its_topic_is_cleared(api, url):
+    assert register(url, "s", '"int"') == 1
+    api.call("clear")
+    assert send(url, "GET /subjects") == (200, [])
+    assert register(url, "t", '"long"') == 1
+
+
+def test_the_records_of_other_writers_are_read(api, url):
+    karapace = b'{"subject":"k","version":1,"magic":1,"keytype":"SCHEMA"}', schema_record("k", 1, 9, '"long"')[1]
+    for key, value in (schema_record("c", 1, 7, '"int"'), (b"broken", b"{"), karapace):
+        api.call("produce", topic="_schemas", key=key.decode(), value=value.decode())
+        assert send(url, "GET /subjects")[0] == 200
+    assert [register(url, name, schema) for name, schema in (("c", '"int"'), ("k", '"long"'))] == [7, 9]
+    assert register(url, "new", '"float"') == 10
+    assert api.call("describe_topic", topic="_schemas")["settings"] == {"cleanup.policy": "compact"}
+
+
+def test_a_topic_with_several_partitions_is_reported(api, url):
+    api.call("create_topic", name="_schemas", partitions=2)
+    status, body = send(url, "GET /subjects")
+    assert (status, body["error_code"], "2 partitions" in body["message"]) == (500, 50001, True)
+
+
+def test_a_schema_must_fit_into_a_record(api, url):
+    api.call("create_topic", name="_schemas", settings={"max.message.bytes": "500", "cleanup.policy": "compact"})
+    assert register(url, "s", record("a" * 500)) == 42209
+    assert register(url, "s", record("a")) == 1
+
+
+def test_the_guards_of_the_port_apply(url):
+    for headers, status in [
+        ({"Origin": "http://example.invalid"}, 403),
+        ({"Host": "example.invalid"}, 403),
+        ({"Content_Type": "text/plain"}, 415),
+        ({"Content_Length": str(2**30)}, 413),
+    ]:
+        response = send(url, "POST /subjects/s/versions", **headers)
+        assert (response[0], response[1]["error_code"]) == (status, status)
+    for kind in ("application/json; charset=utf-8", "application/octet-stream", "application/vnd.schemaregistry+json"):
+        assert register(url, "s", '"int"', Content_Type=kind) == 1
+    assert send(url, "GET /nothing") == (404, {"error_code": 404, "message": "HTTP 404 Not Found"})
+
+
+def test_a_fresh_kit_has_its_own_registry(api, url):
+    path = api.call("kits", brokers=3)["path"]
+    assert register(f"{api.url}{path}/registry", "s", '"int"') == 1
+    assert api.ask(f"{path}/describe_topic", {"topic": "_schemas"})[1]["replicas"] == 3
+    assert send(url, "GET /subjects") == (200, [])
+    api.ask(path, method="DELETE")
+    assert send(f"{api.url}{path}/registry", "GET /subjects")[1]["error_code"] == 404
+
+
+def test_schemas_survive_compaction_and_a_kill(tmp_path):
+    command = [
+        *(word for word in COMMAND if word != "--ephemeral"),
+        "--data-dir",
+        str(tmp_path),
+        "--registry-port",
+        "0",
+    ]
+
+    @contextmanager
+    def started():
+        with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as process:
+            try:
+                yield Served(process), process.stdout.readline().removeprefix("pykbroker registry: ").strip()
+            finally:
+                process.kill()
+
+    with started() as (api, url):
+        assert [register(url, "s", record(optional(name))) for name in "abc"] == [1, 2, 3]
+        for request in ("s/versions/1", "s/versions/1?permanent=true", "s/versions/2"):
+            assert send(url, f"DELETE /subjects/{request}")[0] == 200
+        api.call("advance_clock", seconds=8 * 86_400)
+        assert len(api.call("records", topic="_schemas")) < 6
+        assert register(url, "t", '"int"') == 4
+        before = send(url, "GET /schemas?deleted=true")
+    with started() as (api, url):
+        assert (
+            send(url, "GET /schemas?deleted=true") == send(f"{api.url}/registry", "GET /schemas?deleted=true") == before
+        )
+        assert register(url, "u", '"long"') == 5
+
+
+def test_a_cluster_gives_each_schema_its_own_id_while_the_leader_is_killed():
+    with served("--brokers", "3") as api, ThreadPoolExecutor(8) as pool:
+        url = f"{api.url}/registry"
+
+        def register_with_retries(number):
+            results = (register(url, f"s{number}", record(f"f{number}")) for _ in range(20))
+            return next(result for result in results if result not in (50001, 50002))
+
+        ids = list(pool.map(register_with_retries, range(8)))
+        assert api.call("describe_topic", topic="_schemas")["replicas"] == 3
+        pending = pool.map(register_with_retries, range(8, 40))
+        api.call("kill", id=api.call("leader", topic="_schemas", partition=0))
+        ids += pending
+        assert sorted(ids) == list(range(1, 41))
+        stored = [json.loads(found["value"]) for found in api.call("records", topic="_schemas")]
+        assert sorted((value["id"], value["subject"]) for value in stored) == sorted(
+            (i, f"s{n}") for n, i in enumerate(ids)
+        )
+
+        assert [register(url, "orders-value", timestamps(unit)) for unit in ("millis", "micros")] == [41, 42]
+        api.call("wait_for_event", rule="schema_hazard")
+
+
+def test_a_change_of_meaning_is_diagnosed(api, url):
+    assert [register(url, "orders-value", timestamps(unit)) for unit in ("millis", "micros")] == [1, 2]
+    [text] = hazards(api)
+    assert text.startswith("Version 2 of subject orders-value was accepted")
+
+
+def test_a_secured_broker_takes_a_password_or_the_token():
+    with served("--user", "alice:sécret:1", "--http-token", "token") as api:
+        url = f"{api.url}/registry"
+        for wrong in ("", basic("alice:wrong"), basic("bob:sécret:1"), basic("alice"), "Basic !", "Bearer wrong"):
+            status, body = send(url, "GET /", Authorization=wrong)
+            assert (status, body["error_code"]) == (401, 401)
+        right = basic("alice:sécret:1")
+        assert register(url, "s", '"int"', Authorization=right) == 1
+        assert send(url, "GET /subjects", Authorization="Bearer token") == (200, ["s"])
+        assert send(url, "GET /subjects", Authorization=right, Origin="http://example.invalid")[0] == 403
+        assert api.ask("/api/topics", {}, {"Authorization": right})[0] == 401
+
+
+def test_a_scram_user_of_the_cluster_may_call_a_kit():
+    with kit(users={"alice": "secret"}) as (run, url):
+        assert send(url, "GET /subjects", Authorization=basic("bob:other"))[0] == 401
+        salted = MECHANISMS["SCRAM-SHA-512"].salted_password("other", b"salt", 4096)
+        ask(
+            run,
+            AlterUserScramCredentialsRequest(upsertions=[ScramCredentialUpsertion("bob", 2, 4096, b"salt", salted)]),
+        )
+        assert send(url, "GET /subjects", Authorization=basic("bob:other")) == (200, [])
+        assert send(url, "GET /subjects", Authorization=basic("bob:secret"))[0] == send(url, "GET /subjects")[0] == 401
+
+
+def test_the_registry_is_read_only_while_another_one_runs():
+    with kit(settings={"group.initial.rebalance.delay.ms": "0"}) as (run, url):
+        assert register(url, "s", '"int"') == 1
+        join = JoinGroupRequest(group_id="other", session_timeout_ms=300_000, rebalance_timeout_ms=1000)
+        join.protocol_type, join.protocols = "sr", [JoinGroupRequestProtocol("v0", b"{}")]
+        for _ in range(10_000):  # until the coordinator is loaded
+            ask(run, FindCoordinatorRequest(key="other"), 3)
+            if not (joined := ask(run, join, 3)).error_code:
+                break
+        status, body = send(url, "POST /subjects/t/versions", {"schema": '"long"'})
+        assert (status, body["error_code"], "another registry" in body["message"]) == (422, 42205, True)
+        assert (send(url, "GET /mode")[1], register(url, "s", '"int"')) == ({"mode": "READONLY"}, 1)
+        ask(run, LeaveGroupRequest(group_id="other", member_id=joined.member_id), 2)
+        assert register(url, "t", '"long"') == 2
+
+
+def test_without_a_leader_reads_work_and_writes_fail(monkeypatch):
+    with kit(brokers=2) as (run, url):
+        run(lambda cluster: create_topic(cluster, "_schemas", settings={"cleanup.policy": "compact"}))
+        assert register(url, "s", '"int"') == 1
+        [leader] = run(lambda cluster: cluster.brokers.call_any(target_of, "_schemas")).leaders
+        run(lambda cluster: cluster.stop(leader))
+        with monkeypatch.context() as patch:
+            patch.setattr(running, "STORE_TIMEOUT", 0)
+            assert register(url, "t", '"long"') == 50002
+        run(lambda cluster: cluster.stop())
+        assert register(url, "t", '"long"') == 50001
+        assert run(lambda cluster: cluster.part(Registry).by_id(1)).schema.text == '"int"'
+        run(lambda cluster: cluster.start())
+        assert register(url, "t", '"long"') == 2
+
+
+def test_a_call_of_the_registry_loads_neither_the_page_nor_a_format():
+    code = "import sys, pykbroker.web.site, pykbroker.admin.registry; print(*sys.modules)"
+    loaded = set(subprocess.check_output([sys.executable, "-c", code], text=True).split())
+    assert not loaded & {f"pykbroker.{name}" for name in ("web.api", "testing", "schemas.avro", "schemas.protobuf")}

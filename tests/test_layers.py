@@ -42,7 +42,7 @@ LAYERS: list[set[str]] = [
     {"supervisor"},
     {"web"},
     {"testing"},
-    {"web/all_routes", "web/kit_routes", "web/fresh_kits"},  # they serve kits; web/site loads them by name
+    {"web/all_routes", "web/kit_routes", "web/fresh_kits", "web/openapi"},  # web/site loads them by name
     {"cli", "demo", "__main__", "__init__"},
 ]
 LAYER_OF = {package: layer for layer, packages in enumerate(LAYERS) for package in packages}

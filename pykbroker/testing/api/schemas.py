@@ -65,7 +65,10 @@ class AsyncSchemas(AsyncFace):
 
     @property
     def schema_registry_url(self) -> str:
-        """The URL of the schema registry. Its port opens on first use."""
+        """The URL of the schema registry. Its port opens on first use.
+
+        If the broker has `users`, the registry requires HTTP Basic authentication as one of them.
+        """
         return str(self._waiting.schema_registry_url)
 
 

@@ -28,7 +28,7 @@ def test_a_subject_is_registered_checked_compared_and_deleted(cli: Commands):
     assert cli.json("schemas register a.avsc")["new"] is False
     assert "has only version 1" in cli("schemas diff a", 1)
     assert cli("schemas check wrong", 1) == "pykbroker schemas: the registry would reject 1 schema\n"
-    assert "incompatible" in cli("schemas register wrong/a.avsc", 1)
+    assert 'for subject "a". The ' in cli("schemas register wrong/a.avsc", 1)
     assert '\n+    {"name": "m", "type": "int"}\n' in cli("schemas diff a wrong/a.avsc")
     write(Path(), {"b.avsc": record("A", n="long")})
     assert cli.json("schemas register b.avsc --subject a")["version"] == 2

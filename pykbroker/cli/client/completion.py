@@ -98,7 +98,7 @@ def _values(command: str, option: str, parsed_args: Namespace, prefix: str = "",
             case ["register" | "check", *_] | ["diff", _, *_]:
                 from argcomplete.completers import FilesCompleter
 
-                words = list(FilesCompleter()(prefix))  # type: ignore[no-untyped-call]
+                words = list(FilesCompleter()(prefix))
             case ["describe" | "alter" | "delete" | "reset" | "show" | "diff", *_]:
                 words = _names(command, parsed_args)
     return dict.fromkeys(words, "")

@@ -100,7 +100,7 @@ def _as_json(decoder: "Decoder | None", record: Record) -> bytes:
     texts = {}
     for name in ("key", "value"):
         if decoder and (decoded := decoder.decoded(record, name == "key")):
-            texts[name], fields[f"{name}_schema"] = decoded.as_text(), decoded.key
+            texts[name], fields[f"{name}_schema"] = decoded
     if not texts:
         return escape_json(json_line(fields)).encode()
     # The decoded text is inserted as it is, so that numbers keep their digits.

@@ -2,7 +2,7 @@
 
 location      finds the registry and its credentials
 rest          a blocking client of Confluent's REST API
-responses     checks the shape of its responses
+responses     reads its responses
 sources       parsed schemas from that API, or from the topic _schemas
 files         reads schema files, resolves their imports, and orders them
 registration  registers such files

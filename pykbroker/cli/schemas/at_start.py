@@ -4,7 +4,7 @@ import logging
 from collections.abc import Awaitable, Callable
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 import trio
 
@@ -30,7 +30,11 @@ def prepare(folder: str) -> "Callable[[Cluster], Awaitable[None]]":
 
 
 async def _register(folder: str, entries: list[files.Entry], cluster: "Cluster") -> None:
-    call = partial(trio.from_thread.run, cluster.part(Registry).call)
+    registry = cluster.part(Registry)
+
+    def call(method: str, path: str, body: Any = None) -> Any:
+        return trio.from_thread.run(partial(registry.call, method, path, body))
+
     try:
         outcomes = await trio.to_thread.run_sync(lambda: list(registration.register(call, entries)))
     except files.FileError as error:

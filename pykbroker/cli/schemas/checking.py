@@ -1,6 +1,5 @@
 """pykbroker schemas check: finds out whether the registry would accept schema files, and changes nothing."""
 
-import re
 from collections.abc import Iterator
 from typing import NamedTuple
 
@@ -37,13 +36,6 @@ def check(client: Client, entries: list[Entry]) -> Iterator[Verdict]:
         if verdict.registered is not None:
             versions[entry.subject] = verdict.registered.version
         yield verdict
-
-
-def sentences(messages: list[str]) -> list[str]:
-    """Returns the registry's messages without Confluent's braces and its quotation of the old schema."""
-    kept = [text for text in messages if not text.startswith(("{oldSchema", "{validateFields", "{compatibility"))]
-    starts = (re.sub(r"^\{errorType: ?.\w+., description: ?.", "", text) for text in kept or messages)
-    return [re.split(r"['\"], additionalInfo:|['\"]\}$", text, maxsplit=1)[0] for text in starts]
 
 
 def _ask(client: Client, entry: Entry, versions: dict[str, int]) -> Verdict:

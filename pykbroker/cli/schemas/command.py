@@ -1,5 +1,6 @@
 """pykbroker schemas: lists, shows, registers, checks, compares and deletes the schemas of any registry."""
 
+import os
 import sys
 from argparse import Namespace
 from contextlib import closing
@@ -10,7 +11,7 @@ from pykbroker.cli.client import client_config
 from pykbroker.cli.client.screen import Failure, UsageError, confirm, missing, remark, result, table
 from pykbroker.cli.output import as_json, is_coloured
 from pykbroker.cli.schemas import checking, files, location, registration
-from pykbroker.cli.schemas.responses import Version, expect, expect_list
+from pykbroker.cli.schemas.responses import Version, expect, expect_list, sentences
 from pykbroker.cli.schemas.rest import Client
 from pykbroker.observability.log_setup import one_line
 from pykbroker.registry.errors import Code, RegistryError
@@ -123,6 +124,9 @@ def _harmless(line: str) -> str:
 def _entries(options: Namespace) -> list[files.Entry]:
     """Reads all files before the first is sent. A file that several others import is kept once."""
     entries: dict[tuple[str, str, str], files.Entry] = {}
+    first, *others = options.names
+    if len(others) == 1 and not Path(first).suffix and not os.path.lexists(first):
+        raise UsageError(f"there is no file {first}; a subject is given with --subject {words.name(first)}")
     for name in options.names:
         for entry in _read(name, options.subject):
             entries.setdefault((entry.subject, entry.text, str(entry.references)), entry)
@@ -143,7 +147,7 @@ def _register(client: Client, options: Namespace) -> None:
 def _check(client: Client, options: Namespace) -> None:
     rejected = 0
     for entry, registered, messages in checking.check(client, _entries(options)):
-        problems, subject = checking.sentences(messages), words.name(entry.subject)
+        problems, subject = sentences(messages), words.name(entry.subject)
         rejected += bool(problems)
         if registered is not None:
             text = f"{entry.path} is already {subject} version {registered.version}."

@@ -9,7 +9,7 @@ from pykbroker.cli.client.screen import Failure, remark
 from pykbroker.schemas.base import Schema
 from pykbroker.serde.decoding import Decoded, decode
 from pykbroker.serde.field_filter import FieldFilter
-from pykbroker.serde.framing import SchemaKey
+from pykbroker.serde.framing import AVRO_CONTAINER, SchemaKey, frame_of
 from pykbroker.serde.record import Record
 
 if TYPE_CHECKING:
@@ -40,15 +40,22 @@ class Decoder:
         """Applies --where. Raises Failure without the registry, because every record would be left out."""
         return self._filter is None or self._filter.accepts(lambda is_key: self._for_filter(record, is_key))
 
-    def decoded(self, record: Record, is_key: bool) -> Decoded | None:
-        """Returns the key or value, or None if it has no schema or cannot be decoded."""
+    def decoded(self, record: Record, is_key: bool) -> tuple[str, SchemaKey | None] | None:
+        """Returns the key or value as JSON with its schema id, or None if it has no schema or cannot be decoded."""
+        data = record.key if is_key else record.value
+        if not (data and data.startswith(AVRO_CONTAINER)) and frame_of(data, record.headers, is_key=is_key) is None:
+            return None  # decode() would parse plain JSON in vain
         decoded = self._decode(record, is_key, "is not decoded")
-        return decoded if decoded.has_schema else None
+        try:
+            return (decoded.as_text(), decoded.key) if decoded.has_schema else None
+        except ValueError as error:
+            self._warn(record, is_key, "is not decoded", f"As JSON it is too large ({error}).")
+            return None
 
     def readable(self, record: Record, is_key: bool) -> bytes:
         """Returns the key or value as JSON if it can be decoded, and otherwise unchanged."""
         decoded = self.decoded(record, is_key)
-        return decoded.as_text().encode() if decoded else (record.key if is_key else record.value) or b""
+        return decoded[0].encode() if decoded else (record.key if is_key else record.value) or b""
 
     def _for_filter(self, record: Record, is_key: bool) -> Decoded:
         decoded = self._decode(record, is_key, "cannot match --where")
@@ -59,13 +66,16 @@ class Decoder:
     def _decode(self, record: Record, is_key: bool, consequence: str) -> Decoded:
         decoded = decode(record.key if is_key else record.value, record.headers, self._schema, is_key=is_key)
         # A binary number, which is a common key, looks like data with the schema id 0.
-        problem = decoded.problem if decoded.key != 0 else None
-        if problem and problem not in self._warned and len(self._warned) < MAX_WARNINGS:
+        if decoded.problem and decoded.key != 0:
+            self._warn(record, is_key, consequence, decoded.problem)
+        return decoded
+
+    def _warn(self, record: Record, is_key: bool, consequence: str, problem: str) -> None:
+        if problem not in self._warned and len(self._warned) < MAX_WARNINGS:
             self._warned.add(problem)
             part = f"the {'key' if is_key else 'value'} at {record.topic}:{record.partition}:{record.offset}"
             last = " Further problems are not reported." if len(self._warned) == MAX_WARNINGS else ""
             remark(f"Warning: {part} {consequence}. {problem}{last}")
-        return decoded
 
     def _schema(self, key: SchemaKey) -> Schema:
         if key not in self._known and self._failure and time.monotonic() < self._retry_time:

@@ -16,8 +16,9 @@ from urllib.parse import unquote, urljoin
 
 from pykbroker.config.sources.text_file import decode
 from pykbroker.registry import subjects
-from pykbroker.schemas.base import AVRO, JSON, MAX_REFERENCE_DEPTH, MAX_SCHEMA_LENGTH, PROTOBUF, Schema
+from pykbroker.schemas.base import AVRO, JSON, MAX_REFERENCE_DEPTH, MAX_SCHEMA_LENGTH, PROTOBUF, Schema, SchemaError
 from pykbroker.schemas.formats import TYPE_OF_SUFFIX, schema_class
+from pykbroker.serde.schema_type import guess_type
 
 _MAX_FILE_BYTES = 4 * MAX_SCHEMA_LENGTH + 4  # UTF-32 with a byte order mark
 _SUFFIXES = ", ".join(TYPE_OF_SUFFIX)
@@ -163,9 +164,12 @@ class _Folder:
                 targets[imported] = target
                 self._parse(target, (*importers, name))
         self._targets[name] = targets
-        with _blaming(file.path):
-            references = {imported: self._schemas[target] for imported, target in targets.items()}
+        references = {imported: self._schemas[target] for imported, target in targets.items()}
+        try:
             self._schemas[name] = schema_class(file.type).parse(file.text, references)
+        except SchemaError as error:
+            is_avro = file.type == JSON and guess_type(file.text) == AVRO
+            raise FileError(file.path, f"{error}{' If it is Avro, end its name with .avsc.' * is_avro}") from None
 
     def _resolve(self, file: _File, imported: str) -> str:
         """Returns the name of the file that an import means."""
@@ -184,8 +188,12 @@ class _Folder:
             both = f"{declaring[0].name} and {declaring[1].name}"
             raise FileError(file.path, f"it uses {imported[:200]!r}, which both {both} define. Define it once")
         if not declaring:
-            cause = f"Perhaps it is in {self._unreadable[0]}" if self._unreadable else "Nothing else is searched"
-            raise FileError(file.path, f"it uses {imported[:200]!r}, which is in no file of {self._root}. {cause}")
+            advice = "Correct the name, or put the file that defines it into that folder"
+            if self._unreadable:
+                advice = f"Perhaps it is in a file that cannot be read: {self._unreadable[0]}"
+            elif self._only is not None:
+                advice = "If it is in a subfolder or a parent folder, give the folder that contains both files"
+            raise FileError(file.path, f"it uses {imported[:200]!r}, which is in no file of {self._root}. {advice}")
         return declaring[0].name
 
     def _exists(self, name: str) -> bool:

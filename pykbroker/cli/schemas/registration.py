@@ -4,7 +4,7 @@ from collections.abc import Iterator
 from typing import Any, NamedTuple, Protocol
 
 from pykbroker.cli.schemas.files import Entry, FileError
-from pykbroker.cli.schemas.responses import Version
+from pykbroker.cli.schemas.responses import Version, rejection
 from pykbroker.registry.errors import Code, RegistryError
 from pykbroker.registry.rest import path_of
 
@@ -33,7 +33,7 @@ def register(call: Call, entries: list[Entry]) -> Iterator[Outcome]:
                 # Before Confluent's release 8, the response to a registration has only the id.
                 version = Version.of(call("POST", path_of("subjects", entry.subject), body))
         except RegistryError as error:
-            raise FileError(entry.path, error) from None
+            raise FileError(entry.path, rejection(error)) from None
         versions[entry.subject] = version.version
         yield Outcome(entry, version, is_new=known is None)
 

@@ -93,7 +93,7 @@ class Client:
             headers["Authorization"] = self._location.authorization
         if connection.sock is None:
             connection.connect()
-            connection.sock.settimeout(self._response_timeout)
+        connection.sock.settimeout(self._response_timeout)
         deadline = time.monotonic() + self._response_timeout
         connection.request(method, target, payload, headers)
         data = bytearray()

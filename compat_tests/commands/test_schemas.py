@@ -9,6 +9,7 @@ import pytest
 
 from compat_tests.commands.running import PROGRAM, Commands, on_terminal
 from compat_tests.commands.schema_files import ORDER, SHOP, record, serving, write
+from pykbroker.admin.rpc import discovery
 
 pytestmark = pytest.mark.own_broker
 ORDERS = '{"id":1,"price":"9.50","customer":{"name":"Zoë"}}\n{"id":2,"price":"12.00","customer":{"name":"Al"}}\n'
@@ -104,6 +105,17 @@ def test_undecodable_records_are_still_printed(cli: Commands):
     not_a_registry = f"--registry http://{cli.address}"
     assert cli(f"consume odd -e --decode {not_a_registry}") == raw
     assert "--where needs the schema 99" in cli(f"consume odd -e --where 'id = 1' {not_a_registry}", 1)
+
+
+def test_a_topic_is_decoded_in_the_context_of_its_subject(cli: Commands):
+    write(
+        Path(), {"other-value.avsc": record("O", part="P"), "p.avsc": record("P", n="int"), "in": '{"part":{"n":1}}\n'}
+    )
+    with serving("--ephemeral", "--schemas", write(Path(".shop"), SHOP)) as cli.address:
+        [page] = [card.page for card in discovery.running() if cli.address in card.addresses]
+        cli(f"schemas register other-value.avsc --registry {page}/registry/contexts/.own")
+        cli("produce other in --schema :.own:other-value")
+        assert cli("consume other -e --decode") == '{"part":{"n":1}}\n'
 
 
 def test_without_an_http_port_the_topic_is_read(cli: Commands):

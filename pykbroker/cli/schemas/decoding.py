@@ -2,6 +2,7 @@
 
 import time
 from argparse import Namespace
+from functools import partial
 from typing import TYPE_CHECKING
 
 from pykbroker.cli.client.connection import Kafka
@@ -26,7 +27,7 @@ class Decoder:
         self._kafka, self._options = kafka, options
         self._filter: FieldFilter | None = options.where
         self._source: Source | None = None
-        self._known: set[SchemaKey] = set()
+        self._known: set[tuple[str, SchemaKey]] = set()  # these need no request
         self._failure, self._retry_time = "", 0.0
         self._warned: set[str] = set()
         if options.registry is not None:
@@ -59,12 +60,13 @@ class Decoder:
 
     def _for_filter(self, record: Record, is_key: bool) -> Decoded:
         decoded = self._decode(record, is_key, "cannot match --where")
-        if self._failure and decoded.problem and decoded.key and decoded.key not in self._known:
+        if self._failure and decoded.key and (_subject(record, is_key), decoded.key) not in self._known:
             raise Failure(f"--where needs the schema {decoded.key}, but {self._failure}")
         return decoded
 
     def _decode(self, record: Record, is_key: bool, consequence: str) -> Decoded:
-        decoded = decode(record.key if is_key else record.value, record.headers, self._schema, is_key=is_key)
+        lookup = partial(self._schema, _subject(record, is_key))
+        decoded = decode(record.key if is_key else record.value, record.headers, lookup, is_key=is_key)
         # A binary number, which is a common key, looks like data with the schema id 0.
         if decoded.problem and decoded.key != 0:
             self._warn(record, is_key, consequence, decoded.problem)
@@ -77,18 +79,18 @@ class Decoder:
             last = " Further problems are not reported." if len(self._warned) == MAX_WARNINGS else ""
             remark(f"Warning: {part} {consequence}. {problem}{last}")
 
-    def _schema(self, key: SchemaKey) -> Schema:
-        if key not in self._known and self._failure and time.monotonic() < self._retry_time:
-            raise LookupError(self._failure)
+    def _schema(self, subject: str, key: SchemaKey) -> Schema:
+        if (subject, key) not in self._known:
+            if self._failure and time.monotonic() < self._retry_time:
+                raise LookupError(self._failure)
+            self._failure = ""
         try:
-            if key not in self._known:
-                self._failure = ""
-            schema = self._opened().cache.schema(key)
+            schema = self._opened().schema(key, subject)
         except Failure as failure:
-            self._known.discard(key)
+            self._known.discard((subject, key))
             self._failure, self._retry_time = str(failure), time.monotonic() + RETRY_DELAY
             raise LookupError(self._failure) from None
-        self._known.add(key)
+        self._known.add((subject, key))
         return schema
 
     def _opened(self) -> "Source":
@@ -97,3 +99,7 @@ class Decoder:
 
             self._source = Source(self._kafka, self._options, self._options.timeout)
         return self._source
+
+
+def _subject(record: Record, is_key: bool) -> str:
+    return f"{record.topic}-{'key' if is_key else 'value'}"

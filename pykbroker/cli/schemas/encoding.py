@@ -65,7 +65,7 @@ def encoders(kafka: Kafka, options: Namespace) -> tuple[Encoder | None, Encoder 
 def _encoder(source: Source, subject: str, message: str | None) -> Encoder:
     try:
         latest = Version.of(source.get(path_of("subjects", subject, "versions", "latest")))
-        schema = source.cache.schema((subject, latest.version))
+        schema = source.schema((subject, latest.version), subject)
     except (RegistryError, SchemaError) as error:
         if isinstance(error, RegistryError) and error.code == Code.SUBJECT_NOT_FOUND:
             raise missing("subject", subject, expect_list(source.get("/subjects"), str)) from None

@@ -35,9 +35,9 @@ class Client:
     def close(self) -> None:
         self._connection.close()
 
-    def call(self, method: str, path: str, body: Any = None, **query: bool) -> Any:
+    def call(self, method: str, path: str, body: Any = None, **query: bool | str) -> Any:
         """Returns the JSON response. Raises RegistryError if a schema or subject is at fault, and otherwise Failure."""
-        flags = urlencode({name: "true" for name, is_set in query.items() if is_set})
+        flags = urlencode({name: "true" if value is True else value for name, value in query.items() if value})
         target = self._location.path + path + (f"?{flags}" if flags else "")
         payload = None if body is None else json.dumps(body).encode()
         return self._result(*self._exchange(method, target, payload))

@@ -2,6 +2,7 @@
 
 from argparse import Namespace
 from contextlib import closing, suppress
+from functools import partial
 from typing import Any
 from urllib.parse import urlencode
 
@@ -13,16 +14,18 @@ from pykbroker.cli.client.reader import Reader
 from pykbroker.cli.client.screen import Failure
 from pykbroker.cli.schemas import location
 from pykbroker.cli.schemas.rest import Client
+from pykbroker.registry import subjects
 from pykbroker.registry.errors import RegistryError
 from pykbroker.registry.rest import decide, path_of
 from pykbroker.registry.state import State
+from pykbroker.schemas.base import Schema
 from pykbroker.serde.schema_cache import Place, SchemaCache, StoredSchema
 
 _TOPIC = "_schemas"
 
 
 class Source:
-    """A read-only registry. `cache` has its parsed schemas. Raises Failure if the registry cannot be read."""
+    """A read-only registry. Raises Failure if the registry cannot be read."""
 
     def __init__(self, kafka: Kafka, options: Namespace, response_timeout: float) -> None:
         self._kafka = kafka
@@ -31,13 +34,13 @@ class Source:
         self._replayed: topic_facts.Offsets = {}
         with suppress(location.NoRegistry):  # the topic is read instead
             self._client = Client(location.find(options, kafka.settings), options.timeout, response_timeout)
-        self.cache = SchemaCache(self._stored)
+        self._caches: dict[str, SchemaCache] = {}
 
     def close(self) -> None:
         if self._client is not None:
             self._client.close()
 
-    def get(self, path: str, **query: bool) -> Any:
+    def get(self, path: str, **query: bool | str) -> Any:
         """Returns the response to a GET. Raises RegistryError for an unknown schema or subject."""
         if self._client is not None:
             return self._client.call("GET", path, **query)
@@ -47,10 +50,27 @@ class Source:
             self._catch_up()
         return decide(self._state, "GET", path, urlencode(query)).body
 
-    def _stored(self, place: Place) -> StoredSchema:
+    def schema(self, place: Place, subject: str) -> Schema:
+        """Returns a parsed schema. `subject` selects the context of an id, as in deserializers. Raises SchemaError."""
+        if subject not in self._caches:
+            self._caches[subject] = SchemaCache(partial(self._stored, subject))
+        return self._caches[subject].schema(place)
+
+    def _stored(self, subject: str, place: Place) -> StoredSchema:
+        response = self._response(subject, place)
+        stored, context = StoredSchema.of(response), subjects.context_of(str(response.get("subject")))
+        references = (ref._replace(subject=subjects.within(context, ref.subject)) for ref in stored.references)
+        return stored._replace(references=tuple(references))
+
+    def _response(self, subject: str, place: Place) -> Any:
         if isinstance(place, tuple):
-            return StoredSchema.of(self.get(path_of("subjects", place[0], "versions", place[1]), deleted=True))
-        return StoredSchema.of(self.get(path_of("schemas", "ids" if isinstance(place, int) else "guids", place)))
+            return self.get(path_of("subjects", place[0], "versions", place[1]), deleted=True)
+        if isinstance(place, str):
+            return self.get(path_of("schemas", "guids", place))
+        try:
+            return self.get(path_of("schemas", "ids", place), subject=subject)
+        except RegistryError:  # the topic may not be named after its subject
+            return self.get(path_of("schemas", "ids", place))
 
     def _catch_up(self) -> None:
         try:

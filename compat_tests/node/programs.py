@@ -7,9 +7,11 @@ from pathlib import Path
 SOURCE = Path(__file__).resolve().parent
 
 
-def install(folder: Path, program: Path) -> Path:
-    """Copies the program into the folder, installs the clients there and returns the copy's path."""
-    for file in (SOURCE / "package.json", SOURCE / "package-lock.json", program):
+def install(folder: Path, program: Path, packages: Path = SOURCE) -> Path:
+    """Copies the program into the folder, installs the clients there and returns the copy's path.
+
+    `packages` is the folder with the package.json that names the clients."""
+    for file in (packages / "package.json", packages / "package-lock.json", program):
         shutil.copy(file, folder)
     subprocess.run(["npm", "ci", "--no-audit", "--no-fund", "--ignore-scripts", "--silent"], cwd=folder, check=True)
     return folder / program.name

@@ -14,7 +14,7 @@ PINS = dict(re.findall(r"^([\w-]+)==([^ \n]+)", environment.PINS.read_text(), re
 
 
 def test_the_exact_versions_are_those_of_the_project() -> None:
-    named = dict(line.partition(";")[0].split("==") for line in PROJECT["optional-dependencies"]["test"])
+    named = dict(re.sub(r"\[.*\]|;.*", "", line).split("==") for line in PROJECT["optional-dependencies"]["test"])
     assert named.items() <= PINS.items()
     own = {re.split("[<>=~!]", line)[0] for line in PROJECT["dependencies"]}
     assert own | set(environment.BUILD_TOOLS) <= PINS.keys()

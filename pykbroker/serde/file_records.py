@@ -1,37 +1,49 @@
 """Turns the rows of a JSON or CSV file into records."""
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from itertools import chain
 from pathlib import Path
+from typing import Any
 
 from pykbroker.serde.csv_file import csv_rows
 from pykbroker.serde.csv_layout import folded
 from pykbroker.serde.json_file import Row, bytes_of, json_lines, json_rows, up_to_text
-from pykbroker.serde.json_text import RepeatedNames
 from pykbroker.serde.options import ReadOptions
 from pykbroker.serde.record import NewRecord
 from pykbroker.serde.text import File, in_memory, is_fence, report_fence, text_lines
+from pykbroker.text.json_text import RepeatedNames
 
 _CSV_SUFFIXES = (".csv", ".tsv")
 _JSON_LINES_SUFFIXES = (".jsonl", ".ndjson")
 SUFFIXES = (*_CSV_SUFFIXES, ".json", *_JSON_LINES_SUFFIXES)
 
+Encode = Callable[[Any, bool], bytes]  # gets a row's value and `is_text`
 
-def read_table(path: Path, key: str | None, options: ReadOptions) -> list[NewRecord]:
+
+def read_table(path: Path, key: str | None, options: ReadOptions, encode: Encode | None = None) -> list[NewRecord]:
     """Returns a record for each row, with the field `key` as its key. Raises OSError, ValueError."""
     try:
-        return list(records_of(in_memory(path.read_bytes()), path.suffix.lower(), key, options))
+        return list(records_of(in_memory(path.read_bytes()), path.suffix.lower(), key, options, encode))
     except ValueError as error:
         raise ValueError(f"{path}: {error}") from None
 
 
-def records_of(file: File, suffix: str, key: str | None, options: ReadOptions) -> Iterator[NewRecord]:
+def records_of(
+    file: File, suffix: str, key: str | None, options: ReadOptions, encode: Encode | None = None
+) -> Iterator[NewRecord]:
     """Yields a record for each row. If `suffix` names no format, the first line decides. Raises OSError, ValueError."""
-    for row in _rows(text_lines(file, options), suffix, key, options):
-        yield NewRecord(row.raw, None if key is None else _key(row, key, options), line=row.line)
+    for row in rows_of(file, suffix, key, options):
+        key_bytes = None if key is None else bytes_of(row.value[key_field(row, key, options)], row)
+        try:
+            value = row.raw if encode is None or row.value is None else encode(row.value, row.is_text)
+        except ValueError as error:
+            raise ValueError(f"{row.place}: {error}") from None
+        yield NewRecord(value, key_bytes, line=row.line)
 
 
-def _rows(lines: Iterator[str], suffix: str, key: str | None, options: ReadOptions) -> Iterator[Row]:
+def rows_of(file: File, suffix: str, key: str | None, options: ReadOptions) -> Iterator[Row]:
+    """Returns the rows from which records_of() makes its records. Raises OSError, ValueError."""
+    lines = text_lines(file, options)
     if "json" in suffix and options.implies_csv:
         raise ValueError(f"{options.name('delimiter')} and {options.name('header_row')} are for CSV, not for JSON")
     head = up_to_text(lines)
@@ -55,8 +67,8 @@ def _with_blank_fences(lines: Iterator[str], options: ReadOptions) -> Iterator[s
             yield line
 
 
-def _key(row: Row, key: str, options: ReadOptions) -> bytes | None:
-    """Returns the field `key`, or else the only field whose name differs from it in case or outer spaces."""
+def key_field(row: Row, key: str, options: ReadOptions) -> str:
+    """Returns `key` if the row has that field, or else the only name that differs from it in case or outer spaces."""
     fields = row.value if isinstance(row.value, dict) else {}
     names = [key] if key in fields else [name for name in fields if folded(name) == folded(key)]
     if len(names) != 1:
@@ -64,4 +76,4 @@ def _key(row: Row, key: str, options: ReadOptions) -> bytes | None:
         raise ValueError(f"{row.place} has no field {key!r} for the key; it has {known}")
     if isinstance(fields, RepeatedNames) and sum(name == names[0] for name, _ in fields.pairs) > 1:
         options.warn("repeated key", f"{row.place} has the field {names[0]!r} more than once; the last is the key")
-    return bytes_of(fields[names[0]], row)
+    return str(names[0])

@@ -7,20 +7,24 @@ from collections.abc import Iterable, Iterator
 from itertools import chain
 from typing import Any, NamedTuple
 
-from pykbroker.serde import json_text
 from pykbroker.serde.text import MAX_PIECE
+from pykbroker.text import json_text
 
 _DECODER = json_text.decoder()
 _NOT_SPACE = re.compile(r"[^ \t\r\n]")
 
 
 class Row(NamedTuple):
-    """`raw` is the record's value. `item` is the position in a JSON list, from 1."""
+    """`raw` is the record's value. `item` is the position in a JSON list, from 1.
+
+    `is_text` means that the fields are the cells of a CSV row, which have no types.
+    """
 
     line: int
     value: Any
     raw: bytes | None
     item: int | None = None
+    is_text: bool = False
 
     @property
     def place(self) -> str:

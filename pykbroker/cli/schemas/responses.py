@@ -1,0 +1,64 @@
+"""Reads a registry's responses. Their shape is checked, because a wrong URL can return any JSON."""
+
+import re
+from http import HTTPStatus
+from typing import Any, NamedTuple, Self
+
+from pykbroker.cli.client.screen import Failure
+from pykbroker.registry.errors import RegistryError
+from pykbroker.schemas.base import AVRO
+
+
+class Version(NamedTuple):
+    """A registered schema. A lookup by id has no subject and version. `references` are (name, subject, version)."""
+
+    subject: str
+    version: int
+    id: int
+    type: str
+    text: str
+    references: list[tuple[str, str, int]]
+
+    @classmethod
+    def of(cls, body: Any) -> Self:
+        """Reads a response. Raises Failure."""
+        fields = {name: value for name, value in expect(body, dict).items() if value is not None}
+        references = [
+            (expect(entry.get("name"), str), expect(entry.get("subject"), str), expect(entry.get("version"), int))
+            for entry in expect_list(fields.get("references", []), dict)
+        ]
+        return cls(
+            expect(fields.get("subject", ""), str),
+            expect(fields.get("version", 0), int),
+            expect(fields.get("id", 0), int),
+            expect(fields.get("schemaType", AVRO), str),
+            expect(fields.get("schema"), str),
+            references,
+        )
+
+
+def expect(value: Any, kind: type) -> Any:
+    """Returns a part of a response. Raises Failure if it has another type."""
+    if not isinstance(value, kind):
+        raise Failure("the response is not that of a schema registry: check the registry's URL")
+    return value
+
+
+def expect_list(value: Any, kind: type) -> list[Any]:
+    return [expect(item, kind) for item in expect(value, list)]
+
+
+def sentences(messages: list[str]) -> list[str]:
+    """Returns the reasons for an incompatibility, without Confluent's braces and its quotation of the old schema."""
+    kept = [text for text in messages if not text.startswith(("{oldSchema", "{validateFields", "{compatibility"))]
+    starts = (re.sub(r"^\{errorType: ?.\w+., description: ?.", "", text) for text in kept or messages)
+    return [re.split(r"['\"], additionalInfo:|['\"]\}$", text, maxsplit=1)[0] for text in starts]
+
+
+def rejection(error: RegistryError) -> str:
+    """Returns the message of an error, with the details of an incompatibility as plain sentences."""
+    start, _, details = error.message.partition(", details: [")
+    if error.status != HTTPStatus.CONFLICT or not details:
+        return error.message
+    messages = re.split(r", (?=\{(?:errorType|oldSchema|validateFields|compatibility))", details.removesuffix("]"))
+    return f"{start}. {' '.join(sentences(messages))}"

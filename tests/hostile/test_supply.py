@@ -17,6 +17,8 @@ FORBIDDEN = MODULES | CALLS
 ALLOWED = {"security/sasl/key_set.py": {"urllib", "http"}}
 # The client of `pykbroker why`, whose address is the user's own argument or that of the user's own broker.
 ALLOWED |= {"admin/rpc/http_client.py": {"http"}}
+# The commands' client of a schema registry, whose URL the user gives.
+ALLOWED |= {"cli/schemas/rest.py": {"http"}}
 # These only read and write text.
 HARMLESS = ("urllib.parse.", "http.HTTPStatus")
 

@@ -11,7 +11,8 @@ from pykbroker.node.advanceable_clock import MACHINE
 from pykbroker.node.client_files import kafka_python, librdkafka
 from pykbroker.node.secured import Secured
 
-# Clients retry soon after a missing topic or an unavailable broker. All clients of a library accept these settings.
+# These settings make a client retry soon when a topic is missing or a broker is unavailable. Producers, consumers and
+# admin clients all accept them.
 _LIBRDKAFKA = {
     "topic.metadata.refresh.interval.ms": 1000,
     "reconnect.backoff.ms": 20,

@@ -71,7 +71,7 @@ class Brokers(ABC):
                 results[number] = await self.call(number, function, *args, **kwargs)
             except BrokerUnavailable:
                 return
-            except Exception as error:  # raised below, outside of an exception group
+            except Exception as error:  # The error is raised below, so that it is not wrapped in an exception group.
                 failures.append(error)
 
         if len(numbers := self.ids) == 1:
@@ -170,7 +170,10 @@ class Cluster(HasParts, ABC):
         return controller
 
     async def wait(self, find: Find[T], missing: Callable[[], NowOrLater[str]], timeout: float) -> T:
-        """Returns the first result of `find` that is not None. Raises TimeoutError with the text of `missing`."""
+        """Returns the first result of `find` that is not None.
+
+        Raises TimeoutError with the text that `missing` returns.
+        """
         result = await self.within(timeout, find)
         if result is None:
             headline = f"not within {timeout:g} s: {await eventually(missing())}"

@@ -31,7 +31,7 @@ _Logs = dict[tuple[str, int], _Log]
 
 @asynccontextmanager
 async def reporting_loss(cluster: Cluster, action: str) -> AsyncIterator[None]:
-    """Logs a warning after the block, also if the block fails or is cancelled."""
+    """Logs a warning about the data that the block has deleted, even if the block fails or is cancelled."""
     if not cluster.has_persistent_data:
         yield
         return
@@ -80,7 +80,10 @@ def _lost_records(before: _Logs, after: _Logs) -> list[str]:
 
 
 async def _lost_offsets(cluster: Cluster, before: dict[str, Group]) -> list[str]:
-    """Leaves out the groups whose coordinator has stopped, because their offsets are only unavailable."""
+    """Describes the committed offsets that each group has lost since `before`.
+
+    Leaves out the groups whose coordinator has stopped, because their offsets are only unavailable.
+    """
     after, reported = await describe_groups(cluster), await cluster.brokers.call_all(coordinated, list(before))
     return [
         f"{words.count(len(lost), 'committed offset')} of group {words.name(name)}"

@@ -35,7 +35,8 @@ async def broker_events(local: LocalBroker, sweep: bool) -> BrokerEvents:
     """
     why, incarnation = local.broker.why, local.part(_Incarnation)
     if sweep and local.is_serving:
-        with trio.CancelScope(shield=True):  # a cancelled sweep would lose the observations that it has taken
+        # The rules must not be cancelled, because the events that they have taken from the journal would be lost.
+        with trio.CancelScope(shield=True):
             await why.sweep()
     by_id = {event.id: event for event in (*why.events(), *why.open_events()) if event.id}
     return BrokerEvents(incarnation.id, local.is_serving, list(by_id.values()))

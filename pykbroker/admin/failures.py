@@ -12,7 +12,7 @@ from pykbroker.protocol.error_codes import ErrorCode
 _KINDS: dict[str, type[Exception]] = {
     kind.__name__: kind
     for kind in (*vars(builtins).values(), ConfigError, StartError, BrokerFailure, BrokerUnavailable)
-    # The two excluded classes cannot be created from a message alone.
+    # UnicodeError and ExceptionGroup are excluded, because they need more arguments than a message.
     if isinstance(kind, type) and issubclass(kind, Exception) and not issubclass(kind, (UnicodeError, ExceptionGroup))
 }
 

@@ -107,7 +107,8 @@ async def activity_of(cluster: Cluster, group: Group) -> dict[str, Activity]:
 
 def unfetched(group: Group, groups: Iterable[Group], activities: Mapping[str, Activity]) -> Iterator[TopicPartition]:
     """Yields the assigned partitions that their member has not fetched since it joined. `groups` has all groups."""
-    # Members of other groups may have the same client id. Each of them needs a connection of its own.
+    # Members of several groups may share a client id and a partition. Their joins are collected, because each of these
+    # members must be seen fetching on a connection of its own.
     joins: dict[tuple[str, TopicPartition], list[float]] = {}
     for other in groups:
         for member in other.members if other.type != STREAMS else ():

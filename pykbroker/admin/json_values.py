@@ -78,7 +78,7 @@ def shape_of(kind: Any) -> Shape:
         schema = {"title": kind.__name__, **fields.schema}
         if (text := inspect.getdoc(kind)) and not text.startswith(f"{kind.__name__}("):
             schema["description"] = text
-        if kind is Record:  # the HTTP port adds these fields
+        if kind is Record:  # The HTTP API adds the decoded key and value to each record.
             schema["properties"] = schema["properties"] | _DECODED
         return Shape(schema, lambda value, name: kind(**fields.read(value, name)))
     if isinstance(kind, type) and issubclass(kind, Enum):
@@ -211,7 +211,8 @@ def _dict(key_kind: type, kind: Any) -> Shape:
         for key, one in value.items():
             if key_kind is int and not key.removeprefix("-").isdecimal():
                 raise _wrong(name, "integers as keys", key)
-            is_setting = kind is str and isinstance(one, (int, float))  # as in {"retention.ms": 1000}
+            # A setting may be given as a number, as in {"retention.ms": 1000}. It is converted to a string.
+            is_setting = kind is str and isinstance(one, (int, float))
             result[key_kind(key)] = item.read(json_text.dumps(one).decode() if is_setting else one, f"{name}.{key}")
         return result
 

@@ -82,7 +82,7 @@ async def move_coordinator(
 
 
 def find_topic(image: MetadataImage, name: str) -> TopicImage:
-    """Raises ValueError."""
+    """Returns the topic's metadata. Raises ValueError if there is no such topic."""
     topic = image.topics.get(name)
     if topic is None:
         raise ValueError(f"there is no topic {name!r}: create it first")
@@ -90,7 +90,7 @@ def find_topic(image: MetadataImage, name: str) -> TopicImage:
 
 
 def find_partition(image: MetadataImage, topic: str, index: int) -> PartitionImage:
-    """Raises ValueError."""
+    """Returns the partition's metadata. Raises ValueError if there is no such partition."""
     partitions = find_topic(image, topic).partitions
     if index not in partitions:
         raise ValueError(f"topic {topic} has no partition {index!r}: it has {len(partitions)}, counted from 0")

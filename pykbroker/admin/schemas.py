@@ -67,12 +67,13 @@ async def schema_texts(cluster: Cluster, topic: str, keys: list[SchemaKey]) -> S
             try:
                 versions[key] = find_version(state, topic, key)
             except ValueError:
-                continue  # the decoder reports it for the record
+                continue  # The decoder reports the missing schema for each record that names it.
         return _texts(state, versions)
 
     try:
         return await (await registry_of(cluster)).read(read) if await has_registry(cluster) else None
-    except (ValueError, BrokerUnavailable) as error:  # this must not hide the records
+    # The problem is returned instead of raised, so that the caller can still show the records.
+    except (ValueError, BrokerUnavailable) as error:
         return SchemaTexts(problem=str(error))
 
 

@@ -35,7 +35,7 @@ async def is_in_sync(local: LocalBroker) -> bool:
 @broker_call
 async def wait_for_coordinators(local: LocalBroker) -> None:
     with trio.move_on_after(SETTLE_TIMEOUT):
-        # A coordinator does not signal that it has loaded.
+        # This polls, because a coordinator does not signal that it has loaded.
         while local.is_serving and not _has_loaded(local.node):  # noqa: ASYNC110
             await trio.sleep(_LOADING_POLL_INTERVAL)
 

@@ -18,7 +18,7 @@ from pykbroker.state.topics import led_logs, offsets_of, read_topic
 
 TIMEOUT = 10  # seconds for the brokers to agree on a change
 SCHEMAS_TOPIC = "_schemas"
-BROKER_DEFAULT = -1  # as the number of partitions or replicas
+BROKER_DEFAULT = -1  # As a partition count or replication factor, this selects the broker's default.
 
 
 class Topic(NamedTuple):

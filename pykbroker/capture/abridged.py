@@ -23,7 +23,8 @@ MAX_WHOLE_RECORDS_BYTES = 1024
 _MAX_ENTRIES = 2000  # topic and partition entries per frame
 _MAX_READS = 8  # segment file reads per response
 _ACKS_AND_TIMEOUT = 6  # bytes
-_MARK = b"\xffabridge"  # in the place of a batch's base offset, which is never negative
+# Starts a stand-in. Real records never start with these bytes, because a batch's base offset is never negative.
+_MARK = b"\xffabridge"
 _STAND_IN = Struct(">8sI")
 
 

@@ -43,7 +43,7 @@ ANYWHERE = Place()
 def errors_in(entry: Struct, topic_entry: Struct | None = None) -> Iterator[tuple[int, Struct | None]]:
     """Yields each error code of a response, outermost first, with the enclosing topic entry, if any.
 
-    This avoids loading the schemas, which would take too much memory in every broker.
+    It does not use the message schemas, because loading them would take too much memory in every broker.
     """
     if topic_entry is None and "Topic" in type(entry).__name__ and not hasattr(entry, "API_KEY"):
         topic_entry = entry
@@ -121,7 +121,10 @@ def _layout(message: str, struct: str, version: int) -> _Layout:
 
 
 class Entries:
-    """Reads messages of a single name and version. `key_type` is that of a FindCoordinator request."""
+    """Reads and edits the entries of one message type in one version.
+
+    `key_type` is the key type of a FindCoordinator request.
+    """
 
     def __init__(self, message: str, version: int, image: "MetadataImage", key_type: int = -1) -> None:
         self._message = message

@@ -11,7 +11,8 @@ from pykbroker.protocol.apis import API_TABLE
 from pykbroker.protocol.headers import decode_request_header, decode_response_header
 from pykbroker.protocol.message_classes import request_class, response_class
 
-MAX_CLIENT_ID_LENGTH = 255  # subscribers remember thousands of ids, and a client may send 32 kB
+# Longer client ids are truncated, because subscribers remember thousands of ids and one id may have 32 kB.
+MAX_CLIENT_ID_LENGTH = 255
 BYTES = (bytes, bytearray, memoryview)  # any other part of a response is a region of a segment file
 
 
@@ -75,7 +76,7 @@ class Exchange:
         return bytes(frame)
 
     def _copy_response(self, parts: list[Any]) -> list[bytes | int]:
-        """Keeps only the length of records that are in files."""
+        """Copies the parts of a response. A part that is a region of a segment file is replaced by its length."""
         return [bytes(part) if isinstance(part, BYTES) else part.length for part in parts]
 
     def end(self, answer: Answer) -> None:
@@ -107,7 +108,8 @@ class Exchange:
     def response(self) -> Any:
         """Decodes the response, without redacting secrets. Returns None if it is absent, malformed or not copied."""
         try:
-            return self.decode_response(b"".join(map(bytes, self._parts)))  # a length becomes that many zeros
+            # Records that were not copied are stored as their length, which bytes() turns into that many zeros.
+            return self.decode_response(b"".join(map(bytes, self._parts)))
         except MalformedFrame:
             return None
 

@@ -104,7 +104,8 @@ class Tap:
         captured = _Captured((self._sampler, *watchers), arrival)
         untapped, session.untapped = session.untapped, _EVERY_API  # keeps serve() from calling sample() again
         answer = captured.serve(serve)
-        # Keep tapping this API for the watchers, because the interceptor may be removed at any time.
+        # If the request was intercepted and there are watchers, its API stays tapped. The watchers will need the tap as
+        # soon as the interceptor is removed.
         is_wanted = captured.exchanges or (session.is_intercepted and self.watchers)
         session.untapped = untapped if is_wanted else untapped | {arrival.key}
         return answer

@@ -22,7 +22,7 @@ from pykbroker.record.reader import RecordPrefix, iterate_prefixes
 _MAX_BATCHES = 12
 _MAX_RECORDS = 4
 _MAX_DECOMPRESSED_BYTES = 32 * 1024
-_MAX_RESPONSE_BYTES = 4096  # about a hundred partitions
+_MAX_RESPONSE_BYTES = 4096  # enough for a Produce response with about a hundred partitions
 _VALUE_PREFIX_BYTES = 16
 _ACKS_AND_TIMEOUT = 6  # bytes
 
@@ -45,12 +45,13 @@ class Batch:
     def first_records(self, limit: int) -> list[RecordPrefix]:
         try:
             data = bytes(decompress(self.header.codec, self.payload, _MAX_DECOMPRESSED_BYTES)) if self.payload else b""
-        except (MalformedFrame, KafkaError):  # too large, or damaged
+        except (MalformedFrame, KafkaError):  # The batch is damaged, or too large to decompress.
             return []
         return list(islice(iterate_prefixes(self.header, data, _VALUE_PREFIX_BYTES), limit))
 
 
-_ALREADY_READ: WeakKeyDictionary[SampledResponse, list[Batch]] = WeakKeyDictionary()  # several rules read one response
+# Caches the batches of each response, because several rules read the same response.
+_ALREADY_READ: WeakKeyDictionary[SampledResponse, list[Batch]] = WeakKeyDictionary()
 
 
 def stored_batch(answered: SampledResponse, view: View) -> Batch | None:
@@ -75,7 +76,8 @@ def _read(answered: SampledResponse, topics: TopicsImage) -> list[Batch]:
     try:
         for batch in islice(_batches(answered.asked, topics), _MAX_BATCHES):
             batches.append(batch)
-    except (MalformedFrame, KafkaError):  # the copied bytes end here
+    # Only the start of the request was copied, so the remaining batches are missing.
+    except (MalformedFrame, KafkaError):
         return batches
     return batches
 

@@ -1,4 +1,7 @@
-"""Merges repeated findings into episodes, and decides when each is reported and when it ends. Does no I/O."""
+"""Merges repeated findings about one problem into an episode, and decides when it is reported and when it ends.
+
+Does no I/O.
+"""
 
 from collections import deque
 from collections.abc import Hashable, Iterator

@@ -27,7 +27,7 @@ class ErrorRow(NamedTuple):
         return name if topic_id is None else view.topic_name(name, topic_id)
 
 
-@lru_cache(maxsize=1)  # several rules read the same response
+@lru_cache(maxsize=1)  # The result is cached, because several rules read the same response.
 def error_rows(answered: SampledResponse) -> tuple[ErrorRow, ...]:
     """Returns the first entry for each error code."""
     by_code: dict[int, ErrorRow] = {}

@@ -145,7 +145,8 @@ class PositionRule(Rule):
         topic = view.broker.image.topics.get(partition.topic)
         if topic is None:
             return None
-        # A client that lists both the earliest and the latest offset, or fetches at another offset, seeks manually.
+        # The start counts as an offset reset only if the client listed one offset and fetches from it. Any other client
+        # is assumed to seek manually.
         reset = next(iter(listed)) if list(listed.values()) == [offset] else None
         if lookup is None or lookup.group is None or not self._is_current(lookup, view):
             is_heard = self.INCLUDES_UNKNOWN_GROUPS and len(view.broker.image.brokers) > 1

@@ -1,4 +1,7 @@
-"""The base of rules about rejected connections. An episode covers one client and port until the client connects."""
+"""The base class of rules about rejected connections.
+
+The rejections of one client on one port are reported as one problem, until the client connects.
+"""
 
 from typing import ClassVar, NamedTuple
 
@@ -39,7 +42,8 @@ class RefusalRule(Rule):
 
     def on_request(self, asked: SampledRequest, view: View) -> Findings:
         peer = asked.peer
-        for client in (peer.client, ""):  # a TLS hello has no client.id
+        # A rejected TLS handshake has no client.id, so it is stored under the empty id.
+        for client in (peer.client, ""):
             if before := self._refusals.get(subject := (client, peer.host, peer.local_port)):
                 self._refusals[subject] = before._replace(in_a_row=0)
         return ()

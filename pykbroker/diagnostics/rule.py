@@ -53,5 +53,5 @@ class Rule:
         return ()
 
     def sweep(self, view: View) -> Findings:
-        """Returns findings about the broker's current state. Called once a second."""
+        """Returns findings about the broker's current state. Called once a second; each such round is a "sweep"."""
         return ()

@@ -12,7 +12,7 @@ from pykbroker.diagnostics.requests import Closed, SampledRequest, SampledRespon
 from pykbroker.dispatch.session import Session
 from pykbroker.protocol.apis import ApiKey
 
-# How many requests of one API are sampled for a connection between two sweeps.
+# How many requests of each of these APIs are sampled per connection in one sweep (one run of the rules).
 _FREQUENT: dict[int, int] = {
     ApiKey.PRODUCE: 2,
     ApiKey.FETCH: 6,
@@ -22,7 +22,8 @@ _FREQUENT: dict[int, int] = {
 }
 _OTHERS = 8
 _MAX_FREQUENT = 200  # samples of the _FREQUENT APIs per sweep, for all connections together
-# A connection's first small Produce requests are sampled in addition, so that rules see a short-lived producer's keys.
+# This many of a connection's first small Produce requests are sampled beyond the limit in _FREQUENT, so that rules see
+# the keys of a short-lived producer.
 _FIRST_PRODUCES = 32
 _MAX_FIRST_PRODUCE_BYTES = 2048
 _MAX_FIRST_PRODUCES = 128  # per sweep, for all connections together

@@ -1,4 +1,4 @@
-"""The state of a broker as rules may read it, for one sweep."""
+"""The read-only state of a broker, as the rules see it during one run (a "sweep")."""
 
 from functools import cached_property
 from typing import TYPE_CHECKING

@@ -7,7 +7,8 @@ from pykbroker.record.compression import Codec
 from pykbroker.serde.record import NewRecord, name_bytes
 
 _OVERHEAD = 100  # bytes that a batch, a record or a header takes at most in addition to its data
-# Every client can read gzip. zstd finds repetitions that are too far apart for gzip, as snappy and lz4 do.
+# gzip comes first, because every client can read it. zstd is the fallback: like snappy and lz4, it finds repetitions
+# that are too far apart for gzip.
 _CODECS = ((Codec.GZIP, 9), (Codec.ZSTD, 19))  # each with a slow, high compression level
 _MAX_GAIN_OF_LEVEL = 2
 

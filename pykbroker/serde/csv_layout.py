@@ -11,7 +11,7 @@ from pykbroker.serde.options import ReadOptions
 _DELIMITERS = "\t;|,"
 _SAMPLE_ROWS = 100
 _MAX_TITLE_ROWS = 30
-_NUMERIC = re.compile(r"[-+]?\d[\d.,:/ TZ+-]*")  # also a date or a time
+_NUMERIC = re.compile(r"[-+]?\d[\d.,:/ TZ+-]*")  # Matches a number, a date or a time.
 
 
 class Layout(NamedTuple):
@@ -42,7 +42,7 @@ def guess_layout(
         return Layout(delimiter, rows[:position], table, is_regular)
 
     layouts = [] if delimiter else [layout_for(one) for one in _DELIMITERS if any(one in line for line in head)]
-    if not all(layout.table for layout in layouts):  # nothing but delimiters
+    if not all(layout.table for layout in layouts):  # The first lines contain nothing but delimiters.
         return None
     layout = _choose(layouts, suffix, key, options) or layout_for(delimiter or NO_DELIMITER)
     if not layout.table:
@@ -123,7 +123,7 @@ def _header_position(rows: list[Cells], key: str | None) -> int:
     first = next((position for position, row in enumerate(top) if not _is_title(row.cells, width)), 0)
     below = rows[first + 1 :]
     if first and not rows[first].follows_blank and sum(len(row.cells) > 1 for row in below) <= len(below) / 2:
-        return 0  # one column, in which some values contain the delimiter
+        return 0  # The file has one column, and some of its values contain the delimiter.
     # Skip the metadata at the top of an export: it is narrower than the table, and an empty row follows it.
     for position, row in enumerate(top[:-1]):
         is_wider = position > first and extent(row.cells) > max(extents[:position])

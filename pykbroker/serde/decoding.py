@@ -1,4 +1,7 @@
-"""The decoder and the encoder of keys and values, for all front ends. One value can take a second: use a thread."""
+"""Decodes and encodes keys and values, for all front ends.
+
+Call these functions in a worker thread, because one value can take a second.
+"""
 
 import json
 from collections.abc import Callable
@@ -13,7 +16,8 @@ if TYPE_CHECKING:
     from pykbroker.schemas.avro.schema import AvroSchema
     from pykbroker.schemas.protobuf.schema import ProtobufSchema
 
-MAX_TEXT_BYTES = 64_000_000  # a few bytes can stand for many fields with long names
+# Limits the JSON text of a value, because a few bytes of data can expand to many fields with long names.
+MAX_TEXT_BYTES = 64_000_000
 # The formats of data without a schema. The others are AVRO, JSON and PROTOBUF.
 NULL, PLAIN_JSON, TEXT, BINARY = "null", "json", "text", "binary"
 _NAMES = {AVRO: "Avro", JSON: "JSON with a schema", PROTOBUF: "Protobuf"}
@@ -116,7 +120,8 @@ def _by_frame(data: bytes, frame: Frame, lookup: Lookup, as_json: bool) -> Decod
         schema = lookup(frame.key)
     except (LookupError, ValueError) as error:
         if isinstance(frame.key, str) and not frame.is_in_header:
-            return None  # much binary data starts with a one
+            # An unknown GUID is not reported, because much binary data starts with the GUID marker (1) by chance.
+            return None
         name = f"the {'GUID' if isinstance(frame.key, str) else 'id'} {frame.key}"
         return Decoded(data, BINARY, frame.key, _sentence(f"The schema with {name} is not available", error))
     result = _attempt(data, schema.TYPE, lambda: schema.decode(frame.payload, as_json=as_json))
@@ -135,7 +140,7 @@ def _container(data: bytes, as_json: bool) -> Any:
 
 
 def _unframed(schema: Schema, data: bytes, as_json: bool) -> Any:
-    """Decodes plain Avro, which differs from Confluent's payload in that the schema "bytes" has a length."""
+    """Decodes plain Avro. Unlike in Confluent's payload, a value of the schema "bytes" starts with its length."""
     from pykbroker.schemas.avro import decoder
 
     return decoder.decode(cast("AvroSchema", schema).root, data, as_json=as_json)
@@ -157,7 +162,7 @@ def _plain(data: bytes, as_json: bool) -> Decoded:
         text = data.decode()
     except UnicodeDecodeError:
         return Decoded(data, BINARY)
-    if "\0" in text:  # a JSON parser would take it for UTF-16
+    if "\0" in text:  # Text with a zero byte is not parsed, because the JSON parser would take it for UTF-16.
         return Decoded(text, TEXT)
     try:
         return Decoded(json_text.loads(data) if as_json else json.loads(data), PLAIN_JSON)

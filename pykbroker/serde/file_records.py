@@ -17,7 +17,7 @@ _CSV_SUFFIXES = (".csv", ".tsv")
 _JSON_LINES_SUFFIXES = (".jsonl", ".ndjson")
 SUFFIXES = (*_CSV_SUFFIXES, ".json", *_JSON_LINES_SUFFIXES)
 
-Encode = Callable[[Any, bool], bytes]  # gets a row's value and `is_text`
+Encode = Callable[[Any, bool], bytes]  # Encodes the value of a row. Its arguments are Row.value and Row.is_text.
 
 
 def read_table(path: Path, key: str | None, options: ReadOptions, encode: Encode | None = None) -> list[NewRecord]:

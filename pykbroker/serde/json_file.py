@@ -15,7 +15,7 @@ _NOT_SPACE = re.compile(r"[^ \t\r\n]")
 
 
 class Row(NamedTuple):
-    """`raw` is the record's value. `item` is the position in a JSON list, from 1.
+    """A row of a file. `raw` has the bytes for the record's value. `item` is its position in a JSON list, from 1.
 
     `is_text` means that the fields are the cells of a CSV row, which have no types.
     """

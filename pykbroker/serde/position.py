@@ -97,7 +97,8 @@ def _moment(word: str, now: float, zone: Zone) -> datetime:
     if word and clock:
         local, has_time = _time_of_day(clock, now, zone), clock[2] is not None
     else:
-        if re.match(r"[0-9w-]+\+", word):  # fromisoformat() would read this UTC offset as the time of day
+        # A date followed directly by a UTC offset is rejected, because fromisoformat() would read it as a time of day.
+        if re.match(r"[0-9w-]+\+", word):
             raise ValueError(word)
         local, has_time = datetime.fromisoformat(word.upper().replace(" UTC", "Z")), len(word) > len("2026-03-01")
         if local.tzinfo:

@@ -64,7 +64,10 @@ def replacing(path: str | os.PathLike[str]) -> Iterator[TextIO]:
 
 
 def head_line(name: str, partitions: int, settings: dict[str, str]) -> str:
-    """Returns the first line. Its field `has_end` says that END_LINE must follow. Older files have neither."""
+    """Returns the first line. Its field `has_end` says that the file must end with END_LINE.
+
+    Older files have neither that field nor END_LINE.
+    """
     return json_line({"format": FORMAT, "topic": name, "partitions": partitions, "settings": settings, "has_end": True})
 
 
@@ -74,7 +77,7 @@ def record_line(record: NewRecord) -> str:
 
 def json_line(fields: dict[str, Any]) -> str:
     """Returns the fields as a line of JSON. Bytes become text, or {"base64": ...} if they are not UTF-8."""
-    # A raw DEL would make the file look binary.
+    # The DEL character is escaped, because it would make the file look binary.
     return _encode(fields).replace("\x7f", r"\u007f") + "\n"
 
 
@@ -117,7 +120,7 @@ def _records(lines: Iterator[tuple[int, str]], partitions: int, *, has_end: bool
     for number, line in lines:
         fields = _json(line)
         if fields == _END:
-            has_end = False  # records may have been appended by hand, so reading continues
+            has_end = False  # Reading continues after the end line, because records may have been appended by hand.
         elif fields is None and not line.endswith("\n"):
             raise _incomplete(f"the file is truncated in line {number}")
         else:
@@ -137,7 +140,7 @@ def _incomplete(sign: str) -> ValueError:
 
 
 def _json(line: str) -> Any:
-    """Returns None if the line is not JSON."""
+    """Parses a line as JSON. Returns None if it is not JSON."""
     try:
         return json.loads(line)
     except (ValueError, RecursionError):

@@ -11,8 +11,9 @@ from pykbroker.schemas.formats import schema_class
 from pykbroker.serde.framing import SchemaKey
 
 MAX_CACHED_CHARACTERS = 16_000_000
-MAX_REFERENCED_SCHEMAS = 1000  # for one schema, directly and indirectly
-_ENTRY_CHARACTERS = 1000  # added for each entry, which also limits their number
+MAX_REFERENCED_SCHEMAS = 1000  # the most schemas that one schema may reference, directly or indirectly
+# Each entry counts as this many extra characters, so that the size limit also limits the number of entries.
+_ENTRY_CHARACTERS = 1000
 NO_REGISTRY = "the registry does not have it"
 
 Version = tuple[str, int]  # subject and version
@@ -54,7 +55,7 @@ class SchemaTexts(NamedTuple):
     problem: str | None = None
 
     def cache(self) -> "SchemaCache":
-        """Returns a cache with these schemas as its source. Equal texts share one."""
+        """Returns a cache with these schemas as its source. Equal SchemaTexts objects share one cache."""
         return _cache_of(self)
 
 

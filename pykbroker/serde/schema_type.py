@@ -12,10 +12,11 @@ _JSON_KEYWORDS |= {"contains", "additionalItems", "allOf", "anyOf", "oneOf", "no
 
 
 def guess_type(text: str) -> str:
-    """Returns AVRO, JSON or PROTOBUF. A text that is valid in two, such as {"type": "string"}, counts as Avro."""
+    """Returns AVRO, JSON or PROTOBUF. A text such as {"type": "string"}, which fits Avro and JSON Schema, is AVRO."""
     try:
         schema = json.loads(text)
-    except (ValueError, RecursionError):  # the parser of the likely format reports the error
+    # The text is not JSON. The likeliest format is returned, and its parser reports any error.
+    except (ValueError, RecursionError):
         return AVRO if text.lstrip().startswith(("{", "[", '"')) else PROTOBUF
     while isinstance(schema, dict):
         kind = schema.get("type")

@@ -61,7 +61,8 @@ def text_lines(file: File, options: ReadOptions | None = None) -> Iterator[str]:
     for number, line in enumerate(_lines(file, encoding, ""), 1):
         if _is_decoded(line):
             yield line
-        elif options is None and _UNDECODED.match(line[-1]):  # the caller reports that the file was cut
+        # The file ends inside a character. The caller reports that the file is truncated.
+        elif options is None and _UNDECODED.match(line[-1]):
             yield _UNDECODED.sub("\ufffd", line)
         else:
             yield _guess_line(line, number, _guessable(number, encoding, options))
@@ -110,7 +111,8 @@ def _encoding(head: bytes, options: ReadOptions | None, *, may_be_wide: bool = T
             raise ValueError(f"it starts with the byte-order mark of {marked.upper()}, so it is not {given}: {advice}")
         return marked
     wide = _wide_encoding(head) if may_be_wide or given else None
-    if given in ("utf-16", "utf-32"):  # Python's decoders for these two need a byte-order mark
+    # The byte order is chosen here, because Python's "utf-16" and "utf-32" decoders need a byte-order mark.
+    if given in ("utf-16", "utf-32"):
         return wide if wide and wide.startswith(given) else f"{given}-le"
     if options and wide and not given:
         advice = f"If that is wrong, set {options.name('encoding')}"
@@ -125,14 +127,15 @@ def _wide_encoding(head: bytes) -> str | None:
     for name in ("utf-32-le", "utf-32-be", "utf-16-le", "utf-16-be"):
         text = _decode_head(head, name)
         is_text = not _UNDECODED.search(text) and not re.search(r"[\0-\x07]", text)
-        has_line_ends = "\n" in text or (b"\n" not in head and len(text) > 4)  # shorter data may be a binary number
+        # Without a newline, more than four characters are required, because shorter data may be a binary number.
+        has_line_ends = "\n" in text or (b"\n" not in head and len(text) > 4)
         if is_text and has_line_ends and sum(map(str.isascii, text)) > len(text) / 8:
             return name
     return None
 
 
 def _decode_head(head: bytes, encoding: str) -> str:
-    """Ignores a character that the end of `head` cuts."""
+    """Decodes the start of a file. Ignores an incomplete character at the end of `head`."""
     return codecs.getincrementaldecoder(encoding)("pykbroker.mark").decode(head)
 
 
@@ -215,7 +218,7 @@ def _without_ends(lines: Iterable[str], options: ReadOptions) -> Iterator[tuple[
 
 
 def _without_outer_fence(lines: Iterator[tuple[int, str]], options: ReadOptions) -> Iterator[tuple[int, str]]:
-    """Leaves out a fence in the first line, and the one that closes it. Other fences are text."""
+    """Leaves out a Markdown code fence (```) in the first line, and the one that closes it. Keeps all others."""
     if (first := next(lines, None)) is None:
         return
     if is_fence(first[1]):

@@ -102,7 +102,10 @@ class GroupView:
 
 
 def member_of(source: Any, topics: Iterable[str], partitions: Iterable[TopicPartition]) -> Member:
-    """Converts a coordinator's member, or one in a describe response. Reads `member_id`, `client_id`, `client_host`."""
+    """Converts a member of the coordinator, or of a describe response, to a Member.
+
+    `source` must have `member_id`, `client_id` and `client_host`.
+    """
     host = source.client_host.lstrip("/")
     return Member(source.member_id, source.client_id, host, frozenset(topics), frozenset(partitions))
 

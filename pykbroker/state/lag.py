@@ -19,7 +19,8 @@ from pykbroker.state.model import Group, Offsets, Topic
 from pykbroker.text import words
 
 MAX_MARKER_BYTES = 128  # a batch with a transaction marker has 78 bytes
-MAX_SKIPPED_BATCHES = 64  # at the end of a partition; earlier markers and aborted records count as lag
+# The most batches that are skipped at the end of a partition. Markers and aborted records before them count as lag.
+MAX_SKIPPED_BATCHES = 64
 NO_COMMIT = -1  # kafka_exporter's offset and lag for a partition without a commit
 
 

@@ -35,9 +35,10 @@ def led_logs(broker: "Services", name: str) -> Iterator[tuple[int, "UnifiedLog"]
 
 
 def offsets_of(log: "UnifiedLog", earlier: Offsets | None = None, *, read_committed: bool = False) -> Offsets:
-    """Returns the log's offsets. Reads the log's last batches, unless it has not changed since `earlier`.
+    """Returns the log's offsets. Reads the log's last batches, unless the log has not changed since `earlier`.
 
-    With `read_committed`, `records_end` is exact for such a consumer, however many batches that has to skip.
+    With `read_committed`, `records_end` is exact for a read_committed consumer: there is no limit on the number of
+    batches that are skipped.
     """
     start, end, removed = log.log_start_offset, log.high_watermark, log.removed_by_retention
     if earlier is not None and (earlier.start, earlier.end) == (start, end):
@@ -51,7 +52,10 @@ def offsets_of(log: "UnifiedLog", earlier: Offsets | None = None, *, read_commit
 
 
 def _stable_search(log: "UnifiedLog") -> EndSearch:
-    """Starts at the last stable offset. A transaction that began before it may have been aborted after it."""
+    """Returns a search that goes back from the last stable offset.
+
+    The search is given the transactions that began before that offset and were aborted after it.
+    """
     search = EndSearch(log.log_start_offset, stable := log.last_stable_offset, inf)
     if stable < log.high_watermark:
         later = log.aborted_transactions(stable, log.high_watermark)

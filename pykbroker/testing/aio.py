@@ -20,7 +20,7 @@ IS_WORKER = ContextVar("IS_WORKER", default=False)
 
 
 class AsyncFace:
-    """Base class of the awaitable counterparts. Wraps the object that has the blocking methods."""
+    """The base class of the `.aio` objects. Wraps the object that has the blocking methods."""
 
     def __init__(self, waiting: Any) -> None:
         self._waiting = waiting
@@ -39,7 +39,8 @@ def awaitable(method: Callable[Concatenate[S, P], T]) -> Callable[Concatenate[As
 async def _in_thread(work: Callable[[], T]) -> T:
     """Runs `work` in a thread. If the caller is cancelled, `work` continues until it times out or the broker closes."""
     if running_loop() == "trio":
-        unlimited = trio.CapacityLimiter(1)  # the default limiter belongs to the program under test
+        # A separate limiter leaves Trio's default limiter to the program under test.
+        unlimited = trio.CapacityLimiter(1)
         return await trio.to_thread.run_sync(work, abandon_on_cancel=True, limiter=unlimited)
     import asyncio
 
@@ -56,8 +57,8 @@ async def _in_thread(work: Callable[[], T]) -> T:
         IS_WORKER.set(True)
         deliver(outcome.capture(work))
 
-    # asyncio's executor has few threads, and the program under test may need them.
-    if patching_library():  # Trio's thread cache may mix patched threads with original locks
+    # asyncio's executor is not used, because it has few threads and the program under test may need them.
+    if patching_library():  # Trio's thread cache is unsafe after monkey patching
         start_beside_asyncio(in_greenlet)
     else:
         trio.lowlevel.start_thread_soon(work, deliver)

@@ -70,7 +70,8 @@ def _in_child() -> None:
         LOOPS.clear()
         PIPES.clear()
         if descriptors:
-            # Keeps the descriptor numbers in use, because the objects that own them may still close them.
+            # The descriptors are redirected to the null device instead of closed, because the objects that own them may
+            # still close these numbers.
             with open(os.devnull, "r+b") as nothing:
                 for descriptor in descriptors:
                     os.dup2(nothing.fileno(), descriptor, inheritable=False)

@@ -89,7 +89,9 @@ class KafkaBroker(Brokers, Looking, Filling, Schemas, Waiting, Breaking, Timing)
     def client_kwargs(self, user: str | None = None, listener: str | None = None) -> dict[str, Any]:
         """Returns keyword arguments for a kafka-python or aiokafka client. See client_config() for the parameters."""
         settings = self._call(client_settings.client_kwargs, user, listener)
-        if settings["security_protocol"] == "PLAINTEXT":  # the default; FastStream rejects the argument
+        # PLAINTEXT is the clients' default. It is left out, because FastStream rejects the argument
+        # `security_protocol`.
+        if settings["security_protocol"] == "PLAINTEXT":
             del settings["security_protocol"]
         if authority := settings.pop("ssl_cafile", None):  # aiokafka accepts only an SSLContext
             import ssl
@@ -101,7 +103,7 @@ class KafkaBroker(Brokers, Looking, Filling, Schemas, Waiting, Breaking, Timing)
 
     client_certificate = method(client_settings.client_certificate)
 
-    if not TYPE_CHECKING:  # otherwise the type checker would accept every name
+    if not TYPE_CHECKING:  # Type checkers must not see __getattr__, or they would accept every attribute name.
 
         def __getattr__(self, name: str) -> Any:
             """Returns an operation that has no typed method."""

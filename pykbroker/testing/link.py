@@ -48,7 +48,8 @@ class Face:
         __tracebackhide__ = True
         try:
             return self._running.call(operation, *arguments, **named)
-        except TimeoutError as error:  # hides the kit's own frames, which distract from the message
+        # The traceback is dropped, because the kit's own frames distract from the message.
+        except TimeoutError as error:
             raise error.with_traceback(None) from None
 
     def _wait(self, operation: Operation[P, T], /, *arguments: P.args, **named: P.kwargs) -> T:

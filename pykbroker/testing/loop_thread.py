@@ -19,7 +19,7 @@ PAUSE_WORKERS_TIMEOUT = 1.0  # the part of PAUSE_TIMEOUT spent waiting for worke
 
 
 class LoopThread:
-    """Call start() once. Other threads may then call run() until stop()."""
+    """Runs a Trio event loop in its own thread. Call start() once. Other threads may then call run() until stop()."""
 
     def __init__(self, clock: trio.abc.Clock | None = None) -> None:
         self._clock = clock
@@ -135,7 +135,7 @@ async def _wait_for_workers() -> None:
     """Waits for abandoned worker threads, so that a recovery or copy does not write into a folder being deleted."""
     workers = trio.to_thread.current_default_thread_limiter()
     if workers.borrowed_tokens:
-        workers.total_tokens = 1  # the only token is free once every worker has returned
+        workers.total_tokens = 1  # With a limit of one token, acquire() succeeds only after every worker has returned.
         with trio.move_on_after(WORKERS_TIMEOUT):
             await workers.acquire()
 

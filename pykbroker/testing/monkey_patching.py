@@ -49,7 +49,7 @@ def import_trio() -> None:
     removed = [name for name in ("epoll", "kqueue", "kevent") if not hasattr(select, name)]
     try:
         for name in removed:
-            with suppress(AttributeError):  # this system does not have it
+            with suppress(AttributeError):  # This operating system may lack the function, as Linux lacks kqueue.
                 setattr(select, name, _original("select", name))
         import_module("trio")
     finally:
@@ -76,7 +76,7 @@ def _is_patched_by_gevent(module: str) -> bool:
 
 
 def start_process(command: list[str], **options: Any) -> "subprocess.Popen[bytes]":
-    """Like subprocess.Popen, also in a greenlet."""
+    """Starts a process with subprocess.Popen, in a way that also works in a greenlet."""
     if patching_library() != "gevent" or _is_patched_by_gevent("subprocess"):
         return subprocess.Popen(command, **options)
     # The original Popen hangs in a thread where gevent's hub runs, because gevent defers os.close() there.

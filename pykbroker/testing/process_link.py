@@ -116,7 +116,8 @@ class ProcessLink:
     def _read(self) -> None:
         try:
             for line in self._lines:
-                if line.startswith(b'{"id"') and line.endswith(b"\n"):  # skips what sitecustomize.py may print
+                # Other lines are skipped, because a sitecustomize.py may print to the same pipe.
+                if line.startswith(b'{"id"') and line.endswith(b"\n"):
                     answer = json.loads(line)
                     self._give(answer["id"], answer)
         finally:

@@ -5,7 +5,8 @@ import re
 from collections.abc import Callable
 from typing import Any
 
-_MAX_INT_DIGITS = 600  # int() needs quadratic time, and a program may limit it to 640 digits
+# Longer numbers are not passed to int(), which needs quadratic time and may be limited to 640 digits.
+_MAX_INT_DIGITS = 600
 _TOKEN = re.compile(r'"[^"\\]*(?:\\.[^"\\]*)*"|[^" \t\r\n]+')
 _encode = json.JSONEncoder(ensure_ascii=False).encode
 
@@ -66,7 +67,8 @@ def dumps(value: Any, *, is_spaced: bool = False, max_bytes: int | None = None) 
             items = [part for item in value for part in (comma, item)]
             stack += reversed([b"[", *items[1:], b"]"])
         else:
-            text += _encode(value).encode(errors="backslashreplace")  # escapes half a surrogate pair
+            # backslashreplace escapes an unpaired surrogate, which UTF-8 cannot encode.
+            text += _encode(value).encode(errors="backslashreplace")
         if max_bytes is not None and len(text) > max_bytes:
             raise ValueError(f"its JSON text has more than {max_bytes:,} bytes")
     return bytes(text)

@@ -22,7 +22,8 @@ def key(data: bytes) -> str:
         data.decode()
     except UnicodeDecodeError:
         return f"0x{start.hex()}{more}"
-    return repr(start.decode(errors="ignore") + more)  # the cut may be inside a character
+    # Errors are ignored, because the truncated key may end inside a character.
+    return repr(start.decode(errors="ignore") + more)
 
 
 def client(client_id: str, host: str) -> str:

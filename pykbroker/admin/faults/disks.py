@@ -60,10 +60,12 @@ class _FullDiskFault(Fault):
     async def repair(self) -> None:
         """Restarts the brokers, because only a restart brings a failed log directory back."""
         others = [fault for fault in self.cluster.part(Faults).unlifted() if isinstance(fault, _FullDiskFault)]
-        replies = await self.cluster.brokers.call_all(needs_restart)  # a process that has ended does not reply
+        # A broker whose process has ended does not reply, so its `broken-N` counter is used instead.
+        replies = await self.cluster.brokers.call_all(needs_restart)
         broken = [number for number in self.brokers if replies.get(number, self.counters.get(f"broken-{number}"))]
         for other in others:
-            for number in set(broken) & set(other.brokers):  # the other fault restarts it when lifted
+            # This broker has another full-disk fault, which will restart it when that fault is lifted.
+            for number in set(broken) & set(other.brokers):
                 other.counters.add(f"broken-{number}")
         freed = [number for number in broken if not any(number in other.brokers for other in others)]
         for step in (self.cluster.kill, self.cluster.start):
@@ -84,7 +86,9 @@ class _Disks:
         self.slow: list[_SlowDisk] = []
         self._nodes = kit.nodes
         self._loop = trio.lowlevel.current_trio_token()
-        kit.nodes.on_metadata.append(self._apply_to)  # a broker gets its fetchers with its first replica
+        # The faults are applied again after each metadata change, because a broker creates its replica fetchers only
+        # when it gets its first replica.
+        kit.nodes.on_metadata.append(self._apply_to)
 
     def apply(self) -> None:
         for node in self._nodes.all.values():

@@ -27,7 +27,10 @@ class FaultSpec(NamedTuple):
 
 
 class Effect:
-    """A subclass defines install() and remove(), and calls fire() whenever a client is affected."""
+    """The part of a fault that acts on brokers.
+
+    A subclass defines install() and remove(), and calls fire() whenever a client is affected.
+    """
 
     KINDS: ClassVar[dict[str, type["Effect"]]] = {}
 

@@ -62,7 +62,7 @@ class LoggedExchange(Exchange):
         try:
             position = decode_request_header(self.head).body_position
             query, _ = decode_fetch_request(memoryview(self.head), self.version, position)
-        except MalformedFrame:  # the dispatcher reports it
+        except MalformedFrame:  # The dispatcher reports the malformed request.
             return []
         session = self.broker.fetch_sessions.get(query.session_id) if query.session_epoch > 0 else None
         return [] if session is None else list(session.rows.keys() - query.forgotten)

@@ -15,7 +15,8 @@ from pykbroker.protocol.messages.describe_log_dirs import DescribeLogDirsRespons
 from pykbroker.share.share_session import SessionKey, SessionRow
 
 MESSAGE = "A fault of pykbroker's test kit."
-_LOG_DIRS_ERROR_FROM = 3  # earlier responses have errors for directories only
+# Before this version, DescribeLogDirs has an error code for each directory, but none for the whole response.
+_LOG_DIRS_ERROR_FROM = 3
 _WITH_SESSION = (ApiKey.FETCH, ApiKey.SHARE_FETCH, ApiKey.SHARE_ACKNOWLEDGE)
 # These requests name topics, but their responses have no error for a topic.
 _ALL_OR_NOTHING = (
@@ -97,7 +98,8 @@ class Fail(Rule):
             request.max_wait_ms = 0  # Kafka responds immediately when a partition has an error
         if key == ApiKey.FETCH or key in _READS:
             return await serve(request)
-        # Only the broker can supply the next session epoch, or the list of brokers.
+        # These requests must reach the broker even if all their topics fail, because only the broker can supply the
+        # next session epoch or the list of brokers.
         needs_broker = key in _WITH_SESSION or key == ApiKey.METADATA
         hit, rest = exchange.rows("Request").split(
             request, lambda place: wanted.covers(place) and (place.topic is not None or not needs_broker)

@@ -39,7 +39,7 @@ async def below_min_isr(cluster: Cluster, topic: str, partition: int | None = No
 
 class _BelowMinIsr(Fault):
     def __init__(self, cluster: Cluster, name: str, partition: int | None) -> None:
-        """Raises ValueError."""
+        """Chooses the replicas that stay in sync. Raises ValueError if the fault is impossible for the topic."""
         self._controller = controller = cluster.controller_for("below_min_isr")
         topic = find_topic(controller.image, name)
         needed = rules_of(controller.image, controller.config, topic).min_isr
@@ -80,7 +80,8 @@ def _shrink_isr(
     )
     if record is None:
         return ControllerResult([], None)
-    record.leader = partition.leader  # without a new leader epoch, a fetch in flight would bring the follower back
+    # Setting the leader starts a new leader epoch. Otherwise a fetch in flight would put the follower back in the ISR.
+    record.leader = partition.leader
     return ControllerResult([record], None)
 
 

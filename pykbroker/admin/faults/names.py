@@ -32,7 +32,7 @@ def api_names(keys: tuple[int, ...]) -> str:
 
 
 def error_code(text: str) -> ErrorCode:
-    """Raises ValueError."""
+    """Returns the error code for an error's name or number. Raises ValueError."""
     code = ErrorCode(_number("Kafka error", text, {**ErrorCode.__members__, **_FORMER_ERRORS}))
     if not code:
         raise ValueError("NONE (0) means success: name an error, such as NOT_LEADER_OR_FOLLOWER")

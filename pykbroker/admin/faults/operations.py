@@ -1,4 +1,4 @@
-"""The operations that inject a rule."""
+"""The operations that inject a fault into matching requests, such as `fail`, `delay` and `hold`."""
 
 import inspect
 from typing import Any, TypeVar, Unpack, get_type_hints

@@ -28,9 +28,10 @@ class FaultState(NamedTuple):
 
 
 class Fault:
-    """The cluster's side of a fault. Call inject() next. The `arguments` of the effect must have a JSON form.
+    """The cluster's record of a fault, which takes effect when inject() is called.
 
-    Raises ValueError if the fault could never fire."""
+    The `arguments` for `effect` must have a JSON form. Raises ValueError if the fault could never fire.
+    """
 
     def __init__(
         self, cluster: Cluster, effect: type[Effect], description: str, match: Match, /, **arguments: Any
@@ -57,14 +58,16 @@ class Fault:
         return not self.is_lifted and (times is None or count("applied") < times or count("held") > count("released"))
 
     async def inject(self) -> FaultState:
-        with trio.CancelScope(shield=True):  # a fault that is listed must be in the brokers
+        # The installation must not be cancelled, or a listed fault could be missing from a broker.
+        with trio.CancelScope(shield=True):
             async with self._faults.changing:
                 if not self.is_lifted:
                     await call_each_process(self.cluster, install_effect, self.spec)
         return self.state
 
     async def lift(self) -> None:
-        with trio.CancelScope(shield=True):  # a fault that is marked as lifted must not stay in a broker
+        # The removal must not be cancelled, or a lifted fault could stay in a broker.
+        with trio.CancelScope(shield=True):
             async with self._faults.changing:
                 if self.is_lifted:
                     return
@@ -91,7 +94,8 @@ class Faults:
         self._cluster = cluster
         self._cleared = 0
         self._folder: str | None = None
-        if cluster.is_supervised:  # otherwise the effects outlive a broker
+        # A broker in its own process loses its faults when it stops, so they are injected again at each start.
+        if cluster.is_supervised:
             cluster.on_broker_start.append(self._inject_again)
 
     def get(self, id: int) -> Fault:
@@ -115,7 +119,7 @@ class Faults:
 
     async def _inject_again(self, number: int) -> None:
         async with self.changing:
-            with suppress(BrokerUnavailable):  # it has stopped again, and gets the faults at its next start
+            with suppress(BrokerUnavailable):  # If the broker has stopped again, it gets the faults at its next start.
                 for fault in self.unlifted():
                     await self._cluster.brokers.call(number, install_effect, fault.spec)
                     fault.on_broker_start()

@@ -43,7 +43,7 @@ class Requests(Part):
         self.kept: deque[LoggedExchange] = deque()
         self.unanswered: dict[Session, LoggedExchange] = {}
         self.observers: list[Callable[[LoggedExchange], None]] = []
-        self.rules: RuleChain | None = None  # set with the first rule
+        self.rules: RuleChain | None = None  # None until the first fault rule is installed
         self.dropped = 0
         self._sizes: dict[LoggedExchange, int] = {}
         self._size = 0

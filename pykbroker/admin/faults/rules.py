@@ -54,11 +54,12 @@ class Rule(Effect):
 
     def catches_waiting(self, exchange: LoggedExchange) -> bool:
         """Returns whether the rule applies to a request that was already waiting when the rule was installed."""
-        # A consumer nearly always has a fetch waiting, which would carry the next record past the fault.
+        # A consumer nearly always has a Fetch waiting. Unless the rule applies to it, that Fetch delivers the next
+        # record despite the fault.
         return exchange.key == ApiKey.FETCH
 
     def takes(self, exchange: LoggedExchange) -> bool:
-        """Counts the request, and returns whether the rule acts on it."""
+        """Returns whether the rule acts on the request, and counts the request toward `skip` and `times`."""
         if not (self.applies_to(exchange) and self._is_chosen()):
             return False
         if self.match.times is not None:

@@ -85,7 +85,7 @@ class Watcher:
             partition.waiters.add(self)
             partition.end_waiters.add(self)
             if not self._clock.advanced_seconds and partition.is_leader:
-                self._note_end(partition)  # the log may be older than the kit
+                self._note_end(partition)  # The log may hold records that were written before the kit started.
         self._changes.happened()
         return iter(())
 

@@ -1,4 +1,4 @@
-"""A cluster whose brokers run on this event loop. It serves a KafkaBroker, or the one broker of `pykbroker serve`."""
+"""A cluster whose brokers run on this event loop: those of a KafkaBroker, or the one of `pykbroker serve`."""
 
 from collections.abc import Awaitable, Callable, Sequence
 from typing import TYPE_CHECKING, Any, TypeVar

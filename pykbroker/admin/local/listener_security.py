@@ -23,14 +23,15 @@ class ListenerSecurity:
     """
 
     def __init__(self, endpoint: Endpoint, secured: Secured, chosen: Mapping[str, str]) -> None:
-        """`chosen`: the settings that the test has given."""
+        """Decides which certificate and users the listener gets. `chosen` has the settings that the test has given."""
         self.name, self.protocol = endpoint.listener, endpoint.security_protocol
         self._prefix = f"listener.name.{self.name.lower()}."
         self._chosen = chosen
         self._is_main = self.name == secured.protocol
         enabled = chosen.get(self._prefix + _MECHANISMS) if self._is_main else self.text(_MECHANISMS)
         names = [name.strip().upper() for name in enabled.split(",")] if enabled else CLASSES
-        self.mechanisms = [name for name in names if name in CLASSES]  # those that the kit's users can use
+        # These are the enabled SASL mechanisms with which the kit's users can authenticate.
+        self.mechanisms = [name for name in names if name in CLASSES]
         self._enabled = enabled
         needs_users = self.protocol in SASL_PROTOCOLS and self.mechanisms and not self._has_own(_LOGINS)
         self.secured = copy(secured)

@@ -77,7 +77,9 @@ class Node:
             try:
                 await self._nodes.nursery.start(self._run)
             except BaseException:
-                self._nodes.fence(self)  # it may have registered, which would block the next start
+                # The broker may have registered before it failed. Its session would block the next start unless it is
+                # fenced.
+                self._nodes.fence(self)
                 raise
             return True
 

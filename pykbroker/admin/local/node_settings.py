@@ -31,9 +31,9 @@ DEFAULTS = {
     "replica.lag.time.max.ms": str(2**31 - 1),
 }
 CLUSTER_DEFAULTS = {
-    # A broker that stops waits for the next heartbeat of each of the others.
+    # Frequent heartbeats speed up a shutdown, which waits for the next heartbeat of every other broker.
     "broker.heartbeat.interval.ms": "100",
-    # A follower notices a new partition or leader only at its next fetch.
+    # Fetches are kept short, because a follower notices a new partition or leader only at its next fetch.
     "replica.fetch.wait.max.ms": "50",
     "replica.fetch.backoff.ms": "10",
 }
@@ -45,7 +45,7 @@ _OF_LISTENERS = frozenset({"listeners", "advertised.listeners", _PROTOCOL_MAP, *
 
 
 class NodeSettings:
-    """All methods raise ConfigError."""
+    """Builds the settings of the kit's brokers and controller. All methods may raise ConfigError."""
 
     def __init__(self, options: Options, secured: Secured, folder: str) -> None:
         _check(options)

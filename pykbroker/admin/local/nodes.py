@@ -116,7 +116,8 @@ class Nodes:
                 raise
             self.controller = None
             self.failed("the controller", error)
-            await together(Node.kill, self.serving())  # they would wait for the controller forever
+            # The brokers are killed, because they would wait for the failed controller forever.
+            await together(Node.kill, self.serving())
 
     async def stop(self) -> None:
         """Stops all brokers gracefully."""

@@ -18,21 +18,21 @@ from pykbroker.serde.schema_cache import NO_REGISTRY
 if TYPE_CHECKING:
     from pykbroker.registry.state import Registered, State
 
-MAX_DECODED_BYTES = 1_000_000  # of the JSON text of one key or value
-MAX_DECODING_SECONDS = 1.0  # of CPU, for the records of one response
-MAX_FILTERING_SECONDS = 0.25  # of CPU, for one step; the record that exceeds it is finished
-MAX_FILTERED_RECORDS = 4000  # in one step
+MAX_DECODED_BYTES = 1_000_000  # bytes of JSON text for one key or value
+MAX_DECODING_SECONDS = 1.0  # CPU seconds for the records of one response
+MAX_FILTERING_SECONDS = 0.25  # CPU seconds for one search step; the current record is still finished
+MAX_FILTERED_RECORDS = 4000  # records per search step
 
 
 class KnownSchemas:
-    """Parsed schemas by id or GUID. `problems` says why the others are missing."""
+    """Holds parsed schemas by id or GUID. `problems` has the reason for each schema that was not found."""
 
     def __init__(self) -> None:
         self.registered: dict[SchemaKey, Registered] = {}
         self.problems: dict[SchemaKey, str] = {}
 
     def schema(self, key: SchemaKey) -> Schema:
-        """Raises SchemaError."""
+        """Returns the schema with this id or GUID. Raises SchemaError."""
         if key not in self.registered:
             raise SchemaError(self.problems.get(key, NO_REGISTRY))
         return self.registered[key].schema
@@ -46,14 +46,17 @@ class Given(NamedTuple):
 
     @classmethod
     async def of(cls, key_text: str, value_text: str) -> "Given":
-        """Raises SchemaError."""
+        """Parses the schemas for the key and the value. Raises SchemaError."""
         if not (key_text or value_text):
             return cls()
         return await in_thread(lambda: cls(*(parse_given(text) if text else None for text in (key_text, value_text))))
 
 
 async def registered_schemas(cluster: Cluster, topic: str, keys: Collection[SchemaKey]) -> KnownSchemas:
-    """Looks the keys up. It loads the registry only if there are keys and the topic `_schemas` exists."""
+    """Looks up the schemas with the ids or GUIDs in `keys`.
+
+    Loads the registry only if `keys` is not empty and the topic `_schemas` exists.
+    """
     known = KnownSchemas()
 
     def look_up(state: "State") -> None:
@@ -92,7 +95,7 @@ async def with_decoded(cluster: Cluster, topic: str, records: list[FoundRecord],
 
 
 async def filtered_step(cluster: Cluster, search: Search, where: str, given: Given) -> Step:
-    """Runs a step that returns only the records that match the field filter `where`, if that is not empty."""
+    """Runs one search step. If the field filter `where` is not empty, returns only the records that match it."""
     if not where.strip():
         return await step(cluster, search)
     field_filter = FieldFilter(where)

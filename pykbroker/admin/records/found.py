@@ -8,7 +8,7 @@ from pykbroker.record.builder import decode_header_name
 from pykbroker.record.compression import Codec
 from pykbroker.serde.record import exact_name, name_bytes
 
-# As the size limit `cut`, this value truncates nothing, and keeps header names that are not UTF-8 as bytes.
+# Pass this as the size limit `cut` to truncate nothing. Header names that are not UTF-8 then stay bytes.
 UNCUT = 2**31
 _HEADER_OVERHEAD_BYTES = 20
 

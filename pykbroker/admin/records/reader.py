@@ -51,9 +51,11 @@ class PartitionReader:
             return scanner.scan(b"".join(map(read_region, read.segments)), query)
 
         before = scanner.position
-        # Small reads skip the worker thread, which would cost more than it saves. Waits make one after every append.
+        # Small reads skip the worker thread, which would cost more than it saves. A waiting operation makes such a read
+        # after every append.
         hits = scan() if query is None and read.size <= _FIRST_PIECE_BYTES else await in_thread(scan)
-        if scanner.position == before:  # compaction has left nothing there
+        # The scanner has not moved, because compaction has removed all records of this range.
+        if scanner.position == before:
             scanner.skip(read.offset, high - 1)
         return Piece(hits, self._transactions_of(hits))
 

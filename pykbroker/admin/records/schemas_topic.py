@@ -19,12 +19,13 @@ from pykbroker.state.groups import coordinated_groups
 
 TOPIC: Final = SCHEMAS_TOPIC
 CLEANUP_POLICY: Final = "cleanup.policy"
-_REGISTRY_PROTOCOL: Final = "sr"  # of the group in which Confluent's registry and Karapace elect their writer
-_TOPIC_RESOURCE, _SET = 2, 0  # in IncrementalAlterConfigs
+# the protocol type of the group in which Confluent's registry and Karapace elect their writer
+_REGISTRY_PROTOCOL: Final = "sr"
+_TOPIC_RESOURCE, _SET = 2, 0  # a resource type and an operation of IncrementalAlterConfigs
 
 
 class Position(NamedTuple):
-    """How far a reader has read. The records are void if the topic's id or its log start offset changes."""
+    """How far a reader has read. The records read so far are invalid if the topic's id or log start offset changes."""
 
     topic_id: str = ""
     log_start: int = 0
@@ -82,7 +83,7 @@ async def read_tail(local: LocalBroker, position: Position) -> TopicView:
 
 @broker_call
 async def make_compacted(local: LocalBroker) -> None:
-    """Raises KafkaError."""
+    """Sets cleanup.policy=compact on the topic `_schemas`. Raises KafkaError."""
     config = AlterableConfig(name=CLEANUP_POLICY, config_operation=_SET, value="compact")
     resource = AlterConfigsResource(resource_type=_TOPIC_RESOURCE, resource_name=TOPIC, configs=[config])
     [result] = (await local.client.ask(IncrementalAlterConfigsRequest(resources=[resource]))).responses

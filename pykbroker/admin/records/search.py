@@ -152,7 +152,7 @@ async def search_led_partitions(local: LocalBroker, search: Search) -> BrokerRes
             if turn.is_over:
                 await turn.pass_on()
         marks = await _merge_partitions(cursors, search, turn)
-    except OSError as error:  # as when the topic is deleted meanwhile
+    except OSError as error:  # This happens, for example, if the topic is deleted during the search.
         raise LookupError(f"{search.topic} cannot be read: {error.strerror or error}") from error
     is_complete = all(cursor.is_done for cursor in cursors.values())
     return BrokerResult(str(topic.id), len(topic.partitions), bounds, marks, is_complete)
@@ -234,7 +234,9 @@ async def _merge_partitions(cursors: dict[int, _Cursor], search: Search, turn: T
         if work <= 0 and not cursor.hits:
             if marks:
                 break
-            continue  # a step must make progress, even with a record that is out of order
+            # The step has no result yet. It tries the other partitions so that it makes progress, even if their records
+            # are then out of timestamp order.
+            continue
         before = cursor.scanner.work
         mark = await cursor.advance(Query(record_filter, missing))
         work -= cursor.scanner.work - before

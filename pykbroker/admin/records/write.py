@@ -23,7 +23,7 @@ from pykbroker.serde.partitioners import CRC32, MURMUR2, choose_partition
 from pykbroker.serde.record import NewRecord, Record, name_bytes
 from pykbroker.text import words
 
-_PRODUCE_VERSION = 12  # the last that needs no topic id
+_PRODUCE_VERSION = 12  # the last version that needs no topic id
 _PRODUCE_TIMEOUT_MS = 10_000
 _MAX_ORDERED_BATCH_BYTES, _MAX_BATCH_BYTES = 16_384, 200_000
 _PARTITIONERS = {"java": MURMUR2, "librdkafka": CRC32}

@@ -14,7 +14,8 @@ from pykbroker.text import words
 
 # Time advances in steps, because one timeout can start another. The second then expires at most one step late.
 STEPS = 10
-MAX_ADVANCE_SECONDS = 100 * 365 * 24 * 3600  # in total; far beyond this, floats are too coarse for short deadlines
+# This limits the sum of all advances. At far larger times, floats are too imprecise for short deadlines.
+MAX_ADVANCE_SECONDS = 100 * 365 * 24 * 3600
 # Real seconds that a step waits for the event loop to become idle, and for worker threads to finish. Busy clients can
 # keep the loop from ever becoming idle.
 LOOP_TIMEOUT, THREAD_TIMEOUT = 0.5, 10.0

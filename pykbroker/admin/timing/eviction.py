@@ -43,7 +43,8 @@ async def evict(cluster: Cluster, group: str, client_id: str) -> FaultState:
         raise ValueError(f"group {group!r} has no member with client id {client_id!r}; it has {others}")
     match, code = Match(_JOINS, group=group, client_id=client_id), int(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
     fault = Fault(cluster, Eviction, f"evict({group!r}, {client_id!r})", match, code=code)
-    await fault.inject()  # first, or the client could rejoin in between
+    # The fault is injected before the client is removed, so that the client cannot rejoin in between.
+    await fault.inject()
     fault.counters.add("fired")
     await cluster.brokers.call_all(remove_client, group, client_id)
     return fault.state
@@ -63,7 +64,7 @@ async def remove_client(local: LocalBroker, group: str, client_id: str) -> None:
         return
     service, now = local.broker.groups, local.broker.clock.monotonic()
     service.runtime.begin(service.partition_for(group), partial(_remove, group, client_id, now))
-    service.runtime.step()  # immediately, or a heartbeat could renew the session
+    service.runtime.step()  # The expiry runs immediately, because otherwise a heartbeat could renew the session first.
     await settled()
 
 

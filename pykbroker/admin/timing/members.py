@@ -92,7 +92,8 @@ class Members(Part):
     def _timers_of_healthy(self, node: Node, timers: Timers, group: "Group") -> Iterator[tuple[str, ...]]:
         group_id = group.group_id
         for member_id, member in group.members.items():
-            # A member without a request on this broker may still be moving here from the previous coordinator.
+            # A member that has sent no request to this broker is not treated as silent, because it may still be moving
+            # here from the previous coordinator.
             activity = self._activity.get(node, {}).get((group_id, member_id))
             heartbeat = HEARTBEATS["classic" if getattr(member, "uses_classic", False) else group.group_type]
             if (activity and self._is_silent(activity)) or self._is_blocked(

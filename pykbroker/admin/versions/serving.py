@@ -17,7 +17,8 @@ from pykbroker.protocol.messages.update_features import UpdateFeaturesRequest
 from pykbroker.request import NODE, RequestContext
 from pykbroker.services import Services
 
-# Followers choose their versions by metadata.version, which releases with ZooKeeper do not have.
+# Matches the client id of a follower. Followers may use any API version, because they choose it by metadata.version,
+# which releases with ZooKeeper do not have.
 _FOLLOWER = re.compile(r"broker-\d+-fetcher-\d+")
 
 

@@ -60,7 +60,7 @@ class Fault(Face):
         return self
 
     async def __aexit__(self, *_: object) -> None:
-        self.lift()  # not awaited, so that a cancelled block lifts its fault too
+        self.lift()  # The fault is lifted without `await`, so that it is lifted even if the block was cancelled.
 
 
 class AsyncFault(AsyncFace):

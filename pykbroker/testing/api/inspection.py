@@ -23,7 +23,7 @@ from pykbroker.testing.link import Face, method
 
 
 class Looking(Face):
-    """These calls bypass faults and ACLs, and do not appear in requests()."""
+    """Methods for topics and records. They bypass faults and ACLs, and do not appear in requests()."""
 
     def create_topic(
         self,

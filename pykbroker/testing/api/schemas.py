@@ -17,7 +17,7 @@ from pykbroker.testing import registry_url
 from pykbroker.testing.aio import AsyncFace, awaitable
 from pykbroker.testing.link import Face
 
-Call = Callable[..., Any]  # Face._call
+Call = Callable[..., Any]  # the type of the method Face._call, which runs an operation
 
 
 class Schemas(Face):
@@ -50,7 +50,8 @@ class Schemas(Face):
         if isinstance(schema, PathLike) or (isinstance(schema, str) and _is_file_name(schema)):
             path = Path(schema)
             schema = decode(path.read_bytes())[0]
-            if TYPE_OF_SUFFIX.get(path.suffix) in (AVRO, PROTOBUF):  # a .json file may hold Avro too
+            # The suffix .json does not determine the type, because such a file may hold Avro too.
+            if TYPE_OF_SUFFIX.get(path.suffix) in (AVRO, PROTOBUF):
                 schema_type = schema_type or TYPE_OF_SUFFIX[path.suffix]
         text = schema if isinstance(schema, str) else json.dumps(schema)
         if isinstance(references, Mapping):
@@ -73,14 +74,14 @@ class AsyncSchemas(AsyncFace):
 
 
 def encoder_of(call: Call, subject: str, message: str | None = None) -> Callable[[Any, bool], bytes]:
-    """Returns `encode(value, is_text)` for the subject's latest schema. Both raise ValueError."""
+    """Returns `encode(value, is_text)` for the subject's latest schema. This call and `encode` raise ValueError."""
     number, texts = call(schemas.latest_schema, subject)
     schema = texts.cache().schema(number)
     return lambda value, is_text: framed(number, schema.encode(value, is_text=is_text, message=message))
 
 
 def with_schemas(call: Call, records: list[Record]) -> list[Record]:
-    """Gives the records that name a schema its text, so that `decoded` also works after clear() or close()."""
+    """Attaches to each record the schemas that it names, so that `decoded` also works after clear() or close()."""
     named = {
         index: keys
         for index, (_, _, _, key, value, headers, _) in enumerate(records)

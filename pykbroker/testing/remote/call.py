@@ -10,7 +10,7 @@ from pykbroker.admin.local.cluster import LocalCluster
 
 
 class Call:
-    """Pass `run` to ThreadLink.call. A cancelled call returns None."""
+    """Pass the method `run` to ThreadLink.call(). If the call is cancelled, it returns None."""
 
     def __init__(self, operation: Callable[..., Awaitable[Any]], arguments: Mapping[str, Any]) -> None:
         self._operation = operation

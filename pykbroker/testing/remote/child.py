@@ -73,7 +73,8 @@ class _Child:
 
 
 def _main() -> None:
-    # On Windows a pending read of descriptor 0 can block the loading of a DLL, and a print must not reach the parent.
+    # The pipes are moved away from descriptors 0 and 1. On Windows a pending read of descriptor 0 can block the loading
+    # of a DLL, and printed text must not reach the parent.
     calls, answers = os.dup(0), os.dup(1)
     with open(os.devnull, "r+b") as nothing:
         os.dup2(nothing.fileno(), 0)

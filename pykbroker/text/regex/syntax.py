@@ -275,7 +275,7 @@ class _Parser:
     def set_flags(self) -> bool:
         """Parses and applies flags. Returns True for the form (?i), and False for (?i:...)."""
         on = True
-        is_complete = True  # a minus must be followed by a flag
+        is_complete = True  # false after a minus, until a flag follows it
         while (char := self.take("missing closing )")) not in ":)":
             if char == "-" and on:
                 on = is_complete = False

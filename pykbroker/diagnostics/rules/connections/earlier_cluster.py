@@ -13,9 +13,9 @@ from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.text import words
 
 _STARTUP_SECONDS = 600.0  # seconds after broker startup during which the rule applies
-_MAX_ID_DISTANCE = (
-    10**7
-)  # a cluster's producer ids start at a random value, and a new cluster has issued fewer than this
+# A producer id further than this from the cluster's next id comes from another cluster, because each cluster starts
+# its ids at a random value.
+_MAX_ID_DISTANCE = 10**7
 _MAX_GROUPS = 500
 _MEMBER_APIS = ApiKey.JOIN_GROUP, ApiKey.HEARTBEAT, ApiKey.CONSUMER_GROUP_HEARTBEAT
 _UNKNOWN = ErrorCode.UNKNOWN_MEMBER_ID, ErrorCode.GROUP_ID_NOT_FOUND
@@ -58,9 +58,12 @@ class EarlierCluster(Rule):
 def _has_earlier_id(asked: SampledRequest, view: View) -> bool:
     if asked.key == ApiKey.API_VERSIONS:
         return asked.request is not None and asked.request.cluster_id not in (None, view.broker.cluster_id)
-    if (sender := sender_of(asked)) is None or sender.producer_id < _MAX_ID_DISTANCE:  # tools invent small producer ids
+    # Small producer ids are ignored, because some tools make them up.
+    if (sender := sender_of(asked)) is None or sender.producer_id < _MAX_ID_DISTANCE:
         return False
     image = view.broker.image
     if image.producer_ids.next_producer_id < 0:
-        return len(image.brokers) == 1  # in a cluster, another broker may see the first producer id block sooner
+        # This broker knows of no issued producer id. That is evidence only if it is the only broker, because another
+        # broker may learn of the first ids sooner.
+        return len(image.brokers) == 1
     return abs(sender.producer_id - image.producer_ids.next_producer_id) > _MAX_ID_DISTANCE

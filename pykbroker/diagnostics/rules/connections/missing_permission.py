@@ -1,4 +1,7 @@
-"""The authorizer denies a request. Only error codes count: filtering unauthorized entries from a list is normal."""
+"""The authorizer denies a request.
+
+A denial is reported only if the response has an error code, because omitting unauthorized list entries is normal.
+"""
 
 from pykbroker.diagnostics.error_rows import APIS_AFTER_AUTHENTICATION, error_rows
 from pykbroker.diagnostics.events.permissions import Denied

@@ -62,7 +62,7 @@ class UnreachableAddress(Rule):
 
     def __init__(self) -> None:
         self._visits: Recent[tuple[str, str, str], _Visits] = Recent()
-        self._arrived: Recent[tuple[str, str], None] = Recent()  # host and listener
+        self._arrived: Recent[tuple[str, str], None] = Recent()  # by client host and listener
         self._served: Recent[tuple[str, int, int], None] = Recent()  # connections that did more than bootstrap
 
     def on_request(self, asked: SampledRequest, view: View) -> Findings:
@@ -81,7 +81,8 @@ class UnreachableAddress(Rule):
         if answered.key != ApiKey.METADATA or peer.connection in self._served or not self._is_in_doubt(peer, view):
             return ()
         response = answered.response
-        if response is None or len(response.brokers) != 1:  # in a cluster, the client may continue on another broker
+        # The rule covers only single brokers, because in a cluster the client may continue on another broker.
+        if response is None or len(response.brokers) != 1:
             return ()
         host, port = response.brokers[0].host, response.brokers[0].port
         if port == peer.local_port and (host == peer.local_host or (is_loopback(host) and is_loopback(peer.host))):

@@ -17,7 +17,7 @@ _MAX_GROUPS = 50
 _MAX_NAME_LENGTH = 255
 _RANDOM = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}|[0-9a-f]{6,}|\d{4,}", re.IGNORECASE)
 _THROWAWAY = re.compile(r"(?<![a-z])(py)?test|Test|console|kcat|kafkacat|pykbroker")
-# The default client.id of a library does not show that two runs are of one program.
+# Matches the default client.ids of libraries. Such an id does not show that two runs belong to the same program.
 _DEFAULT_CLIENT = re.compile(r"|rdkafka|sarama|kgo|kafkajs|ruby-kafka|(kafka-python|aiokafka|faststream)-.*")
 
 

@@ -25,8 +25,8 @@ class ExpiredOffsets(Rule):
     def on_response(self, answered: SampledResponse, view: View) -> Findings:
         for group, partition, offset in committed_offsets(answered, view) if self._expired else ():
             expired = self._expired.get(group)
-            # The group was deleted with its offsets. It exists again only if a consumer joined, not if a tool queried
-            # it.
+            # The group was deleted when its offsets expired. Requiring that it exists again excludes tools that only
+            # query its offsets.
             if expired is None or partition not in expired.partitions or view.group(group) is None:
                 continue
             del self._expired[group]

@@ -49,7 +49,8 @@ class MissedRecords(PositionRule):
 
     def identified(self, start: Start, committed: dict[int, int], view: View) -> Findings:
         offset, own = self._refused.get((start.peer, start.partition)), committed.get(start.partition.partition)
-        # Unless the commit or an offset reset explains the old offset, the application may have seeked to it.
+        # The loss is reported only if the group's commit or an offset reset explains the old offset. Otherwise the
+        # application may have seeked there on purpose.
         if offset is not None and (start.reset is not None if own is None else own <= offset):
             yield from self._report(start, offset, view)
 

@@ -97,13 +97,13 @@ class StalledMember(Rule):
             own = held[partition] = before.get(partition) or _Progress(committed)
             unread = end - max(committed, fetched[1], found.log.log_start_offset)
             own.unfetched = own.unfetched + step if unread > 0 and fetched[0] < checked_at else 0.0
-            # the last offset may be a transaction marker
+            # One uncommitted offset is ignored, because the last offset may be a transaction marker.
             own.uncommitted = own.uncommitted + step if end > committed + 1 else 0.0
             own.overdue = own.overdue + step if end - committed > 2 * own.largest_commit else 0.0
             own.note_commit(committed)
             if own.unfetched >= own.stall_seconds:
                 sign = f"fetched nothing from it for {words.duration(own.unfetched)}"
-            # librdkafka keeps prefetching while the application hangs
+            # Commits are checked too, because librdkafka keeps prefetching while the application hangs.
             elif own.commits >= MIN_COMMITS and own.overdue >= own.stall_seconds:
                 sign = f"committed no progress for {words.duration(own.uncommitted)}"
             else:

@@ -12,7 +12,7 @@ from pykbroker.ids import TopicPartition, Uuid
 from pykbroker.text import words
 
 _QUIET = 5.0  # seconds
-# These limits bound a sweep, which reads the end offset of every partition for every waiting group.
+# These limits bound the periodic check, which reads the end offset of every partition for every waiting group.
 _MAX_WAITING_GROUPS = 20
 _MAX_PARTITIONS = 100
 
@@ -48,7 +48,7 @@ class StartsAtEnd(PositionRule):
         self._waiting[key].starts[number] = start
 
     def identified(self, start: Start, committed: dict[int, int], view: View) -> Findings:
-        if not committed:  # a group with offsets may have resumed at the end
+        if not committed:  # A group with committed offsets is skipped, because it may simply have resumed at the end.
             self.started(start, view)
         return ()
 

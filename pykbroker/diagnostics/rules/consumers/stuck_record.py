@@ -11,7 +11,8 @@ from pykbroker.ids import Uuid
 from pykbroker.text import words
 
 _MIN_DELIVERIES = 5
-_MAX_RETRY_SECONDS = 5.0  # seconds; error handlers retry in a burst and then set the record aside
+# Retries that end sooner are normal, because error handlers retry in a burst and then skip the record.
+_MAX_RETRY_SECONDS = 5.0
 _MAX_PAUSE_SECONDS = 600.0
 _Key = tuple[str, Uuid, int]
 
@@ -40,7 +41,7 @@ class StuckRecord(PositionRule):
         key = start.group, start.topic_id, number
         loop = self._loops.get(key)
         if loop is not None and offset > loop.latest and offset != start.offset:
-            loop.latest = offset  # clients read ahead, so this is no progress yet
+            loop.latest = offset  # A fetch at a later offset does not count as progress, because clients read ahead.
             return
         is_again = loop is not None and offset == loop.offset and view.now - loop.returned_at <= _MAX_PAUSE_SECONDS
         if loop is None or not is_again or committed_now(start, view) > offset:

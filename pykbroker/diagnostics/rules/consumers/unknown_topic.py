@@ -61,7 +61,7 @@ class UnknownTopic(Rule):
         if asked.key == ApiKey.FETCH and (self._wanted or self._typos.creators):
             for topic in self._typos.fetched(asked, view):
                 key = asked.peer.client, asked.peer.host, topic
-                # Another client, or an earlier run of this one, may have created the topic.
+                # An auto-created topic is tracked even if another client, or an earlier run of this client, created it.
                 is_new = key not in self._wanted and topic in self._typos.creators
                 if is_new and _is_empty(topic, view) and self._typos.near(topic, view):
                     self._wanted[key] = _Wanted(asked.peer, view.now, view.now, is_created=True)
@@ -74,7 +74,8 @@ class UnknownTopic(Rule):
             self._typos.on_event(event)
             return
         for key, wanted in list(self._wanted.items()):
-            # A topic may be created through the bootstrap connection, which the client closes before it fetches.
+            # A topic that exists but has not been fetched stays tracked, because a client may create it through the
+            # bootstrap connection and close that connection before it fetches.
             if wanted.peer == event.peer and (wanted.is_fetched or key[2] not in view.broker.image.topics):
                 del self._wanted[key]
                 yield Over(key, is_silent=True)

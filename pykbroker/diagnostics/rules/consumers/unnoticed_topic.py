@@ -27,7 +27,8 @@ class UnnoticedTopic(Rule):
     CAUSED_BY = ("dead_member",)
 
     def __init__(self) -> None:
-        self._known: Recent[tuple[str, int, str], dict[str, int]] = Recent()  # by group, generation and a member
+        # The key is the group, its generation and the id of one of its members.
+        self._known: Recent[tuple[str, int, str], dict[str, int]] = Recent()
         self._open_subjects: list[tuple[str, str]] = []
 
     def sweep(self, view: View) -> Findings:
@@ -78,7 +79,7 @@ def _known_partitions(seen: GroupView, group: "ClassicGroup") -> dict[str, int]:
         if subscription := dict(member.protocols).get("cooperative-sticky"):
             try:
                 owned = parse_subscription(subscription).owned_partitions
-            except MalformedFrame:  # the coordinator accepts any bytes
+            except MalformedFrame:  # A subscription may be malformed, because the coordinator does not validate it.
                 return {}
             partitions += [TopicPartition(row.topic, number) for row in owned for number in row.partitions]
     for topic, number in partitions:

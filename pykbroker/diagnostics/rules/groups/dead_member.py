@@ -80,7 +80,8 @@ class DeadMember(Rule):
         key = expired.group, expired.member_id
         address, heard_at = self._heard.pop(key, (None, float("-inf")))
         is_connected = address in self._connected
-        is_evicted = view.now - heard_at < expired.timeout / 2  # the test kit expired the session early
+        # A session that expires this soon after a request was ended by the test kit.
+        is_evicted = view.now - heard_at < expired.timeout / 2
         if is_evicted or not (is_connected or self._is_in_use(expired.group, view)):
             return
         remedy = f"It has ended, or could not reach its coordinator. {_CLOSE}"

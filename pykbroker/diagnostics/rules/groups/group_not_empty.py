@@ -54,7 +54,8 @@ class GroupNotEmpty(Rule):
 
     def on_response(self, answered: SampledResponse, view: View) -> Findings:
         peer = answered.asked.peer
-        # A member that has dropped out of its group may commit without a member id too.
+        # Commits on a member's connection are ignored. A member that has dropped out of its group may commit without a
+        # member id, which looks like an offset reset.
         is_member = answered.key == ApiKey.OFFSET_COMMIT and peer.connection in self._member_connections
         if answered.key in _ACTIONS and not is_member:
             for rejection in _rejections(answered, view):

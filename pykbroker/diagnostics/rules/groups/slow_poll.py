@@ -13,7 +13,9 @@ from pykbroker.text import words
 
 _JAVA_REASON = "poll timeout has expired"
 _MAX_SUBSCRIPTION_BYTES = 16 * 1024
-_HEAD_START = 0.9  # the client's timer starts with its poll, a little before the broker sees the join
+# The fraction of max.poll.interval.ms that must have passed. It is below 1, because the client starts its timer a
+# little before the broker sees the join.
+_HEAD_START = 0.9
 
 
 class _Stay(NamedTuple):

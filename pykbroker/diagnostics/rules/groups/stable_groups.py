@@ -1,4 +1,4 @@
-"""Evaluates the assignment of each stable group once per generation, and only a few groups per sweep."""
+"""Evaluates the assignment of each stable group once per generation, and only a few groups at a time."""
 
 from collections.abc import Callable, Iterator
 from typing import Generic, TypeVar
@@ -35,7 +35,8 @@ class StableGroups(Generic[T]):
                 generation = group.generation_id
             else:
                 continue
-            key = one.name, generation, next(iter(group.members))  # a recreated group reuses generation numbers
+            # The key includes a member id, because a recreated group reuses generation numbers.
+            key = one.name, generation, next(iter(group.members))
             if key in before:
                 found = self._found[key] = before[key]
                 if found is not None:

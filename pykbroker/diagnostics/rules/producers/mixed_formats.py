@@ -18,7 +18,8 @@ _MAX_LIKELY_ID = 2**24 - 1
 _REMEMBERED = 3600.0  # seconds
 _TEXT = re.compile(rb"[\t\n\r -~]{4}")
 _JSON = re.compile(rb'\s*(\{\s*["}]|\[\s*[{"\d\]])')
-_DEAD_LETTERS = re.compile(r"dlq|dlt|dead|error|fail|retry", re.IGNORECASE)  # such topics hold any format on purpose
+# Matches the names of dead-letter topics, which hold mixed formats on purpose.
+_DEAD_LETTERS = re.compile(r"dlq|dlt|dead|error|fail|retry", re.IGNORECASE)
 
 
 class MixedFormats(Rule):
@@ -55,6 +56,7 @@ def _has_schema_id(value: bytes) -> bool:
 
 
 def _plain_kind(record: RecordPrefix) -> str | None:
-    if record.has_headers:  # a header can carry the schema id, or name the format
+    # A record with headers is skipped, because a header can carry the schema id or name the format.
+    if record.has_headers:
         return None
     return "JSON" if _JSON.match(record.value_start) else "text" if _TEXT.match(record.value_start) else None

@@ -14,7 +14,8 @@ from pykbroker.text import words
 
 _CONNECTIONS = 21
 _SECONDS = 10.0
-_COUNTER = re.compile(r"(?<=producer)-\d+$")  # Java and Python clients number their default ids
+# Matches the counter that Java and Python clients append to their default client.id.
+_COUNTER = re.compile(r"(?<=producer)-\d+$")
 
 
 class _Sent(NamedTuple):
@@ -30,7 +31,7 @@ class ProducerPerRecord(Rule):
     EVENTS = (Closed,)
 
     def __init__(self) -> None:
-        # None: the connection sent more than one record
+        # The single record of each connection, or None if the connection has sent more than one.
         self._only_record: Recent[tuple[str, int, int], _Sent | None] = Recent(2000)
         self._closed: Recent[tuple[str, str, str], deque[tuple[float, _Sent]]] = Recent(200)
         self._set_up_at: Recent[str, float] = Recent()
@@ -60,7 +61,9 @@ class ProducerPerRecord(Rule):
         if closed:
             closed_at, previous = closed[-1]
             if sent.at < closed_at or sent.producer_id == previous.producer_id >= 0:
-                return  # concurrent producers, or one that has reconnected
+                # This is not a new producer after the previous one: the two overlapped, or one producer has
+                # reconnected.
+                return
         closed.append((view.now, sent))
         since = closed[0][1].at
         if (

@@ -97,7 +97,7 @@ class SplitKey(Rule):
             topic, partition = batch.partition
             if _partition_count(topic, view) > 1:
                 records = batch.first_records(_MAX_RECORDS // len(batches))
-                # librdkafka sends an empty key to a random partition.
+                # Empty keys are skipped, because librdkafka sends them to a random partition.
                 if keys := [one.key for one in records if one.key and len(one.key) <= _MAX_KEY_BYTES]:
                     self._compare(topic, partition, keys, answered.asked.peer, view)
         return ()

@@ -12,7 +12,7 @@ _REMEMBERED = 60.0
 
 
 class TooLarge(Rule):
-    """Reports a batch of small records only if they never arrive, because the Java producer splits and retries it."""
+    """Reports a batch of small records only if they never arrive, because Java's producer splits and resends it."""
 
     EVENTS = (BatchRefused,)
 

@@ -17,4 +17,5 @@ class TransactionTimeout(Rule):
             "so the broker aborted it and fenced its producer; no second producer caused that. "
             "Commit sooner, or raise the setting."
         )
-        yield Finding(name, text, "error", lasts=timeout + 60)  # long enough to cover the next timeout too
+        # The finding lasts long enough that the next timeout counts as the same problem.
+        yield Finding(name, text, "error", lasts=timeout + 60)

@@ -202,7 +202,10 @@ def _sizes_of_unchanged(directory: str, closed: ClosedLog) -> list[int] | None:
 
 
 def _row_of(log: UnifiedLog) -> ClosedLog | None:
-    """Returns the entry for a just-closed log, or None if startup must load the log normally. Raises OSError."""
+    """Returns the checkpoint entry for a log that was just closed. Raises OSError.
+
+    Returns None if the next startup must read the log's files instead.
+    """
     changed = os.stat(native(log.directory)).st_ctime_ns
     entries = sorted(os.scandir(native(log.directory)), key=lambda entry: entry.name)
     files = [entry.name for entry in entries]

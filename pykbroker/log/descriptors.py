@@ -14,8 +14,8 @@ from pykbroker import system
 
 logger = getLogger(__name__)
 SHORTAGE = frozenset((errno.EMFILE, errno.ENFILE))
-# File descriptors reserved for briefly opened files, such as indexes and checkpoints. Segments must leave this many
-# free, and connections twice as many.
+# The number of file descriptors that are reserved for briefly opened files, such as indexes and checkpoints. Segment
+# files must leave this many descriptors free. Network connections must leave twice as many.
 SPARE = 32
 
 
@@ -36,9 +36,9 @@ def raise_limit() -> None:
 
 @cache
 def first_spare(kinds: int = 1) -> int:
-    """Returns the lowest reserved descriptor number. Connections pass `kinds=2` to leave twice the reserve.
+    """Returns the lowest descriptor number that is reserved. Network connections pass `kinds=2` to double the reserve.
 
-    A descriptor's number shows how many are in use, because the OS always assigns the lowest free one.
+    A descriptor's number shows how many descriptors are in use, because the OS always assigns the lowest free number.
     """
     limit = system.open_files_limit()
     return limit - kinds * min(SPARE, limit // 8)
@@ -71,7 +71,7 @@ def make_room(below: int = 0) -> bool:
     return lowest < (below or first_spare())
 
 
-@cache  # cached, so that the warning is logged only once
+@cache  # The cache makes the function run only once, so that its warning is not repeated.
 def _tell() -> None:
     logger.warning(
         "The limit of %d open files is too low: the broker must reopen segment files repeatedly and may refuse "

@@ -12,7 +12,8 @@ from pykbroker.log.held_files import HeldForNow, briefly, report, try_again, wai
 from pykbroker.system.paths import native
 
 Buffer = bytes | bytearray | memoryview
-# Suffix of the file that holds new content while another program locks the real file. Readers prefer it.
+# If another program locks a file that must be replaced, the new content is stored under the file's name plus this
+# suffix. Readers use the .pending file if it exists.
 PENDING = ".pending"
 
 
@@ -118,7 +119,10 @@ class Files:
         os.utime(native(path), ns=(time_ns, time_ns))
 
     def read_bytes(self, path: str) -> bytes:
-        """Reads a whole file that is not being written. Faster than pathlib for the thousands read at startup."""
+        """Reads a whole file that is not being written.
+
+        This is faster than `pathlib`, which matters because startup reads thousands of files.
+        """
         fd = _open(newest(path), os.O_RDONLY)
         try:
             size = os.fstat(fd).st_size

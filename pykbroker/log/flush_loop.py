@@ -12,7 +12,7 @@ from pykbroker.log.unified_log import UnifiedLog
 async def flush_appended(log: UnifiedLog) -> None:
     """Waits until everything appended so far is on disk. Raises KafkaError KAFKA_STORAGE_ERROR.
 
-    Shielded from cancellation, because other callers share the flush and the high watermark waits for it.
+    This call cannot be cancelled, because other callers share the flush, and the high watermark advances only after it.
     """
     end = log.log_end_offset
     with trio.CancelScope(shield=True):

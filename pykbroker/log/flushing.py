@@ -27,10 +27,10 @@ class FlushJob:
         parent: str | None,
         done: Callable[[], None],
     ) -> None:
-        """`directory` is the log's directory and `parent` its parent. Each is synced unless it is None.
+        """`directory` is the log's directory, and `parent` is the directory above it. Each is synced unless it is None.
 
-        `done` is called only after the last fsync, so that a concurrent flush does not skip files that this flush has
-        not synced yet.
+        The callback `done` is called only after the last fsync, so that a concurrent flush does not skip files that
+        this flush has not synced yet.
         """
         self._files = files
         self._segments = segments

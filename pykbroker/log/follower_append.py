@@ -119,7 +119,7 @@ def _checked(log: UnifiedLog, records: Buffer, leader_epoch: int) -> list[BatchH
 
 
 def _header_at(records: Buffer, position: int, size: int) -> BatchHeader:
-    """Returns the batch header. For magic 0 and 1, builds one from the outer message, using its last offset."""
+    """Returns the batch header. For magic 0 and 1, builds a v2 header from the outer message and its last offset."""
     magic = records[position + MAGIC_OFFSET]
     if magic >= CURRENT_MAGIC:
         return parse_header(records, position)
@@ -136,7 +136,10 @@ def _is_sound(records: Buffer, position: int, header: BatchHeader) -> bool:
 
 
 def _check_marker(records: Buffer, position: int) -> None:
-    """Validates a transaction marker before the write, so the producer state can apply it. Raises KafkaError."""
+    """Validates a transaction marker before it is written. Raises KafkaError.
+
+    This ensures that the producer state can apply the marker after the write.
+    """
     record = next(iter(iterate_records(records, position)), None)
     if record is not None and control_type_of(record.key) in (ControlType.COMMIT, ControlType.ABORT):
         end_transaction_coordinator_epoch(record.value)

@@ -51,7 +51,10 @@ def _waiting(seconds: float) -> Iterator[None]:
 
 @contextmanager
 def waiting_for_held_files() -> Iterator[None]:
-    """Makes this thread wait up to LONG_WAIT_SECONDS for a locked file. Used for work that must finish."""
+    """Makes this thread wait up to LONG_WAIT_SECONDS for a locked file.
+
+    Use it for work that cannot be retried later.
+    """
     with _waiting(LONG_WAIT_SECONDS):
         yield
 
@@ -62,7 +65,7 @@ def briefly() -> AbstractContextManager[None]:
 
 
 def without_waiting() -> AbstractContextManager[None]:
-    """Disables waiting and warning for locked files in this thread. For callers that have a fallback."""
+    """Makes this thread neither wait for a locked file nor warn about it. Use it if the caller has a fallback."""
     return _waiting(0)
 
 

@@ -22,7 +22,7 @@ from pykbroker.log.log_manager import LogManager
 from pykbroker.log.unified_log import UnifiedLog
 
 logger = getLogger(__name__)
-MIN_REMOVAL_INTERVAL_MS = 1000  # a lower bound, because log.initial.task.delay.ms may be 0
+MIN_REMOVAL_INTERVAL_MS = 1000  # The interval needs a lower bound, because log.initial.task.delay.ms may be 0.
 HELD_RETRY_MS = 1000
 SPACE_CHECK_MS = 30_000
 
@@ -139,14 +139,15 @@ class Housekeeping:
         for directory in [one for one in self.logs.directories if one.is_online]:
             try:
                 total, free = await trio.to_thread.run_sync(system.disk_space, directory.path)
-            except OSError as error:  # only a failed read or write takes a directory offline
+            # The directory stays online, because only a failed read or write takes it offline.
+            except OSError as error:
                 logger.debug("The free space of %s is unknown: %s", directory.path, error)
                 continue
             growth = self._growth.setdefault(directory.path, Growth(directory.path))
             growth.check(self.logs.clock.monotonic(), total, free, self.logs.logs_in(directory))
 
     async def remove_deleted(self) -> None:
-        """Unlinks what was deleted at least file.delete.delay.ms ago."""
+        """Removes the files that were marked as deleted at least file.delete.delay.ms ago."""
         now = self.logs.clock.monotonic()
         if any(when <= now for when, _ in self.logs.doomed_directories):
             await trio.to_thread.run_sync(self.logs.remove_doomed_directories, now)

@@ -55,7 +55,7 @@ class LeaderEpochFileCache:
             self.flush()
 
     def begin(self, epoch: int, start_offset: int) -> None:
-        """Records a new epoch in memory only. assign() writes it with the epoch's first record.
+        """Records a new epoch in memory only. assign() writes it to the file when the epoch's first record is appended.
 
         This avoids a write for each of thousands of idle partitions at startup.
         """

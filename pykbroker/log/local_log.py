@@ -1,7 +1,7 @@
 """LocalLog: finds, reads, rolls, truncates and removes the segments of one partition. (LocalLog, LogSegments)
 
-It handles only offsets and files. UnifiedLog adds what leaders, producers and readers need. UnifiedLog is a subclass
-rather than a wrapper, which saves a call on every append and read.
+It handles only offsets and files. UnifiedLog adds what leaders, producers and readers need. UnifiedLog inherits from
+LocalLog instead of wrapping it, to save a function call on every append and read.
 """
 
 import math
@@ -82,9 +82,10 @@ class LocalLog:
         self._sealed_open: LogSegment | None = None
 
     def storage_error(self, error: OSError) -> KafkaError:
-        """Returns a retriable KAFKA_STORAGE_ERROR for `error`, and takes the directory offline.
+        """Returns a retriable KAFKA_STORAGE_ERROR for `error`, and takes the log directory offline.
 
-        The directory stays online if a file is only temporarily impossible to open.
+        The directory stays online if a file could not be opened only because descriptors ran out or another program
+        locks it.
         """
         if not isinstance(error, OutOfDescriptors | HeldOnOpen):
             self.on_io_error(error)
@@ -142,7 +143,7 @@ class LocalLog:
     def read_region(
         self, offset: int, max_bytes: int, upper_bound: int, min_one: bool, is_hurried: bool = False
     ) -> LogRead:
-        """Implements UnifiedLog.read. Raises OSError, NeedsDisk."""
+        """Reads file regions as described in UnifiedLog.read(). Raises OSError, NeedsDisk."""
         for index in range(self.segment_for(offset), len(self.segments)):
             segment = self.segments[index]
             found = segment.locate(offset, is_hurried)

@@ -208,7 +208,7 @@ class LogManager:
     ) -> None:
         """Deletes the future logs (copies from unfinished moves), and remembers which moves to restart.
 
-        One in the assigned directory becomes the partition's log if it has no other (recoverAbandonedFutureLogs).
+        If a partition has no other log, its future log in the assigned directory is kept (recoverAbandonedFutureLogs).
         """
         start_offsets = directory.checkpoints.read(checkpoints.LOG_START_OFFSET)
         for name in sorted(os.listdir(native(directory.path))):
@@ -350,7 +350,7 @@ class LogManager:
                 )
 
     def forget_earlier(self, partitions: Collection[TopicPartition]) -> Iterator[Callable[[], None]]:
-        """Yields jobs for a thread that do the fsyncs needed to reuse deleted logs' names, so `create` need not."""
+        """Yields thread jobs that do the fsyncs needed to reuse deleted logs' names, so `create` does not block."""
         for directory in self.directories:
             if directory.is_online and (forgetting := self._forgetting(directory, partitions)):
                 yield forgetting

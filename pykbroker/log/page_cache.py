@@ -1,8 +1,8 @@
-"""The exception for a read that would miss the page cache."""
+"""The exception for a read whose data is not in the page cache."""
 
 
 class NeedsDisk(Exception):
-    """The read would block the event loop.
+    """The read would block the event loop, because its data is not in the page cache.
 
-    The caller must run the job from the log's `look_for` in a thread, then retry with `is_hurried=False`.
+    The caller must get a job from the log's look_for(), run it in a thread, and then retry with `is_hurried=False`.
     """

@@ -79,8 +79,8 @@ def load_log(
     start = max(log_start_offset, segments[0].base_offset)
     end, is_whole = end_of(segments[-1])
     if not is_whole:
-        # The tail was damaged after a clean shutdown. Recover it, so that nothing is appended after a partial batch.
-        # Kafka appends anyway, or crashes and recovers on the next start.
+        # The end of the log is damaged although the shutdown was clean. Recover the last segment, so that nothing is
+        # appended after a partial batch. Kafka either appends anyway, or crashes and recovers on the next start.
         recovery_point = segments[-1].base_offset
         segments = recovery.repair(segments, False, recovery_point)
         end, _ = end_of(segments[-1])
@@ -172,7 +172,8 @@ def _topic_id(files: Files, directory: str, *, was_clean: bool) -> Uuid | None:
     except CorruptPartitionMetadata as error:
         if was_clean:
             raise
-        # The file is synced with the first flush. If a power failure corrupted it, no flushed data is affected.
+        # partition.metadata is synced with the log's first flush. If a power failure corrupted the file, the log had no
+        # flushed data yet.
         logger.warning("%s; taking the topic id from the metadata log", error)
         unlink_durably(files, f"{directory}/{PARTITION_METADATA}")
         return None
@@ -234,8 +235,8 @@ class Recovery:
             if not unflushed and is_sane(segment):
                 continue
             self._producers_up_to(segment, segments[:index])
-            # A segment below the log start offset is never read and may be unsynced. If recovery truncates such a
-            # segment, the later segments are kept.
+            # A segment below the log start offset is never read and may not have been synced. Damage in such a segment
+            # is therefore no reason to delete the later segments.
             is_deleted = not was_clean and next_base is not None and next_base <= self._log_start_offset
             behind = () if is_deleted else segments[index + 1 :]
             if self.recover_segment(segment, behind) and behind:
@@ -252,8 +253,8 @@ class Recovery:
     def recover_segment(self, segment: LogSegment, behind: Sequence[LogSegment] = ()) -> int:
         """Rebuilds the indexes and truncates the segment after its last valid batch. Returns the bytes removed.
 
-        `behind` holds the later segments. They are deleted before the truncation, so that an interrupted recovery finds
-        the corruption again.
+        `behind` holds the later segments. If the segment must be truncated, they are deleted first, so that the next
+        startup finds the corruption again if this recovery is interrupted.
         """
         segment.forget_indexes()
         valid = 0

@@ -33,13 +33,15 @@ from pykbroker.system import is_cached
 from pykbroker.system.paths import native
 
 logger = getLogger(__name__)
-_RANDOM = Random()  # A separate generator, because a test that embeds the broker may have seeded the global one.
+# Segments use their own random generator, because a test that embeds the broker may have seeded the global one.
+_RANDOM = Random()
 INT32_MAX = 0x7FFFFFFF
 _SUFFIXES = (".log", ".index", ".timeindex", ".txnindex")
 DELETED_SUFFIX = ".deleted"
 # Bytes read at a time when scanning a segment's batches.
 SCAN_CHUNK = 1 << 20
-# Bytes read at a time when looking up one batch. Small, because index entries are index.interval.bytes apart.
+# This many bytes are read at a time when looking up one batch. Few are needed, because the search starts at an index
+# entry, and entries are only index.interval.bytes apart.
 FIND_CHUNK = 8192
 
 LEGACY_TIMESTAMP_OFFSET = 18
@@ -114,7 +116,7 @@ class LogSegment:
         self.bytes_since_last_index_entry = 0
         # Whether should_roll() must check for full indexes, because entries were added since its last check.
         self._has_new_entry = True
-        # None for a loaded segment until largest_timestamp() reads the time index.
+        # For a segment that was loaded from disk, this is None until largest_timestamp() reads the time index.
         self.max_timestamp: int | None = None if size else -1
         self.offset_of_max_timestamp = base_offset
         self.first_timestamp: int | None = None
@@ -138,7 +140,7 @@ class LogSegment:
         self._file = None
 
     def use_file(self, file: LogFile) -> None:
-        """Makes the segment read from `file`, which may have another name, such as during a swap."""
+        """Makes the segment read from the already open `file`. The file may have a temporary name, as during a swap."""
         self._file = file
 
     def forget_indexes(self) -> None:
@@ -210,7 +212,10 @@ class LogSegment:
         return self.ahead
 
     def _is_ahead(self, data: Buffer) -> bool:
-        """Returns whether a thread has already written `data`. Discards any other pre-written data. Raises OSError."""
+        """Returns whether a thread has already written `data` past the segment's end. Raises OSError.
+
+        If the thread wrote other data, that data is discarded.
+        """
         ahead = self.ahead
         assert ahead is not None
         ahead.end()
@@ -259,7 +264,8 @@ class LogSegment:
     def _largest_of_time_index(self) -> tuple[int, int]:
         """Returns (largest timestamp, offset) from the time index, or from a full scan if the index is wrong.
 
-        Retention and searches depend on it, so the entry is checked against its batch and the segment's last batches.
+        The last index entry is checked against its batch and the segment's last batches, because retention and searches
+        by timestamp depend on the result.
         """
         timestamp, offset = self.time_index.last_entry()
         try:
@@ -457,7 +463,7 @@ class LogSegment:
                 self.offset_of_max_timestamp = batch.last_offset
 
     def truncate_bytes(self, size: int) -> None:
-        """Truncates the file to `size` bytes and syncs it, since no later flush may follow. Raises OSError."""
+        """Truncates the file to `size` bytes. Syncs it now, because it may never be flushed again. Raises OSError."""
         self.drop_ahead()
         file = self.file
         self._files.truncate(file.fileno(), size)

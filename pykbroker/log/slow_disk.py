@@ -15,10 +15,10 @@ from pykbroker.system import times_waited
 if TYPE_CHECKING:
     import trio
 
-# Smaller writes, in bytes, never use a thread, because waking a thread costs as much as copying this many bytes.
+# Writes of fewer bytes than this never use a thread, because waking a thread takes as long as copying this many bytes.
 LARGE: Final = 64 * 1024
 SLOW: Final = 0.01  # a write that blocks for more than this many seconds marks the disk as slow
-# seconds for which the disk counts as slow before the event loop writes directly again
+# After a slow write, the disk counts as slow for this many seconds. Then the event loop writes directly again.
 SLOW_PERIOD_SECONDS: Final = 30.0
 HEAD: Final = 16  # The size of the batch fields that are filled in last: base offset, length and leader epoch.
 
@@ -47,9 +47,9 @@ class SlowDiskDetector:
             self._slow_until = now + SLOW_PERIOD_SECONDS
 
     def is_still_slow(self, now: float) -> bool:
-        """Returns whether the disk still counts as slow. It is tested again after SLOW_PERIOD_SECONDS.
+        """Returns whether the disk still counts as slow, which it does for SLOW_PERIOD_SECONDS after a slow write.
 
-        Writes in threads are not timed, because their duration depends on more than the disk.
+        Writes in threads do not extend that period, because their duration depends on more than the disk.
         """
         if now > self._slow_until:
             self.is_slow = False

@@ -136,10 +136,10 @@ class UnifiedLog(LocalLog):
     ) -> LogAppendInfo:
         """Validates a produced batch, assigns its offsets in place in `records`, and appends it.
 
-        A duplicate from an idempotent producer returns the original offsets. A coordinator's batches skip validation.
-        Raises RecordValidationError or KafkaError (KAFKA_STORAGE_ERROR if the disk fails). Raises NeedsThread for a
-        client's batch with very many records, or a large one on a slow disk. The caller then retries with `checked`,
-        the result of check().
+        For a duplicate from an idempotent producer, returns the original offsets. A coordinator's batches are not
+        validated. Raises RecordValidationError or KafkaError (KAFKA_STORAGE_ERROR if the disk fails). Raises
+        NeedsThread if a client's batch has very many records, or is large while the disk is slow. The caller must then
+        run check() in a thread, and retry with the result as `checked`.
         """
         next_offset = self.log_end_offset
         if origin != CLIENT:
@@ -297,7 +297,7 @@ class UnifiedLog(LocalLog):
             self._flush_trusted()
 
     def _flush_trusted(self) -> None:
-        """Flushes for flush.messages on the event loop, after an append by a coordinator or a follower.
+        """Flushes the log on the event loop, because an append by a coordinator or a follower reached flush.messages.
 
         Those callers append synchronously, so they cannot wait for a thread as client appends do (`flush_due`).
         Internal topics do not set flush.messages by default.
@@ -513,7 +513,7 @@ class UnifiedLog(LocalLog):
         segments = self.segments_to_flush(offset)
         has_new = any(segment.base_offset >= self.recovery_point for segment in segments)
         if segments and segments[0].base_offset == self.recovery_point:
-            # Sync the previous segment too: sealing added index entries, possibly after its last flush.
+            # Sync the previous segment too, because sealing it may have added index entries after its last flush.
             segments = [*self.segments[: self.segments.index(segments[0])][-1:], *segments]
         small_files = [self.producer_state.snapshot_path(offset)]
         if not epochs.is_synced:

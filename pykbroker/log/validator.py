@@ -34,8 +34,9 @@ if TYPE_CHECKING:
 
 NO_TIMESTAMP = -1
 INT64_MAX = 0x7FFFFFFFFFFFFFFF
-# The most that is validated on the event loop, which takes about 10 ms. The three limits count ordinary records,
-# records that are unusual or need recompression, and decompressed bytes. Larger batches are validated in a thread.
+# A batch is validated on the event loop only within the next three limits, so that it takes at most about 10 ms. They
+# limit the ordinary records, the records that are unusual or need recompression, and the decompressed bytes. Larger
+# batches are validated in a thread.
 QUICK_RECORDS = 10_000
 QUICK_REBUILT = 1000
 QUICK_BYTES = 8 << 20
@@ -155,8 +156,8 @@ def check(
 def decompressed(header: BatchHeader, payload: memoryview, largest: int, limit: int) -> tuple[bytes, KafkaError | None]:
     """Returns the decompressed bytes and the decompression error, if any. Raises TooLargeDecompressed, InvalidRecord.
 
-    The error is returned instead of raised, so that an invalid record before it is reported first. Kafka does that,
-    because it parses while it decompresses.
+    The error is returned instead of raised, so that the caller can first report an invalid record in the bytes that
+    were decompressed. Kafka reports errors in that order, because it parses while it decompresses.
     """
     try:
         return bytes(decompress_records(header, payload, largest, limit)), None

@@ -18,7 +18,7 @@ class CopyOnWrite(Generic[K, V]):
         return self._current
 
     def write(self) -> dict[K, V]:
-        """Returns a dict that the caller may modify until freeze()."""
+        """Returns the contents as a dict that the caller may modify until it calls freeze()."""
         if self._own is None:
             self._own = dict(self._current)
             self._current = self._own

@@ -31,7 +31,7 @@ class ReplayError(Exception):
 
 
 class _State(NamedTuple):
-    """The state that AbortTransaction restores."""
+    """The state at the start of a metadata transaction, which an AbortTransactionRecord restores."""
 
     parts: dict[str, Mapping[Any, Any]]
     producer_ids: ProducerIdsImage
@@ -115,7 +115,11 @@ class MetadataDelta:
         )
 
     def _configs(self, resources: Mapping[tuple[int, str], Mapping[str, str]]) -> ConfigsImage:
-        """Returns the new ConfigsImage. Reuses the client metrics subscriptions if unchanged, to avoid a full scan."""
+        """Returns the new ConfigsImage.
+
+        If no client metrics subscription changed, reuses the previous image's subscriptions, to avoid scanning all
+        configs.
+        """
         if any(kind == CLIENT_METRICS_RESOURCE for kind, _ in self.changed_configs):
             return ConfigsImage(resources)
         return ConfigsImage(resources, self.base.configs.known_subscriptions)
@@ -286,7 +290,8 @@ class MetadataDelta:
 
     def _feature_level(self, record: Any) -> None:
         name, level = record.name, record.feature_level
-        if name == "kraft.version":  # stored in control records; Kafka also ignores it here
+        # kraft.version is stored in control records, so this record is ignored, as in Kafka.
+        if name == "kraft.version":
             return
         if name == METADATA_VERSION and level not in METADATA_VERSIONS:
             raise ReplayError(
@@ -302,7 +307,7 @@ class MetadataDelta:
         self.changed_parts.add("producer_ids")
 
     def _nothing(self, _record: Any) -> None:
-        """Ignores NoOpRecord and ZkMigrationStateRecord, which is obsolete since Kafka 4.0."""
+        """Ignores the record, which is a NoOpRecord or a ZkMigrationStateRecord (obsolete since Kafka 4.0)."""
 
     def _begin_transaction(self, record: Any) -> None:
         if self._before_transaction is not None:

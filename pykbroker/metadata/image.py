@@ -7,7 +7,7 @@ from pykbroker.ids import Endpoint, Uuid
 from pykbroker.metadata.topics import EMPTY_TOPICS, TopicsImage
 
 METADATA_VERSION = "metadata.version"
-# ConfigResource.Type, as ConfigRecord and the config APIs number it.
+# The numbers of Kafka's ConfigResource.Type, which ConfigRecord and the config APIs use.
 TOPIC_RESOURCE = 2
 BROKER_RESOURCE = 4
 CLIENT_METRICS_RESOURCE = 16
@@ -75,14 +75,14 @@ class ConfigsImage:
     ) -> None:
         """`known_subscriptions` holds an earlier image's client metrics subscriptions.
 
-        If None, they are found later.
+        If it is None, the subscriptions are collected from `data` when they are first needed.
         """
         self._data = data
         self.known_subscriptions = known_subscriptions
 
     @property
     def resources(self) -> Mapping[tuple[int, str], Mapping[str, str]]:
-        """(resource type, name) → overrides; resources without any are absent."""
+        """Maps (resource type, name) to the resource's config overrides. Resources without overrides are absent."""
         return self._data
 
     def overrides(self, resource_type: int, name: str) -> Mapping[str, str]:
@@ -113,10 +113,12 @@ class ConfigsImage:
     def __eq__(self, other: object) -> bool:
         return isinstance(other, ConfigsImage) and self._data == other._data
 
-    __hash__ = None  # type: ignore[assignment]  # compared by value and too large to hash
+    # Instances are compared by value, and hashing all their contents would be too slow.
+    __hash__ = None  # type: ignore[assignment]
 
     def __repr__(self) -> str:
-        return f"ConfigsImage({len(self._data)} resources)"  # values may be secrets
+        # The config values are omitted, because they may be secrets.
+        return f"ConfigsImage({len(self._data)} resources)"
 
 
 class ProducerIdsImage(NamedTuple):
@@ -144,11 +146,12 @@ class ScramCredential(NamedTuple):
     iterations: int
 
     def __repr__(self) -> str:
-        return f"<ScramCredential of {self.iterations} iterations>"  # its keys are secrets
+        # The credential's keys are omitted, because they are secrets.
+        return f"<ScramCredential of {self.iterations} iterations>"
 
 
 class DelegationTokenImage(NamedTuple):
-    """Times are milliseconds since 1970."""
+    """A delegation token. Its times are in milliseconds since 1970."""
 
     token_id: str
     owner: str

@@ -23,13 +23,13 @@ class InvalidFeature(ValueError):
 def metadata_version_of(release: str, *, unstable: bool) -> int:
     """Returns the metadata.version of a release such as 4.4-IV0 or 4.4 (MetadataVersion.fromVersionString).
 
-    A short name selects its last stable level, and a patch number is ignored. Raises InvalidFeature.
+    A name without -IV selects that release's last stable level. A patch number is ignored. Raises InvalidFeature.
     """
     wanted = ".".join(release.split(".")[:2])
     highest = highest_metadata_version(unstable=unstable)
     known = [row for level, row in METADATA_VERSIONS.items() if level <= highest]
     for row in reversed(known):
-        # As in Kafka, a short name matches only stable levels.
+        # As in Kafka, a name without -IV, such as 4.4, matches only stable levels.
         if wanted == row.version or (wanted == row.short and row.is_production):
             return row.level
     names = ", ".join(row.version for row in known)

@@ -1,4 +1,4 @@
-"""PartitionRecord and PartitionChangeRecord → PartitionImage, and back (PartitionRegistration)."""
+"""Converts PartitionRecord and PartitionChangeRecord to PartitionImage, and back (PartitionRegistration)."""
 
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
@@ -34,7 +34,7 @@ def partition_from(record: "PartitionRecord") -> PartitionImage:
 def merge(partition: PartitionImage, change: "PartitionChangeRecord") -> PartitionImage:
     """Returns the partition after `change`, with the partition epoch bumped.
 
-    The leader epoch is bumped if the change names a leader, even the same one.
+    The leader epoch is bumped if the change names a leader, even if that is the current leader.
     """
     replicas = _or(change.replicas, partition.replicas)
     leader_changes = change.leader != NO_LEADER_CHANGE

@@ -10,8 +10,8 @@ from pykbroker.metadata.delta import MetadataDelta, full_delta
 from pykbroker.metadata.image import MetadataImage
 
 logger = getLogger(__name__)
-# The steps of a subscriber's update. A step yields None, or a slow function. That function must run, usually in a
-# thread, before the next step.
+# An iterator that performs a subscriber's update one step at a time. Each step yields None, or a slow function that
+# must be run, usually in a thread, before the next step.
 Steps: TypeAlias = Iterator[Callable[[], None] | None]
 
 
@@ -29,11 +29,12 @@ class Subscriber(Protocol):
 class MetadataPublisher:
     """Holds the broker's current image and notifies the subscribers in the order in which they subscribed.
 
-    broker.py subscribes dynamic config, replicas and coordinators. `image` changes before the first subscriber is
-    notified and stays the same until the last one has finished.
+    The subscribers, which `broker.py` adds, are the dynamic config, the replicas and the coordinators. `image` changes
+    before the first subscriber is notified, and stays the same until the last one has finished.
 
-    `drive` is called when steps are queued. By default it runs them all; PublisherLoop yields to other tasks instead.
-    `applied` is the newest image that all subscribers have applied. `work` must run before the next step.
+    The callback `drive` is called when update steps are queued. By default it runs all steps immediately. PublisherLoop
+    replaces it, so that other tasks can run between steps. `applied` is the newest image that all subscribers have
+    applied. `work` is the slow function, if any, that the last step yielded. It must run before the next step.
     """
 
     __slots__ = (
@@ -94,7 +95,7 @@ class MetadataPublisher:
         return self._steps is None and not self._waiting
 
     def settle(self) -> None:
-        """Runs all queued steps and their work synchronously."""
+        """Runs all queued update steps, and the slow functions that they yield, in the calling thread."""
         while self.step():
             if self.work is not None:
                 self.work()
@@ -141,6 +142,6 @@ def _tell(subscriber: Subscriber, delta: MetadataDelta, image: MetadataImage) ->
         steps = subscriber.on_metadata_update(delta, image)
         if steps is not None:
             yield from steps
-    except Exception:  # any exception here is a bug of ours, so log it with its traceback
+    except Exception:  # Any exception here is a bug in the broker, so log it with its traceback.
         verify.report_unforeseen(logger, "%r could not apply the metadata up to offset %d", subscriber, image.offset)
     yield None

@@ -6,7 +6,7 @@ from pykbroker.clock import Clock
 from pykbroker.metadata.publisher import MetadataPublisher
 from pykbroker.system.threads import SHORT_TURNS
 
-# Seconds of work before yielding to other tasks. An update of thousands of partitions takes seconds.
+# Delivery yields to other tasks after this many seconds, because an update of thousands of partitions takes seconds.
 TIME_SLICE_SECONDS = 0.01
 
 
@@ -36,7 +36,10 @@ class PublisherLoop:
             self._tell_progress()
 
     async def _do_work(self) -> None:
-        """Runs the publisher's pending work in a thread, or just yields to other tasks if there is none."""
+        """Runs the slow function that the last step yielded in a thread.
+
+        If there is none, only lets other tasks run.
+        """
         if self._publisher.work is not None:
             with SHORT_TURNS:
                 await trio.to_thread.run_sync(self._publisher.work)
@@ -58,7 +61,10 @@ class PublisherLoop:
             await self._progress.wait()
 
     def _drive(self) -> None:
-        """Runs one time slice inline and leaves the rest to run(). Does nothing if run() already has a backlog."""
+        """Runs update steps for up to TIME_SLICE_SECONDS, and leaves the remaining steps to run().
+
+        Does nothing if run() still has earlier steps to do.
+        """
         if not self._backlog.is_set() and not self._take_piece():
             self._settled = trio.Event()
             self._backlog.set()

@@ -12,7 +12,7 @@ if TYPE_CHECKING:
     from pykbroker.protocol.persisted.metadata.register_broker_record import RegisterBrokerRecord
     from pykbroker.protocol.persisted.metadata.register_controller_record import RegisterControllerRecord
 
-# org.apache.kafka.common.security.auth.SecurityProtocol, by its id.
+# The names of org.apache.kafka.common.security.auth.SecurityProtocol, indexed by protocol id.
 SECURITY_PROTOCOLS = ("PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL")
 
 

@@ -100,7 +100,8 @@ class TopicsImage:
     def __eq__(self, other: object) -> bool:
         return isinstance(other, TopicsImage) and self._by_id == other._by_id
 
-    __hash__ = None  # type: ignore[assignment]  # compared by value and too large to hash
+    # Instances are compared by value, and hashing all their contents would be too slow.
+    __hash__ = None  # type: ignore[assignment]
 
     def __repr__(self) -> str:
         return f"TopicsImage({len(self)} topics)"

@@ -50,7 +50,8 @@ def read_tags(buf: Buffer, pos: int) -> tuple[Tags | None, int]:
     return tags or None, pos
 
 
-# Arrays of primitives. `count` is the element count from the wire; -1 (null) is rejected here.
+# The functions below handle arrays of primitives. Their `count` is the element count from the wire. They reject a count
+# of -1 (a null array).
 _int32s = tuple(Struct(f">{count}i") for count in range(17))
 
 

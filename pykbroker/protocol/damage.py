@@ -2,7 +2,8 @@
 
 from pykbroker.errors import MalformedFrame
 
-# Maximum elements of an array in a request. Kafka allows a million, which Python would need seconds and gigabytes for.
+# The maximum number of elements of an array in a request. Kafka allows a million, but decoding that many in Python
+# would take seconds and gigabytes.
 MAX_ELEMENTS = 100_000
 MAX_TAGS = 10_000  # tagged fields per struct, as in Kafka
 

@@ -79,7 +79,7 @@ def encode_fetch_response(
     session_id: int = 0,
     endpoints: Sequence[Endpoint] = (),
 ) -> tuple[list[object], int]:
-    """Returns (parts, total size) of a response body. `topics` are identified by id from v13, by name before."""
+    """Returns (parts, total size) of a response body. `topics` are identified by id from version 13, else by name."""
     flexible = version >= FLEXIBLE_FROM
     out = bytearray(_TOP.pack(0, error_code, session_id) if version >= SESSIONS_FROM else 4)
     parts: list[object] = []
@@ -170,7 +170,7 @@ def _write_endpoints(out: bytearray, endpoints: Sequence[Endpoint]) -> None:
         write_compact_string(body, host)
         body += _INT32.pack(port)
         write_compact_nullable_string(body, rack)
-        body.append(0)  # no tags
+        body.append(0)  # The endpoint has no tagged fields.
     out.append(1)
     out.append(0)
     write_uvarint(out, len(body))

@@ -9,7 +9,10 @@ PREFIX = 4
 
 
 class FrameReader:
-    """Splits a byte stream into frames, without their int32 length prefix. It never allocates ahead of the data."""
+    """Splits a byte stream into frames, without their int32 length prefix.
+
+    Memory is allocated only for bytes that have arrived, whatever length the prefix announces.
+    """
 
     def __init__(self, max_size: int = 104857600) -> None:
         """`max_size`: the longest frame accepted, in bytes, without the length prefix."""

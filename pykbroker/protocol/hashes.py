@@ -39,7 +39,7 @@ def murmur2(data: bytes) -> int:
     return _signed(value ^ value >> 15)
 
 
-@lru_cache(256)  # called for every heartbeat and offset commit
+@lru_cache(256)  # The result is cached, because every heartbeat and offset commit needs it.
 def partition_for_id(text: str, partitions: int) -> int:
     """Returns the partition of __consumer_offsets, __transaction_state or __share_group_state for an id.
 

@@ -49,7 +49,10 @@ class ClientQuotaManager:
 
 
 class ClientRequestQuotaManager(ClientQuotaManager):
-    """The request_percentage quota, where 100 means all elapsed time. Throttle times are capped at one window."""
+    """The request_percentage quota. At 100, a client's requests may take one second of processing per second.
+
+    Throttle times are capped at quota.window.size.seconds.
+    """
 
     def __init__(self, windows: Windows) -> None:
         super().__init__("request_percentage", windows)

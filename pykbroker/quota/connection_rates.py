@@ -18,9 +18,9 @@ class ConnectionRates:
         self._sweep_at = _FIRST_SWEEP
 
     def throttle_time(self, address: str, now: float) -> float:
-        """Counts a new connection and returns 0.
+        """Counts a new connection from `address`, and returns 0 if the address is within its limit.
 
-        If it exceeds the limit, returns the seconds to wait before closing it instead.
+        Otherwise the connection is not counted, and the result is the seconds to wait before closing it.
         """
         limit = self.limits.get(address, self.limits.get(None))
         if limit is None:

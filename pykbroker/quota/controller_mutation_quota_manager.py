@@ -28,9 +28,10 @@ class ControllerMutationQuotaManager:
 
 
 class ControllerMutationQuota:
-    """Counts the partition mutations of one request.
+    """Counts the partitions that one request creates or deletes.
 
-    Tokens are only taken in settle(), because the request is re-evaluated if the metadata changes meanwhile.
+    The count is charged to the client's token bucket only in settle(), because the request is evaluated again if the
+    metadata changes meanwhile.
     """
 
     __slots__ = ("_before", "_is_exceeded", "_is_strict", "_sensor", "_taken")
@@ -44,7 +45,7 @@ class ControllerMutationQuota:
         self._taken = 0
 
     def restart(self) -> None:
-        """Resets the count before the request is re-evaluated."""
+        """Resets the number of counted partitions, before the request is evaluated again."""
         self._taken = 0
         self._is_exceeded = False
 
@@ -58,7 +59,7 @@ class ControllerMutationQuota:
             self._is_exceeded = True
 
     def settle(self, now: float) -> int:
-        """Takes the counted tokens from the bucket and returns the throttle time in milliseconds."""
+        """Takes one token per counted partition from the bucket, and returns the throttle time in milliseconds."""
         sensor = self._sensor
         left = sensor.meter.take(self._taken, sensor.limit, now)
         return milliseconds(-left / sensor.limit) if self._is_exceeded and left < 0 else 0

@@ -12,7 +12,10 @@ _MAX_THROTTLE_MS: Final = 2**31 - 1
 
 
 class Windows(NamedTuple):
-    """Number of sample windows, including the current one, and their length (quota.window.num, .size.seconds)."""
+    """The number of sample windows, including the current one, and the length of each.
+
+    The values come from quota.window.num and quota.window.size.seconds.
+    """
 
     number: int = 11
     seconds: float = 1
@@ -24,9 +27,9 @@ def milliseconds(seconds: float) -> int:
 
 
 class Rate:
-    """A rate over sliding windows.
+    """Measures a rate over sliding windows.
 
-    After idling, a client may use the quota of all windows but one in a single burst.
+    An idle client may use a burst of up to the rate limit × the window length × (the number of windows - 1).
     """
 
     __slots__ = ("_samples", "_total", "_windows")
@@ -64,13 +67,16 @@ class Rate:
 
 
 class TokenBucket:
-    """A token bucket that refills at the quota's rate, up to the quota of all windows. Its balance may be negative."""
+    """A token bucket that refills at the quota's rate. Its balance may be negative.
+
+    It holds at most as many tokens as that rate adds during all sample windows together.
+    """
 
     __slots__ = ("_filled_at", "_tokens", "_windows")
 
     def __init__(self, windows: Windows) -> None:
         self._windows = windows
-        self._tokens = math.inf  # starts full for any limit
+        self._tokens = math.inf  # Infinity makes the bucket start full, whatever its limit is.
         self._filled_at = 0.0
 
     def tokens(self, limit: float, now: float) -> float:

@@ -11,7 +11,7 @@ _NOTHING: Final[Mapping[str, float]] = {}
 
 
 class Meter(Protocol):
-    """Rate or TokenBucket."""
+    """An object that measures usage: a Rate or a TokenBucket."""
 
     def is_idle(self, limit: float, now: float) -> bool: ...
 
@@ -30,7 +30,10 @@ class Sensor(Generic[M]):
 
 
 class Sensors(Generic[M]):
-    """All sensors of the quota called `name`. `make_meter` creates the meter of a new sensor."""
+    """Holds a Sensor (a limit and its usage) for each group of clients that share the quota called `name`.
+
+    `make_meter` creates the Rate or TokenBucket of a new sensor.
+    """
 
     def __init__(self, name: str, make_meter: Callable[[], M]) -> None:
         self._name = name
@@ -77,7 +80,8 @@ class Sensors(Generic[M]):
         both, by_user, by_client = (user, client_id), (user, ""), ("", client_id)
         if not self._are_limited:
             return None
-        # "" means that the entity lacks this part. None means the default user or default client id.
+        # In each (user, client id) pair, "" means that the quota entity does not specify that part. None means the
+        # default user or default client id.
         for entity, sharers in (
             ((user, client_id), both),
             ((user, None), both),

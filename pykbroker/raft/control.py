@@ -11,7 +11,7 @@ if TYPE_CHECKING:
     from pykbroker.protocol.embedded.voters import VotersRecord
     from pykbroker.protocol.message import Message
 
-# ControlRecordType.
+# The numbers of Kafka's ControlRecordType.
 LEADER_CHANGE = 2
 SNAPSHOT_HEADER = 3
 SNAPSHOT_FOOTER = 4

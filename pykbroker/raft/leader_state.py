@@ -94,7 +94,10 @@ class LeaderState:
         fetch.complete(None)
 
     def _make_room(self, now_ms: int) -> None:
-        """Evicts the least recently seen observer if the table is full. Reformatted brokers leave stale entries."""
+        """Evicts the least recently seen observer if MAX_OBSERVERS are tracked.
+
+        The limit is needed because each reformatted broker leaves a stale entry.
+        """
         if len(self._observers) >= MAX_OBSERVERS and len(self.observers(now_ms)) >= MAX_OBSERVERS:
             del self._observers[min(self._observers, key=lambda key: self._observers[key].last_fetch_ms)]
 
@@ -112,7 +115,7 @@ class LeaderState:
 
     @property
     def next_fetch(self) -> Pending[None]:
-        """Completes with the next Fetch from an observer."""
+        """Returns a Pending that completes when the next Fetch from an observer arrives."""
         return self._next_fetch
 
     # Waiting fetches

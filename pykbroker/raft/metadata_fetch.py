@@ -55,7 +55,10 @@ def fetch(state: LeaderState, leader: Leader, request: FetchRequest, version: in
 
 
 def _partition(request: FetchRequest) -> "FetchPartition | None":
-    """Returns the requested partition if it is the metadata partition alone, else None. Needs topic ids (v13+)."""
+    """Returns the metadata partition's entry in the request, or None unless that is the only requested partition.
+
+    The topic must be identified by its id, as in Fetch version 13 and later.
+    """
     if len(request.topics) != 1 or request.topics[0].topic_id != METADATA_TOPIC_ID:
         return None
     partitions = request.topics[0].partitions

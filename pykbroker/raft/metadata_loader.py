@@ -17,7 +17,8 @@ class MetadataLoader:
     def __init__(self, log: ObserverLog, publisher: MetadataPublisher) -> None:
         self._log = log
         self._publisher = publisher
-        self._delta: MetadataDelta | None = None  # not published yet: its transaction has not ended
+        # The replayed changes that are not published yet, because their metadata transaction is still open.
+        self._delta: MetadataDelta | None = None
 
     @property
     def is_current(self) -> bool:

@@ -1,4 +1,4 @@
-"""The metadata log: append atomic batches of records, load them, keep it short by snapshots (KafkaMetadataLog)."""
+"""The metadata log: appends and loads atomic batches, and deletes those that snapshots cover (KafkaMetadataLog)."""
 
 import os
 from collections.abc import Callable, Iterator, Sequence
@@ -40,9 +40,9 @@ class LoadedBatch(NamedTuple):
 
 
 class MetadataLog:
-    """__cluster_metadata-0 on the leader of a single-voter quorum.
+    """The log __cluster_metadata-0 on the leader of a single-voter quorum.
 
-    Offsets below `high_watermark` are durable. `epoch` is -1 until lead().
+    Offsets below `high_watermark` are durable. `epoch` is -1 until lead() is called.
     """
 
     def __init__(self, log: "UnifiedLog", clock: "Clock") -> None:
@@ -85,7 +85,8 @@ class MetadataLog:
         position = self.start_offset
         newest = self.latest_snapshot()
         if newest == snapshot.BOOTSTRAP_ID:
-            self._load_snapshot(newest)  # loads only the voters; the bootstrap records are appended to the log later
+            # Take only the voters from the bootstrap snapshot. Its records are appended to the log later.
+            self._load_snapshot(newest)
             newest = None
         if newest is not None:
             position = newest.end_offset
@@ -278,7 +279,7 @@ class MetadataLog:
         return os.path.join(self.directory, snapshot_id.file_name)
 
     def snapshot_written(self, snapshot_id: SnapshotId) -> None:
-        """Notes that a new snapshot is on disk, and resets the byte count for the next one."""
+        """Records that a new snapshot is on disk, and resets the count of bytes appended since the last snapshot."""
         self.bytes_since_snapshot = 0
         self._snapshots = None
 

@@ -1,7 +1,8 @@
 """Follows a remote quorum without voting: finds the leader, fetches, truncates on divergence, loads snapshots.
 
-Does no I/O except on its own log. Call `next_request(now)`, then `on_response` or `on_error`, one request at a time.
-observer_log tracks what is committed. Kafka: KafkaRaftClient as an observer; KIP-595, KIP-630, KIP-853.
+The observer does no I/O except on its own log. Call `next_request(now)`, then `on_response` or `on_error`, one request
+at a time. `observer_log.py` tracks which records are committed. Kafka: KafkaRaftClient as an observer; KIP-595,
+KIP-630, KIP-853.
 """
 
 import random
@@ -77,8 +78,11 @@ class Observer:
         config: "BrokerConfig",
         rng: random.Random | None = None,
     ) -> None:
-        """`voters`: controller.quorum.voters; `bootstrap`: controller.quorum.bootstrap.servers. Raises
-        QuorumStateError, OSError."""
+        """`voters` is the value of controller.quorum.voters, and `bootstrap` that of
+        controller.quorum.bootstrap.servers.
+
+        Raises QuorumStateError, OSError.
+        """
         state = quorum_state.read(log.directory)
         self.epoch = max(state.leader_epoch if state is not None else 0, log.last_epoch)
         self.leader_id = NOBODY
@@ -271,7 +275,11 @@ class Observer:
         return True
 
     def _address_of(self, voter_id: int, advertised: Mapping[int, Address]) -> Address | None:
-        """Returns a voter's address. Prefers the configured address, which may be the only one in its certificate."""
+        """Returns a voter's address, or None if it is unknown.
+
+        In a dynamic quorum, the advertised address is preferred. In a static quorum, the configured address is
+        preferred, because the voter's TLS certificate may name only that address.
+        """
         if self._log.quorum.kraft_version:
             return advertised.get(voter_id) or self._voters.get(voter_id)
         return self._voters.get(voter_id) or advertised.get(voter_id)

@@ -105,8 +105,8 @@ class ObserverLog(MetadataLog):
     def start_download(self, snapshot_id: SnapshotId) -> "SnapshotDownload":
         """Starts a snapshot download.
 
-        Raises MalformedFrame for an invalid id, MetadataLost if the snapshot ends below our committed offset, and
-        OSError.
+        Raises MalformedFrame for an invalid id, MetadataLost if the snapshot ends below this log's committed offset,
+        and OSError.
         """
         if min(snapshot_id) < 0:
             raise MalformedFrame(f"the leader sent the invalid snapshot id {tuple(snapshot_id)}")
@@ -148,7 +148,10 @@ class ObserverLog(MetadataLog):
             yield batch
 
     def durable_snapshot_job(self, write: "Callable[[], SnapshotId]") -> "Callable[[], SnapshotId]":
-        """Wraps `write` so that it syncs the log first. Recovery assumes that the log before a snapshot is on disk."""
+        """Returns a job that syncs the log and then calls `write` to write a snapshot.
+
+        The sync comes first, because recovery assumes that the log before a snapshot is on disk.
+        """
         sync = self.sync_job()
 
         def job() -> SnapshotId:

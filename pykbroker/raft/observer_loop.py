@@ -62,7 +62,8 @@ class ObserverLoop:
         finally:
             if self._channel is not None:
                 self._channel.close()
-        if self._failure is not None:  # raised outside the nursery to avoid an ExceptionGroup
+        # Raise the error outside the nursery, so that it is not wrapped in an ExceptionGroup.
+        if self._failure is not None:
             raise self._failure
 
     def _fail(self, error: Exception, nursery: trio.Nursery) -> None:

@@ -78,7 +78,8 @@ def _load(directory: str, files: "Files", clock: "Clock", config: "BrokerConfig"
         config=metadata_log_config(config),
         files=files,
         clock=clock,
-        # As in Kafka, always recover. The log was synced up to the newest snapshot, so start there.
+        # As in Kafka, the metadata log is recovered at every start. Recovery begins at the newest snapshot, because the
+        # log was synced up to there.
         was_clean=False,
         recovery_point=found[-1].end_offset if found else 0,
         log_start_offset=0,

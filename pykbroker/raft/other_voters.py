@@ -1,7 +1,7 @@
-"""Validates requests from nodes that wrongly assume several voters (KafkaRaftClient, KIP-595, KIP-853).
+"""Validates requests from nodes that wrongly assume this quorum has several voters.
 
 A request with an older epoch gets the current epoch back. Every other request is rejected. A higher epoch in a request
-does not raise this node's epoch, because this node is the only voter.
+does not raise this node's epoch, because this node is the only voter. (KafkaRaftClient, KIP-595, KIP-853)
 """
 
 from collections.abc import Iterable, Sequence

@@ -23,7 +23,7 @@ DELETED_SUFFIX = ".checkpoint.deleted"
 BOOTSTRAP_FILE = "bootstrap.checkpoint"
 # Records per batch (RaftSnapshotWriter).
 BATCH_RECORDS = 1024
-# Enough to read the header batch, unless there are hundreds of voters.
+# Reading this many bytes covers a snapshot's header batch, unless there are hundreds of voters.
 HEADER_BYTES = 16 * 1024
 
 
@@ -82,7 +82,10 @@ def write(
     mode: int = 0o400,
     files: Files | None = None,
 ) -> int:
-    """Writes a snapshot durably and atomically; returns its size. `timestamp`: see Snapshot. Raises OSError."""
+    """Writes a snapshot durably and atomically, and returns its size. Raises OSError.
+
+    `timestamp` is that of the last log record that the snapshot covers, in milliseconds.
+    """
     temporary = f"{path.removesuffix(SUFFIX)}{PARTIAL_SUFFIX}"
     files = files or Files()
     size = 0

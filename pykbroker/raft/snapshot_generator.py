@@ -14,7 +14,11 @@ if TYPE_CHECKING:
 
 
 class SnapshotGenerator:
-    """A snapshot is due after a configured number of log bytes, or a configured time after the first new change."""
+    """Decides when the next snapshot is due.
+
+    It is due when the log has grown by a configured number of bytes, or a configured time after the first change that
+    is not in a snapshot.
+    """
 
     def __init__(
         self, log: ObserverLog, image: Callable[[], MetadataImage], config: "BrokerConfig", clock: "Clock"

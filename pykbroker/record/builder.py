@@ -24,7 +24,10 @@ Headers: TypeAlias = Sequence[tuple[str, bytes | None]] | bytes
 
 
 class BinaryName(str):
-    """A header name that is not UTF-8. The text has U+FFFD for invalid bytes, as in Java, and `raw` has the bytes."""
+    """A record header's name that is not valid UTF-8.
+
+    As in Java, the string has U+FFFD in place of invalid bytes. `raw` holds the original bytes.
+    """
 
     raw: bytes
 
@@ -160,7 +163,7 @@ def encode_headers(
     return b"".join(parts)
 
 
-# Precomputed varints for 0 to 255, which covers most lengths and deltas.
+# The varints for numbers below this value are precomputed, which covers most lengths and deltas.
 _READY = 256
 _VARINTS = [bytes((n << 1,)) if n < 64 else bytes((n << 1 & 127 | 128, n >> 6)) for n in range(_READY)]
 _NULL = b"\1"  # the varint for length -1 (null)

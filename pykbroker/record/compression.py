@@ -43,8 +43,8 @@ _LZ4_HEADER = _LZ4_MAGIC + b"\x60\x40\x82"
 # Frame headers with block checksums enabled, for blocks of up to 64 KiB and up to 4 MiB.
 _LZ4_CHECKED_HEADER, _LZ4_LARGE_CHECKED_HEADER = _LZ4_MAGIC + b"\x70\x40\xad", _LZ4_MAGIC + b"\x70\x70\x72"
 _LZ4_LOWEST_HIGH_LEVEL = 3
-# The sizes in which Java reads gzip input and output. Using the same sizes gives the same partial output for corrupt
-# data.
+# The chunk sizes in which Java reads compressed and decompressed gzip data. With the same sizes, corrupt data gives the
+# same partial output as in Kafka.
 _GZIP_PIECE = 8192
 _GZIP_CHUNK = 16_384
 _GZIP_HEADER = 10
@@ -162,7 +162,10 @@ def _snappy(data: Buffer, level: int | None) -> bytes:
 
 
 def _unsnappy(data: Buffer, limit: int) -> bytes:
-    """Decompresses xerial's framing, or one raw block as librdkafka sends it. snappy-java accepts both too."""
+    """Decompresses snappy data in the framing of xerial's snappy-java, or one raw block as librdkafka sends it.
+
+    Kafka accepts both forms too.
+    """
     view = memoryview(data)
     if view[:8] != _XERIAL_MAGIC:
         return _snappy_block(view, limit)
@@ -172,7 +175,7 @@ def _unsnappy(data: Buffer, limit: int) -> bytes:
     pos = 16
     try:
         while pos + 4 <= len(view):  # like snappy-java, ignore a trailing partial length
-            if view[pos : pos + 4] == _XERIAL_MAGIC[:4]:  # concatenated streams
+            if view[pos : pos + 4] == _XERIAL_MAGIC[:4]:  # Another snappy stream follows, so skip its header.
                 if len(view) < pos + 16:
                     raise Undecompressable("snappy: the data ends within a header")
                 if view[pos : pos + 8] != _XERIAL_MAGIC:
@@ -244,7 +247,8 @@ def _unlz4(data: Buffer, limit: int) -> bytes:
         if len(view) < pos + 4 or size > min(block_limit, len(view) - pos - 4):
             raise Undecompressable("lz4: a block is longer than the data or the maximum block size", bytes(out))
         if size == 0:
-            if flags & _LZ4_CONTENT_CHECKSUM and len(view) < pos + 8:  # Kafka does not verify the content checksum
+            # The content checksum must be present but, as in Kafka, is not verified.
+            if flags & _LZ4_CONTENT_CHECKSUM and len(view) < pos + 8:
                 raise Undecompressable("lz4: the data ends too early", bytes(out))
             return bytes(out)
         piece = block = view[pos + 4 : pos + 4 + size]
@@ -252,10 +256,10 @@ def _unlz4(data: Buffer, limit: int) -> bytes:
         if checksum_size and not _has_lz4_checksum(block, view[pos - 4 : pos]):
             raise Undecompressable("lz4: a block's checksum is wrong or missing", bytes(out))
         if word == size:
-            # cramjam takes the output limit from a size prefix before the block. One byte expands to at most 255 bytes,
-            # so a small block gets a small limit. If decompression fails, cramjam retries with the prefix as part of
-            # the block. The limit is a multiple of 256, because that prefix is invalid as block data, so the retry
-            # fails too.
+            # cramjam reads its output limit from a size prefix, so `bound` is put before the block. A small block gets
+            # a small limit, because one byte expands to at most 255 bytes. If decompression fails, cramjam retries and
+            # treats the prefix as block data. That retry must fail too, so `bound` is a multiple of 256, which is
+            # invalid as the start of a block.
             bound = min(block_limit, 256 * size)
             try:
                 piece = memoryview(lz4.decompress_block(bound.to_bytes(4, "little") + block))

@@ -96,7 +96,10 @@ def iterate_messages(
 
 
 def repair_lz4_header(frame: bytes) -> bytes:
-    """Fixes the LZ4 header checksum, which magic 0 wrongly computed over the magic number too (KAFKA-3160)."""
+    """Fixes the header checksum of an LZ4 frame in a magic 0 message (KAFKA-3160).
+
+    Old Kafka versions wrongly included the LZ4 frame's magic number in that checksum.
+    """
     if len(frame) < 7 or frame[4] & 0x08:
         return frame
     checksum = lz4_header_checksum(frame[4:6])

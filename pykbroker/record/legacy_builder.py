@@ -49,5 +49,8 @@ def compressed_set(magic: int, attributes: int, records: Sequence[Record], appen
 
 
 def _with_old_checksum(frame: bytes) -> bytes:
-    """Sets the incorrect LZ4 header checksum of magic 0, which also covers the frame's magic number (KAFKA-3160)."""
+    """Gives an LZ4 frame the incorrect header checksum that magic 0 messages require (KAFKA-3160).
+
+    That checksum also covers the LZ4 frame's magic number.
+    """
     return frame[:6] + bytes([lz4_header_checksum(frame[:6])]) + frame[7:]

@@ -140,8 +140,8 @@ def iterate_prefixes(header: BatchHeader, data: bytes, value_bytes: int) -> Iter
         try:
             length, pos = read_varint(data, end)
             end = pos + length
-            _, pos = read_varlong(data, pos + 1)  # the timestamp, after the attributes
-            _, pos = read_varint(data, pos)  # the offset
+            _, pos = read_varlong(data, pos + 1)  # Skip the attributes byte and the timestamp delta.
+            _, pos = read_varint(data, pos)  # Skip the offset delta.
             key, pos = _read_bytes(data, pos, min(end, len(data)))
             size, pos = read_varint(data, pos)
         except (InvalidRecord, MalformedFrame, IndexError):

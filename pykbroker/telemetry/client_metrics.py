@@ -11,7 +11,8 @@ from pykbroker.telemetry.otlp import Attributes, Metric
 MAX_CLIENTS: Final = 16_384
 MAX_ROWS: Final = 20_000  # metric values stored across all clients
 MAX_SHOWN: Final = 500  # metrics in one log line
-_METRICS_PER_STEP: Final = 1000  # metrics stored per step, which takes a few milliseconds
+# A large push is stored in steps of this many metrics. Each step takes a few milliseconds.
+_METRICS_PER_STEP: Final = 1000
 
 LOG = logging.getLogger(__name__)
 
@@ -19,7 +20,10 @@ _Rows = dict[tuple[str, Attributes], Metric]
 
 
 class ClientMetrics:
-    """Metric values by client instance id. At the limits, the least recently pushed are evicted first."""
+    """Stores metric values by client instance id.
+
+    When it is full, it evicts the values that were pushed longest ago.
+    """
 
     def __init__(self, max_clients: int = MAX_CLIENTS, max_rows: int = MAX_ROWS) -> None:
         self._max_clients = max_clients
@@ -29,13 +33,20 @@ class ClientMetrics:
         self._size = 0
 
     def take(self, client: str, instance_id: Uuid, metrics: list[Metric], now_ms: int) -> None:
-        """Stores a client's push, adding delta sums to their totals. `client` describes the client in log lines."""
+        """Stores the metrics that a client pushed. `client` describes the client in log lines.
+
+        A value that is an increase since the last push (`is_delta`) is added to the stored total.
+        """
         for _ in self.take_in_steps(client, instance_id, metrics, now_ms):
             pass
 
     def take_in_steps(self, client: str, instance_id: Uuid, metrics: list[Metric], now_ms: int) -> Iterator[None]:
-        """Like take(), but yields between slices of a large push. The values become visible in the last step."""
-        # Keep only the sums. A gauge that is not pushed again is gone, such as the lag of a revoked partition.
+        """Stores a client's metrics as take() does, but pauses between slices of a large push.
+
+        The values become visible in the last step.
+        """
+        # Of the earlier values, keep only the sums. A gauge that the client no longer pushes, such as the lag of a
+        # revoked partition, must disappear.
         rows = {series: row for series, row in self._clients.get(instance_id, {}).items() if row.is_sum}
         latest: list[Metric] = []
         for start in range(0, len(metrics), _METRICS_PER_STEP):

@@ -74,7 +74,7 @@ class _SubscriptionConfig(NamedTuple):
 
 
 class _Instance:
-    """The state of a client instance. It is recreated if its `version` of the subscription configs is outdated."""
+    """The state of a client instance. It is recreated when the subscription configs change, which `version` detects."""
 
     __slots__ = (
         "asked_at",
@@ -202,7 +202,8 @@ class ClientMetricsManager:
                 self._forget(next(iter(self._instances)))
             instance = _Instance(client, self._subscription(client, instance_id), self._version)
             self._by_connection.setdefault(client.connection, set()).add(instance_id)
-        elif instance.version != self._version:  # the configs changed, so reset the client's rate limit too
+        # The subscription configs changed. A new instance also lets the client push without waiting for the interval.
+        elif instance.version != self._version:
             instance = _Instance(instance.client, self._subscription(instance.client, instance_id), self._version)
         self._instances[instance_id] = instance
         instance.used_at = now_ms
@@ -275,9 +276,9 @@ def _read(overrides: Mapping[str, str]) -> _SubscriptionConfig:
 
 
 def _matcher(expression: str) -> Callable[[str], object]:
-    """Returns a full-match function.
+    """Returns a function that tests whether a whole string matches the regular expression. Raises re.error.
 
-    It runs in linear time, except with lookaround or backreferences. Raises re.error.
+    Matching takes linear time, unless the expression has lookaround or backreferences.
     """
     try:
         return compile_pattern(expression)

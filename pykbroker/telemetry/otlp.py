@@ -13,7 +13,8 @@ from pykbroker.errors import MalformedFrame
 from pykbroker.protocol.primitives import read_uvarint, read_uvarlong
 
 MAX_ROWS: Final = 16_384
-# Attributes are copied into every metric. These limits keep a small payload from expanding to gigabytes.
+# These limits on the number and length of attributes keep a small payload from expanding to gigabytes, because shared
+# attributes are copied into every metric.
 MAX_ATTRIBUTES: Final = 16
 MAX_TEXT: Final = 256
 

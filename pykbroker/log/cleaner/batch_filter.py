@@ -63,8 +63,8 @@ def filter_batch(
     """Returns the batch `data` with only the records that `select` picks.
 
     `payload` is the result of `records_of`, if the caller has it. If the batch retains a tombstone or the marker of an
-    empty transaction, its delete horizon is set to `new_horizon_ms`, unless it already has one. Raises InvalidRecord,
-    Undecompressable, TooLargeDecompressed.
+    empty transaction, its delete horizon (the time after which these may be removed) is set to `new_horizon_ms`, unless
+    it already has one. Raises InvalidRecord, Undecompressable, TooLargeDecompressed.
     """
     if retention == Retention.DELETE:
         return Filtered(None, header, 0, 0)

@@ -66,7 +66,10 @@ class LastRecord(NamedTuple):
 
 
 class Round(NamedTuple):
-    """The inputs of one cleaning. The offset map covers `first_dirty` up to `first_uncleanable`."""
+    """The inputs of one cleaning.
+
+    The offset map is built from the offsets from `first_dirty` up to `first_uncleanable`.
+    """
 
     directory: str
     config: LogConfig
@@ -93,7 +96,10 @@ class CleanerStats:
 
 
 class Cleaner:
-    """Compacts one log. Calls `pace(bytes)` after each chunk, which may sleep to throttle or raise CleaningAborted."""
+    """Compacts one log.
+
+    Calls `pace` with the size of each chunk. `pace` may sleep to throttle the cleaning, or raise CleaningAborted.
+    """
 
     def __init__(
         self,
@@ -176,9 +182,9 @@ class Cleaner:
         return self._map_keys([key for key, _ in keyed], [offset for _, offset in keyed])
 
     def _map_keys(self, keys: Sequence[bytes], offsets: Sequence[int]) -> bool:
-        """Adds the keys to the offset map and returns whether all fit.
+        """Adds the keys to the offset map and returns whether all of them fit.
 
-        If the map may fill up, adds them one by one, so that its `latest_offset` stays exact.
+        If the map may fill up, the keys are added one by one, so that `latest_offset` is that of the last key that fit.
         """
         offset_map = self._map
         return offset_map.put_all(keys, offsets) or all(map(offset_map.put, keys, offsets))
@@ -188,9 +194,10 @@ class Cleaner:
     def clean_group(
         self, round_: Round, group: Sequence[SourceSegment], transactions: CleanedTransactions
     ) -> list[CleanedSegment]:
-        """Writes the group's retained records to a new, synced segment, or several if recompression overflows one.
+        """Writes the retained records of a group of segments to one new segment, and syncs it.
 
-        Raises CleaningAborted, KafkaError for damaged batches, or OSError, after deleting its output.
+        Writes several segments if the recompressed records do not fit into one. On failure, deletes the new files and
+        raises CleaningAborted, KafkaError for damaged batches, or OSError.
         """
         output = _Output(self._files, round_, group[0].base_offset, transactions, self._largest_segment)
         try:
@@ -365,7 +372,10 @@ def control_key(data: bytes, header: BatchHeader) -> bytes | None:
 
 
 def _latest_spans(payload: bytes, count: int, latest: bytes) -> list[Span]:
-    """Returns the spans of the records for which `latest[offset delta]` is 1. Raises InvalidRecord."""
+    """Returns the `Span` of each record that is the latest of its key. Raises InvalidRecord.
+
+    `latest` has one byte per offset delta, which is 1 for such a record.
+    """
     if len(latest) == count:
         spans = record_spans(payload, count, latest)
         if [span[OFFSET_DELTA] for span in spans] == list(compress(range(count), latest)):

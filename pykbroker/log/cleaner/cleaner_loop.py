@@ -50,7 +50,7 @@ class CleanerLoop:
             while True:
                 config = self._config()
                 self._changed = trio.Event()
-                if self._has_news():  # This is rare, and means that a log was deleted or truncated.
+                if self._has_news():  # The checkpoint is rarely stale here: only after a log was deleted or truncated.
                     await write_checkpoint(self.logs, checkpoints.CLEANER_OFFSET)
                 while self._running < config.log_cleaner_threads and (found := self.next_log()) is not None:
                     nursery.start_soon(self.clean, found)
@@ -59,7 +59,7 @@ class CleanerLoop:
                 self._apply_retention()
 
     def _apply_retention(self) -> None:
-        """Applies retention to compacted logs on each pass, so `compact,delete` takes effect soon after startup."""
+        """Applies retention to compacted logs, so that the `compact,delete` policy takes effect soon after startup."""
         now_ms = self.logs.clock.wall_ms()
         for log in self.logs.all():
             policy = log.config.cleanup_policy

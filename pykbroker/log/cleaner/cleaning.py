@@ -1,7 +1,7 @@
-"""One cleaning of one log, from the offset map to the last swap, as a generator that yields its slow jobs.
+"""Runs one cleaning of one log, from building the offset map to swapping in the last cleaned segment.
 
-Each job runs in a thread on immutable inputs. The steps between jobs run without interruption, and abort the cleaning
-if the log was truncated or deleted meanwhile.
+The cleaning is a generator that yields its slow jobs. Each job runs in a thread on immutable inputs. The steps between
+jobs run without interruption, and abort the cleaning if the log was truncated or deleted meanwhile.
 """
 
 import os
@@ -107,7 +107,8 @@ class Cleaning:
     def _map_job(self, round_: Round, aborted: Sequence[AbortedTransaction]) -> Callable[[], int]:
         """Returns a job that builds the offset map. The job returns the first offset that the map does not cover."""
         start = round_.first_dirty
-        # Skip transactions that ended before `start`: their markers are not read, so they would seem open.
+        # Skip transactions that ended before `start`. The job does not read their markers, so it would treat them as
+        # still open.
         relevant = [transaction for transaction in aborted if transaction.last_offset >= start]
         dirty = segments_between(self._log, start, round_.first_uncleanable)
         sources = self._sources(dirty)

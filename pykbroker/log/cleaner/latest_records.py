@@ -10,7 +10,10 @@ WINDOW = 4 * 1024 * 1024
 
 
 class LatestRecords:
-    """One flag byte per offset (1: latest record of its key), for a window that slides along the log."""
+    """Keeps one byte per offset, which is 1 if the offset holds the latest record of its key.
+
+    The bytes cover only a window of offsets, which moves along the log.
+    """
 
     def __init__(self, offset_map: OffsetMap, first_offset: int, window: int = WINDOW) -> None:
         """The map must cover all offsets from `first_offset` to its `latest_offset` before among() is called."""

@@ -127,7 +127,8 @@ def _first_timestamp(segment: LogSegment) -> int:
     is_known = segment.first_timestamp is not None
     timestamp = segment.first_batch_timestamp()
     if not is_known:
-        segment.release()  # do not keep a file descriptor open for every log that is checked
+        # Close the segment's files, so that the checked logs do not each keep a file descriptor open.
+        segment.release()
     return timestamp
 
 

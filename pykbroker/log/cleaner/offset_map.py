@@ -20,10 +20,10 @@ _FREE = bytes(ENTRY_SIZE)
 
 
 class OffsetMap:
-    """A dict in front of an open-addressing table in one bytearray. `latest_offset` is the last offset covered.
+    """Maps keys to offsets. New keys go into a dict, which is moved into a compact hash table when it is full.
 
-    `capacity` is the maximum number of keys. `slots` may be larger, to keep probing short. `dict_bytes` limits the
-    dict's memory.
+    `latest_offset` is the last offset that the map covers. `capacity` is the maximum number of keys. `slots` is the
+    size of the table. It may exceed `capacity`, so that lookups probe few slots. `dict_bytes` limits the dict's memory.
     """
 
     def __init__(self, slots: int, capacity: int, dict_bytes: int) -> None:
@@ -31,7 +31,8 @@ class OffsetMap:
         self.capacity = capacity
         self.latest_offset = NOT_FOUND
         self._count = 0
-        # Entries store offset + 1, so 0 marks a free slot. Allocated when the dict first fills up.
+        # The hash table is allocated when the dict first fills up. Its entries store offset + 1, so 0 marks a free
+        # slot.
         self._table = bytearray()
         self._dict: dict[bytes, int] = {}
         self._dict_limit = dict_bytes

@@ -23,7 +23,8 @@ def swap_in(log: UnifiedLog, cleaned: Sequence[CleanedSegment], old: Sequence[Lo
 
     Returns the .deleted files, which may be removed once the log's directory is synced.
     """
-    # Rename in reverse order, because recovery discards .swap files at or after the first .cleaned file.
+    # Rename the last segment first. After a crash, recovery discards the .swap files at or after the first .cleaned
+    # file, so it discards all of them unless every rename was done.
     for segment in reversed(cleaned):
         _rename(log.files, segment, CLEANED, SWAP)
     deleted = [path for segment in old for path in segment.mark_deleted()]

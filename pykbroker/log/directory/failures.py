@@ -11,7 +11,10 @@ _ELSEWHERE = "choose another with --data-dir or log.dirs="
 
 
 def reason(directory: str, error: OSError) -> str:
-    """Returns the cause of `error` and its fix, to follow "the data directory ... cannot be used: "."""
+    """Returns text that gives the cause of `error` and how to fix it.
+
+    The text completes the message "the data directory ... cannot be used: ".
+    """
     if error.errno == errno.ENOSPC:
         return "no space is left on its disk; free some space and restart"
     if error.errno == errno.EDQUOT:

@@ -16,7 +16,8 @@ CLEANED = ".cleaned"
 DELETED = ".deleted"
 TEMPORARY = ".tmp"
 LEFTOVER_SUFFIXES = (SWAP, CLEANED, DELETED, TEMPORARY)
-# Metadata snapshots that are being deleted. The raft layer removes them, so the log must not.
+# The suffix of metadata snapshots that are being deleted. The `raft` package removes these files, so this module must
+# leave them.
 RAFT_DELETED = ".checkpoint.deleted"
 INDEXES = (".index", ".timeindex", ".txnindex")
 

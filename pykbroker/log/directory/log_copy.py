@@ -17,10 +17,10 @@ from pykbroker.log.segment import LogSegment, segment_path
 from pykbroker.log.unified_log import UnifiedLog
 from pykbroker.system.paths import native
 
-# The .log file is copied last, so that its presence implies complete indexes.
+# The .log file is copied last. If it exists in the copy, the segment's indexes are therefore complete.
 SUFFIXES = (".txnindex", ".timeindex", ".index", ".log")
 CHUNK = 1024 * 1024
-# The maximum bytes of the active segment that the event loop copies itself, which takes milliseconds.
+# The event loop itself copies at most this many bytes of the active segment, which takes milliseconds.
 MAX_TAIL = 1024 * 1024
 
 

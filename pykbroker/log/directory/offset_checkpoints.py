@@ -1,12 +1,14 @@
 """The four offset checkpoint files of one log directory. (OffsetCheckpointFile)
 
-They are written periodically, at shutdown, and before stale entries could apply to a recreated or moved log. As in
-Kafka, a new log start offset is saved only every log.flush.start.offset.checkpoint.interval.ms. A broker that is killed
-earlier serves deleted records again until their segments are removed. The log start offset can move the recovery point
-past unsynced data, so changed start offsets are always written before the recovery points.
+They are written periodically and at shutdown. They are also written before a log is recreated or moved, so that old
+entries do not apply to it. As in Kafka, a new log start offset is saved only every
+log.flush.start.offset.checkpoint.interval.ms. A broker that is killed before that serves deleted records again until
+their segments are removed. Advancing the log start offset can move the recovery point past unsynced data, so changed
+start offsets are always written before the recovery points.
 
 Periodic writes capture their content on the event loop and run in a thread. The event loop may write the same file
-meanwhile, after a truncation or when a name is reused. The content that was captured last wins.
+meanwhile, after a truncation or when a new log reuses a deleted log's name. The file ends up with the content that was
+captured last.
 """
 
 from collections import Counter
@@ -53,7 +55,8 @@ class OffsetCheckpoints:
     def __init__(self, files: Files, directory: str) -> None:
         self._files = files
         self._directory = directory
-        # For each file, the partitions that it lists or is about to list, including deleted ones.
+        # For each checkpoint file, the partitions that the file lists or is about to list, including deleted
+        # partitions.
         self._known: dict[str, frozenset[TopicPartition]] = {}
         self._starts: dict[TopicPartition, int] = {}
         # Sequence numbers of writes, by file. `_chosen` has the last prepared write and `_written` the last completed

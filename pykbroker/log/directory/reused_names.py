@@ -29,7 +29,7 @@ class NameReuseJob:
         self._files = files
         self._path = unsynced_names_in
         files_to_write = checkpoints.naming(partitions)
-        # Usually no checkpoint lists the names, so the logs need not be listed.
+        # Usually no checkpoint has an entry for the new partitions. No file is rewritten then, so `logs` is not needed.
         present = list(logs) if files_to_write else ()
         self._writes = [CheckpointWrite(checkpoints, name, present) for name in files_to_write]
         self._error: OSError | None = None

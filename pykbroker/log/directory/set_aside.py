@@ -1,7 +1,7 @@
 """Renames the directories of deleted and stray logs, and removes the deleted ones later.
 
-Windows cannot rename a directory with an open file in it, so the files are then moved one by one. Until all have moved,
-a marker file stops the next startup from loading the rest as a log.
+Windows cannot rename a directory with an open file in it, so the files are then moved one by one. Until all files have
+moved, a marker file in the old directory keeps the next startup from loading that directory as a log.
 """
 
 import errno

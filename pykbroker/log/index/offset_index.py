@@ -25,7 +25,7 @@ class OffsetIndex(SparseIndex):
         self._append(offset - self.base_offset, position)
 
     def truncate_to(self, offset: int) -> None:
-        """Keeps entries below `offset`."""
+        """Removes the entries at or after `offset`."""
         found = self.floor(offset - self.base_offset - 1, 0)
         self.truncate_entries(0 if found is None else self._count_up_to(found[0]))
 
@@ -36,7 +36,7 @@ class OffsetIndex(SparseIndex):
         return count
 
     def sanity_check(self, segment_size: int) -> None:
-        """Raises CorruptIndex unless the file is whole and its last entry points into the segment."""
+        """Raises CorruptIndex if the file is incomplete or its last entry points outside the segment."""
         last = self.checked_last()
         if last is not None and not (last[0] >= 0 and 0 <= last[1] < segment_size):
             raise CorruptIndex(f"{self.path}: the last entry {last} is invalid for a segment of {segment_size} bytes")

@@ -19,11 +19,11 @@ class CorruptIndex(Exception):
 
 
 class SparseIndex:
-    """An index file whose entries are two integers in `layout`. They are loaded into memory on first use.
+    """An index file whose entries are pairs of integers, packed with the Struct `layout`.
 
-    As in Kafka, the active segment's file is preallocated (sparse), and trimmed when the segment is sealed or closed.
-    Trailing zeros are dropped on loading. New entries are buffered, since recovery rebuilds any that a crash loses. The
-    file is not kept open.
+    The entries are loaded into memory on first use. As in Kafka, the active segment's index is preallocated as a sparse
+    file, and trimmed when the segment is sealed or closed. Trailing zeros are dropped on loading. New entries are
+    buffered, since recovery rebuilds any that a crash loses. The file is not kept open.
     """
 
     layout: Struct
@@ -77,7 +77,8 @@ class SparseIndex:
     def without_preallocated_tail(self, data: bytearray) -> bytearray:
         """Strips the preallocated zeros from the end of `data`. Zero bytes that belong to the last entry are kept.
 
-        Do not use this on a trimmed file, in which an all-zero entry is real: timestamp 0 at the base offset.
+        Do not use this on a trimmed file. There, an entry of only zeros is valid and means timestamp 0 at the base
+        offset.
         """
         size = self.layout.size
         used = len(data.rstrip(b"\0"))
@@ -161,7 +162,8 @@ class SparseIndex:
         entries += self.layout.pack(first, second)
         # Write the first entry immediately: kafka-dump-log reports an index that starts with zeros as corrupt.
         if not self._written or len(entries) - self._written >= WRITE_BYTES:
-            with suppress(HeldForNow):  # the entries stay buffered until the next write
+            # If another program locks the file, the entries stay buffered until the next write.
+            with suppress(HeldForNow):
                 self._write_pending()
 
     def _write_pending(self) -> None:
@@ -181,7 +183,7 @@ class SparseIndex:
     def truncate_entries(self, count: int) -> None:
         """Truncates the index and its file to the first `count` entries. Raises OSError."""
         if not count:
-            self._entries = bytearray()  # avoids loading the file
+            self._entries = bytearray()  # No entry remains, so the file need not be loaded.
         del self.entries[count * self.layout.size :]
         self._written = min(self._written, len(self.entries))
         self.trim()
@@ -211,7 +213,7 @@ class SparseIndex:
     def release(self) -> None:
         """Writes buffered entries and frees the memory. The entries are reloaded on demand."""
         self._write_pending()
-        if self._entries:  # keep an empty index loaded, to avoid rereading a preallocated file
+        if self._entries:  # An empty index stays loaded, so that its preallocated file need not be read again.
             self._entries = None
             self._written = 0
 

@@ -27,14 +27,14 @@ class TimeIndex(SparseIndex):
         return (last[0], self.base_offset + last[1]) if last else (-1, self.base_offset)
 
     def maybe_append(self, timestamp: int, offset: int, *, even_if_full: bool = False) -> None:
-        """Appends unless the last entry has this timestamp or a later one already."""
+        """Appends an entry, unless the last entry already has this timestamp or a later one."""
         if self.is_full and not even_if_full:
             return
         if timestamp > self.last_entry()[0]:
             self._append(timestamp, offset - self.base_offset)
 
     def truncate_to(self, offset: int) -> None:
-        """Keeps entries below `offset`."""
+        """Removes the entries at or after `offset`."""
         count = len(self)
         while count and self.entry(count - 1)[1] >= offset - self.base_offset:
             count -= 1

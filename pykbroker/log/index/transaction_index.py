@@ -77,7 +77,7 @@ class TransactionIndex:
         return found, False
 
     def truncate_to(self, offset: int) -> None:
-        """Keeps transactions that ended below `offset`."""
+        """Removes the transactions that ended at or after `offset`."""
         kept = [aborted for aborted in self.entries if aborted.last_offset < offset]
         if len(kept) == len(self.entries):
             return

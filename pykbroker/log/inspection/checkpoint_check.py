@@ -11,7 +11,8 @@ from pykbroker.log.inspection.report import Report, Severity
 from pykbroker.log.inspection.text_files import FlawedFile, OffsetLine, parse_offset_line, read_checkpoint
 
 _NAMES = (RECOVERY_POINT, HIGH_WATERMARK, LOG_START_OFFSET, CLEANER_OFFSET)
-# These checkpoints must list every partition. The other two list only the partitions that need an entry.
+# These two checkpoints must list every partition. The log start offset and cleaner checkpoints list only the partitions
+# that need an entry.
 _COMPLETE = (RECOVERY_POINT, HIGH_WATERMARK)
 _MEANING = {
     RECOVERY_POINT: "recovery point",

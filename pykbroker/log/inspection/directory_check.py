@@ -41,7 +41,7 @@ class Contents(NamedTuple):
 class DirectoryCheck:
     """Checks one log directory.
 
-    `is_clean` means that the last shutdown was clean. A file that needs recovery is then a defect.
+    `is_clean` means that the last shutdown was clean. In that case, a file that needs recovery is reported as a defect.
     """
 
     def __init__(self, path: str, report: Report, *, is_deep: bool, readers: list[BatchReader]) -> None:

@@ -27,7 +27,7 @@ Reader = Callable[[bytes, int], Iterator[Row]]
 
 
 def dump_file(kind: Kind, data: bytes, base_offset: int, options: DumpOptions) -> Iterator[Row]:
-    """Yields the dump lines for a file's content. Corruption is yielded as a line, not raised."""
+    """Yields the output lines of `dump-log` for a file's content. Corruption gives a line instead of an exception."""
     count = 0
     try:
         for row in _READERS[kind](data, base_offset):

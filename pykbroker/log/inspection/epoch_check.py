@@ -32,7 +32,9 @@ class EpochCheck:
         if known == epoch or batch.last_offset < self._log_start_offset:
             return
         if known == -1 and self._entries and batch.base_offset < self._log_start_offset:
-            return  # the batch straddles the log start offset, where the checkpoint begins
+            # The checkpoint begins at the log start offset, which is inside this batch, so the missing epoch is no
+            # error.
+            return
         if known == -1:
             self._tell_missing(batch, epoch, severity)
             return

@@ -11,7 +11,7 @@ class OffsetIndexCheck:
     """Checks that each offset index entry has a batch's last offset and start position.
 
     Older Kafka versions wrote one entry for several batches: the first batch's position and the last batch's offset.
-    Such entries are accepted, unless the index has exactly one of them, which suggests corruption.
+    Several such entries in an index are accepted. A single one is reported, because it suggests corruption.
     """
 
     def __init__(self, content: IndexContent) -> None:

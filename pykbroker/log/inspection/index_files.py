@@ -74,7 +74,7 @@ def _read(data: bytes, layout: Struct) -> IndexContent:
         flaws.append(Flaw(len(data) - len(data) % width, f"size {len(data)} is not a multiple of {width}"))
     whole = len(data) // width
     used = (len(data.rstrip(b"\0")) + width - 1) // width
-    # A single entry of zeros may be real: timestamp 0 at the base offset.
+    # A single entry of only zeros may be valid rather than preallocated: it means timestamp 0 at the base offset.
     count = whole if whole - used == 1 and used == 0 else min(used, whole)
     rows = layout.iter_unpack(memoryview(data)[: count * width])
     entries = [Entry(index * width, first, second) for index, (first, second) in enumerate(rows)]

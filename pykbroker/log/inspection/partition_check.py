@@ -47,7 +47,7 @@ class PartitionToCheck(NamedTuple):
 class PartitionResult(NamedTuple):
     """The result of a partition check.
 
-    `end_offset` follows the last valid batch. `epoch` is the highest seen, or -1.
+    `end_offset` is the offset after the last valid batch. `epoch` is the highest leader epoch seen, or -1.
     """
 
     topic_id: Uuid | None
@@ -67,8 +67,8 @@ def check_partition(place: PartitionToCheck, report: Report, readers: list[Batch
     log_start = max(place.log_start_offset, bases[0] if bases else 0)
     epochs_from = log_start
     if epoch_lines and not place.is_clean:
-        # After a crash the checkpointed log start offset may be too low. The epoch file is truncated immediately, so
-        # its first entry is more recent.
+        # After a crash, the checkpointed log start offset may be too low. The leader epoch file is updated as soon as
+        # the log start offset moves, so the offset in its first entry is more recent.
         epochs_from = max(log_start, epoch_lines[0].start_offset)
     epochs = EpochCheck(f"{place.directory}/{leader_epochs.FILE_NAME}", epoch_lines, epochs_from, report)
     if not bases:

@@ -28,9 +28,9 @@ class Marker(NamedTuple):
 class ProducerCheck:
     """Replays the producer state batch by batch, to check snapshots and transaction indexes.
 
-    As in a broker, the state is reloaded from each valid snapshot. That drops expired producers, which limits the
-    memory used. `is_exact` is true until the check finds that the log was compacted. After that, only partial checks
-    are possible.
+    As in a broker, the state is reloaded from each valid snapshot. Snapshots omit expired producers, so reloading
+    limits the memory used. `is_exact` is true until the check finds that the log was compacted. After that, only
+    partial checks are possible.
     """
 
     def __init__(self, directory: str, tp: TopicPartition, report: Report) -> None:

@@ -8,9 +8,9 @@ from typing import NamedTuple
 
 class Severity(Enum):
     DEFECT = "defect"
-    # Caused by an unclean shutdown. The next start repairs it automatically.
+    # The severity of a problem that an unclean shutdown caused. The next broker start repairs it automatically.
     RECOVERY = "needs recovery"
-    # Informational only: an unneeded file, or a leftover of an interrupted operation.
+    # The severity of a harmless finding: an unneeded file, or a leftover of an interrupted operation.
     NOTE = "note"
 
 

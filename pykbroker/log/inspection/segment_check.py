@@ -20,7 +20,7 @@ _EMPTY = IndexContent([], 0, [])
 
 
 class BatchReader(Protocol):
-    """An observer that receives every valid batch, with the `path` of its segment."""
+    """An object that is given every valid batch, together with the `path` of the batch's segment."""
 
     def take(self, path: str, batch: FoundBatch) -> None: ...
 

@@ -1,8 +1,8 @@
 """Recovers each producer's earlier batches after a crash, so that retries of them are detected as duplicates.
 
 A producer snapshot has only each producer's last batch. Kafka therefore returns OUT_OF_ORDER_SEQUENCE_NUMBER to a
-client that retries several in-flight batches, which is fatal for many clients. This module reads the batches before the
-last one from the end of the log.
+client that retries several in-flight batches, which is fatal for many clients. This module finds the batches that the
+snapshot omits by reading the end of the log.
 """
 
 from collections import defaultdict
@@ -13,7 +13,7 @@ from pykbroker.log.producer.state import ProducerStateManager
 from pykbroker.log.segment import BatchAt, LogSegment
 from pykbroker.record.batch import increment_sequence
 
-# How much of the log's end is searched: enough for five batches of the default maximum size.
+# This many bytes at the end of the log are searched. That is enough for five batches of the default maximum size.
 TAIL_BYTES = 5 << 20
 
 

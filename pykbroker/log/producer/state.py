@@ -20,10 +20,9 @@ SUFFIX = ".snapshot"
 
 
 class ProducerStateManager:
-    """The producer state of a log.
+    """The producer state of a log. Each batch is checked against it before the append, and updates it afterwards.
 
-    It is checked before each append and updated afterwards. A snapshot is saved when a segment rolls and at a clean
-    shutdown.
+    A snapshot is saved when a segment rolls and at a clean shutdown.
     """
 
     def __init__(
@@ -181,7 +180,10 @@ class ProducerStateManager:
             self._known_snapshots = sorted({*self.snapshots, self.map_end_offset})
 
     def begin_at(self, offset: int) -> None:
-        """Starts with an empty state at `offset`, which the caller knows to match the files on disk."""
+        """Starts with no producers at `offset`, without reading any file.
+
+        The caller must know that this state is correct.
+        """
         self.map_end_offset = self.last_snapshot_offset = offset
 
     def load(self, log_start_offset: int, end_offset: int, now_ms: int) -> None:

@@ -1,8 +1,8 @@
-"""Extracts only the keys of a batch's records, for the cleaner's offset map.
+"""Extracts only the keys of a batch's records, for the cleaner's offset map. Most of a cleaning's time is spent here.
 
-Most of a cleaning's time is spent here. If all records have the same layout, a few strided slices ("columns") replace
-the loop. Other batches are parsed record by record, with varints of up to two bytes decoded inline. Both paths return
-None for anything unusual, and the caller falls back to `spans`.
+If all records have the same layout, no loop is needed: a slice such as data[start::record_size] (a "column") reads the
+same byte of every record. Other batches are parsed record by record, with varints of up to two bytes decoded inline.
+Both methods return None for anything unusual, and the caller then uses `spans.py`.
 """
 
 from functools import lru_cache
@@ -12,9 +12,10 @@ from typing import NamedTuple
 from pykbroker.errors import MalformedFrame
 from pykbroker.record.varints import read_varint, read_varlong
 
-# For fewer records than this, the plain loop is faster than strided slices.
+# With fewer records than this, parsing them one by one is faster than slicing the batch into columns.
 _MANY = 8
-# The expected zigzag varint bytes of offset deltas 0, 1, 2 …: one byte up to 63, two bytes up to 8191.
+# Offset deltas below `_ONE_BYTE` take one byte as zigzag varints, and those below `_TWO_BYTES` take two. `_ONLY`,
+# `_LOW` and `_HIGH` hold these bytes for the consecutive deltas 0, 1, 2 …
 _ONE_BYTE = 64
 _TWO_BYTES = 8192
 _ONLY = bytes(range(0, 2 * _ONE_BYTE, 2))

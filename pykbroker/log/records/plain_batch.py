@@ -24,7 +24,7 @@ _UNPACK_OWN = Struct(">8xi11xi8xqq").unpack_from
 def stamp_plain(
     records: WritableBuffer, config: LogConfig, next_offset: int, leader_epoch: int, now_ms: int
 ) -> tuple[int, int, int] | None:
-    """Validates a plain batch and writes its base offset and leader epoch in place.
+    """Validates an uncompressed CreateTime batch, and writes its base offset and leader epoch in place.
 
     Returns (last offset, max timestamp, producer id), or None if the full validator must check the batch.
     """

@@ -29,7 +29,8 @@ def scan_buffer(data: bytes, count: int) -> Iterator[ScannedRecord]:
             length, pos = read_varint(data, pos)
         except IndexError:
             raise InvalidRecord("Incorrect declared batch size, premature EOF reached") from None
-        except MalformedFrame as error:  # Kafka does not catch this exception, so the client gets an unknown error
+        # Kafka does not catch its equivalent of this exception, so the client gets UNKNOWN_SERVER_ERROR.
+        except MalformedFrame as error:
             raise KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, str(error)) from None
         record, pos = _read_whole(data, pos, length)
         yield record
@@ -46,9 +47,10 @@ def scan_stream(data: bytes, count: int, failure: KafkaError | None) -> Iterator
 
 
 def scan_skipping(data: bytes, count: int, failure: KafkaError | None) -> Iterator[ScannedRecord]:
-    """Yields decompressed records without checking their length against their fields (readPartiallyFrom).
+    """Yields the decompressed records of a batch that will be stored unchanged (readPartiallyFrom).
 
-    For batches that are stored unchanged. Raises InvalidRecord, or `failure` at the end of `data`.
+    As in Kafka, a record's length is not checked against its fields. Raises InvalidRecord. Raises `failure`, the
+    decompression error, at the end of `data`.
     """
     return _scan_stream(data, count, failure, _read_partially)
 

@@ -10,7 +10,8 @@ from pykbroker.errors import MalformedFrame
 from pykbroker.record.damage import InvalidRecord
 from pykbroker.record.varints import read_varint, read_varlong
 
-# (start, position after the timestamp delta, end, timestamp delta, offset delta, key, has a value)
+# Describes one record of a batch: (start position, position after the timestamp delta, end position, timestamp delta,
+# offset delta, key, whether it has a value).
 Span = tuple[int, int, int, int, int, bytes | None, bool]
 START: Final = 0
 TAIL: Final = 1

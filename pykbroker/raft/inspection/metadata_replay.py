@@ -33,7 +33,7 @@ class MetadataReplay:
         if self._next_offset == -1 and batch.base_offset == 0:
             self._start(MetadataImage.empty(), 0)
         elif self._delta is not None and batch.base_offset != self._next_offset:
-            self._delta = None  # records are missing, which another check reports
+            self._delta = None  # Records are missing, so stop replaying. Another check reports the gap.
         self._pass_snapshots(batch.base_offset)
         self._next_offset = batch.last_offset + 1
         self._epoch = batch.header.partition_leader_epoch if batch.header is not None else -1

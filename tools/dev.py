@@ -131,7 +131,8 @@ def test(arguments: argparse.Namespace) -> int:
     for folder, chosen in paths.items():
         run.stage(folder, pytest_step(folder, *options, paths=chosen))
     if not paths and not arguments.slow:
-        clients = pytest_step("compat_tests", "-n", "0", "--part=quick", *options)  # mypy has the other core
+        # The client tests run in one process, because mypy runs on the other core at the same time.
+        clients = pytest_step("compat_tests", "-n", "0", "--part=quick", *options)
         run.stage("ruff, mypy and the Python clients", lambda: run_steps(CHECKS), clients)
         run.stage("unit tests", pytest_step("tests", "--part=quick", *options))
     if not paths and (arguments.slow or arguments.full):

@@ -58,7 +58,8 @@ def build_compiled_wheel(sdist: Path, out: Path, release_python: Path) -> Path:
         built, tagged = Path(scratch, "built"), Path(scratch, "tagged")
         _build_wheel(sdist, built, is_compiled=True)
         if sys.platform == "linux":
-            path = {"PATH": f"{release_python.parent}{os.pathsep}{os.environ['PATH']}"}  # for patchelf
+            # auditwheel runs patchelf, which is installed next to `release_python`.
+            path = {"PATH": f"{release_python.parent}{os.pathsep}{os.environ['PATH']}"}
             repair = ("-m", "auditwheel", "repair", "--wheel-dir", str(tagged), *map(str, built.iterdir()))
             _run("tagging the compiled wheel", release_python, *repair, variables=path)
         return _move_only_file(tagged if sys.platform == "linux" else built, out)

@@ -36,6 +36,6 @@ def greet(
 def _and_then(directories: Sequence[str]) -> str:
     try:
         command = wipe_command(directories)
-    except OSError:  # one of several disks has failed, which is already logged
+    except OSError:  # a disk has failed, and the broker has already logged that
         return ""
     return "" if command is None else f"; {command} then wipes the data"

@@ -15,7 +15,8 @@ if TYPE_CHECKING:
     from pykbroker.config.broker_config import BrokerConfig
 
 _SETTINGS = ("log.dir", "log.dirs", "metadata.log.dir")
-# Names that pykbroker creates in a data directory. A folder in `_FOLDERS` counts only if it has one of its files.
+# `_OWN` matches the names that pykbroker creates in a data directory. A folder that matches a key of `_FOLDERS` counts
+# as pykbroker's only if it contains one of the files listed for that key.
 _OWN = (
     r"\.lock|\.kafka_cleanshutdown|meta\.properties|console\.sock|[a-z.-]+checkpoint(\.tmp)?"
     r"|.+-\d+\.[0-9a-f]{32}-(delete|stray|future)"
@@ -83,7 +84,7 @@ def shown(path: str) -> str:
 
 
 def wipe_command(paths: Iterable[str]) -> str | None:
-    """Returns the shell command that removes the directories, or None if they also contain foreign files."""
+    """Returns the shell command that removes the directories, or None if they contain other programs' files."""
     # Symbolic links are resolved, because rm would remove only the link.
     real = list(dict.fromkeys(os.path.realpath(path) for path in paths))
     command = terminal.removal_command(real)

@@ -18,9 +18,9 @@ _USUAL_PORT = 9080
 
 
 def open_port(options: Namespace, config: "BrokerConfig") -> "HttpPort | None":
-    """Opens the HTTP port and the registry's own port.
+    """Opens the HTTP port and the registry's own port. Returns None if neither is open.
 
-    Returns None if neither is open. The default HTTP port may fail to bind. Raises ConfigError or StartError.
+    A failure to bind the default HTTP port is tolerated. Raises ConfigError or StartError.
     """
     from pykbroker.node.shared_server import StartError
     from pykbroker.web.port import LOG, HttpPort
@@ -28,7 +28,8 @@ def open_port(options: Namespace, config: "BrokerConfig") -> "HttpPort | None":
     if options.http_port == "off" and options.registry_port is None:
         return None
     ports = HttpPort(options.http_host, read_token(options.http_token), config)
-    if options.registry_port is not None:  # first, so that the default HTTP port gives way to it
+    # Bind the registry's port first, so that it gets its number even if that is the default HTTP port.
+    if options.registry_port is not None:
         ports.listen_for_registry(options.registry_port)
     if options.http_port != "off":
         is_chosen = options.http_port is not None

@@ -73,7 +73,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
 
             return answer()
         return run(list(sys.argv[1:] if arguments is None else arguments))
-    except KeyboardInterrupt:  # before the broker has installed its signal handlers, or in a command without cleanup
+    except KeyboardInterrupt:  # Ctrl-C came before the broker's signal handlers, or the command needs no cleanup
         return INTERRUPTED
 
 

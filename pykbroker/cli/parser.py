@@ -34,7 +34,10 @@ class Parser(ArgumentParser):
         return self.parse_intermixed_args(arguments)
 
     def print_help(self, file: Any = None) -> None:
-        """Prints the help, or the completions during tab completion, which uses --help to reach a command's parser."""
+        """Prints the help. During tab completion, prints the completions instead.
+
+        Tab completion runs a command with --help, in order to reach that command's parser.
+        """
         if COMPLETING in os.environ:
             from pykbroker.cli.client.completion import complete
 

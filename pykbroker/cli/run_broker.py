@@ -55,7 +55,8 @@ def run(
     `on_ready(host, port, page=, registry_url=)` is called when a broker accepts clients. A controller passes only
     the address.
     """
-    gc.set_threshold(*GC_THRESHOLDS)  # startup allocates objects for each partition, but hardly any cycles
+    # Make garbage collections rare, because startup allocates objects for each partition but hardly any cycles.
+    gc.set_threshold(*GC_THRESHOLDS)
     with _storage(config, ephemeral) as stored:
         if cluster_id is not None:
             format_fresh_for(stored, cluster_id)
@@ -210,7 +211,7 @@ async def read_input(descriptor: int) -> bytes:
     if system.CAN_AWAIT_PIPES:
         await trio.lowlevel.wait_readable(descriptor)
         return os.read(descriptor, 4096)
-    # Not the default limiter, because advancing the clock waits for all threads that use it.
+    # The read needs its own limiter, because advancing the test clock waits for all threads of the default limiter.
     own = trio.CapacityLimiter(1)
     return await trio.to_thread.run_sync(os.read, descriptor, 4096, abandon_on_cancel=True, limiter=own)
 

@@ -10,7 +10,8 @@ from pykbroker.system.exit_codes import MISUSED
 
 def _run() -> int:
     pipe = move_stdin()
-    with open(pipe, "rb", buffering=0, closefd=False) as unbuffered:  # a buffer could swallow the stop line
+    # Read without a buffer, because a buffer could also consume the stop line that follows the arguments.
+    with open(pipe, "rb", buffering=0, closefd=False) as unbuffered:
         line = unbuffered.readline()
     return main(json.loads(line)) if line.endswith(b"\n") else MISUSED
 

@@ -130,7 +130,7 @@ def _run(plan: Plan, options: Namespace, secured: "Secured | None") -> int:
 
     @cache
     def get_cluster() -> "SupervisedCluster":
-        """Creates the cluster for the first client of a port, to keep the start fast."""
+        """Creates the SupervisedCluster on first use, such as by an HTTP client, to keep the start fast."""
         from pykbroker.supervisor.cluster_loop import SupervisedCluster
 
         return SupervisedCluster(console, secured, has_persistent_data=not options.ephemeral)
@@ -139,7 +139,8 @@ def _run(plan: Plan, options: Namespace, secured: "Secured | None") -> int:
         with _launcher() as processes, ExitStack() as held:
             companions: list[Companion] = [_watch_stdin] if options.stop_with_stdin else []
             page = None
-            if port := open_port(options, config):  # after the launcher, so that no forked broker inherits the socket
+            # Open the port after creating the launcher, so that no forked broker inherits the socket.
+            if port := open_port(options, config):
                 held.callback(port.close)
                 companions.append(partial(_serve_http, port, get_cluster, announced))
                 page = port.page
@@ -158,7 +159,7 @@ def _run(plan: Plan, options: Namespace, secured: "Secured | None") -> int:
                 try:
                     await function(get_cluster())
                 except StartError as error:
-                    if not console.is_stopping:  # otherwise the shutdown has caused it
+                    if not console.is_stopping:  # an error during shutdown is caused by the shutdown, and is ignored
                         start_error = error
                         console.stop()
                 if not console.is_stopping:

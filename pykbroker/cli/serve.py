@@ -249,7 +249,10 @@ def _prepare_stdin() -> None:
 
 
 def move_stdin() -> int:
-    """Moves standard input to a new descriptor, because on Windows a pending read of 0 can block loading a DLL."""
+    """Moves standard input to a new file descriptor and returns it.
+
+    On Windows, a pending read of descriptor 0 can block the loading of a DLL.
+    """
     pipe = os.dup(0)
     with open(os.devnull, "rb") as nothing:
         os.dup2(nothing.fileno(), 0)
@@ -387,7 +390,7 @@ def _host(text: str, prefix: str = "--") -> str:
 
 
 def _schema_folder(text: str) -> str:
-    if not text.strip():  # an unset shell variable must not mean the current folder
+    if not text.strip():  # reject an empty path, as from an unset shell variable, or it would mean the current folder
         raise ArgumentTypeError("the path is empty: give the folder that has the schema files")
     return expand_home(text)
 

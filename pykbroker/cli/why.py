@@ -66,7 +66,7 @@ def open_main(arguments: list[str]) -> int:
     except RequestFailed as error:
         print(f"{parser.prog}: {one_line(str(error))}", file=sys.stderr)
         return MISUSED
-    # The browser does not get the token, since other users can read a process's arguments.
+    # The URL that the browser is started with has no token, because other users can read a process's arguments.
     print(card.page if card.page_token is None else f"{card.page}\ntoken: {card.page_token}", flush=True)
     open_browser(card.page)
     return WELL
@@ -150,14 +150,15 @@ def _why(client: Client, place: str, options: Namespace) -> int:
         return answer
 
     answer = ask(name := options.name or "")
-    if name != name.strip() and not (answer["events"] or answer["about"]):  # a group's name may end in a space
+    # Strip the name only if the exact name matches nothing, because a group's name may end in a space.
+    if name != name.strip() and not (answer["events"] or answer["about"]):
         answer = ask(name := name.strip())
     wrong = [f"Broker {number} is stopped or does not respond." for number in answer["absent_brokers"]]
     wrong += [one["text"] for one in answer["events"]]
     if name and not (answer["events"] or answer["about"]):
         unknown = f"{place} knows no group, topic or connected client {words.name(name)}."
         advice = "Check the name, and the address that the client uses."
-        if similar := answer.get("similar"):  # a broker of an earlier release does not send it
+        if similar := answer.get("similar"):  # brokers of earlier releases do not send this field
             advice = f"Did you mean {words.name(similar[0])}?"
         wrong.append(f"{unknown} {advice}")
     nothing = f"Nothing wrong was found at {place}. `pykbroker why NAME` reports on a group, topic or client."

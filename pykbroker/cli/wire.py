@@ -22,7 +22,7 @@ A line names its message by "api" and "kind" (request or response), or by "messa
 "hex" is the body alone, without length prefix and header. Tagged fields that the schema does not know are in
 "unknown_tags". Each input line gives one output line. An invalid line gets "error", and processing continues."""
 Line = dict[str, Any]
-# As a value in a result, removes that key from the output line.
+# If a key of a result has this value, the key is removed from the output line.
 GONE = object()
 
 

@@ -111,7 +111,8 @@ def _command_loop(stage: "Stage") -> int:
 
 
 def _lines() -> Iterator[str]:
-    if sys.stdin is None or (stat.S_ISCHR(os.fstat(0).st_mode) and not os.isatty(0)):  # the null device
+    # Standard input is missing, or is the null device (a character device that is not a terminal).
+    if sys.stdin is None or (stat.S_ISCHR(os.fstat(0).st_mode) and not os.isatty(0)):
         _say("", "There is no input to read commands from. The shop runs until Ctrl-C.")
         while True:
             time.sleep(3600)

@@ -114,7 +114,8 @@ def _mend_idle(stage: Stage, service: Service) -> Answer:
     if len(stage.partitions(service.topic)) < 2:
         stage.admin.create_partitions({service.topic: 2})
     stage.wait("the new partition", lambda: len(stage.offsets(service.topic)) >= 2)
-    stage.programs["kiosk"].start()  # a running client would notice the partition only after minutes
+    # Restart the producer, because a running client would notice the new partition only after minutes.
+    stage.programs["kiosk"].start()
 
 
 def _plant_retention(stage: Stage, group: str, topic: str) -> str:

@@ -102,7 +102,8 @@ def kill(stage: Stage, broker: int | None, verb: str = "kill") -> Answer:
 def revive(stage: Stage, broker: int | None) -> Answer:
     began = time.monotonic()
     wanted = {broker} if broker else set(BROKERS)
-    for number in wanted:  # Without a number, start every broker, because none may be running to report which are down.
+    # Without a broker id, start every broker. If all are down, the cluster cannot report which ones to start.
+    for number in wanted:
         stage.cluster.command("start", number)
     stage.wait("the copies", lambda: all(wanted <= set(one["isr_nodes"]) for one in stage.partitions(ORDERS).values()))
     who = f"Broker {broker} runs and has" if broker else "All three brokers run, and each has"

@@ -7,9 +7,11 @@ from pykbroker.schemas.base import PROTOBUF
 from pykbroker.text import json_text
 
 SAME, REMOVED, ADDED = " ", "-", "+"
-MAX_MATCHED_LINES: Final = 2000  # between the first and the last change; more are shown as replaced
+# If more lines than this lie between the first and the last change, they are all shown as replaced.
+MAX_MATCHED_LINES: Final = 2000
 _WIDTH: Final = 100
-_MEMBER_LISTS: Final = ("fields", "properties", "definitions", "$defs")  # these get a line for each member
+# The members of these JSON keys are laid out one per line.
+_MEMBER_LISTS: Final = ("fields", "properties", "definitions", "$defs")
 
 
 class Line(NamedTuple):

@@ -101,7 +101,7 @@ class SupervisedCluster(Cluster):
 
     async def start(self, number: int | None = None) -> None:
         async def is_started() -> bool | None:
-            # A failing broker counts as serving until its process has ended, and only then can it be started.
+            # A failing broker counts as serving until its process has ended, and it can be started only after that.
             await self._command("start", number, State.SERVING)
             return set(await self.brokers.serving()) >= set(self.brokers.named(number)) or None
 
@@ -135,7 +135,7 @@ class SupervisedCluster(Cluster):
                 raise BrokerFailure(failure)
 
     async def spread(self) -> None:
-        # The fencing of a dead broker may still be in the controller's queue.
+        # Wait for the controller's queue to drain, because the fencing of a dead broker may still be in it.
         await self.controller.execute(lambda _: ControllerResult([], None))
         offset = self.controller.image.offset
 

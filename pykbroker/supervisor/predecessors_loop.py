@@ -7,7 +7,8 @@ import trio
 from pykbroker.log.directory.log_dir import LogDirError
 from pykbroker.log.inspection.lock import ReadLock
 
-# In seconds. Orphaned brokers exit sooner, so a broker that is still running was not started by a supervisor.
+# In seconds. The brokers of a dead supervisor exit within this time, so a broker that runs longer was not started by a
+# supervisor.
 PREDECESSOR_TIMEOUT = 15.0
 _INTERVAL = 0.1
 

@@ -224,7 +224,8 @@ class Supervisor:
         starting = [child for child in self.children.values() if child.state is State.STARTING]
         effects: list[Effect] = []
         for child in starting:
-            # A broker that is still starting has no data to lose, so it need not wait for its turn.
+            # A broker that is still starting has no data to lose, so it is stopped without waiting for the other
+            # brokers.
             effects += [*self._answer(child, "the supervisor is shutting down"), *self._stop(child, now)]
         return [*effects, *self._go_on_stopping(now)]
 

@@ -110,7 +110,9 @@ class SupervisorLoop:
     def stop(self) -> None:
         """Stops all brokers gracefully. Unlike a second signal, a second call kills nothing."""
         if not self._supervisor.is_stopping:
-            self._may_signal_follow = True  # some parent processes both close the pipes and send a signal
+            # The next signal must not count as a second one, because some parents close the pipes and also send a
+            # signal.
+            self._may_signal_follow = True
             self._do(self._supervisor.shut_down(trio.current_time()))
 
     async def command(self, name: str, number: int) -> str:
@@ -273,7 +275,8 @@ class SupervisorLoop:
         for callback in list(self.on_broker_start):
             try:
                 await callback(number)
-            except Exception as error:  # the broker may have stopped again, and the cluster must continue
+            # only log it: the broker may have stopped again, and the cluster must keep running
+            except Exception as error:
                 LOG.warning("Could not restore the test's state in broker %d: %s", number, error)
         if process is not None and self._running.get(number) is process:
             self._do(self._supervisor.is_ready(number, address))

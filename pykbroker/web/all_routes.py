@@ -11,7 +11,7 @@ _ENDPOINTS, _PAGE = endpoints(), page_routes()  # built at import time, because 
 
 
 class AllRoutes:
-    """The caller closes `kits`."""
+    """The routes of one cluster. The caller must close `kits`, the test kits that HTTP clients have created."""
 
     def __init__(self, cluster: Cluster) -> None:
         self.kits = FreshKits()

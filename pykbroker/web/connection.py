@@ -121,10 +121,10 @@ class Connection:
         answering.cancel()
 
     async def _wait_for_reset(self) -> NoReturn:
-        """Raises OSError if a client that has stopped sending does not read either.
+        """Raises OSError if a client that has stopped sending has closed its socket completely.
 
-        A half-closed and a closed socket look the same until they get data: the closed one resets the connection.
-        So this sends something that does not change the response.
+        A half-closed and a closed socket look the same until they get data: the closed one resets the connection. So
+        this sends bytes that do not change the meaning of the response.
         """
         if not self._is_streaming:
             await trio.sleep(_PROBE_DELAY)

@@ -1,4 +1,7 @@
-"""Kits that HTTP clients create and delete. Each runs in its own thread, because each has its own clock."""
+"""Test kits (KafkaBroker) that HTTP clients create and delete, called fresh kits.
+
+Each kit runs in its own thread, because each has its own clock.
+"""
 
 import math
 import re

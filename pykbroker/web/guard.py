@@ -29,8 +29,9 @@ def check(
     is_bearer = scheme.lower() == "bearer"
     has_token = token is not None and is_bearer and compare_digest(given.strip().encode(), token.encode())
     only_reads = request.method in ("GET", "HEAD")
-    # A proxy may rewrite Host, so that the page's own Origin looks foreign. Its calls are then recognized by the token.
-    # Browsers send Origin for scripts too, but never the token.
+    # A proxy may rewrite Host, so that the page's own Origin looks foreign. Calls with the token therefore skip the
+    # Origin check. The page's script files skip it too, because browsers request them with Origin but without the
+    # token.
     is_exempt = has_token or (token is not None and only_reads and _SCRIPT.fullmatch(request.path))
     if not is_exempt and "origin" in headers and headers["origin"].lower() not in (f"http://{host}", f"https://{host}"):
         advice = "Behind a proxy, start pykbroker with --http-token and send the token"

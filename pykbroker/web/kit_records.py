@@ -53,7 +53,7 @@ class _Writer:
 
     def _decoded(self, name: str, data: bytes, record: Record, *, is_key: bool) -> dict[str, str | bytes]:
         if not self._has_registry and not data.startswith(AVRO_CONTAINER):
-            return {}  # the data is probably binary, and only looks framed
+            return {}  # without a registry, data that seems to start with a schema id is probably just binary
         too_large: dict[str, str | bytes] = {f"{name}_error": f"The decoded values exceed {MAX_TEXT_BYTES:,} bytes."}
         if self._room <= 0:
             return too_large
@@ -66,4 +66,4 @@ class _Writer:
             self._room = 0
             return too_large
         self._room -= len(text)
-        return {name: text}  # dumps() copies bytes unchanged
+        return {name: text}  # `text` is already JSON, and json_text.dumps() inserts bytes unchanged

@@ -6,7 +6,7 @@ from functools import partial
 from pykbroker.admin.catalog import catalog
 from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.json_values import shape_of, to_json
-from pykbroker.testing import registry_url  # noqa: F401  # registers an operation
+from pykbroker.testing import registry_url  # noqa: F401  # importing it registers an operation
 from pykbroker.web.fresh_kits import FreshKits, KitOptions
 from pykbroker.web.kit_records import response_with_decoded
 from pykbroker.web.messages import HttpError, Request, Response, Route, json_response

@@ -78,7 +78,7 @@ class OwnBroker:
             try:
                 await before_ready(self.cluster())
             except StartError as error:
-                if not self._should_exit.is_set():  # otherwise the shutdown has caused it
+                if not self._should_exit.is_set():  # an error during shutdown is caused by the shutdown, and is ignored
                     self._start_error = error
                     self.stop()
             if not self._should_exit.is_set():
@@ -100,7 +100,9 @@ class OwnBroker:
                 failure = error
             if self._node is not None:
                 self._node.ended(failure)
-                if self._node.is_end_expected and self._port is not None:  # a supervisor restarts its brokers itself
+                # Keep the process running, so that an HTTP client can start the broker again. A supervisor's broker has
+                # no HTTP port and exits, because the supervisor restarts it.
+                if self._node.is_end_expected and self._port is not None:
                     await self._should_exit.wait()
                     await self._cluster.nodes.stop()
                     failure = self._cluster.nodes.failure
@@ -111,7 +113,7 @@ class OwnBroker:
             raise failure
 
     def cluster(self) -> "LocalCluster":
-        """Returns the broker as a cluster. That is created for the first client of a port, to keep the start fast."""
+        """Returns the broker as a LocalCluster, which is created on first use to keep the start fast."""
         if self._node is None:
             self._attach()
         return self._cluster

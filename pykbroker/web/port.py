@@ -51,11 +51,12 @@ class HttpPort:
     """The page's port and the registry's own port, either of which may be missing. They listen until close()."""
 
     def __init__(self, host: str, token: str | None, config: "BrokerConfig") -> None:
-        """Raises ConfigError."""
+        """Raises ConfigError if `host` is not a loopback address and there is no token."""
         if token is None and not is_loopback(host):
             advice = "give --http-token, or set PYKBROKER_HTTP_TOKEN"
             raise ConfigError(f"--http-host {host} lets other machines read and break everything: {advice}")
-        if token is None and _restricts_clients(config):  # the HTTP port bypasses authentication and ACLs
+        # Generate a token, because the HTTP port would otherwise bypass the broker's authentication and ACLs.
+        if token is None and _restricts_clients(config):
             token = os.urandom(16).hex()
         self._host, self._token = host, token
         self._sites: dict[str, list[socket.socket]] = {}
@@ -64,12 +65,15 @@ class HttpPort:
         self.registry_url: str | None = None
 
     def listen_for_page(self, port: int, *, is_chosen: bool) -> None:
-        """`is_chosen`: the user has named the port. Raises StartError."""
+        """Opens the page's port. Raises StartError.
+
+        `is_chosen` means that the user has named the port. Otherwise a free port is used if `port` is taken.
+        """
         url = self._listen("pykbroker.web.site", bind if is_chosen else _bind_or_free, port, "--http-port")
         self.page, self._is_chosen = Page(url, self._token), is_chosen
 
     def listen_for_registry(self, port: int) -> None:
-        """Raises StartError."""
+        """Opens the port of --registry-port. Raises StartError."""
         self.registry_url = self._listen(REGISTRY_SITE, bind, port, "--registry-port")
 
     def _listen(self, site: str, open_sockets: Callable[[str, int], list[socket.socket]], port: int, flag: str) -> str:
@@ -77,7 +81,7 @@ class HttpPort:
         try:
             self._sites[site] = open_sockets(host, port)
         except BindError as error:
-            cause = str(error).partition("; ")[0]  # the advice after it is for Kafka's listeners
+            cause = str(error).partition("; ")[0]  # drop the advice after "; ", which is meant for Kafka's listeners
             raise StartError(f"{cause}; choose another {flag} or --http-host") from error
         host = "localhost" if host in ("", "0.0.0.0", "::") else f"[{host}]" if ":" in host else host
         return f"http://{host}:{self._sites[site][0].getsockname()[1]}"
@@ -90,7 +94,9 @@ class HttpPort:
     async def serve(self, get_cluster: "Callable[[], Cluster]") -> None:
         """Prints the URLs, and serves until cancelled."""
         if self.page is not None:
-            if self._is_chosen:  # not by default: scripts may expect only the ready line on standard output
+            # Print the URL only if the user named the port, because scripts may expect only the ready line on standard
+            # output.
+            if self._is_chosen:
                 say(f"pykbroker http: {self.page.url}", sys.stdout)
             if not sys.stderr.isatty():  # on a terminal, the banner already shows the URL
                 LOG.info("The page is at %s", self.page.url)

@@ -1,4 +1,4 @@
-"""The site of --http-port. Its routes take long to import, so a client of the registry alone does not load them."""
+"""The site of --http-port. Its routes are slow to import, so they are not loaded for requests to the registry."""
 
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import asynccontextmanager

@@ -35,6 +35,6 @@ async def with_status(answer: Callable[..., Awaitable[Response]], *arguments: ob
         if (status := status_of(error)) is None:
             raise
         described = describe(error)
-        if isinstance(error, BrokerUnavailable):  # not a public name
+        if isinstance(error, BrokerUnavailable):  # report it as LookupError, because BrokerUnavailable is not public
             described["error"] = "LookupError"
         return json_response(described, status)

@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from random import Random
 
-from confluent_kafka.admin import (  # type: ignore[attr-defined]  # they are not in its __all__
+from confluent_kafka.admin import (  # type: ignore[attr-defined]  # confluent-kafka omits these names from its __all__
     AdminClient,
     AlterConfigOpType,
     ConfigEntry,

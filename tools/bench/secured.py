@@ -12,7 +12,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any, Final
 
-from confluent_kafka.admin import (  # type: ignore[attr-defined]  # they are not in its __all__
+from confluent_kafka.admin import (  # type: ignore[attr-defined]  # confluent-kafka omits these names from its __all__
     AclBinding,
     AclOperation,
     AclPermissionType,

@@ -15,7 +15,7 @@ from tools.bench.processes import Broker
 from tools.bench.wire import METADATA_VERSION, Wire, batch_of, fetch_frame, frame, produce_frame
 
 API_VERSIONS, FIND = 3, 4  # API versions
-MANY = 50  # connections
+MANY = 50  # the number of connections in the measurements with many connections
 PER_SECOND = 500  # records per second in the latency measurement
 TARGETS = {
     f"small: Produce, {MANY} connections, CPU us": "≤ 1.0",
@@ -89,7 +89,8 @@ def _arrivals(broker: Broker, topic: str, seconds: float) -> list[float]:
     with Wire(broker.address) as producer, Wire(broker.address) as consumer, broker.ahead():
         started = time.monotonic()
         for number in range(int(seconds * PER_SECOND)):
-            consumer.send(fetch_frame(topic, 0, 1 + number, 1_000_000))  # the topic has a record already
+            # Fetch from offset `1 + number`, because the topic already has one record.
+            consumer.send(fetch_frame(topic, 0, 1 + number, 1_000_000))
             time.sleep(max(0.0, started + number / PER_SECOND - time.monotonic()))
             sent = time.monotonic()
             producer.send(produce)

@@ -89,7 +89,7 @@ class Recorder:
 
     @pytest.hookimpl(optionalhook=True)
     def pytest_testnodedown(self, node: Any) -> None:
-        if hasattr(node, "workeroutput"):  # a worker that crashed has none
+        if hasattr(node, "workeroutput"):  # a worker that crashed has no `workeroutput`
             self._summary.left_for_full = Counter(node.workeroutput.get("left_for_full"))
 
     def pytest_collectreport(self, report: pytest.CollectReport) -> None:
@@ -113,5 +113,6 @@ class Recorder:
         if hasattr(self._config, "workeroutput"):
             self._config.workeroutput["left_for_full"] = dict(self._summary.left_for_full)
         elif path := self._config.getoption("--summary-file"):
-            self._summary.passed = len(self._passed.difference(self._summary.failed))  # a teardown may fail
+            # A test that passed but whose teardown failed counts only as failed.
+            self._summary.passed = len(self._passed.difference(self._summary.failed))
             self._summary.write(path)

@@ -14,7 +14,8 @@ def pytest(paths: list[str], options: list[str], packages: Path | None = None) -
     summary = _run([*paths, *options], packages)
     if summary.flaky:
         second = _run([*summary.flaky, *options, "-n", "0"], packages)
-        if second.passed + len(second.failed) == len(summary.flaky):  # otherwise some did not run again
+        # Use the second run's results only if every flaky test ran again.
+        if second.passed + len(second.failed) == len(summary.flaky):
             summary.failed = [test for test in summary.failed if test not in summary.flaky] + second.failed
             summary.passed += second.passed
     return summary

@@ -46,7 +46,7 @@ def environment() -> dict[str, str]:
 @contextmanager
 def locked() -> Iterator[None]:
     """Locks the Wine environment for one run, because stopping its server ends every program in it."""
-    import fcntl  # tools/dev.py imports this module on every system
+    import fcntl  # imported here, because Windows lacks fcntl and tools/dev.py imports this module on every system
 
     HOME.mkdir(parents=True, exist_ok=True)
     with (HOME / "lock").open("w") as lock:

@@ -172,7 +172,8 @@ def produce(arguments: list[str]) -> int:
         help="take CSV column names from this line (default: guessed)",
     )
     add("--encoding", metavar="NAME", help="convert from this encoding, such as cp1251, to UTF-8 (default: guessed)")
-    add("-P", "-t", action="store_true", help=SUPPRESS)  # ignored, for kcat compatibility; the topic is positional
+    # kcat's -P and -t are accepted and ignored. The topic after -t is then read as a positional argument.
+    add("-P", "-t", action="store_true", help=SUPPRESS)
     options = parser.parse_in_any_order(arguments)
     if options.field and options.input == "lines":
         parser.error("plain lines have no fields for --key; -K splits them into key and value")

@@ -29,7 +29,7 @@ _SYNONYMS = {
     "ssl.keyfile": "ssl.key.location",
     "ssl.password": "ssl.key.password",
 }
-# The settings whose misspellings are reported.
+# A name that looks like a misspelling of one of these settings is reported to the user.
 _USED = (
     _BOOTSTRAP,
     "client.id",

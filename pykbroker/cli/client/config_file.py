@@ -1,7 +1,7 @@
 """Splits the text of a --config file into names and values, by the rules of its format.
 
-A file is JSON or Java properties. In a properties file, two kinds of line are parsed differently. One is environment
-variables. The other is librdkafka's credentials and paths, in which a backslash is not an escape.
+A file is JSON or Java properties. In a properties file, two kinds of line do not follow Java's rules: lines that set an
+environment variable, and lines with librdkafka's credentials or paths, in which a backslash is not an escape.
 """
 
 import json
@@ -71,6 +71,6 @@ def _variable_value(text: str) -> str:
     """Removes quotes and a comment, as in a .env file. References to other variables are not expanded."""
     if match := _QUOTED.fullmatch(text):
         return match[1] if match[2] is None else re.sub(r'\\(["\\$`])', r"\1", match[2])
-    if '"' in text:  # a JAAS setting, whose password may contain " #"
+    if '"' in text:  # this is a JAAS setting, in whose password " #" does not start a comment
         return text
     return re.split(r"[ \t]#", text, maxsplit=1)[0].rstrip(BLANKS)

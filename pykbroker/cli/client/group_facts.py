@@ -16,7 +16,8 @@ from pykbroker.protocol.messages import share_group_describe as share
 from pykbroker.state.groups import member_of, subscribed_topics
 from pykbroker.state.model import Group, Member, by_topic
 
-# Request, version and response, by the type of group. kafka-python describes only classic groups.
+# Maps a group type to the request, version and response that describe such a group. kafka-python itself can describe
+# only classic groups.
 _DESCRIBE: dict[str, tuple[Any, int, Any]] = {
     "consumer": (consumer.ConsumerGroupDescribeRequest, 0, consumer.ConsumerGroupDescribeResponse),
     "share": (share.ShareGroupDescribeRequest, 1, share.ShareGroupDescribeResponse),
@@ -26,7 +27,10 @@ _NOT_DESCRIBED = ""  # the value of Group.protocol if the group could not be des
 
 
 def is_described(group: Group) -> bool:
-    """Returns whether the members are known. They are not for streams and Connect groups, or if ACLs deny it."""
+    """Returns whether the group's members are known.
+
+    They are unknown for streams and Connect groups, and if ACLs deny describing the group.
+    """
     return group.protocol != _NOT_DESCRIBED
 
 

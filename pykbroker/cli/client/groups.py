@@ -30,7 +30,8 @@ def _list(kafka: Kafka, options: Namespace) -> None:
     if options.trend:
         _add_trend(kafka, reports, options.trend)
     elif sys.stdout.isatty() and not options.json:
-        # Lag always grows between two commits, so a short sample is only reliable for groups without members.
+        # The lag of an active group always grows between two commits. So the trend from a short sample is reliable only
+        # for groups without members.
         _add_trend(kafka, [one for one in reports if one["lag"] and one["members"] == []], _TREND_SAMPLE_SECONDS)
     if options.json:
         print(as_json(reports))

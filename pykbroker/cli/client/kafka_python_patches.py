@@ -49,7 +49,7 @@ def accept_binary_header_names() -> None:
     def read_any(batch: Any) -> Any:
         try:
             return read(batch)
-        except UnicodeDecodeError:  # the position is still at the start of the record
+        except UnicodeDecodeError:  # the failed read has not moved the position, so the record can be read again
             batch._buffer = _LenientBuffer(batch._buffer)
             return read(batch)
 
@@ -74,7 +74,7 @@ def network_client(**config: Any) -> Any:
     failures: list[Exception] = []
 
     def watched(node_id: Any, *arguments: Any, **keywords: Any) -> Any:
-        if failures:  # kafka-python would retry until its timeout
+        if failures:  # raise the bootstrap error now, because kafka-python would retry until its timeout
             raise failures.pop()
         connection = connect(node_id, *arguments, **keywords)
         if manager.cluster.is_bootstrap(node_id):
@@ -111,7 +111,7 @@ def auto_create(admin: Any, topic: str) -> int:
 
 
 def supports(admin: Any, request: Any, version: int) -> bool:
-    """Returns whether the cluster serves this version of one of our own requests."""
+    """Returns whether the cluster supports this version of `request`, which is one of pykbroker's message classes."""
     lowest, highest = admin._manager.broker_version_data.api_versions.get(request.API_KEY, (0, -1))
     return bool(lowest <= version <= highest)
 
@@ -150,7 +150,10 @@ def send(admin: Any, request: Any, broker: int | None, timeout: float | None = N
 
 
 class OwnRequest:
-    """Wraps one of our own messages for kafka-python, as request, header and response class. Flexible versions only."""
+    """Wraps one of pykbroker's messages so that kafka-python can send it.
+
+    The object also acts as the request header and the response class. It supports only flexible versions.
+    """
 
     def __init__(self, request: Any, version: int, response: Any, client_id_suffix: str = "") -> None:
         self.API_KEY, self.API_VERSION = int(request.API_KEY), version

@@ -80,7 +80,8 @@ def _read(file: source.File, options: Namespace, reading: ReadOptions, schemas: 
     first_line = head.partition(b"\n")[0].strip()
     is_object = first_line.startswith(b"{") and first_line.endswith(b"}")
     if options.file == "-" and is_object and not options.input and not reading.implies_csv:
-        suffix = ".jsonl"  # detecting the format would delay the first line of a pipe until the second arrives
+        # Assume JSON lines, because detecting the format would hold back a pipe's first line until the second arrives.
+        suffix = ".jsonl"
     row = None
     for row in file_records.rows_of(file, suffix, options.field, reading):
         yield _record(row, options.field, reading, schemas)

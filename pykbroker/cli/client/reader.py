@@ -55,7 +55,7 @@ class Reader:
         self._committed: Offsets = {}
         self._idle_polls = 0
         self.is_done = False
-        self.passed = 0  # how many offsets the last poll advanced
+        self.passed = 0  # the number of offsets by which the last poll advanced the positions
 
     def assign(self, starts: Offsets) -> None:
         self._consumer.assign(list(starts))
@@ -66,7 +66,8 @@ class Reader:
     def subscribe(self, topics: list[str]) -> None:
         self._joining.is_waiting = True
         self._consumer.subscribe(topics, listener=self._joining)
-        self._consumer.topics()  # a group leader that joins without metadata would first assign no partitions
+        # Fetch the metadata first, because a group leader that joins without it would at first assign no partitions.
+        self._consumer.topics()
 
     def poll(self, limit: int = _MAX_POLL_RECORDS) -> list[Record]:
         """Returns the next records. Raises Failure if reading makes no progress towards the end."""
@@ -82,13 +83,17 @@ class Reader:
                 if record.offset < end
             ]
             if len(kept) < len(batch):
-                self._consumer.seek(partition, batch[len(kept)].offset)  # so that the dropped records are not committed
+                # Seek back to the first record that was not kept, so that its offset is not committed as read.
+                self._consumer.seek(partition, batch[len(kept)].offset)
             records += kept
         self._note_positions()
         return records
 
     def _note_positions(self) -> None:
-        """Detects the end by position, because transactions and compaction leave offsets without a record."""
+        """Updates the positions and detects whether they have reached the end offsets.
+
+        The records cannot show the end, because transactions and compaction leave offsets without a record.
+        """
         before, assigned = self._positions, self._consumer.assignment()
         now = self._positions = kafka_python_patches.positions(self._consumer)
         self.passed = sum(offset - before.get(partition, offset) for partition, offset in now.items())

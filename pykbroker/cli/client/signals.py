@@ -21,7 +21,7 @@ def interruptible() -> Iterator[None]:
     received: list[int] = []
 
     def interrupt(number: int, _: object) -> None:
-        if received:  # timeout(1) and shells send a signal twice
+        if received:  # ignore a repeated signal, because timeout(1) and shells send it twice
             return
         received.append(number)
         deadline = threading.Timer(_CLEANUP_TIMEOUT, os._exit, [128 + number])

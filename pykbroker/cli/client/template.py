@@ -57,7 +57,7 @@ class Template:
         self._parts = [_part(piece) for piece in re.split(r"(%.?|\\x[0-9a-fA-F]{2}|\\.)", text) if piece]
 
     def show_with(self, content: Callable[["Record", bool], bytes]) -> None:
-        """Makes %v and %k print `content(record, is_key)`. The sizes stay those of the stored bytes."""
+        """Makes %v and %k print `content(record, is_key)`. The size placeholders still count the stored bytes."""
         replaced: dict[object, Callable[[Record], bytes]] = {
             _FIELDS["%v"]: lambda record: content(record, False),
             _FIELDS["%k"]: lambda record: content(record, True),

@@ -63,7 +63,7 @@ def field_filter(text: str) -> "FieldFilter":
 
 
 def header(text: str) -> tuple[str, bytes]:
-    """Keeps spaces around the name and the value, because they are part of the record."""
+    """Parses a record header. Keeps spaces around its name and value, because they are part of the record."""
     key, value = _pair(text)
     return key, os.fsencode(value)
 

@@ -77,7 +77,8 @@ class Writer:
                 self._send(record)
             self._flush()
         except (Failure, ValueError, errors.KafkaError) as error:
-            outcome = self._settle()  # the errors of a rejected batch arrive one by one
+            # Wait for the pending sends, because the errors of a rejected batch arrive one by one.
+            outcome = self._settle()
             cause = self._error if isinstance(self._error, Failure) else error
             raise Failure(f"{self._cause(cause)}; {outcome}") from None
         except KeyboardInterrupt:
@@ -101,7 +102,7 @@ class Writer:
             raise self._rejection(error, line) from None
         self._waiting_bytes += _BYTES_PER_RECORD + size
         if is_large:
-            self._flush()  # no later record is written if this one is rejected
+            self._flush()  # wait for the result, so that no later record is written if this one is rejected
 
     def _send_alone(self, record: NewRecord) -> None:
         self._flush()
@@ -121,7 +122,7 @@ class Writer:
         if not isinstance(outcome, Exception):
             self._written += 1
         elif isinstance(outcome, _CAUSED_BY_RECORD) and not isinstance(self._error, Failure):
-            # Prefer this error to the general one that the valid records of the same batch get.
+            # Report this record's error instead of the general error that the valid records of the same batch get.
             self._error = self._rejection(outcome, line)
         else:
             self._error = self._error or outcome

@@ -21,7 +21,7 @@ LOG = logging.getLogger("pykbroker.registry")
 
 
 def prepare(folder: str) -> "Callable[[Cluster], Awaitable[None]]":
-    """Reads the files, and returns the function that registers them. Both raise StartError."""
+    """Reads the schema files, and returns a function that registers them. Reading and registering raise StartError."""
     try:
         entries = files.read(Path(folder), partial(LOG.warning, "--schemas: %s"))
     except files.FileError as error:

@@ -15,7 +15,7 @@ from pykbroker.registry.state import State
 
 
 class Verdict(NamedTuple):
-    """`registered` is the version that already has the schema."""
+    """The result of checking one schema. `registered` is the subject's version that already has this schema, if any."""
 
     entry: Entry
     registered: Version | None
@@ -52,7 +52,10 @@ def _ask(client: Client, entry: Entry, versions: dict[str, int]) -> Verdict:
 
 
 def _compare_here(client: Client, entry: Entry) -> list[str]:
-    """Applies the subject's level in this process, because the registry lacks a file that the entry imports."""
+    """Checks the entry against the subject's compatibility level in this process.
+
+    The registry cannot do the check, because it lacks a file that the entry imports.
+    """
     numbers = _versions(client, entry.subject)
     if not numbers:
         return []

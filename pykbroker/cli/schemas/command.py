@@ -97,7 +97,10 @@ def _list(client: Client, options: Namespace) -> None:
 
 
 def _show(client: Client, options: Namespace) -> None:
-    """Prints the facts to standard error, so that a redirection saves only the schema."""
+    """Prints each subject's schema.
+
+    Its description goes to standard error, so that a redirection saves only the schema.
+    """
     for subject in options.names:
         numbers = _versions(client, subject, deleted=options.deleted)
         number = _require(subject, options.version or numbers[-1], numbers)
@@ -182,7 +185,8 @@ def _diff(client: Client, options: Namespace) -> None:
         return f"version {number}", lines_of(version.type, version.text), imports
 
     (old, old_lines, old_imports), (new, new_lines, new_imports) = map(side, sides)
-    if old_imports and new_imports:  # a file does not fix the versions of its imports
+    # Compare the imports only if both sides list them, because a local file does not name their versions.
+    if old_imports and new_imports:
         old_lines, new_lines = old_imports + old_lines, new_imports + new_lines
     lines = difference(old_lines, new_lines)
     is_same = all(line.sign == SAME for line in lines)

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from pykbroker.cli.schemas.sources import Source
 
 MAX_WARNINGS = 5
-RETRY_DELAY = 30.0  # seconds without a request, after the registry could not be read
+RETRY_DELAY = 30.0  # seconds to wait before the next request, after the registry could not be read
 
 
 class Decoder:
@@ -27,7 +27,7 @@ class Decoder:
         self._kafka, self._options = kafka, options
         self._filter: FieldFilter | None = options.where
         self._source: Source | None = None
-        self._known: set[tuple[str, SchemaKey]] = set()  # these need no request
+        self._known: set[tuple[str, SchemaKey]] = set()  # the schemas that were already fetched
         self._failure, self._retry_time = "", 0.0
         self._warned: set[str] = set()
         if options.registry is not None:
@@ -38,14 +38,17 @@ class Decoder:
             self._source.close()
 
     def matches(self, record: Record) -> bool:
-        """Applies --where. Raises Failure without the registry, because every record would be left out."""
+        """Returns whether the record matches --where.
+
+        Raises Failure if the registry cannot be read, because no record would match.
+        """
         return self._filter is None or self._filter.accepts(lambda is_key: self._for_filter(record, is_key))
 
     def decoded(self, record: Record, is_key: bool) -> tuple[str, SchemaKey | None] | None:
         """Returns the key or value as JSON with its schema id, or None if it has no schema or cannot be decoded."""
         data = record.key if is_key else record.value
         if not (data and data.startswith(AVRO_CONTAINER)) and frame_of(data, record.headers, is_key=is_key) is None:
-            return None  # decode() would parse plain JSON in vain
+            return None  # the data has no schema, so skip decode(), which would needlessly parse plain JSON
         decoded = self._decode(record, is_key, "is not decoded")
         try:
             return (decoded.as_text(), decoded.key) if decoded.has_schema else None

@@ -18,7 +18,10 @@ from pykbroker.text import words
 
 
 class Encoder(NamedTuple):
-    """Encodes keys or values. All methods raise ValueError, with the place and the field."""
+    """Encodes keys or values.
+
+    All methods raise ValueError, whose message names the place in the input and the field.
+    """
 
     subject: str
     id: int
@@ -35,7 +38,7 @@ class Encoder(NamedTuple):
         try:
             return self._encode(value, place, is_text=row.is_text)
         except ValueError:
-            with suppress(DataError):  # the first error is reported
+            with suppress(DataError):  # if this second attempt fails too, the first error is raised
                 return encode({name: value}, self.id, self.schema, is_text=row.is_text)
             raise
 

@@ -1,4 +1,4 @@
-"""Reads schema files, resolves their imports among each other, and puts them in an order that is the same everywhere.
+"""Reads schema files, resolves their imports among each other, and orders them in the same way on every machine.
 
 An import never leads out of the folder. Every problem is a FileError that names the file.
 """
@@ -42,7 +42,10 @@ class Entry(NamedTuple):
 
 
 class _File(NamedTuple):
-    """`name` is the path in the folder, with slashes. `declared` has Avro's full names or a JSON Schema's `$id`."""
+    """A schema file. `name` is its path in the folder, with slashes.
+
+    `declared` has the full names of its Avro types, or its JSON Schema `$id`.
+    """
 
     name: str
     path: Path
@@ -100,13 +103,13 @@ def _raise(error: OSError) -> NoReturn:
 
 
 class _Folder:
-    """The schema files below `root`. With `only`, the other files matter only if that one imports them."""
+    """The schema files below `root`. If the file `only` is given, just that file and its imports are used."""
 
     def __init__(self, root: Path, warn: Callable[[str], None], only: Path | None) -> None:
         self._root, self._warn, self._only = root, warn, only
         self._files: dict[str, _File] = {}
-        self._targets: dict[str, dict[str, str]] = {}  # by file, the file that each import means
-        self._schemas: dict[str, Schema] = {}  # each after its imports
+        self._targets: dict[str, dict[str, str]] = {}  # file → name of an import → the imported file
+        self._schemas: dict[str, Schema] = {}  # by file name; each schema comes after those that it imports
         self._unreadable: list[FileError] = []
         self.paths = {} if only is None else {_composed(only.name): only}
         with _blaming(root):
@@ -144,7 +147,11 @@ class _Folder:
 
     @staticmethod
     def _subject_of_import(imported: str, target: _File) -> str:
-        """Returns what serializers use: Protobuf's import path or Avro's full name. For JSON Schema it is the path."""
+        """Returns the subject for an imported file.
+
+        As in Confluent's serializers, that is Protobuf's import path or Avro's full name. For JSON Schema it is the
+        file's path in the folder.
+        """
         return {PROTOBUF: imported, JSON: target.name}.get(target.type) or target.declared[0]
 
     def _parse(self, name: str, importers: tuple[str, ...]) -> None:
@@ -159,7 +166,7 @@ class _Folder:
         targets: dict[str, str] = {}
         for imported in file.imports:
             target = self._resolve(file, imported)
-            # One reference brings all types of an Avro file, and some clients reject a second one.
+            # One reference to an Avro file imports all of its types, and some clients reject a second reference to it.
             if file.type != AVRO or target not in targets.values():
                 targets[imported] = target
                 self._parse(target, (*importers, name))
@@ -199,7 +206,7 @@ class _Folder:
     def _exists(self, name: str) -> bool:
         if name not in self.paths and self._only is not None and not name.startswith(("/", "../")):
             path = self._root / name
-            # On Windows, a drive or a backslash could lead elsewhere.
+            # Skip names with a colon or a backslash, because on Windows they could lead out of the folder.
             if not ({":", "\\"} & set(name)) and os.path.isfile(path):
                 self.paths[name] = path
         return name in self.paths

@@ -21,7 +21,7 @@ class NoRegistry(Failure):
 
 
 class Location(NamedTuple):
-    """A registry's address. `authorization` is the value of that header, and `tls` has the ssl.* settings."""
+    """A registry's address. `authorization` is the value of the Authorization header. `tls` has the ssl.* settings."""
 
     scheme: str
     host: str
@@ -42,7 +42,7 @@ def find(options: Namespace, settings: dict[str, str]) -> Location:
     if options.registry is None and configured is None:
         return _local(client_config.addresses(options.bootstrap, settings), own)
     location = _parse(configured or "", f"{_PREFIX}url") if options.registry is None else _parse(options.registry)
-    # The file's credentials belong to the file's registry, so another host does not get them.
+    # The credentials in the --config file are for that file's registry, so they are not sent to another host.
     if location.authorization is None and (not configured or _parse(configured, f"{_PREFIX}url")[:3] == location[:3]):
         inherits = own.get("basic.auth.credentials.source", "").upper() == "SASL_INHERIT"
         location = location._replace(authorization=_authorization(own, uses_sasl=inherits))
@@ -59,7 +59,8 @@ def _local(addresses: list[str], settings: dict[str, str]) -> Location:
         advice = f"start it with --http-port 9080; {_ELSEWHERE}"
         raise NoRegistry(f"{card.addresses[0]} runs without the HTTP port, which serves its registry: {advice}")
     authorization = _authorization(settings, uses_sasl="SASL" in settings.get("security.protocol", "").upper())
-    if authorization is None and card.page_token is not None:  # as for `pykbroker why`, the broker is the user's own
+    # Use the local broker's HTTP token, as `pykbroker why` does, because the broker belongs to this user.
+    if authorization is None and card.page_token is not None:
         authorization = f"Bearer {card.page_token}"
     return _parse(f"{card.page}/registry")._replace(authorization=authorization)
 

@@ -69,7 +69,8 @@ class Client:
 
     def _exchange(self, method: str, target: str, payload: bytes | None) -> tuple[int, bytes]:
         if method != "GET":
-            self.close()  # only a GET is repeated, so other requests do not risk a stale connection
+            # Use a new connection, because only a GET can be repeated if the old connection turns out to be stale.
+            self.close()
         is_reused = self._connection.sock is not None
         try:
             return self._send(method, target, payload)

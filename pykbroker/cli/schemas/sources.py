@@ -32,7 +32,7 @@ class Source:
         self._client: Client | None = None
         self._state = State()
         self._replayed: topic_facts.Offsets = {}
-        with suppress(location.NoRegistry):  # the topic is read instead
+        with suppress(location.NoRegistry):  # without a registry URL, the topic _schemas is read instead
             self._client = Client(location.find(options, kafka.settings), options.timeout, response_timeout)
         self._caches: dict[str, SchemaCache] = {}
 
@@ -69,7 +69,7 @@ class Source:
             return self.get(path_of("schemas", "guids", place))
         try:
             return self.get(path_of("schemas", "ids", place), subject=subject)
-        except RegistryError:  # the topic may not be named after its subject
+        except RegistryError:  # retry without `subject`, which is only guessed from the topic's name
             return self.get(path_of("schemas", "ids", place))
 
     def _catch_up(self) -> None:
@@ -88,6 +88,6 @@ class Source:
             reader.assign(self._replayed or topic_facts.offsets(self._kafka, ends, topic_facts.START))
             while not reader.is_done:
                 for record in reader.poll():
-                    with suppress(ValueError):  # every registry skips an invalid record
+                    with suppress(ValueError):  # skip an invalid record, as the registries do
                         self._state.replay(record.key or b"", record.value, record.timestamp)
         self._replayed = ends

@@ -35,7 +35,7 @@ _FOR_CELLS = (
 
 
 class Branches:
-    """Selects branches for the parts of one value. `spend` counts the work."""
+    """Selects the union branches for the parts of one value. It reports its steps to `spend`, which limits the work."""
 
     def __init__(self, spend: Callable[[int], None]) -> None:
         self._spend = spend
@@ -89,7 +89,7 @@ class Branches:
 
 
 def reading_steps(value: Any) -> int:
-    """Returns the steps that one more look at a large value counts as."""
+    """Returns how many steps of the work limit it costs to examine `value` again. A small value costs none."""
     if isinstance(value, str | bytes | bytearray):
         return len(value) // 1000
     return len(value) // 20 if isinstance(value, Mapping) else 0

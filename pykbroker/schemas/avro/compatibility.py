@@ -14,7 +14,10 @@ _TOO_COMPLEX = f"The comparison needs more than {MAX_STEPS:,} steps."
 
 
 class _Place(NamedTuple):
-    """A pair and the way to it. The paths are built only for a finding."""
+    """A pair of types, and the links that lead to it from the root.
+
+    Its paths are built only if a problem is reported.
+    """
 
     link: Link
     parent: "_Place | None"
@@ -60,7 +63,10 @@ def hazards(new: Node, previous: Node) -> list[str]:
 
 
 def _walk(root: Pair, links_of: Callable[[Pair], list[Link]]) -> Iterator[_Place]:
-    """Visits the pairs in the order of the fields. Only a pair without inner pairs is visited at each of its places."""
+    """Yields the pairs of types in the order of the fields.
+
+    A pair that has inner pairs is yielded once. Any other pair is yielded at each place where it occurs.
+    """
     seen: set[Pair] = set()
     stack = [_Place(Link(root), None)]
     while stack:
@@ -103,7 +109,10 @@ def _missing_branch(place: _Place) -> tuple[str, str]:
 
 
 def _explain(fault: Fault, place: _Place) -> tuple[str, str]:
-    """Returns the problem and the remedy. The reader may be the old schema, so a remedy suits both directions."""
+    """Returns the problem and the remedy.
+
+    The reader may be the old or the new schema, so the remedy suits both cases.
+    """
     reader, writer = place.link.pair.reader, place.link.pair.writer
     if fault.field is not None:
         subject = place.subject(f".{shorten(fault.field.name)}")

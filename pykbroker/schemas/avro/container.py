@@ -12,7 +12,7 @@ from pykbroker.schemas.avro.schema import AvroSchema
 from pykbroker.schemas.base import DataError, SchemaError
 
 MAGIC: Final = b"Obj\x01"
-MAX_CONTAINER_BYTES: Final = 1_000_000  # of all blocks after decompression
+MAX_CONTAINER_BYTES: Final = 1_000_000  # the size of all blocks together, after decompression
 
 _METADATA = Collection("map", item=Node("bytes"))
 _SYNC_BYTES = 16
@@ -30,7 +30,7 @@ def read_container(data: bytes, *, as_json: bool = False) -> list[Any]:
     root, codec = _root(metadata), metadata.get("avro.codec", b"null").decode(errors="replace")
     sync = file.take(_SYNC_BYTES)
     content = bytearray()
-    blocks: list[tuple[int, int]] = []  # the number of values, and the end in `content`
+    blocks: list[tuple[int, int]] = []  # for each block: its number of values, and its end in `content`
     while file.position < len(data):
         count = file.long()
         block = file.take(file.long())

@@ -46,7 +46,7 @@ class Decoder:
             raise DataError(f"the schema explains only {self.position:,} of {len(self._data):,} bytes")
 
     def count(self, items: int) -> None:
-        """Counts items before they are read."""
+        """Counts `items` towards the limit on items, before they are read."""
         self._items += items
         if self._items > self._max_items:
             raise LimitError(f"the bytes announce too many fields and items; their limit is {self._max_items:,}")
@@ -153,7 +153,10 @@ class Decoder:
         self._steps += steps
 
     def _needs_name(self, union: Union, position: int, value: Any) -> bool:
-        """Returns whether the encoder could select another branch for the JSON form, which would change the value."""
+        """Returns whether the JSON form of `value` must name its union branch.
+
+        It must if the encoder could otherwise select another branch, which would change the value.
+        """
         if self._branches.named(union, value):
             return True
         branch = union.branches[position]
@@ -161,7 +164,7 @@ class Decoder:
         if is_number or len(union.branches) - ("null" in union.positions) == 1:
             return False
         if self._steps > self._max_items:
-            return True  # a name is always right, and needs no search
+            return True  # the work limit is reached, and naming the branch is always correct
         for candidate in self._branches.candidates(union, value, Form.VALUE):
             if candidate == position:
                 return False
@@ -179,9 +182,10 @@ def present(node: Node, raw: Any, *, as_json: bool) -> Any:
     if not as_json or isinstance(value, int):
         return value
     if isinstance(raw, str):
-        return raw  # a uuid keeps its spelling
+        return raw  # return a UUID's text as it was written
     if isinstance(value, bytes):
-        # A string would be mistaken for the text or the number that these bytes fail to be.
+        # Bytes that are invalid UTF-8, or invalid for their logical type, are returned in base64. As a string they
+        # would be mistaken for valid text or a valid number.
         return {"base64": b64encode(value).decode()} if is_broken_string or family(node) else value.decode("latin-1")
     if isinstance(value, float):
         return value if math.isfinite(value) else json.dumps(value)

@@ -26,7 +26,7 @@ def check_defaults(records: Iterable[Record]) -> None:
 class _Checker:
     def __init__(self) -> None:
         self._steps = 0
-        self._verdicts: dict[tuple[Record, int], bool] = {}  # by the id of the value
+        self._verdicts: dict[tuple[Record, int], bool] = {}  # whether a value fits a record, by (record, id(value))
 
     def fits(self, node: Node, value: Any, depth: int) -> bool:
         self._steps += 1

@@ -32,7 +32,8 @@ class _Encoder:
         self._items = 0
         self._steps = 0
         self._branches = Branches(self._spend)
-        # Without these results, nested unions would take exponential time. An entry keeps its value, and so its id.
+        # Caches the result for each union and value, because nested unions would otherwise take exponential time. An
+        # entry keeps its value alive, so that the value's id() is not reused.
         self._results: dict[tuple[Union, int, Form], tuple[Any, _Encoded | DataError]] = {}
         self._open_choices = 0
 
@@ -114,7 +115,11 @@ class _Encoder:
         self._append(b"\0")
 
     def _union(self, union: Union, value: Any, form: Form, depth: int) -> None:
-        """Writes the branch that the value names, or else the most suitable of those that lose the least."""
+        """Writes `value` as a branch of the union.
+
+        It takes the branch that the value names. Otherwise it takes the most suitable of the branches that round the
+        fewest parts of the value.
+        """
         named = None if form is Form.DEFAULT else self._branches.named(union, value)
         options = [(position, value) for position in self._branches.candidates(union, value, form)]
         if named:
@@ -163,7 +168,7 @@ class _Encoder:
                 written = len(self.out) - start
                 del self.out[start:]
                 self._losses = losses
-            # A discarded attempt counts as work, not as a part of the value.
+            # The items of a discarded attempt count towards the work limit, not towards the value's limit on items.
             self._spend(1 + self._items - items + written // 1000 + reading_steps(inner))
             self._items = items
         if best is not None:
@@ -172,7 +177,10 @@ class _Encoder:
         return deepest if deepest.path or is_named or len(errors) == 1 else _no_branch(union, value)
 
     def _closest(self, union: Union, value: Any) -> int:
-        """Returns the record whose error explains best why no branch takes `value`. Raises DataError if none does."""
+        """Returns the position of the record branch that shares the most field names with `value`.
+
+        That branch's error best explains why no branch takes the value. Raises DataError if there is no such branch.
+        """
         shared: dict[int, int] = {}
         for position, branch in enumerate(union.branches if isinstance(value, Mapping) else ()):
             self._spend(1 + len(branch.fields) if isinstance(branch, Record) else 1)

@@ -14,7 +14,7 @@ from pykbroker.schemas.base import DataError
 from pykbroker.text.json_text import Number
 
 MAX_DECIMAL_BYTES: Final = 500  # converting a decimal takes quadratic time
-_MAX_DECIMAL_DIGITS = 1200  # these fit into MAX_DECIMAL_BYTES
+_MAX_DECIMAL_DIGITS = 1200  # a number with this many digits fits into MAX_DECIMAL_BYTES
 _EXACT = Context(prec=2 * _MAX_DECIMAL_DIGITS, Emin=-999_999, Emax=999_999)
 _EPOCH = datetime(1970, 1, 1)
 _MICROSECOND = timedelta(microseconds=1)
@@ -126,7 +126,7 @@ def _nanos_of_text(name: str, text: str) -> int | None:
         return None
     value = time.fromisoformat(text) if name == "time" else datetime.fromisoformat(text)
     if name == "timestamp" and value.tzinfo is None:
-        value = value.replace(tzinfo=UTC)  # a file must mean the same on every machine
+        value = value.replace(tzinfo=UTC)  # assume UTC, so that a file means the same on every machine
     return (_nanos(name, value.replace(microsecond=0)) or 0) + int((match["fraction"] or "").ljust(9, "0"))
 
 

@@ -78,7 +78,7 @@ class Parser:
                 continue
             kind = source.get("type") if isinstance(source, dict) else source
             if not isinstance(kind, str) or kind in PRIMITIVES:
-                continue  # the second pass reports what is no type
+                continue  # nothing is declared here, and the second pass reports an invalid type
             if isinstance(source, str) or (kind not in _NAMED_KINDS and kind not in _ITEM_KEYS):
                 self._used[kind, namespace] = None
                 self.has_forward_names |= self._find(kind, namespace) is None
@@ -99,7 +99,7 @@ class Parser:
         named.properties = _properties(source, _ENUM_KEYS if isinstance(named, Enum) else _TYPE_KEYS)
         if isinstance(named, Fixed):
             named.logical = logical_type("fixed", named.properties, named.size)
-        # Confluent's stored text can repeat a type of a reference.
+        # The text that Confluent's registry stores can define a type again that a referenced schema already defines.
         earlier = self.declared.get(named.full_name) or (self._imported.get(named.full_name) if self._is_new else None)
         if earlier is None:
             self.declared[named.full_name] = named

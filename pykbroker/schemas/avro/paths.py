@@ -1,4 +1,4 @@
-"""Builds the path of a DataError while the error leaves the nested values."""
+"""Builds the path of a DataError step by step, as the error propagates out of nested values."""
 
 from pykbroker.schemas.avro.model import shorten
 from pykbroker.schemas.base import MAX_VALUE_DEPTH, DataError

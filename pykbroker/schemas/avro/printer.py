@@ -42,7 +42,10 @@ def schema_text(root: Node, known: Container[str], imported: Container[str] = ()
 
 
 def definition(named: Named) -> str:
-    """Returns a text by which two definitions can be compared. It has only the names of other named types."""
+    """Returns a text by which two definitions of a type can be compared.
+
+    Other named types appear in it only by name.
+    """
     printer = _Printer((), (), is_normalized=True)
 
     def expand(use: _Use) -> Any:
@@ -56,7 +59,10 @@ def json_text(value: Any) -> str:
 
 
 def quote(text: str) -> str:
-    """Returns a JSON string. Java writes escapes in upper case, and half a surrogate pair has no UTF-8."""
+    """Returns `text` as a JSON string.
+
+    Escapes are in upper case, as in Java. A lone surrogate is escaped, because UTF-8 cannot encode it.
+    """
     quoted = _encode(text)
     return quoted if text.isprintable() else _ESCAPE_OR_SURROGATE.sub(_escape, quoted)
 
@@ -141,7 +147,7 @@ def _relative(full_name: str, namespace: str) -> str:
 
 
 def _typed(node: Node, value: Any, depth: int = 0) -> Any:
-    """Returns a default in which the integers for float and double have become floats."""
+    """Returns a copy of a default value in which integers are converted to floats where the type is float or double."""
     if isinstance(node, Union) and node.branches:
         node = node.branches[0]
     if depth > MAX_VALUE_DEPTH:
@@ -177,7 +183,9 @@ def _sorted(value: Any) -> Any:
 
 def _write(root: Any, expand: Callable[[_Use], Any]) -> str:
     parts: list[str] = []
-    stack = [(iter([("", root)]), "")]  # the members that remain, each with the text before it; the closing bracket
+    # Each entry is an open array or object: its remaining members (each with the text to write before it), and its
+    # closing bracket.
+    stack = [(iter([("", root)]), "")]
     while stack:
         for before, value in stack[-1][0]:
             parts.append(before)

@@ -9,7 +9,8 @@ from typing import Final, NamedTuple
 
 from pykbroker.schemas.avro.model import NO_DEFAULT, Collection, Enum, Field, Fixed, Named, Node, Record, Union
 
-MAX_STEPS: Final = 500_000  # more than two schemas of the largest size need, unless many types share a name
+# This is enough to compare two schemas of the maximum size, unless many of their types share a name.
+MAX_STEPS: Final = 500_000
 
 _PROMOTED_FROM = {
     "long": ("int",),
@@ -25,7 +26,10 @@ class TooComplex(Exception):
 
 
 class Fault(NamedTuple):
-    """A broken rule. `code` is Confluent's errorType, and `pointer` continues the path in the reader's schema."""
+    """A violated resolution rule.
+
+    `code` is Confluent's errorType. `pointer` is appended to the path in the reader's schema.
+    """
 
     code: str
     pointer: str = ""
@@ -33,7 +37,10 @@ class Fault(NamedTuple):
 
 
 class Link(NamedTuple):
-    """Leads to an inner pair. `pointer` continues the path in the reader's schema, and `step` the path in a value."""
+    """A link to an inner pair.
+
+    `pointer` is appended to the path in the reader's schema, and `step` to the path in a value.
+    """
 
     pair: "Pair"
     pointer: str = ""

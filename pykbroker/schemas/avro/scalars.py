@@ -153,11 +153,11 @@ def _integer(node: Node, value: Any, form: Form) -> tuple[bytes, bool]:
         raise mismatch(node, value)
     if not allowed.start <= number < allowed.stop:
         raise DataError(f"{show(value)} is outside the range of {node.kind}, {allowed.start} to {allowed.stop - 1}")
-    # A large float has already lost its last digits.
+    # A float above 2**53 is rejected too, because it has already lost its last digits.
     if int(number) != number or (type(value) is float and abs(value) > 2**53):
         raise mismatch(node, value)
     if isinstance(value, str) and isinstance(number, Decimal):
-        is_exact = value == str(int(number))  # "007" is better kept as a string
+        is_exact = value == str(int(number))  # "007" counts as inexact, so that a union prefers a string branch
     return varint(int(number)), is_exact
 
 

@@ -44,7 +44,8 @@ class AvroSchema(Schema):
         parser = Parser(text, imported, is_new=is_new)
         schema = cls(parser.parse(), parser.declared, imported, depth)
         if is_new and (parser.has_forward_names or len(schema.text) > len(text)):
-            # The canonical text is stored and parsed again, but it can be deeper or longer than `text`.
+            # Check that the canonical text parses too. It is what gets stored, and it can be deeper or longer than
+            # `text`.
             Parser(schema.text, imported, is_new=False)
         return schema
 
@@ -78,7 +79,9 @@ class AvroSchema(Schema):
             try:
                 return decoder.decode(self.root, data, as_json=as_json)
             except DataError:
-                if self.root.kind != "bytes":  # Java omits the length of a top-level decimal too, but Python does not
+                # Java's serializer writes a top-level decimal without its length, and Python's writes it with its
+                # length. So data for a "bytes" type that fails to decode is read again as having no length.
+                if self.root.kind != "bytes":
                     raise
         return decoder.present(self.root, bytes(data), as_json=as_json)
 

@@ -8,7 +8,8 @@ from pykbroker.schemas.base import MAX_SCHEMA_DEPTH, MAX_SCHEMA_LENGTH, SchemaEr
 
 TOO_DEEP: Final = f"The schema is nested more than {MAX_SCHEMA_DEPTH} levels deep. Flatten it, or use references."
 
-_MAX_JSON_DEPTH = 4 * MAX_SCHEMA_DEPTH + 4  # a level is at most a union, a record, its fields and a field
+# One schema level takes at most four JSON levels: a union, a record, its list of fields, and a field.
+_MAX_JSON_DEPTH = 4 * MAX_SCHEMA_DEPTH + 4
 _MAX_INTEGER_DIGITS = 600  # int() needs quadratic time, and a program may limit it to 640 digits
 _STRING = r'"(?:[^"\\]++|\\.)*+"?'
 _STRING_OR_COMMENT = re.compile(rf"{_STRING}|(//[^\r\n]*+|/\*.*?\*/)|/\*.*", re.DOTALL)

@@ -157,7 +157,8 @@ class _Comparison:
         return found
 
     def _find_partner(self, first: int, writer: Shape, reader: Shape, partners: dict[int, int]) -> Call[None]:
-        """Gives the writer's part `first` a compatible part of the reader to itself, and moves others if necessary.
+        """Matches the writer's part `first` with a compatible part of the reader, and reassigns earlier matches if
+        needed.
 
         `partners` maps the reader's parts to the writer's. This is one augmenting path of a bipartite matching.
         """
@@ -165,7 +166,8 @@ class _Comparison:
         # Parts usually keep their order, so the search starts after the last match.
         start = next(reversed(partners), -1) + 1
         wanted_by: dict[int, tuple[int, int | None]] = {}
-        queue: list[tuple[int, int | None]] = [(first, None)]  # a part of the writer, and its partner so far
+        # Each entry is a part of the writer, and the reader's part that it is matched with so far.
+        queue: list[tuple[int, int | None]] = [(first, None)]
         for entry in queue:
             for index in chain(range(start, count), range(start)):
                 self._budget.spend(1)
@@ -252,7 +254,10 @@ class _Comparison:
         return found and [*found, Finding(f"{change}_NOT_COVERED_BY_PARTIALLY_OPEN_CONTENT_MODEL", pointer, field)]
 
     def _rule(self, node: Node, what: str, name: str | None = None) -> Node | bool:
-        """Returns the schema for an undeclared property or item, or else whether the content model is open."""
+        """Returns the schema that applies to an undeclared property or item.
+
+        If there is no such schema, returns whether undeclared properties or items are allowed.
+        """
         patterns = node.maps.get("patternProperties", {}) if name is not None else {}
         for source, child in patterns.items():
             if node.patterns[source].is_in(name or "", self._budget):
@@ -260,7 +265,7 @@ class _Comparison:
         rule = _additional(node, what)
         if rule is True:
             rule = self._unevaluated(node, what)
-        # Confluent takes an object with patterns as closed for all other names.
+        # Confluent treats an object with `patternProperties` as forbidding all names that match no pattern.
         return False if rule is True and patterns else rule
 
     def _unevaluated(self, node: Node, what: str) -> Node | bool:
@@ -291,7 +296,7 @@ def _kind_name(shape: Shape) -> str:
 
 
 def _has_default(node: Node) -> bool:
-    """Returns whether Confluent sees a default. From draft 2019-09 on, it does not see null."""
+    """Returns whether the subschema has a default. From draft 2019-09 on, Confluent ignores a default of null."""
     return "default" in node.facts and (node.draft < 2019 or node.facts["default"] is not None)
 
 

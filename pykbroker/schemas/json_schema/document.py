@@ -100,7 +100,10 @@ class Document:
 
     @cached_property
     def _indirect(self) -> "dict[str, Document]":
-        """The references of references by name, which Confluent also accepts. The nearest one has precedence."""
+        """The indirectly referenced documents by name.
+
+        Confluent lets a `$ref` name them too. The nearest has precedence.
+        """
         found: dict[str, Document] = {}
         documents = list(self.references.values())
         seen = set(documents)
@@ -196,7 +199,8 @@ def _sorted(value: Any) -> Any:
     if isinstance(value, list):
         return list(map(_sorted, value))
     if isinstance(value, dict):
-        names = sorted(value, key=lambda name: name.encode("utf-16-be", "surrogatepass"))  # Java's order
+        # Sort by UTF-16 code units, as Java does.
+        names = sorted(value, key=lambda name: name.encode("utf-16-be", "surrogatepass"))
         return dict(zip(names, map(_sorted, map(value.get, names)), strict=True))
     return value
 

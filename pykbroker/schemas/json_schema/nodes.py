@@ -13,15 +13,16 @@ from pykbroker.schemas.json_schema.patterns import Pattern
 from pykbroker.schemas.json_schema.values import exact, is_integer, is_number, show
 from pykbroker.schemas.json_schema.work import Budget
 
-MAX_SUBSCHEMAS: Final = 200_000  # of a schema and its references together
+MAX_SUBSCHEMAS: Final = 200_000  # the limit for a schema and its references together
 TYPES: Final = ("null", "boolean", "integer", "number", "string", "array", "object")
 
 
 class Node:
     """A subschema. The keywords of all drafts are stored under the names that draft 2020-12 has for them.
 
-    `facts` has the keywords with plain values, and the other three have those with subschemas. An array's `items`
-    is for all items, and its `additionalItems` is for those after `prefixItems`. `source` is the JSON as written.
+    `facts` has the keywords with plain values. `child`, `lists` and `maps` have the keywords with subschemas. An
+    array's `items` is for all items, and its `additionalItems` is for those after `prefixItems`. `source` is the JSON
+    as written.
     """
 
     __slots__ = ("child", "draft", "facts", "lists", "maps", "patterns", "source")

@@ -12,7 +12,8 @@ from pykbroker.schemas.json_schema.work import Budget, Call, TooComplex, run
 from pykbroker.text.regex.characters import is_word
 from pykbroker.text.regex.syntax import InvalidPattern, Node, parse
 
-# Java rejects these too. The parser's other errors can be for syntax that only Java has, such as a backreference.
+# The parser errors that make a pattern invalid in Java too, each with its message for the user. The parser's other
+# errors can be caused by valid syntax that only Java has, such as a backreference.
 _FAULTS: Final = {
     "missing closing )": "a ) is missing",
     "missing closing ]": "a ] is missing",
@@ -41,7 +42,7 @@ class Pattern:
         """Returns whether the pattern matches anywhere in `text`. Raises TooComplex."""
         if isinstance(self._tree, str):
             raise TooComplex(f"the pattern {show(self.source)} is not supported ({self._tree})")
-        # The parser's test for a class of characters takes longer for each character that the class lists.
+        # A longer pattern is charged more per step, because testing a character class takes longer the more it lists.
         search = _Search(text, budget, 1 + len(self.source) // 10)
         is_anchored = self._tree.kind == "concat" and [child.what for child in self._tree.children[:1]] == ["start"]
         budget.spend(5 if is_anchored else 5 + len(text))
@@ -109,7 +110,7 @@ class _Search:
         """Handles the usual repetition, such as [a-z]{2,40}, in one pass over the text."""
         ends: set[int] = set()
         high = len(self._text) if node.high is None else node.high
-        # Positions are multiplied by the direction, so that they always rise.
+        # Positions are multiplied by `direction`, so that they increase in a backward search too.
         scanned = added = -len(self._text) - 1
         for start in sorted(at * direction for at in starts):
             scanned = first = max(scanned, start)

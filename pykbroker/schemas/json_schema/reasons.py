@@ -1,4 +1,4 @@
-"""Turns the findings of a comparison into sentences that name the property and the way out.
+"""Turns the findings of a comparison into sentences that name the property and the remedy.
 
 The sentences do not say which schema is the new one, because FORWARD compatibility swaps the reader and the writer.
 """
@@ -15,7 +15,7 @@ MAX_REASONS: Final = 100
 class Finding(NamedTuple):
     """An incompatible difference. `reader` and `writer` show what the two schemas have, and `name` is a keyword.
 
-    `cause` explains the difference better than its own code does.
+    `cause` has inner findings, if they explain the difference better than `code` does.
     """
 
     code: str
@@ -28,7 +28,10 @@ class Finding(NamedTuple):
 
 
 class Inside(NamedTuple):
-    """The findings for a pair of subschemas. `pointer` leads to them in the schema, and `field` in a value."""
+    """The findings for a pair of subschemas.
+
+    `pointer` is the pair's path in the schema, and `field` its path in a value.
+    """
 
     pointer: str
     field: str
@@ -69,7 +72,8 @@ _TYPE: Final = (
     "<field> is <reader> in {reader} but <writer> in {writer}.",
     'Keep the type, or let {reader} accept both with "anyOf", or use a property with another name.',
 )
-# The first entry whose key is part of the code applies. All other codes are for limits.
+# A finding gets the sentences of the first entry whose key occurs in its code. A code without an entry is about a
+# limit.
 _SENTENCES: Final = {
     "OPTIONAL_PROPERTY_ADDED_TO_OPEN": ("{reader} has the optional <field>, but " + _OPEN, _CLOSE),
     "WITH_DEFAULT_ADDED_TO_OPEN": ("{reader} has <field>, but " + _OPEN, _CLOSE),

@@ -47,7 +47,7 @@ class Shapes:
         while isinstance(part, Node):
             if part in self._known:
                 part = self._known[part]
-            elif part in chain:  # references that lead only to each other
+            elif part in chain:  # the references form a cycle, which is treated as accepting any value
                 part = Shape("any", part)
             else:
                 chain.add(part)

@@ -1,6 +1,6 @@
-"""Checks a JSON value against a schema. `format` is an annotation, as in Python's and Node's usual validators.
+"""Checks a JSON value against a schema. `format` is not checked, as in Python's and Node's usual validators.
 
-The result for the target of a `$ref` is kept for each value, so a diamond of references takes linear time.
+The result for the target of a `$ref` is cached for each value, so many references to one target take linear time.
 """
 
 import operator
@@ -36,14 +36,14 @@ _SIZES: Final = {
 
 
 class _Failure(NamedTuple):
-    """`types` is set if the value has none of these types."""
+    """Why a value does not fit. If the value has the wrong type, `types` lists the allowed types."""
 
     problem: str
     path: Path = ()
     types: tuple[str, ...] = ()
 
 
-# A value that fits gives the names or indexes that the schema has evaluated.
+# For a value that fits, the result is the set of property names or item indexes that the schema has evaluated.
 _Result: TypeAlias = _Failure | set[str | int]
 
 
@@ -129,7 +129,8 @@ class Validator:
         for keyword in _BOUNDS:
             if is_number(limit := facts.get(keyword)):
                 self.budget.spend(3)
-                flag = f"exclusive{keyword.capitalize()}"  # a boolean in draft 4
+                # In draft 4, exclusiveMinimum and exclusiveMaximum are booleans that modify `minimum` and `maximum`.
+                flag = f"exclusive{keyword.capitalize()}"
                 holds, words = _BOUNDS[flag if facts.get(flag) is True else keyword]
                 if not holds(exact(value), exact(facts[keyword])):
                     return _Failure(f"expected {words} {show(limit)}, got {show(value)}")
@@ -235,7 +236,8 @@ class Validator:
         for child in node.lists[keyword]:
             if failure := self._merge((yield self._visit(child, value)), evaluated):
                 failures.append(failure)
-            elif keyword == "anyOf" and node.draft < 2019:  # later drafts need all that the alternatives evaluate
+            # One match is enough. Later drafts go on, because they need to know what every alternative evaluates.
+            elif keyword == "anyOf" and node.draft < 2019:
                 return None
         matches = len(node.lists[keyword]) - len(failures)
         if matches > 1 and keyword == "oneOf":

@@ -34,7 +34,7 @@ def path_text(path: Path) -> str:
 
 
 def show(value: Any) -> str:
-    """Returns the start of a value's JSON for a message. The work does not depend on the value's size."""
+    """Returns the start of a value's JSON, for an error message. The work does not depend on the value's size."""
     if isinstance(value, dict):
         return "an object"
     if isinstance(value, list):

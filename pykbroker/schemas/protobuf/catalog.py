@@ -1,4 +1,7 @@
-"""Finds the messages and extensions that a value can contain, and converts message indexes."""
+"""Finds the messages and extensions that a value can contain, and maps between a message and its message indexes.
+
+Message indexes precede a value in Confluent's wire format. They give the position of its message in the file.
+"""
 
 from functools import cached_property
 
@@ -12,7 +15,8 @@ class Catalog:
 
     def __init__(self, file: File) -> None:
         self._file = file
-        # As in Confluent's registry, a file that only passes on one public import stands for that file.
+        # As in Confluent's registry, a file with no types of its own and one public import stands for the imported
+        # file.
         public = [file.dependencies.get(path) for path, kind in file.imports if kind == "public"]
         is_facade = not file.messages and not file.enums and len(public) == 1
         self.root = (public[0] if is_facade else None) or file

@@ -27,9 +27,10 @@ class Comparison:
     def __init__(self, reader: File, writer: File) -> None:
         self._reader, self._writer = reader, writer
         self.problems: list[Incompatibility] = []
-        self._count = 0  # also of the problems beyond MAX_PROBLEMS
+        self._count = 0  # counts all problems, including those beyond MAX_PROBLEMS
         self.pairs: list[Pair] = []
-        # The pairs that depend on each pair. A queue is used, because chains of messages can be long or circular.
+        # Maps each pair of messages to the pairs that depend on it. Pairs are processed with a queue instead of
+        # recursion, because chains of messages can be long or circular.
         self._users: dict[Pair, list[Pair]] = {}
         self._imported_fields: list[tuple[Pair, Message, Field]] = []
         self._compare()
@@ -122,7 +123,8 @@ class Comparison:
         names = {oneof.name for oneof in reader.oneofs}
         for oneof in writer.oneofs:
             removed = [field for field in oneof.fields if field.number not in reader.by_number]
-            if oneof.name in names or len(removed) < len(oneof.fields):  # a oneof can be removed as a whole
+            # Removed fields are reported unless the whole oneof was removed, which is allowed.
+            if oneof.name in names or len(removed) < len(oneof.fields):
                 for old in removed:
                     problem = (
                         f"The field {_name(writer, old)} of the oneof {oneof.name} in {{writer}} "
@@ -170,7 +172,10 @@ def _type_change(new: Field, old: Field) -> str | None:
 
 
 def _is_numeric_label_change(new: Field, old: Field) -> bool:
-    """Returns whether a number has another label. Confluent compares labels only if both are written."""
+    """Returns whether a numeric field's label, such as `repeated`, has changed.
+
+    Confluent compares the labels only if both fields have an explicit one.
+    """
     is_number = wire.wire_type(new) not in (wire.LENGTH, wire.GROUP)
     return bool(is_number and new.label and old.label and new.label != old.label)
 

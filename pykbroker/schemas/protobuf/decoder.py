@@ -108,7 +108,7 @@ class Decoder:
         try:
             value = self.message(content, [memoryview(fields["value"])], depth + 1)
         except DataError:
-            self._budget.spend(0)  # raises again if the whole value is too large
+            self._budget.spend(0)  # if the error was the limit on the whole value's size, this raises it again
             return fields
         return {"@type": fields["type_url"], **({"value": value} if self._forms[content] else value)}
 
@@ -121,7 +121,7 @@ def _text(data: bytes) -> str | bytes:
 
 
 def _unknown(kind: int, payload: Any) -> dict[str, Any]:
-    """Returns an unknown field's value under the name of a type that encodes it again."""
+    """Returns an unknown field's value as {type name: value}, with a type that encodes to the same bytes again."""
     if kind in _UNKNOWN_TYPES:
         return {_UNKNOWN_TYPES[kind]: wire.unpack(_UNKNOWN_TYPES[kind], payload)}
     data = bytes(payload)

@@ -50,7 +50,8 @@ class _Writer:
 
     def write(self) -> bytes:
         file = self._file
-        # A runtime cannot load a file whose import is missing, and no type of such an import is in use.
+        # Unresolved imports are left out, because a Protobuf runtime could not load a file that lists them. The file
+        # uses none of their types.
         kinds = dict(sorted(file.imports, key=lambda entry: entry.kind == "public"))
         paths = [path for path in file.dependencies if kinds.get(path) != "option"]
         services = (
@@ -87,7 +88,7 @@ class _Writer:
             message.fields, key=lambda field: (bool(field.group and not field.oneof), indexes.get(field, -1))
         )
         for field in filter(self._is_proto3_optional, fields):
-            # Each such field has a oneof of its own, after the real ones.
+            # Each proto3 `optional` field gets a synthetic oneof, which is listed after the declared oneofs.
             name = field.name if field.name.startswith("_") else f"_{field.name}"
             while name in taken or f"{message.full_name}.{name}" in self._file.symbols:
                 name = f"X{name}"

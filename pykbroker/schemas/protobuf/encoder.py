@@ -19,7 +19,8 @@ _UNKNOWN_KINDS: Final = {
     "bytes": wire.LENGTH,
     "group": wire.GROUP,
 }
-_JSON_FORMS: Final = ("", "Any", "Struct", "ListValue")  # a cell of these messages contains JSON
+# For a message with one of these forms ("" is an ordinary message), a CSV cell is parsed as JSON.
+_JSON_FORMS: Final = ("", "Any", "Struct", "ListValue")
 
 
 class Encoder:
@@ -59,7 +60,8 @@ class Encoder:
                         raise DataError(f"{other.name} is set too, but the oneof {field.oneof.name} allows one field")
                     encoded[field] = self._field(field, member, depth)
             except DataError as error:
-                # The user has not written the fields of a special form, so the path leaves them out.
+                # If the value was given in a special form, such as a datetime, the error's path omits the message's
+                # fields, because the user did not write them.
                 step = "" if members is not value else key[:100] if isinstance(key, str) else wire.key_step(key)
                 raise wire.within(step, error) from None
         self._check_required(message, encoded)
@@ -125,7 +127,7 @@ class Encoder:
     def _map(self, number: int, entry: Message, members: Any, depth: int) -> bytes:
         if not isinstance(members, Mapping):
             raise scalars.mismatch("an object", members)
-        self._budget.spend(3 * len(members))  # an entry, a key and a value, as decoding counts them
+        self._budget.spend(3 * len(members))  # each map entry counts as three items (entry, key, value), as in decoding
         key_field, value_field = entry.by_number.values()
         entries = []
         for key, value in members.items():

@@ -180,7 +180,7 @@ def _aggregate(owner: Field, members: dict[Field, list[Value]]) -> dict[str, Val
     aggregate: dict[str, Value] = {
         field.key: values if field.is_repeated else values[0] for field, values in members.items()
     }
-    # Confluent prints these two parameters of a decimal with the value first.
+    # Confluent prints a decimal's "precision" and "scale" parameters with the value before the key.
     if owner.full_name == "confluent.Meta.params" and aggregate.get("key") in (
         ("string", "precision"),
         ("string", "scale"),

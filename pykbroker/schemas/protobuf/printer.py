@@ -75,7 +75,7 @@ class _Printer:
     def _section(self, items: Sequence[_Item], print_item: Callable[[_Item], None]) -> None:
         """Prints `items` after an empty line, which is left out at the start of a block."""
         if items and not (self._lines and self._lines[-1].endswith("{")):
-            # In a nested block Confluent indents the empty line, except for that block's own level.
+            # Confluent indents an empty line by one level less than the lines around it.
             self._lines.append(self._indent[2:])
             self._length += len(self._indent) + 1
         for item in items:

@@ -83,7 +83,8 @@ def _real(type_name: str, value: Any) -> float:
 
 
 def _string(value: Any) -> bytes:
-    if isinstance(value, Mapping) and list(value) == ["base64"]:  # how decoding shows a string that is not UTF-8
+    # the decoder returns a string that is not UTF-8 in this form
+    if isinstance(value, Mapping) and list(value) == ["base64"]:
         return _bytes(value["base64"])
     if not isinstance(value, str):
         raise mismatch("a string", value)

@@ -34,7 +34,8 @@ from pykbroker.schemas.protobuf.encoder import Encoder
 from pykbroker.schemas.protobuf.printer import MAX_PRINTED_LENGTH, print_file
 from pykbroker.schemas.protobuf.tree import File, SourceError
 
-# No valid text matches this, because every statement has a semicolon or braces. A comment starts with a slash.
+# Matches a descriptor in base64. No valid .proto text matches, because every statement has a semicolon or braces. The
+# first character must not be a slash, because a slash starts a comment.
 _BASE64: Final = re.compile(r"[A-Za-z0-9+][A-Za-z0-9+/]+={0,2}")
 
 
@@ -75,7 +76,7 @@ class ProtobufSchema(Schema):
                 checks.check_new(file)
         schema = cls(file, depth)
         if is_new:
-            schema.normalized()  # rejects a schema whose other forms would be too long
+            schema.normalized()  # raises SchemaError now if the normalized text would be too long
         return schema
 
     @classmethod
@@ -90,7 +91,10 @@ class ProtobufSchema(Schema):
         return [message.full_name for message in self._catalog.root.walk() if not message.is_entry]
 
     def normalized(self) -> str:
-        """Returns the text with full type names and sorted fields. A text and its descriptor have the same one."""
+        """Returns the text with full type names and sorted fields.
+
+        A .proto text and its descriptor give the same result.
+        """
         return print_file(self.file, is_normalized=True)
 
     def formatted(self, form: str | None) -> str:
@@ -157,7 +161,7 @@ def _link_without_imports(file: File, references: Mapping[str, File]) -> None:
 
 
 def _decode_options(file: File) -> None:
-    """Converts the options of a descriptor, which needs the resolved extensions."""
+    """Decodes the raw options of a descriptor. The file must be linked first, because options can be extensions."""
     budget = wire.Budget()
     pending = [(node, scope) for node, scope in file.nodes() if node.raw_options]
     for node, scope in pending:

@@ -12,7 +12,7 @@ MAX_FIELD_NUMBER: Final = 2**29 - 1
 MAX_ENUM_NUMBER: Final = 2**31 - 1
 MAX_NAME_LENGTH: Final = 1000  # characters of a full name
 
-# The numbers of FieldDescriptorProto.Type and of Edition.
+# The type numbers of FieldDescriptorProto.Type, followed by the numbers of descriptor.proto's enum Edition.
 SCALAR_TYPES: Final = {
     "double": 1, "float": 2, "int64": 3, "uint64": 4, "int32": 5, "fixed64": 6, "fixed32": 7, "bool": 8, "string": 9,
     "bytes": 12, "uint32": 13, "sfixed32": 15, "sfixed64": 16, "sint32": 17, "sint64": 18,
@@ -104,7 +104,7 @@ class Field(Node):
         return f"[{self.full_name}]" if self.extendee else self.name
 
     def describe_type(self) -> str:
-        """Returns the type for a message to the user."""
+        """Returns the field's type as text, such as `map<string, int32>`."""
         if self.entry:
             return "map<{}, {}>".format(*(self.entry.by_number[number].describe_type() for number in (1, 2)))
         name = self.target.full_name if self.target else self.type_name
@@ -184,7 +184,7 @@ class Message(Scope):
     # The linker sets these:
     local_name: str = ""  # without the package
     by_number: dict[int, Field] = field(default_factory=dict)
-    by_name: dict[str, Field] = field(default_factory=dict)  # JSON names too
+    by_name: dict[str, Field] = field(default_factory=dict)  # by field name and by JSON name
 
 
 @dataclass(eq=False, repr=False)
@@ -220,7 +220,7 @@ class File(Scope):
     # The linker sets these:
     dependencies: dict[str, File] = field(default_factory=dict)
     symbols: dict[str, Node] = field(default_factory=dict)  # declared in this file
-    visible: dict[str, Node] = field(default_factory=dict)  # the imported ones too
+    visible: dict[str, Node] = field(default_factory=dict)  # declared in this file or imported
     extension_fields: dict[tuple[str, int], Field] = field(default_factory=dict)  # by message and number
 
     def nodes(self) -> Iterator[tuple[Node, str]]:

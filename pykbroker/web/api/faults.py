@@ -101,7 +101,7 @@ async def switch_on(
     faults = cluster.part(registry.Faults)
     if len(faults.unlifted()) >= _MAX_FAULTS:
         raise LookupError(f"there are {_MAX_FAULTS} faults already: switch some off first")
-    # Not through cluster.run(), which would make the brokers record every request from now on.
+    # Call the operation directly, because cluster.run() would make the brokers record every request from now on.
     state = await _KINDS[kind].function(cluster, **arguments)
     return _listed(faults.get(state.id))
 

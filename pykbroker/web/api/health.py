@@ -38,7 +38,7 @@ class ReadinessChecks:
             answer.complete(await self._cluster.brokers.call(number, is_unfenced))
         except BrokerUnavailable:
             answer.complete(None)
-        except Exception as error:  # raised in the callers; raising it here would close the HTTP port
+        except Exception as error:  # pass the error to the callers, because raising it here would close the HTTP port
             answer.fail(error)
         finally:
             del self._asked[number]

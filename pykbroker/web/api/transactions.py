@@ -62,7 +62,7 @@ class Transactions(NamedTuple):
 class Coordinated(NamedTuple):
     total: int
     first: list[Transaction]
-    ids: dict[int, str]  # by producer id
+    ids: dict[int, str]  # the transactional id of each producer id
 
 
 @broker_call

@@ -4,7 +4,8 @@ from collections.abc import Callable
 from contextlib import nullcontext
 from functools import partial
 
-import pykbroker.admin.local.assembly  # noqa: F401  # loaded here, in a worker thread, and not by get_cluster() on the loop
+# Imported here, in a worker thread, so that get_cluster() need not import it on the event loop.
+import pykbroker.admin.local.assembly  # noqa: F401
 from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.rpc.remote import execute
 from pykbroker.web.diagnostics.routes import diagnostic_routes
@@ -19,7 +20,8 @@ def open_site(token: str, get_cluster: Callable[[], Cluster], accepts_calls: boo
     routes = diagnostic_routes(cluster)
     if accepts_calls:
         routes.append(Route("POST", "/api/call", partial(_call, cluster)))
-    return nullcontext(server(token, routes, limits_body=not accepts_calls))  # a call may carry a whole topic
+    # The body of a broker call has no size limit, because it may carry all records of a topic.
+    return nullcontext(server(token, routes, limits_body=not accepts_calls))
 
 
 async def _call(cluster: Cluster, request: Request) -> Response:

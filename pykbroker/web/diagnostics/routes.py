@@ -41,7 +41,7 @@ class _Pace:
 
 
 class _Poll(NamedTuple):
-    """`requests` has the results of take_requests."""
+    """The results of one poll of all brokers. `requests` has each broker's result of take_requests()."""
 
     events: dict[int, BrokerEvents]
     requests: list[dict[str, Any]]
@@ -139,7 +139,7 @@ async def _follow(pace: _Pace, run: _Run, watcher: str | None, poll: _Poll) -> A
         await pace.wait()
         try:
             poll = await run(_poll, {"sweep": False, "watcher": watcher})
-        except HttpError:  # the fresh kit has ended
+        except HttpError:  # the kit that this stream watches no longer exists
             return
         news = _news(merger, poll.events)
 

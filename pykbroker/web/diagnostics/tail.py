@@ -28,7 +28,10 @@ class Tail(Subscriber[Exchange]):
 
     @classmethod
     def of(cls, broker: "Broker", watcher: str) -> "Tail":
-        """Returns the watcher's tail. The first call subscribes it to the tap."""
+        """Returns the watcher's Tail.
+
+        The first call creates it and subscribes it to the broker's requests (`broker.tap`).
+        """
         tails = {tail.watcher: tail for tail in broker.tap.watchers if isinstance(tail, Tail)}
         if watcher not in tails:
             for tail in tails.values():

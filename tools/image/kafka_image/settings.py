@@ -42,7 +42,8 @@ def prepare(environ: MutableMapping[str, str]) -> Node:
     _tidy_listeners(environ)
     environ.update(_defaults(_written(file, environ)))
     if not any(map(environ.get, OTHER_CLUSTER_IDS)):
-        environ["KAFKA_CLUSTER_ID"] = USUAL_CLUSTER_ID  # CLUSTER_ID and formatted directories take precedence
+        # This is only a default: CLUSTER_ID and the id in formatted directories take precedence.
+        environ["KAFKA_CLUSTER_ID"] = USUAL_CLUSTER_ID
     written = _written(file, environ)
     _refuse_fresh_dynamic_quorum(written)
     is_broker = "broker" in written.get("process.roles", "broker")
@@ -81,7 +82,7 @@ def _defaults(written: Mapping[str, str]) -> dict[str, str]:
     advertised = written.get("advertised.listeners")
     if _ADDRESSES.isdisjoint(written):
         added["KAFKA_LISTENERS"] = "PLAINTEXT://:9092"
-        if "process.roles" not in written:  # with process.roles, the host name is advertised
+        if "process.roles" not in written:  # if process.roles is set, the broker advertises its host name instead
             added["KAFKA_ADVERTISED_LISTENERS"] = "PLAINTEXT://localhost:9092"
     elif advertised and "listeners" not in written:
         added["KAFKA_LISTENERS"] = re.sub(r"://[^,]*:", "://:", advertised)

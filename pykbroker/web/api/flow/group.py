@@ -55,7 +55,8 @@ class Position:
         self.lag, self.is_past_end = partition_lag(offset, offsets, share_lag), False
         if offset is None or offsets is None:
             return 0
-        # Only an unchanged offset counts, because a new commit may be newer than the end offset from another broker.
+        # An offset counts as past the end only if it has not changed since the last sample. A new commit may simply be
+        # more recent than the end offset, which comes from another broker.
         self.is_past_end = offset == before and offset > offsets.end
         return 0 if before is None else max(min(offset, offsets.end) - max(before, offsets.start), 0)
 
@@ -117,7 +118,7 @@ class Group:
         yield
         self.health = self._judge()
         self.rates = {name: read.rate(since, now) if self._is_active() else 0.0 for name, read in self._read.items()}
-        # Use the topic's rate. It equals that of a group that keeps up, but does not jump at each commit.
+        # Use the topic's write rate. A group that keeps up reads at that rate, and it does not jump at each commit.
         if self.health is Health.KEEPS_UP:
             self.rates |= {one.name: one.rate for one in map(topics.get, state.subscribed) if one and one.records}
 
@@ -180,7 +181,7 @@ class Group:
     def _judge_late(self, late: list[Position]) -> Health:
         if self.growth < 0:
             return Health.CATCHES_UP
-        if self.seen - self._was_stopped < 2 * _TREND:  # the group has only just started on its backlog
+        if self.seen - self._was_stopped < 2 * _TREND:  # the group resumed too recently to show a trend
             return Health.BEHIND
         if all(one.moved_after <= self.seen - _MAX_COMMIT_PAUSE for one in late):
             return Health.STUCK

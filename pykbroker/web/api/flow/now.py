@@ -12,7 +12,7 @@ from pykbroker.web.api.flow.sampling import Flow
 from pykbroker.web.api.flow.steps import Steps, run
 from pykbroker.web.api.groups.listing import GroupSummary, summary_of
 
-Rank = tuple[bool, int, bool]  # the smallest is shown first
+Rank = tuple[bool, int, bool]  # a sort key; the entry with the smallest key is shown first
 _MAX_CARDS = 14
 _MAX_BARS = 24
 
@@ -53,7 +53,7 @@ class FlowNow(NamedTuple):
 
 
 def _rank(is_troubled: bool, rate: float, is_used: bool) -> Rank:
-    """Returns a card's sort key. Rates are rounded to powers of two, so that similar cards do not keep swapping."""
+    """Returns an entry's sort key. Rates are rounded to powers of two, so that similar entries do not keep swapping."""
     return not is_troubled, -int(rate * 10).bit_length(), not is_used
 
 

@@ -181,11 +181,13 @@ class Picture:
             in_groups: set[str] = set()
             for group in map(self.groups.__getitem__, self.readers.get(name, ())):
                 in_groups |= (own := {one.client for one in group.state.members})
-                if group.health is Health.NO_OFFSETS:  # without commits, only its fetches give a rate
+                # The group has no commits, so its rate is estimated from the bytes that its members fetch.
+                if group.health is Health.NO_OFFSETS:
                     group.rates[name] = per_byte * sum(clients.get(client, 0) for client in own)
             for client, rate in clients.items():
                 seen = members[client, name] = now if client in in_groups else self._members.get((client, name), -inf)
-                # Wait before listing a former member as a lone reader, because its rate includes old fetches.
+                # Wait before listing a former member as a consumer without a group, because its rate still includes the
+                # fetches that it made as a member.
                 if now - seen > 2 * _READER_STAYS + now - self.now:
                     lone.setdefault(name, {})[client] = rate * per_byte
             yield

@@ -150,7 +150,7 @@ class _Scan:
             for number, log in led_logs(self._broker, name):
                 led[number] = offsets_of(log, earlier.get(number))
                 if number not in earlier:
-                    log.close_files()  # or the page would keep a file open for every idle partition
+                    log.close_files()  # otherwise sampling would keep a file open for every idle partition
                 yield
             self._topics.put(name, (topic_id.hex(), len(partitions), led))
             yield

@@ -11,7 +11,8 @@ CONTENT_TYPE = "text/plain; version=0.0.4; charset=utf-8"
 
 class Exposition:
     def __init__(self) -> None:
-        # Keyed by their labels, because two brokers may report a partition or a group that is just moving.
+        # Rows are keyed by their labels, so that a partition or group that two brokers report while it moves appears
+        # only once.
         self._rows: dict[Table[Any], dict[str, Row]] = {}
 
     async def add(self, table: Table[Any], rows: Iterable[Row], broker: int | None = None) -> None:

@@ -95,7 +95,8 @@ async def produce_file(
     if len(content) > _MAX_FILE_BYTES:
         raise ValueError(f"{name} has more than 10 MB: use pykbroker produce")
     warnings: list[str] = []
-    options = await in_thread(lambda: ReadOptions(warnings.append, delimiter, header_row, encoding))  # imports a codec
+    # This runs in a thread, because ReadOptions may import the module of a text encoding.
+    options = await in_thread(lambda: ReadOptions(warnings.append, delimiter, header_row, encoding))
     target = await existing_target(cluster, topic)
     batches = await in_thread(lambda: _file_batches(target, name, content, key if key.strip() else None, options))
     written, total = 0, sum(len(batch.indexes) for batch in batches)

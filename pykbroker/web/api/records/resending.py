@@ -142,7 +142,10 @@ def _text_of(decoded: Decoded) -> str:
 
 
 def _by_given(text: str, data: bytes, schema: Schema) -> _Editable:
-    """Encodes with a pasted schema. An unknown id before the stored value is kept."""
+    """Makes a value editable with an Avro schema that the user has pasted.
+
+    If the stored value starts with a schema id, the edited value keeps that id.
+    """
     payload = schema.encode(parse_json(text.encode()))
     prefix = data.removesuffix(payload)
     if not data.endswith(payload) or (prefix and (len(prefix) != FRAME_BYTES or schema_id(prefix) is None)):
@@ -160,7 +163,7 @@ def _side_effect(editable: _Editable, stored: bytes | None) -> str | None:
         encoded = editable.encode(editable.text)
     except ValueError as error:
         return f"The stored value does not fit its schema: {error}"
-    if encoded != stored and editable.format != JSON:  # JSON differs only in white space and escapes
+    if encoded != stored and editable.format != JSON:  # re-encoded JSON differs only in white space and escapes
         return (
             "An edit also changes other bytes of this value. It may have fields that its schema lacks, "
             "which would be lost, or its producer chose another order or union branch."

@@ -19,7 +19,7 @@ from pykbroker.web.api.wire.summary import Summary, decoding, error_code, summar
 
 T = TypeVar("T")
 _MAX_SECONDS = 3600
-_UNLIMITED_FOR = 10  # seconds
+_UNLIMITED_FOR = 10  # seconds for which all requests of the client `every_request_of` are recorded
 _MAX_SHOWN_BYTES = 4 * 2**20
 
 
@@ -84,7 +84,7 @@ class Recorder:
             return entry.summary
         took = entry.exchange.took
         summary = await self._decode(summarize, entry, budget)
-        if took == entry.exchange.took:  # do not cache it if the response arrived during decoding
+        if took == entry.exchange.took:  # do not cache the summary if the response arrived during decoding
             entry.summary = summary
         return summary
 
@@ -109,7 +109,7 @@ class Recorder:
 
     async def _decode(self, read: Callable[[Exchange, MetadataImage], T], entry: Entry, budget: CpuBudget | None) -> T:
         if not schemas.cache_info().currsize:
-            await in_thread(schemas)  # it reads a large file
+            await in_thread(schemas)  # runs in a thread, because the first call reads a large file
         began = process_time()
         result = await decoding(read, entry.exchange, self._local.broker.image)
         if budget is not None:
@@ -117,7 +117,7 @@ class Recorder:
         return result
 
     def hold(self, entry: Entry) -> None:
-        """Keeps a listed request, so that the user can still open it after a flood has evicted it."""
+        """Keeps a request that the page has listed, so that the user can open it even after newer requests evict it."""
         _, size = self._shown.pop(entry.exchange.id, (None, 0))
         self._shown[entry.exchange.id] = entry, entry.size
         self._shown_size += entry.size - size

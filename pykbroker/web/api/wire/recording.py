@@ -181,7 +181,7 @@ class Recording(Subscriber[AbridgedExchange]):
     def _resume(self) -> None:
         """Resumes some muted lanes.
 
-        Each resumed connection costs time, so lanes with many of them stay muted longer.
+        Resuming costs time per connection, so lanes with many connections stay muted longer.
         """
         self._muted = {lane: sessions for lane, sessions in self._muted.items() if sessions}
         self._floods = Counter({lane: self._floods[lane] for lane in self._muted})
@@ -214,9 +214,9 @@ class Recording(Subscriber[AbridgedExchange]):
             self._trim()
 
     def _trim(self) -> None:
-        """Drops the oldest eighth of the largest lanes.
+        """Drops the oldest eighth of the entries of the largest lanes.
 
-        Trims only flooded lanes while those use over a quarter of MAX_BYTES.
+        While flooded lanes use more than a quarter of MAX_BYTES, only those lanes are trimmed.
         """
         lanes = [lane for _, lane in self.lanes()]
         floods = [lane for lane in lanes if lane.has_flooded]

@@ -97,6 +97,7 @@ def version_in(text: str) -> int:
     """Reads the version of a path. Raises RegistryError."""
     number = LATEST if text.strip().lower() == "latest" else number_in(text.strip())
     if number is None or (number < 1 and number != LATEST):
-        message = f"The version {text[:100]!r} is not valid: use a number from 1 to 2^31-1, or 'latest'"
+        # confluent-kafka's tests match the first sentence.
+        message = f"The specified version {text[:100]!r} is not a valid version id. Use 1 to 2^31-1, or 'latest'"
         raise RegistryError(Code.INVALID_VERSION, message)
     return number

@@ -2,7 +2,7 @@
 
 import json
 import logging
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
 from itertools import count
@@ -149,7 +149,7 @@ class Registry:
                     return led
         return view
 
-    def _replay(self, records: list[tuple[int, bytes | None, bytes | None, int]], position: Position) -> None:
+    def _replay(self, records: Sequence[tuple[int, bytes | None, bytes | None, int]], position: Position) -> None:
         skipped = []
         for offset, key, value, timestamp in records:
             try:

@@ -8,6 +8,7 @@ from pykbroker.registry import deletion, queries, registration, settings, subjec
 from pykbroker.registry.call import Call, Decision, RawSchema
 from pykbroker.registry.errors import Code, RegistryError
 from pykbroker.registry.state import State
+from pykbroker.schemas.base import SchemaError
 
 __all__ = ["RawSchema", "Reply", "decide", "path_of"]
 
@@ -71,5 +72,8 @@ def decide(state: State, method: str, path: str, query: str = "", body: bytes = 
             if method not in methods:
                 raise RegistryError(Code.METHOD_NOT_ALLOWED, f"HTTP 405 Method Not Allowed: use {', '.join(methods)}")
             call = Call(state, cluster_id, context, parse_qs(query, keep_blank_values=True), body)
-            return methods[method](call, *(part for own, part in zip(pattern, parts, strict=True) if own == "*"))
+            try:
+                return methods[method](call, *(part for own, part in zip(pattern, parts, strict=True) if own == "*"))
+            except SchemaError as error:  # normalizing or formatting can exceed a limit too
+                raise RegistryError(Code.INVALID_SCHEMA, f"Invalid schema: {error}") from None
     raise RegistryError(Code.NOT_FOUND, "HTTP 404 Not Found")

@@ -35,7 +35,10 @@ def server(
     streams = trio.CapacityLimiter(MAX_STREAMS)
 
     def check(request: Request) -> NowOrLater[None]:
-        return service.check(request) if service and service.serves(request) else guard.check(token, request)
+        if service and service.serves(request):
+            return service.check(request)
+        guard.check(token, request)
+        return None
 
     def rejection(request: Request, error: HttpError) -> Response:
         return service.rejection(error) if service and service.serves(request) else error.response

@@ -271,3 +271,14 @@ def test_a_call_of_the_registry_loads_neither_the_page_nor_a_format():
     code = "import sys, pykbroker.web.site, pykbroker.admin.registry; print(*sys.modules)"
     loaded = set(subprocess.check_output([sys.executable, "-c", code], text=True).split())
     assert not loaded & {f"pykbroker.{name}" for name in ("web.api", "testing", "schemas.avro", "schemas.protobuf")}
+
+
+def test_the_registry_port_works_without_the_http_port():
+    command = [*COMMAND, "--http-port", "off", "--registry-port", "0", "--brokers", "1", "--stop-with-stdin"]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as process:
+        _, line = process.stdout.readline(), process.stdout.readline()
+        url = line.removeprefix("pykbroker registry: ").strip()
+        assert register(url, "s", '"int"') == 1
+        assert send(url, "GET /", Host="example.invalid")[0] == 403
+        assert send(url, "GET /api/topics")[0] == 404
+        process.communicate(timeout=60)

@@ -17,14 +17,15 @@ FEW, MANY = 10, 10_000
 TARGETS = {
     "first call on its own port, ms": "≤ 150 ms",
     "first call on the HTTP port, ms": "≤ 150 ms",
-    "first registration, ms": "≤ 150 ms",
+    "first call that registers, ms": "≤ 150 ms",
     f"load of {MANY:,} schemas, ms": "≤ 1000 ms",
 }
 _CALLS = 300  # for the median of a look-up
 
 
 class _Client:
-    def __init__(self, url: str) -> None:
+    def __init__(self, broker: Pykbroker, url: str) -> None:
+        self._broker = broker
         self._connection = HTTPConnection(url.removeprefix("http://"), timeout=120)
 
     def milliseconds(self, path: str, body: Any = None) -> float:
@@ -37,6 +38,12 @@ class _Client:
             raise RuntimeError(f"{path} has failed: {text!r}")
         return 1000 * (time.perf_counter() - started)
 
+    def figures(self, title: str, path: str, body: Any = None) -> dict[str, float]:
+        """Returns the time of one call, and the broker's CPU time, which depends less on other programs."""
+        before = self._broker.cpu_seconds()
+        elapsed = self.milliseconds(path, body)
+        return {f"{title}, ms": elapsed, f"{title}, CPU ms": 1000 * (self._broker.cpu_seconds() - before)}
+
     def close(self) -> None:
         self._connection.close()
 
@@ -48,7 +55,7 @@ def _started(folder: Path) -> Iterator[tuple[_Client, _Client]]:
     try:
         assert broker.process.stdout is not None
         http, own = (broker.process.stdout.readline().split()[-1] for _ in range(2))
-        with closing(_Client(http)) as first, closing(_Client(own)) as second:
+        with closing(_Client(broker, http)) as first, closing(_Client(broker, own)) as second:
             yield first, second
     finally:
         broker.stop()
@@ -57,6 +64,10 @@ def _started(folder: Path) -> Iterator[tuple[_Client, _Client]]:
 def _schema(number: int) -> str:
     fields = [{"name": f"field{index}", "type": ["null", "string"], "default": None} for index in range(10)]
     return json.dumps({"type": "record", "name": f"Record{number}", "fields": fields}, separators=(",", ":"))
+
+
+def _register(client: _Client, numbers: range) -> float:
+    return statistics.median(client.milliseconds(f"/subjects/s{n}/versions", {"schema": _schema(n)}) for n in numbers)
 
 
 def _look_ups(client: _Client, count: int) -> dict[str, float]:
@@ -74,17 +85,14 @@ def measure(many: int = MANY) -> dict[str, float]:
     with tempfile.TemporaryDirectory() as name:
         folder = Path(name)
         with _started(folder) as (http, _):
-            figures = {"first call on the HTTP port, ms": http.milliseconds("/registry/subjects")}
+            figures = http.figures("first call on the HTTP port", "/registry/subjects")
         with _started(folder) as (_, own):
-            figures["first call on its own port, ms"] = own.milliseconds("/subjects")
+            figures |= own.figures("first call on its own port", "/subjects")
         with _started(folder) as (_, own):
-            times = [own.milliseconds(f"/subjects/s{n}/versions", {"schema": _schema(n)}) for n in range(1, FEW + 1)]
-            figures["first registration, ms"] = times[0]
+            figures |= own.figures("first call that registers", "/subjects/s1/versions", {"schema": _schema(1)})
+            _register(own, range(2, FEW + 1))
             figures |= _look_ups(own, FEW)
-            times = [
-                own.milliseconds(f"/subjects/s{n}/versions", {"schema": _schema(n)}) for n in range(FEW + 1, many + 1)
-            ]
-            figures["registration, ms"] = statistics.median(times)
+            figures["registration, ms"] = _register(own, range(FEW + 1, many + 1))
         with _started(folder) as (_, own):
-            figures[f"load of {many:,} schemas, ms"] = own.milliseconds(f"/schemas/ids/{many}")
+            figures |= own.figures(f"load of {many:,} schemas", f"/schemas/ids/{many}")
             return figures | _look_ups(own, many)

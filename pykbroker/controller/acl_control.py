@@ -18,7 +18,8 @@ from pykbroker.security.acl_filter import AclFilter
 if TYPE_CHECKING:
     from pykbroker.protocol.message import Message
 
-# Unit for estimating a request's cost: scanning this many stored ACLs takes as long as handling one requested ACL.
+# Scanning this many stored ACLs takes as long as handling one ACL of a request. The ratio is used to estimate the cost
+# of a request.
 ACLS_PER_WORK_ITEM: Final = 100
 # Limit on the ACLs listed in one DeleteAcls response. Needed because every filter in a request may match all ACLs.
 _MAX_MATCHES: Final = 200_000

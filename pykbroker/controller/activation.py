@@ -15,8 +15,9 @@ if TYPE_CHECKING:
 def bootstrap_records(formatted: "Sequence[Message] | None", min_insync_replicas: int) -> "list[Message]":
     """Returns the first records of an empty metadata log, as one transaction.
 
-    They are the records in `formatted` if given, and otherwise set only the latest metadata.version. If ELR is enabled,
-    min.insync.replicas becomes a dynamic cluster default, so that it changes on all brokers together (KIP-966).
+    If `formatted` is given, its records are used. Otherwise the records set only the latest metadata.version. If ELR is
+    enabled, min.insync.replicas becomes a dynamic cluster default, so that it changes on all brokers together
+    (KIP-966).
     """
     from pykbroker.protocol.persisted.metadata.begin_transaction_record import BeginTransactionRecord
     from pykbroker.protocol.persisted.metadata.config_record import ConfigRecord

@@ -71,8 +71,8 @@ class ControllerDispatcher(Dispatcher):
     def __init__(self, controller: "Controller", *, unstable: bool = False) -> None:
         super().__init__(cast(Services, controller), SERVED_BY_CONTROLLER, unstable, package="controller")
         self._controller = controller
-        # Disables the fast path, so that each request checks for quotas. This dispatcher is not notified when they
-        # change.
+        # Disables the dispatcher's fast path, which skips quotas. Each request must check for quotas, because this
+        # dispatcher is not notified when a quota is set.
         self.has_detour = True
 
     @property

@@ -57,7 +57,7 @@ class BrokerHeartbeats:
     def begin_shutdown(self, broker_id: int, offset: int) -> None:
         """Stores the offset of the last record that moves leadership off the broker.
 
-        The other brokers must replay it before this broker may shut down.
+        The other brokers must replay that record before this broker may shut down.
         """
         session = self._sessions.get(broker_id)
         if session is not None:

@@ -32,7 +32,10 @@ class Alteration(NamedTuple):
 def alter_client_quotas(
     image: MetadataImage, alterations: Sequence[Alteration], reachable: Collection[str] = ()
 ) -> ControllerResult[dict[QuotaEntity, KafkaError | None]]:
-    """Returns an error for each entity, or None on success. `reachable` holds the host names that resolve."""
+    """Builds the records for the quota changes. The response has an error for each entity, or None on success.
+
+    `reachable` holds the host names that DNS can resolve.
+    """
     records: list[Message] = []
     results: dict[QuotaEntity, KafkaError | None] = {}
     for entity, quotas in alterations:

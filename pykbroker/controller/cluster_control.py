@@ -142,7 +142,7 @@ class ClusterControl:
     def fence(self, broker: BrokerRegistration) -> "list[Message]":
         """Returns the records that fence the broker and remove it from all ISRs.
 
-        The only broker of a cluster may stay in its ISRs: see `_is_all_there_is`.
+        The only broker of a cluster may stay in its ISRs if it has many partitions (see `_is_all_there_is`).
         """
         from pykbroker.protocol.persisted.metadata.broker_registration_change_record import (
             BrokerRegistrationChangeRecord,
@@ -242,7 +242,7 @@ class ClusterControl:
         return any(partition.leader == broker_id for _, _, partition in self._partitions())
 
     def _is_all_there_is(self, broker: BrokerRegistration, directories: Iterable[Uuid]) -> bool:
-        """Returns whether this is the only broker, embeds the controller and has at least MANY_PARTITIONS partitions.
+        """Returns whether `broker` is the only broker, runs the controller and has MANY_PARTITIONS partitions or more.
 
         Such a broker keeps its leadership across a clean restart, because rewriting all partitions would dominate the
         restart time and no other node could lead. Returns False if a registered directory is not in `directories`.

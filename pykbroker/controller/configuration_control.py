@@ -127,8 +127,9 @@ class ConfigurationControl:
         self._check_configs(resource, configs)
 
     def _check_min_insync_replicas(self, resource: Resource, name: str, value: str | None) -> None:
-        """If ELR is enabled, rejects setting min.insync.replicas for one broker or removing its cluster default
-        (KIP-966).
+        """Raises KafkaError if ELR is enabled and the change to min.insync.replicas is not allowed (KIP-966).
+
+        With ELR, the config cannot be set for a single broker, and its cluster default cannot be removed.
         """
         if name != MIN_INSYNC_REPLICAS or resource[0] != BROKER_RESOURCE or not self._elr_enabled:
             return

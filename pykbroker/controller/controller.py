@@ -196,9 +196,10 @@ class Controller:
         return await self.submit(decide).wait()
 
     async def execute_in_turns(self, decide: Callable[[MetadataImage], Deciding[T]]) -> T:
-        """Runs `decide` like `execute`, but lets other tasks run whenever `decide` yields.
+        """Runs the generator `decide` on the newest image, and lets other tasks run whenever it yields.
 
         Starts over if the metadata changed meanwhile. After MAX_ATTEMPTS attempts, `decide` runs without interruption.
+        Returns the response once the records are durable and published.
         """
         for _ in range(MAX_ATTEMPTS):
             image, deciding = self.image, decide(self.image)
@@ -214,9 +215,10 @@ class Controller:
         return await self.execute(lambda image: run_to_completion(decide(image)))
 
     async def execute_many(self, decide: Callable[[MetadataImage], ControllerResult[T]], count: int) -> T:
-        """Like execute(), but runs `decide` in a thread if `count`, the number of items, is large.
+        """Runs `decide` and returns its response once the records are durable and published.
 
-        `decide` must read only its image and immutable data.
+        If `count`, the number of items in the request, is large, `decide` runs in a thread. It must therefore read only
+        its image and immutable data.
         """
         if count > TURN:
             for _ in range(MAX_ATTEMPTS):
@@ -307,10 +309,10 @@ class Controller:
         )
 
     def upgrade_quorum(self, kraft_version: int) -> None:
-        """Upgrades the static quorum to a dynamic one.
+        """Upgrades the static quorum to a dynamic one, without waiting for an fsync.
 
-        This does not wait for an fsync. The caller must write a record next, so that the caller's response waits until
-        the upgrade is durable.
+        The caller must write a record next. Its response then waits for the fsync of that record, which also makes the
+        upgrade durable.
         """
         self._log.upgrade_quorum(kraft_version, first_voters(self.node_id, self._directory_id, self._endpoints))
 
@@ -364,7 +366,7 @@ class Controller:
         return bool(self._writes)
 
     def sync_job(self) -> Callable[[], int]:
-        """Returns a function, to run in a thread, that syncs all appends so far and returns the offset for commit()."""
+        """Returns a function that syncs all appends so far. Run it in a thread and pass its result to `commit`."""
         return self._log.sync_job()
 
     def commit(self, offset: int) -> None:
@@ -442,10 +444,7 @@ class Controller:
         return self._log.bytes_since_snapshot >= limit or now >= self._snapshot_deadline()
 
     def snapshot_job(self) -> Callable[[], SnapshotId]:
-        """Returns a function, to run in a thread, that snapshots the published image.
-
-        Call snapshot_done() afterwards.
-        """
+        """Returns a function that snapshots the published image. Run it in a thread, then call `snapshot_done`."""
         self._changed_at = None
         return snapshot_job(self._publisher.newest, self._log, self.clock.wall_ms())
 

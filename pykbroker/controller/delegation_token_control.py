@@ -22,7 +22,8 @@ if TYPE_CHECKING:
     from pykbroker.config.broker_config import BrokerConfig
     from pykbroker.protocol.message import Message
 
-# Unit for estimating whether a token search needs a thread. Computing this many HMACs takes under a millisecond.
+# Computing this many HMACs takes under a millisecond. The number is used to estimate whether the search for a token by
+# its HMAC must run in a thread.
 HMACS_PER_WORK_ITEM: Final = 100
 _LATEST: Final = 2**63 - 1
 

@@ -73,9 +73,10 @@ def elect_leaders(
 
 
 def balance_leaders(image: MetadataImage, config: "BrokerConfig", limit: int) -> ControllerResult[bool]:
-    """Moves leadership back to preferred replicas that are in sync. The response is True if `limit` was reached.
+    """Moves leadership back to preferred replicas that are in sync.
 
-    Kafka: ReplicationControlManager.maybeBalancePartitionLeaders.
+    The response is True if it stopped after `limit` elections. Kafka:
+    ReplicationControlManager.maybeBalancePartitionLeaders.
     """
     elections = _Elections(image, config, ElectionType.PREFERRED)
     for topic, index, partition in image.topics.partitions():
@@ -89,7 +90,8 @@ def balance_leaders(image: MetadataImage, config: "BrokerConfig", limit: int) ->
 def elect_uncleanly(image: MetadataImage, config: "BrokerConfig", limit: int) -> ControllerResult[bool]:
     """Elects leaders for leaderless partitions whose topic allows unclean elections.
 
-    The response is True if `limit` was reached. Kafka: ReplicationControlManager.maybeElectUncleanLeaders.
+    The response is True if it stopped after `limit` elections. Kafka:
+    ReplicationControlManager.maybeElectUncleanLeaders.
     """
     elections = _Elections(image, config, ElectionType.UNCLEAN)
     for topic, index, partition in image.topics.partitions():

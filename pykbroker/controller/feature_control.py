@@ -103,7 +103,9 @@ class FeatureControl:
             raise _invalid(KRAFT_VERSION, level, reason)
         from pykbroker.protocol.persisted.metadata.no_op_record import NoOpRecord
 
-        return [NoOpRecord()]  # This record follows the control records, so the response waits until they are durable.
+        # The response waits until this no-op record is durable. The control records of the upgrade precede it in the
+        # log, so they are then durable too.
+        return [NoOpRecord()]
 
     def _reasons_not_supported(self, name: str, level: int) -> Iterator[str]:
         own = supported_features(unstable=self._config.unstable_feature_versions_enable)

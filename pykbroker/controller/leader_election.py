@@ -116,7 +116,7 @@ def _target(
         return _Target(isr, partition.elr, assignment)
     if len(isr) >= rules.min_isr:
         return _Target(isr, (), assignment)
-    # Sorted, to match the order in which Kafka's HashSet iterates over small integers.
+    # The candidates are sorted below, to match the order in which Kafka's HashSet iterates over small integers.
     candidates = {*partition.elr, *partition.isr}.difference(isr, unclean)
     return _Target(isr, tuple(sorted(candidates)), assignment)
 

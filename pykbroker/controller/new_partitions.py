@@ -112,7 +112,7 @@ def default_directory(image: MetadataImage, broker_id: int) -> Uuid:
         return DIRECTORY_MIGRATING
     broker = image.brokers.get(broker_id)
     if broker is None:
-        return DIRECTORY_UNASSIGNED  # unregistered brokers are rejected elsewhere, with a better message
+        return DIRECTORY_UNASSIGNED  # A separate check rejects an unregistered broker, with a better error message.
     if not broker.directories:
         return DIRECTORY_MIGRATING
     return broker.directories[0] if len(broker.directories) == 1 else DIRECTORY_UNASSIGNED

@@ -12,7 +12,8 @@ from pykbroker.metadata.image import MetadataImage
 if TYPE_CHECKING:
     from pykbroker.config.broker_config import BrokerConfig
 
-# Limit per batch. Remaining elections follow immediately (ReplicationControlManager.MAX_ELECTIONS_PER_IMBALANCE).
+# Maximum number of elections in one batch of records. The remaining elections follow immediately in the next batch
+# (ReplicationControlManager.MAX_ELECTIONS_PER_IMBALANCE).
 MAX_ELECTIONS = 1000
 
 Decide = Callable[[MetadataImage], ControllerResult[bool]]

@@ -11,8 +11,8 @@ from pykbroker.protocol.error_codes import ErrorCode
 
 BLOCK_SIZE = 1000
 MAX_PRODUCER_ID = 2**63 - 1
-# A new cluster picks its first block at random among this many blocks. The ids stay small enough to be exact as
-# doubles, in which some clients store them.
+# A new cluster picks its first block at random among this many blocks. The limit keeps the ids small enough for clients
+# that store them as floating-point doubles.
 FIRST_BLOCKS = 2**40
 
 

@@ -62,7 +62,8 @@ def alter_reassignments(
             record = _change(image, config, each, may_change_factor=may_change_factor)
             errors.append(None)
         except KafkaError as error:
-            errors.append(error.with_traceback(None))  # the traceback would form a reference cycle with this list
+            # The traceback is dropped, because it would form a reference cycle with `errors`.
+            errors.append(error.with_traceback(None))
             record = None
         if record is not None:
             records.append(record)
@@ -121,8 +122,8 @@ def _change(
 def target(partition: PartitionImage, replicas: Sequence[int]) -> Assignment:
     """Returns the assignment during the reassignment: the target replicas first, then those being removed.
 
-    If the new target adds no replica, the adding list of an ongoing reassignment is kept. The removing list is kept in
-    the same way.
+    If `replicas` adds no replica, the partition keeps its current list of replicas being added. If it removes none, the
+    partition keeps its current list of replicas being removed.
     """
     removing = tuple(sorted(set(partition.replicas) - set(replicas)))
     adding = tuple(sorted(set(replicas) - set(partition.replicas)))
@@ -170,9 +171,9 @@ def _cancel(
 
 
 def revert(partition: PartitionImage) -> Revert:
-    """Returns the replicas and ISR without the replicas being added.
+    """Returns the replicas and ISR after a cancellation, which drops the replicas that were being added.
 
-    If that empties the ISR, the first remaining replica becomes the ISR, which is unclean. Raises
+    If that empties the ISR, the first remaining replica becomes the ISR, which is an unclean election. Raises
     KafkaError(INVALID_REPLICA_ASSIGNMENT) if no replica remains.
     """
     adding = partition.adding_replicas

@@ -39,10 +39,11 @@ def free(partitions: int) -> None:
 
 
 class Defaults(NamedTuple):
-    """The defaults that CreateTopics uses where the client sends -1, and its callbacks.
+    """The defaults that CreateTopics uses where the client sends -1, and the callbacks that topic creation needs.
 
     `check_configs` raises KafkaError(INVALID_CONFIG). `describe_configs` returns the configs for the response.
-    `folds_names` returns whether the file system is case-insensitive. `charge` gets each topic's partition count.
+    `folds_names` returns whether the file system is case-insensitive. `charge` counts each topic's partitions against
+    the client's mutation quota.
     """
 
     num_partitions: int
@@ -129,7 +130,8 @@ class _Creation:
         try:
             return self._create(topic)
         except KafkaError as error:
-            if error.code == ErrorCode.POLICY_VIOLATION:  # too large: the whole request fails, nothing is created
+            # A request with too many partitions fails as a whole, so no topic is created.
+            if error.code == ErrorCode.POLICY_VIOLATION:
                 raise
             return CreatableTopicResult(name=topic.name, error_code=error.code, error_message=error.message)
 

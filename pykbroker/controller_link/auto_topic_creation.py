@@ -38,7 +38,7 @@ class AutoTopicCreation:
     def __init__(
         self, link: ControllerLink, config: "BrokerConfig", settled: Callable[[], Awaitable[None]] = at_once
     ) -> None:
-        """`settled` returns when all broker components have applied the newest metadata."""
+        """`settled` is a callback that waits until all broker components have applied the newest metadata."""
         self._link = link
         self._config = config
         self._settled = settled
@@ -185,7 +185,7 @@ def _settings(name: str, config: "BrokerConfig") -> tuple[int, int, dict[str, st
 def _segment_bytes(size: int) -> str:
     """Returns `size` as a segment.bytes value, raised to the minimum if necessary.
 
-    A config written for Kafka before 4.0 may set a smaller size. The controller would then reject the internal topic,
-    and no group could work.
+    A config written for Kafka before 4.0 may set a smaller size. If that size were used, the controller would reject
+    the internal topic, and no consumer group could work.
     """
     return str(max(size, _MIN_SEGMENT_BYTES))

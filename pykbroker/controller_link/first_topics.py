@@ -32,7 +32,8 @@ async def create_first_topics(broker: Services) -> None:
     missing = [topic for name, topic in wanted.items() if name not in broker.image.topics]
     if not missing:
         return
-    # With an embedded controller no other broker has joined yet, so cap the replication factor.
+    # If this node is also the controller, other brokers cannot have joined yet. The replication factor is then capped
+    # at the number of registered brokers.
     most = len(broker.image.brokers) if "controller" in broker.config.process_roles else None
     request = CreateTopicsRequest(
         topics=[_creatable(topic, most) for topic in missing], timeout_ms=broker.config.request_timeout_ms
@@ -54,7 +55,7 @@ def _creatable(topic: FirstTopic, most: int | None) -> CreatableTopic:
 def _report(response: "CreateTopicsResponse", *, may_wait: bool) -> None:
     """Logs the results of the topic creations.
 
-    If `may_wait`, a lack of brokers is not an error, because brokers that start later retry the creation.
+    If `may_wait` is true, having too few brokers is not an error, because brokers that start later retry the creation.
     """
     created = []
     for row in response.topics:

@@ -75,7 +75,7 @@ class LifecycleLoop:
     ) -> None:
         self.broker_epoch = -1
         self._is_shutting_down = False
-        self._is_silent = False  # the last heartbeat got no response
+        self._is_silent = False  # whether the last heartbeat got no response
         self._may_go = False
         # The heartbeat in flight. The link resends it if the active controller changes.
         self._under_way: BrokerHeartbeatRequest | None = None
@@ -327,7 +327,8 @@ class LifecycleLoop:
                 error.code,
                 f"another process has registered with node.id={self._node_id}: each broker needs a unique node.id",
             ) from error
-        # If the image does list this broker, the image lags behind the controller, and the next heartbeat checks again.
+        # Register again only if the image does not list this broker. If the image lists it, the image lags behind the
+        # controller, and the next heartbeat checks again.
         if known is None:
             LOG.warning("The controller does not know this broker any more: registering again")
             await self.register()

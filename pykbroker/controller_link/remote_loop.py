@@ -106,7 +106,8 @@ class RemoteControllerLink:
             answer = await _send(channel, ApiKey.ENVELOPE, _envelope(ctx, request, version), left)
             return _inner_response(ctx, version, cast("EnvelopeResponse", answer))
 
-        if ctx.principal == NODE:  # no Envelope needed: the connection is authenticated as this broker
+        # The broker's own request needs no Envelope, because the connection is already authenticated as this broker.
+        if ctx.principal == NODE:
             answer = await self.call(ctx.api_key, request)
             await self.known()
             return answer

@@ -51,7 +51,7 @@ class BatchQueue(BrokerQueue[_Entry]):
         return chosen, left
 
     def request(self, entries: list[_Entry]) -> "tuple[int, int, Message]":
-        """Builds the Produce request, with both topic ids and names so that any version can be used."""
+        """Builds the Produce request. It has both topic ids and topic names, so it can be sent in any API version."""
         topics: dict[Uuid, TopicProduceData] = {}
         for entry in entries:
             topic_id, name, index = entry.partition

@@ -59,7 +59,7 @@ class BatchingContext(CoordinatorContext[S]):
         self._due = inf
 
     def _unload(self) -> None:
-        self._forget()  # safe to drop: these writes were never acknowledged
+        self._forget()  # The unwritten batch can be dropped, because no client has received a response for it.
         super()._unload()
 
     def _append(self, outcome: Outcome[Any]) -> None:
@@ -108,7 +108,7 @@ class BatchingContext(CoordinatorContext[S]):
             try:
                 self._write_gathered()
             except KafkaError:
-                return  # all waiting operations have already received the error
+                return  # `_write_gathered` has already passed the error to all waiting operations.
             self._advance()
         super().on_deadline()
 

@@ -94,7 +94,7 @@ class Settings(NamedTuple):
 class CoordinatorContext(Generic[S]):
     """Holds one partition's shard and its uncommitted operations. `epoch` is the partition's leader epoch.
 
-    The runtime runs the queued `computations` and passes their results to `computed`.
+    `computations` holds slow work that the runtime runs in a thread. The runtime passes each result to `computed`.
     """
 
     __slots__ = (
@@ -301,7 +301,8 @@ class CoordinatorContext(Generic[S]):
             self._reload(f"the log ends at {end}, not at {expected}")
             raise KafkaError(ErrorCode.NOT_COORDINATOR)
         if self._high_watermark >= end:
-            timeline.commit(end)  # commit first, so that the replay keeps no undo information
+            # Commit before the replay, so that the replay need not save old values for a rollback.
+            timeline.commit(end)
         if outcome.replay:
             self._replay_appended(base, outcome)
         timeline.offset = end
@@ -372,7 +373,7 @@ class CoordinatorContext(Generic[S]):
     # -- deadlines
 
     def next_deadline(self) -> float:
-        """Returns when to call `on_deadline` next, in monotonic seconds. May be early, but never late."""
+        """Returns when to call `on_deadline` next, in monotonic seconds. The time may be too early, but never late."""
         deadline = self.shard.next_deadline()
         return min(deadline, self._deferred[0].deadline) if self._deferred else deadline
 

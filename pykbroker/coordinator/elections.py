@@ -17,7 +17,8 @@ if TYPE_CHECKING:
 class Coordinator(Protocol):
     """A receiver of leadership changes, e.g. GroupCoordinatorService.
 
-    `shard_module` is imported in a thread before the first election.
+    `shard_module` names the module with the coordinator's shard class. It is imported in a thread before the first
+    election.
     """
 
     shard_module: str

@@ -45,7 +45,10 @@ class EncodedBatch:
 
 
 class LogEntry(NamedTuple):
-    """One decoded log record. `content` is None for an unknown record type and at the end of a batch."""
+    """One decoded log record.
+
+    `content` is None for an unknown record type, and in the extra entry that reports the end of a batch.
+    """
 
     offset: int
     next_offset: int

@@ -124,7 +124,8 @@ class CoordinatorRuntime(Generic[S]):
         context = self._contexts.get(partition) or self._context(partition)
         try:
             outcome = operation(context.shard if context.state == ACTIVE else context.require_active())
-            waiter: Any = context.apply(outcome)  # always a Pending, because `elect` passes that class to the context
+            # The waiter is a Pending (or None), because `elect` makes the context create its waiters from that class.
+            waiter: Any = context.apply(outcome)
         finally:
             if context.next_deadline() < self._sleeping_until or context.state == LOADING:
                 self._wake()
@@ -133,10 +134,10 @@ class CoordinatorRuntime(Generic[S]):
     async def write_large(
         self, partition: int, operation: Callable[[S], Outcome[T]], basis: Callable[[S], object]
     ) -> T | None:
-        """Works like `write`, but runs a slow `operation` and encodes its records in a thread.
+        """Runs a slow `operation` and encodes its records in a thread. Returns the response once they are committed.
 
-        `operation` may only read immutable values, which `basis` returns. If they are replaced while the thread runs,
-        the operation is retried.
+        `operation` may only read immutable values, which `basis` returns. If those values are replaced while the thread
+        runs, the operation is retried.
         """
         for _ in range(_TRIES):
             shard = self.shard(partition)
@@ -152,7 +153,8 @@ class CoordinatorRuntime(Generic[S]):
         outcome = operation(shard)
         if outcome.records:
             settings = self._settings
-            with suppress(ValueError):  # `write` encodes the records again and reports the error
+            # An encoding error can be ignored here, because `write` encodes the records again and reports it.
+            with suppress(ValueError):
                 batch = encode_batch(outcome.records, self._clock.wall_ms(), settings.codec, None, settings.frame)
                 outcome.encoded, outcome.records = EncodedBatch(outcome.records, batch), []
         return outcome
@@ -168,8 +170,7 @@ class CoordinatorRuntime(Generic[S]):
     ) -> Iterator[None]:
         """Runs a slow operation on every shard, yielding after each of its `parts`. Does not wait for commits.
 
-        A shard that is loading, or is reloaded meanwhile, runs `whole` instead, which is the same operation in one
-        step.
+        `whole` is the same operation in one step. It is used for a shard that is loading or is reloaded meanwhile.
         """
         for context in list(self._contexts.values()):
             shard = context.shard

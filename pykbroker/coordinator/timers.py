@@ -12,13 +12,17 @@ _SLACK = 64
 
 
 class Timers:
-    """A heap with lazy deletion. Deadlines are seconds of clock.monotonic."""
+    """Timers in a heap. A cancelled timer's entry is dropped when it reaches the top.
+
+    Deadlines are seconds of clock.monotonic.
+    """
 
     __slots__ = ("_deadlines", "_heap", "_queued", "_sequence")
 
     def __init__(self) -> None:
         self._deadlines: dict[Hashable, float] = {}
-        # key → time of its earliest heap entry. An entry that pops too early is pushed again with the new deadline.
+        # key → time of its earliest heap entry. If a timer was postponed, its old entry is popped before the deadline
+        # and is then pushed again with the new deadline.
         self._queued: dict[Hashable, float] = {}
         self._heap: list[tuple[float, int, Hashable]] = []
         self._sequence = count()
@@ -37,7 +41,10 @@ class Timers:
             self._maybe_compact()
 
     def next_deadline(self) -> float:
-        """Returns when to call `pop_due` next, or infinity without timers. May be early, but never late."""
+        """Returns when to call `pop_due` next, or infinity without timers.
+
+        The time may be too early, but never late.
+        """
         return self._heap[0][0] if self._heap else inf
 
     def pop_due(self, now: float) -> Hashable | None:

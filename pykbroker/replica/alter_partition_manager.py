@@ -103,7 +103,9 @@ class AlterPartitionManager:
                 )
                 self._not_before = now + RETRY_PAUSE
                 continue
-            del self._unsent[key]  # removed first, because the partition may submit another change immediately
+            # Remove the change before delivering its result, because the partition may submit another change
+            # immediately.
+            del self._unsent[key]
             if self._deliver(item, answer):
                 self._not_before = now + RETRY_PAUSE
                 self.submit(item.partition, item.change)

@@ -1,7 +1,7 @@
 """Delays a fetch until enough bytes are available or a partition changes. (DelayedFetch)
 
-A waiting fetch counts the appended bytes instead of reading the log again. On a replicated partition only the fetches
-of followers do so. A consumer's fetch reads again whenever the high watermark moves.
+A waiting fetch counts the appended bytes instead of reading the log again. The exception is a consumer's fetch on a
+replicated partition, which reads again whenever the high watermark moves.
 """
 
 from collections.abc import Callable, Iterable

@@ -38,7 +38,7 @@ class Link(Protocol):
     """The part of ControllerLink that this loop uses."""
 
     async def call(self, api_key: int, request: "Message") -> "Message":
-        """Raises KafkaError."""
+        """Sends a request to the controller and returns its response. Raises KafkaError."""
 
 
 class DirectoryLoop:
@@ -125,7 +125,7 @@ class DirectoryLoop:
             directories.cancel(move)
 
     async def _carry_out(self, move: DirectoryMove) -> bool:
-        """Copies the log and swaps the copy in. Returns False if the move was cancelled. Raises CopyError."""
+        """Copies the log, then replaces it with the copy. Returns False if the move was cancelled. Raises CopyError."""
         directories = self._directories
         directories.start(move)
         if not await self._copy(move):

@@ -107,7 +107,7 @@ class ReplicaDirectories:
         return error
 
     def _check_all_online(self) -> None:
-        """Raises KafkaError if a directory is offline, because it may already hold a copy of the partition."""
+        """Raises KafkaError if a log directory is offline, because that directory may already hold the partition."""
         offline = [directory.path for directory in self._logs.directories if not directory.is_online]
         if offline:
             raise KafkaError(
@@ -131,7 +131,7 @@ class ReplicaDirectories:
         self._logs.interrupted_copies.clear()
 
     def start(self, move: DirectoryMove) -> None:
-        """Raises CopyError."""
+        """Creates the copy of the log in the target directory. Raises CopyError."""
         try:
             move.copy = self._logs.begin_copy(move.partition.topic_partition, move.target)
         except OSError as error:
@@ -159,7 +159,8 @@ class ReplicaDirectories:
     def fail(self, move: DirectoryMove, error: CopyError) -> None:
         """Restarts or cancels a failed move. A disk error takes the affected source or target directory offline."""
         if not self.is_wanted(move):
-            self.cancel(move)  # the files were deleted during the copy
+            # The error is ignored, because the move is no longer wanted and its files may be deleted already.
+            self.cancel(move)
             return
         if isinstance(error.error, HeldForNow):
             logger.warning("Restarting the log directory move of %s: %s", move.partition.topic_partition, error)
@@ -190,7 +191,10 @@ class ReplicaDirectories:
     # Assignments to report to the controller
 
     def on_metadata_update(self, delta: "MetadataDelta", image: "MetadataImage") -> None:
-        """Triggers a check of directory assignments. Must run after ReplicaManager, which fills `unsure`."""
+        """Triggers a check of directory assignments.
+
+        Must run after ReplicaManager has applied the update, because it adds the replicas to check to `unsure`.
+        """
         before, now = delta.base.features.metadata_version, image.features.metadata_version
         if allows_directories(now) and not allows_directories(before):
             self.unsure.update(partition.topic_partition for partition in self._replicas)

@@ -20,9 +20,9 @@ READ_COMMITTED = 1
 FUTURE_REPLICA = -3
 # Index of the file position in an offset index entry, which is (offset, position).
 POSITION = 1
-# The first version whose consumers may be served by a follower (KIP-392).
+# The first Fetch version in which a consumer may read from a follower (KIP-392).
 FOLLOWER_FETCH_FROM = 11
-# Kafka counts only these as failed fetches.
+# As in Kafka, only these errors count in the metric of failed fetches.
 _UNEXPECTED = (ErrorCode.UNKNOWN_SERVER_ERROR, ErrorCode.CORRUPT_MESSAGE)
 
 
@@ -137,7 +137,7 @@ def read_row(
 ) -> FetchedPartition:
     name = row.name
     if name is None:
-        # an entry without a name has a topic id
+        # If the name is unknown, `row.topic` is a topic id.
         name = row.name = replicas.name_of(row.topic)  # type: ignore[arg-type]
         if name is None:
             return FetchedPartition(row, row.partition, ErrorCode.UNKNOWN_TOPIC_ID, aborted=[])

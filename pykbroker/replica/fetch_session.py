@@ -61,7 +61,10 @@ class FetchSession:
         self.epoch = 1 if self.epoch == _INT32_MAX else self.epoch + 1
 
     def move_to_end(self, row: FetchRow) -> None:
-        """Moves a partition that returned data to the end of the fetch order, so that max.bytes starves no other."""
+        """Moves a partition that returned data to the end of the fetch order.
+
+        Otherwise it could use up max.bytes in every fetch, and later partitions would never be read.
+        """
         key = (row.topic, row.partition)
         self.rows[key] = self.rows.pop(key)
 
@@ -80,8 +83,8 @@ class FetchSessionCache:
         self.partitions = 0
         # In the order of last use.
         self._sessions: dict[int, FetchSession] = {}
-        # Sorted eviction keys. Any new session may evict the sessions in the first list, and a follower's new session
-        # may evict those in the second.
+        # Both lists hold sorted eviction keys. Any new session may evict the sessions in `_evictable_by_all`. A
+        # follower's new session may evict those in `_evictable_by_privileged`.
         self._evictable_by_all: list[tuple[bool, int, int]] = []
         self._evictable_by_privileged: list[tuple[bool, int, int]] = []
 

@@ -44,7 +44,10 @@ class FetchRow:
         max_bytes: int,
         follower_log_start: int = -1,
     ) -> None:
-        """Any negative epoch means none. `follower_log_start` is the log start offset of a fetching follower."""
+        """A negative epoch means that the client sent no epoch.
+
+        `follower_log_start` is the log start offset of a fetching follower.
+        """
         self.topic = topic
         self.name = topic if isinstance(topic, str) else None
         self.partition = partition

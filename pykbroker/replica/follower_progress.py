@@ -62,8 +62,8 @@ class FollowerProgress:
         if offset >= leader_end:
             self.last_caught_up = max(self.last_caught_up, now)
         elif offset >= self.last_fetch_leader_end:
-            # The follower also counts as caught up if it has reached the log end offset from its previous fetch.
-            # Otherwise no follower would catch up under steady load.
+            # The follower also counts as caught up if it has reached the offset at which the leader's log ended at its
+            # previous fetch. Otherwise no follower would catch up under steady load.
             self.last_caught_up = max(self.last_caught_up, self.last_fetch)
         self.log_start_offset = log_start_offset
         self.log_end_offset = offset

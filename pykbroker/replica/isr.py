@@ -161,13 +161,13 @@ class InSyncReplicas:
     def fetched(
         self, follower: FollowerProgress, offset: int, log_start_offset: int, leader_end: int, broker_epoch: int
     ) -> None:
-        """Raises NOT_LEADER_OR_FOLLOWER."""
+        """Records a follower's fetch. Raises NOT_LEADER_OR_FOLLOWER if its broker epoch is stale."""
         peers = self._peers
         registered = peers.alive_epoch(follower.id)
         follower.fetched(offset, log_start_offset, leader_end, broker_epoch, registered, peers.clock.monotonic())
 
     def polled(self, follower_id: int, log_end_offset: int, log_start_offset: int, broker_epoch: int) -> bool:
-        """Fast path of fetched() for a caught-up ISR member. Returns False if fetched() is needed instead."""
+        """Records the fetch of a caught-up ISR member (fast path). Returns False if the caller must use `fetched`."""
         follower = self.followers.get(follower_id)
         if (
             follower is None
@@ -198,9 +198,10 @@ class InSyncReplicas:
         return len(self.state.maximal_isr) < min(min_in_sync_replicas, len(self.followers) + 1)
 
     def committed_end(self, log_end_offset: int) -> int:
-        """Returns the smallest log end offset in the maximal ISR (maybeIncrementLeaderHW).
+        """Returns the smallest log end offset in the current and the proposed ISR (maybeIncrementLeaderHW).
 
-        Followers that are about to join count too, or they might never reach the high watermark.
+        Followers that are about to join the ISR are included, because otherwise they might never reach the high
+        watermark.
         """
         end = log_end_offset
         maximal = self.state.maximal_isr

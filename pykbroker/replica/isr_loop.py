@@ -18,7 +18,7 @@ class Link(Protocol):
     """The part of ControllerLink that this loop uses."""
 
     async def call(self, api_key: int, request: "Message") -> "Message":
-        """Raises KafkaError."""
+        """Sends a request to the controller and returns its response. Raises KafkaError."""
 
 
 class IsrLoop:

@@ -60,7 +60,7 @@ def latest_offset(partition: Partition) -> int:
 
 def _find(log: UnifiedLog, timestamp: int) -> TimestampOffset | None:
     if timestamp in (LATEST_TIERED, EARLIEST_PENDING_UPLOAD):
-        return None  # there is no tiered storage
+        return None  # These timestamps refer to tiered storage, which this broker does not have.
     try:
         return log.offset_of_max_timestamp() if timestamp == MAX_TIMESTAMP else log.offset_for_timestamp(timestamp)
     except OSError as error:

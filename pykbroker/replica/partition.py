@@ -274,7 +274,7 @@ class Partition:
 
     @property
     def is_short_of_replicas(self) -> bool:
-        """Returns whether the ISR is below min.insync.replicas even with any replica whose addition is pending."""
+        """Returns whether the ISR is below min.insync.replicas, even if a proposed new member is counted."""
         return self.in_sync is not None and self.in_sync.is_maximal_under_min(self.log.config.min_insync_replicas)
 
     def _advance_high_watermark(self) -> bool:

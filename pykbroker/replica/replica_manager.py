@@ -138,7 +138,8 @@ class ReplicaManager:
                 self._blocked[tp] = key, image
             else:
                 logger.error("%s", self._partitions[tp].log.storage_error(error))
-        except Exception:  # A bug in this broker. The partition stays offline until its metadata changes.
+        # Any other exception is a bug in this broker. The partition stays offline until its metadata changes.
+        except Exception:
             self._set_offline(tp)
             verify.report_unforeseen(logger, "Cannot apply the metadata of %s: %r", tp, image)
 
@@ -179,7 +180,7 @@ class ReplicaManager:
             replication.fetchers.add(partition)
 
     def _open(self, key: TopicIdPartition, image: "PartitionImage") -> Partition:
-        """Raises KafkaError."""
+        """Opens or creates the partition's log and returns the new Partition. Raises KafkaError."""
         tp = key.topic_partition
         sibling = next(iter(self._by_name.get(tp.topic, {}).values()), None)
         config = self._config_for(tp.topic) if sibling is None else sibling.log.config
@@ -369,7 +370,7 @@ class ReplicaManager:
         self.partition(tp).delete_records_before(offset)
 
     def add_high_watermark_listener(self, tp: TopicPartition, callback: HighWatermarkListener) -> None:
-        """Raises KafkaError when the partition is not here."""
+        """Registers `callback` for each new high watermark. Raises KafkaError if this broker lacks the partition."""
         self.partition(tp).listeners.append(callback)
 
     def remove_high_watermark_listener(self, tp: TopicPartition, callback: HighWatermarkListener) -> None:

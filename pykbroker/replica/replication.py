@@ -26,7 +26,7 @@ FOLLOWER_RATE = "follower.replication.throttled.rate"
 
 
 class ReplicationSettings(NamedTuple):
-    """Times in seconds, rates in bytes a second."""
+    """The replication settings. Times are in seconds, and rates in bytes per second."""
 
     max_lag: float = 30.0
     num_fetchers: int = 1

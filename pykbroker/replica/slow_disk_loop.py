@@ -26,7 +26,9 @@ async def append_when_written(partition: Partition, checked: Checked, now_ms: in
         log.writing = trio.StrictFIFOLock()
     async with log.writing:
         if not partition.is_leader or partition.log is not log:
-            return append()  # Skip the write in a thread, because the log's files may belong to another log by now.
+            # The partition lost its leadership or its log while waiting for the lock. Do not write in a thread, because
+            # the files may belong to another log by now.
+            return append()
         try:
             return await _append(log, checked, partition.leader_epoch, now_ms, append)
         except OSError as error:

@@ -1,6 +1,7 @@
 """Acknowledges and releases acquired records.
 
-Each operation starts state transitions and returns the update to persist. SharePartition.complete() finishes them.
+Each operation starts state transitions and returns the update to persist. SharePartition.complete() finishes the
+transitions after the write.
 (SharePartition.acknowledge, releaseAcquiredRecords, releaseAcquisitionLockOnTimeout)
 """
 
@@ -163,7 +164,7 @@ class _Acknowledging:
 
 
 def release_acquired(partition: "SharePartition", member_id: str) -> StateUpdate:
-    """Releases all records of a member whose session has ended. Archives those before the start offset."""
+    """Releases all records of a member whose session has ended. Records before the start offset are archived."""
     update = StateUpdate()
     limits = partition.limits()
     for batch in partition.cached:

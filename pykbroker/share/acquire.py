@@ -13,8 +13,8 @@ if TYPE_CHECKING:
     from pykbroker.share.in_flight import Limits
     from pykbroker.share.share_partition import SharePartition
 
-# From this delivery count on, a record may be suspected of crashing its consumers (a poison record), and is then
-# delivered in smaller groups.
+# From this delivery count on, a record may be suspected of crashing its consumers (a poison record). It is then
+# delivered together with fewer other records.
 MIN_THROTTLED_DELIVERY_COUNT = 2
 
 
@@ -114,7 +114,9 @@ class _Acquisition:
                     break
             is_throttled = self._is_throttled(batch, first, last)
             if is_throttled and self.count:
-                return  # Suspected poison records are delivered without other records.
+                # These records may be crashing their consumers, so do not deliver them with the records acquired so
+                # far.
+                return
             before = self.count
             self._acquire_batch(batch, first, last, is_throttled)
             if is_throttled and self.count > before:
@@ -150,8 +152,9 @@ class _Acquisition:
     def _take_offsets(self, batch: InFlightBatch, first: int, last: int) -> None:
         """Acquires records offset by offset.
 
-        A record that has been redelivered many times is delivered in ever smaller groups, and alone on its last
-        attempt. A poison record thus does not use up the delivery attempts of other records.
+        The more often a record has been redelivered, the fewer other records are delivered with it. On its last attempt
+        it is delivered alone. A record that crashes consumers thus does not use up the delivery attempts of other
+        records.
         """
         limit, throttled_from = self.limits.delivery_count, self._throttled_from
         most: int | None = self.room - self.count if self.wish.is_record_limit else None

@@ -26,7 +26,7 @@ from pykbroker.share.start_offset import move_to_log_start
 LOG = logging.getLogger("pykbroker.share")
 _CONSUMER = -1
 _NO_EPOCH = -1
-FEW = 100  # This many partitions take about a millisecond. A fetch with more partitions yields to other tasks.
+FEW = 100  # Reading this many partitions takes about a millisecond. A fetch with more partitions yields to other tasks.
 _random = Random()  # picks the partition that gets the remainder of max.bytes
 
 Answer = dict[RowKey, PartitionData]
@@ -191,7 +191,8 @@ class DelayedShareFetch:
         for led, most in zip(rows, _shares_of(left, len(rows)), strict=True):
             if turn.is_over:
                 await turn.pass_on()
-            if not _can_acquire(led):  # another fetch may have acquired its records meanwhile
+            # Check again, because another fetch may have acquired this partition's records meanwhile.
+            if not _can_acquire(led):
                 continue
             read = self._read_one(led, most, left, min_one)
             min_one = min_one and not _size(read)
@@ -203,7 +204,7 @@ class DelayedShareFetch:
     # -- reading
 
     def _read(self) -> list[_Read]:
-        """Reads each partition that allows acquiring, with an equal share of max.bytes (PartitionMaxBytesStrategy)."""
+        """Reads each partition with acquirable records, with an equal part of max.bytes (PartitionMaxBytesStrategy)."""
         rows = [led for led in self._rows.values() if _can_acquire(led)]
         left = self._params.max_bytes
         min_one = True

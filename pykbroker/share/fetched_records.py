@@ -121,7 +121,7 @@ def _find_batches(data: bytearray, batches: list[Batch], *, with_markers: bool) 
 
 
 def _batch(data: bytearray, position: int, size: int, *, with_markers: bool) -> Batch:
-    """Raises KafkaError."""
+    """Parses the offsets of the batch at `position`. Raises KafkaError if it is corrupt."""
     if data[position + MAGIC_OFFSET] == CURRENT_MAGIC and size >= HEADER_SIZE:
         header = unpack_header(data, position)
         is_abort = with_markers and header.is_control and _is_abort_marker(data, position)

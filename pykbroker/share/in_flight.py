@@ -136,7 +136,7 @@ class InFlightState:
         self.unlock()
 
     def split(self, parts: "list[InFlightState]") -> None:
-        """Replaces this batch state with one state per offset. `parts` inherit any pending transition."""
+        """Replaces this batch state with the per-offset states `parts`, which inherit any pending transition."""
         if self._before is not None:
             for part in parts:
                 part.inherit_transition(self._before)

@@ -21,7 +21,8 @@ class LedPartition:
         self.share = share
         self.partition = partition
         self.failure: KafkaError | None = None
-        # Written in order, because the persister must not see a later state before an earlier one.
+        # The queued state updates. They are written in order, because the persister must not see a later state before
+        # an earlier one.
         self.writes: deque[tuple[StateUpdate, Pending[None]]] = deque()
         # Completes when `writes` is drained. None while no write is in progress.
         self.writing: Pending[None] | None = None

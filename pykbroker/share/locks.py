@@ -30,7 +30,7 @@ class AcquisitionLock:
 
 
 class AcquisitionLocks:
-    """The locks of one share partition, in a heap with lazy deletion."""
+    """The locks of one share partition, in a heap. A cancelled lock is dropped when it reaches the top."""
 
     __slots__ = ("_cancelled", "_heap", "_sequence")
 

@@ -78,14 +78,14 @@ def write_request(partition: SharePartition, update: StateUpdate) -> WriteShareG
 
 
 def read_result(key: SharePartitionKey, response: ReadShareGroupStateResponse) -> ReadResult:
-    """Raises KafkaError."""
+    """Returns the share partition's entry of the response. Raises KafkaError if it is missing or has an error."""
     rows = [row for result in response.results for row in result.partitions]
     _require_success(key, rows)
     return rows[0]
 
 
 def check_written(key: SharePartitionKey, response: WriteShareGroupStateResponse) -> None:
-    """Raises KafkaError."""
+    """Raises KafkaError unless the response reports a successful write for the share partition."""
     _require_success(key, [row for result in response.results for row in result.partitions])
 
 

@@ -194,7 +194,8 @@ class SharePartition:
                 self.delivery_complete_count += stored.last_offset - stored.first_offset + 1
             elif state.state is RecordState.ARCHIVING:
                 first, last, count = stored.first_offset, stored.last_offset, stored.delivery_count
-                is_rejected = count < self.limits().delivery_count  # a guess, because the reason is not persisted
+                # The persisted state does not say why the records failed. Below the delivery limit, assume a rejection.
+                is_rejected = count < self.limits().delivery_count
                 given_up.append(StateRow(first, last, state.state, count, is_rejected=is_rejected))
         self.end_offset = start_offset
         if self.cached:
@@ -292,8 +293,9 @@ class SharePartition:
         return given_up
 
     def complete(self, update: StateUpdate, *, is_written: bool) -> StateUpdate | None:
-        """Commits or rolls back `update` and advances the start offset. Returns the result of roll_back(), if any.
+        """Commits or rolls back `update` and advances the start offset.
 
+        After a rollback, returns the update for records that now go to the dead letter queue, if there are any.
         Releases after a lock expiry are never rolled back.
         """
         given_up = None

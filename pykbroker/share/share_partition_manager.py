@@ -139,7 +139,8 @@ class SharePartitionManager:
             start = row.start_offset
             if start == UNINITIALIZED:
                 start = self._initial_offset(led)
-            if share.status is Status.INITIALIZING:  # it may have been fenced meanwhile
+            # The share partition may have been removed and fenced while its state was being read.
+            if share.status is Status.INITIALIZING:
                 self._give_up(led, share.initialize(start, row.state_epoch, row.state_batches))
         except KafkaError as error:
             LOG.info("The state of share partition %s cannot be read: %s", share.key, error)
@@ -271,7 +272,7 @@ class SharePartitionManager:
         self.on_work()
 
     def look_at_locks(self, led: LedPartition) -> None:
-        """Brings the expiry deadline forward if needed, after locks were acquired or renewed."""
+        """Moves `deadline` earlier if a lock of this share partition expires before it. Call it after taking locks."""
         deadline = led.share.locks.next_deadline()
         if deadline < self.deadline:
             self.deadline = deadline

@@ -77,7 +77,7 @@ class ShareServices:
         return leader if leader >= 0 and leader != self._broker.node_id else None
 
     def _end_offset(self, tp: TopicPartition) -> int | Pending[int]:
-        """Raises KafkaError."""
+        """Returns the partition's end offset, or a Pending for it if another broker leads it. Raises KafkaError."""
         leader = self._broker.replicas.leader_of(*tp)[0]
         if leader == self._broker.node_id:
             return latest_offset(self._broker.replicas.partition(tp))

@@ -75,7 +75,11 @@ class _Connected:
 
 
 class ShareSessionCache:
-    """Holds up to `max_sessions` sessions. A disconnect may call `on_member_leave` and `on_group_empty`."""
+    """Holds up to `max_sessions` sessions.
+
+    When a session's connection closes, it calls `on_member_leave`. It calls `on_group_empty` if the group then has no
+    sessions left.
+    """
 
     def __init__(self, max_sessions: int) -> None:
         self.max_sessions = max_sessions

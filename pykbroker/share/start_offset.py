@@ -42,7 +42,7 @@ def advance_start_offset(partition: "SharePartition") -> bool:
 def _is_first_done(partition: "SharePartition") -> bool:
     batch = partition.cached.floor(partition.start_offset)
     if batch is None:
-        return False  # nothing in flight, or a gap comes first
+        return False  # No record is in flight at the start offset.
     return batch.state_at(min(partition.start_offset, batch.last_offset)).is_done
 
 

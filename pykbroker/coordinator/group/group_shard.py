@@ -234,10 +234,7 @@ class GroupShard:
     # -- expiration and deletion
 
     def expire_offsets(self) -> Outcome[None]:
-        """Checks the next slice of the groups.
-
-        Returns tombstones for expired offsets and empty groups without offsets.
-        """
+        """Checks the next few groups. Returns tombstones for expired offsets, and for empty groups without offsets."""
         if not self._expiring:
             self._expiring = self.groups.ids()[::-1]
         out: Outcome[None] = Outcome()
@@ -262,7 +259,7 @@ class GroupShard:
         return out
 
     def topics_deleted_in_parts(self, topics: Iterable[tuple[str, Uuid]]) -> Iterator[Outcome[None]]:
-        """Yields the records of `topics_deleted` in parts. Apply each part before requesting the next."""
+        """Yields the tombstones for deleted topics in parts. The caller must apply each part before taking the next."""
         deleted = list(topics)
         for records in self._writer.topics_deleted(deleted):
             out: Outcome[None] = Outcome(records=records)

@@ -293,7 +293,7 @@ class GroupCoordinatorService:
     def offset_commit_plain(
         self, version: int, committer: "Committer", rows: "list[PartitionCommit]", answer: bytearray
     ) -> "NowOrLater[bytearray | OffsetCommitResponse]":
-        """Commits offsets parsed by read_plain_commit(). This fast path requires `takes_plain_commits`."""
+        """Commits offsets that `read_plain_commit` parsed. Use this fast path only if `takes_plain_commits` is true."""
         try:
             _, waiter = self.runtime.begin(
                 self.partition_for(committer.group_id),

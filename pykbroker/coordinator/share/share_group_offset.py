@@ -66,7 +66,7 @@ class ShareGroupOffset(NamedTuple):
 
     @property
     def is_cold(self) -> bool:
-        """Returns whether the latest snapshot was written only because the partition was idle."""
+        """Returns whether the latest snapshot was written only because the share partition was idle."""
         return self.create_timestamp != self.write_timestamp
 
 

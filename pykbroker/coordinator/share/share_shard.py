@@ -163,8 +163,8 @@ class ShareCoordinatorShard:
     def snapshot_cold_partitions(self) -> Outcome[None]:
         """Writes new snapshots of idle share partitions, so that older records can be pruned.
 
-        Idle means no snapshot for share.coordinator.cold.partition.snapshot.interval.ms. Does nothing if all partitions
-        already have such a snapshot.
+        A share partition is idle if it had no snapshot for share.coordinator.cold.partition.snapshot.interval.ms. Does
+        nothing if the latest snapshot of every share partition was already written by this method.
         """
         out: Outcome[None] = Outcome()
         if all(state.offset.is_cold for _, state in self.table.items()):

@@ -60,10 +60,10 @@ def _cut(batch: PersisterStateBatch, start_offset: int) -> PersisterStateBatch:
 
 
 class _Combiner:
-    """Merges batches in ascending order. The pieces of two overlapping batches are put back and merged again."""
+    """Merges batches in ascending order. Overlapping batches are split, and the pieces return to the input."""
 
     def __init__(self, batches: list[PersisterStateBatch]) -> None:
-        self._waiting = sorted(batches, reverse=True)  # cheap: the input is usually two sorted runs
+        self._waiting = sorted(batches, reverse=True)  # Sorting is cheap, as the input is usually two sorted runs.
         self._put_back: list[PersisterStateBatch] = []
 
     def run(self) -> Batches:

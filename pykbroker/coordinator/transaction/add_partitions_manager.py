@@ -63,7 +63,8 @@ class AddPartitionsManager(BrokerQueue[_Entry]):
             if before.producer.epoch > producer.epoch:
                 entry.refuse(ErrorCode.INVALID_PRODUCER_EPOCH)
                 return entry.pending
-            # The queued request is superseded: it gets a retriable error if the epoch is the same, else it is fenced.
+            # The new request replaces the queued one. The queued request gets a retriable error if its producer epoch
+            # is the same, and INVALID_PRODUCER_EPOCH if its epoch is older.
             is_retry = before.producer.epoch == producer.epoch
             before.refuse(ErrorCode.NETWORK_EXCEPTION if is_retry else ErrorCode.INVALID_PRODUCER_EPOCH)
         self._latest[broker_id, transactional_id] = entry
@@ -82,7 +83,7 @@ class AddPartitionsManager(BrokerQueue[_Entry]):
     def answer(self, entries: list[_Entry], response: "Message") -> None:
         answered = cast(AddPartitionsToTxnResponse, response)
         if answered.error_code:
-            # Hide an authorization failure between brokers from the client.
+            # The client gets INVALID_TXN_STATE instead of an authorization error that concerns only the brokers.
             is_hidden = answered.error_code == ErrorCode.CLUSTER_AUTHORIZATION_FAILED
             self._refuse(entries, ErrorCode.INVALID_TXN_STATE if is_hidden else answered.error_code)
             return
@@ -105,8 +106,8 @@ class AddPartitionsManager(BrokerQueue[_Entry]):
         if error.code != ErrorCode.UNSUPPORTED_VERSION:
             self._refuse(entries, error.code)
             return
-        # The coordinator is too old to verify transactions. Report no errors, because its clients add their partitions
-        # themselves.
+        # The coordinator runs a Kafka version that cannot verify transactions. Report no errors, because producers in
+        # such a cluster add their partitions themselves.
         for entry in entries:
             entry.pending.try_complete({})
 

@@ -19,7 +19,7 @@ from pykbroker.protocol.messages.write_txn_markers import (
 if TYPE_CHECKING:
     from pykbroker.protocol.message import Message
 
-# Limited because the receiving broker writes all markers of a request without yielding.
+# The number of markers is limited, because the receiving broker writes all markers of a request without yielding.
 MAX_MARKERS_PER_REQUEST: Final = 1000
 
 
@@ -97,7 +97,7 @@ class MarkerQueue(BrokerQueue[_Entry]):
 
 def _error(code: int) -> KafkaError:
     if code == ErrorCode.UNKNOWN_TOPIC_OR_PARTITION:
-        # The partition exists in this broker's metadata, so the two brokers' metadata differs. Return a retriable
-        # error.
+        # The leader does not know a partition that exists in this broker's metadata. One of the two brokers has stale
+        # metadata, so return a retriable error.
         return KafkaError(ErrorCode.NOT_LEADER_OR_FOLLOWER, "the leader does not know the partition")
     return KafkaError(code)

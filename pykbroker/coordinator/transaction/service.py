@@ -264,7 +264,7 @@ class TransactionCoordinatorService:
                     self.markers.step()
                 return response
 
-    # -- called by shards (Surroundings)
+    # -- called by the shards (ShardCallbacks)
 
     def new_producer_id(self) -> int:
         producer_id = self._producer_ids().take()

@@ -290,7 +290,7 @@ class TransactionShard:
         out: Outcome[Any] = Outcome(response, [record])
         if metadata.state in ENDING:
             out.on_committed = self._tell_end(metadata.transactional_id)
-            # A record may still be committed after a timeout, so the MarkerLoop must keep watching it.
+            # The record may still be committed after a timeout, so notify the MarkerLoop on failure too.
             out.on_failed = self._tell_end(metadata.transactional_id)
         return out
 

@@ -103,7 +103,10 @@ class FetchSessionHandler:
         return True
 
     def start_over(self, *, is_known: bool) -> None:
-        """Makes the next request a full fetch. If `is_known`, it also closes the old session on the leader."""
+        """Makes the next request a full fetch.
+
+        `is_known` means that the leader may still have the old session, which that request then closes.
+        """
         self.epoch = INITIAL_EPOCH
         if not is_known:
             self.session_id = NO_SESSION

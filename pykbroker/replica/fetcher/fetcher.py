@@ -45,7 +45,7 @@ BeforeAppend = Callable[["Message"], Awaitable[None]]
 
 
 class FetcherSettings(NamedTuple):
-    """replica.fetch.*, replica.socket.timeout.ms. Times in seconds, sizes in bytes."""
+    """The settings replica.fetch.* and replica.socket.timeout.ms. Times are in seconds, and sizes in bytes."""
 
     wait_max_ms: int = 500
     min_bytes: int = 1
@@ -277,12 +277,15 @@ class Fetcher:
                 self._pause_after_refusal(now)
             return
         now_ms = self._environment.clock.wall_ms()
-        # Safe, because one response either truncates a partition or appends to it, never both.
+        # A log that is truncated inside this block must not be appended to. That cannot happen, because a response
+        # either truncates a partition or appends to it.
         with self._environment.truncation.truncations():
             for key, row in rows.items():
                 follower, sent = self.followers.get(key), self.session.partitions[key]
                 if follower is None or not follower.is_ready(now) or not is_answer_to(sent, follower):
-                    continue  # the partition was added again or truncated since the request
+                    # This result is stale, because the partition was removed, added again or truncated since the
+                    # request.
+                    continue
                 self._take(key, follower, row, now, now_ms)
         self._report_given_up()
 

@@ -21,7 +21,7 @@ class Channel(Protocol):
     """The part of NodeChannel that this loop uses."""
 
     async def send_frame(self, api_key: int, version: int, body: bytes, *, timeout: float) -> memoryview:
-        """Raises NodeUnreachable, MalformedFrame."""
+        """Sends an encoded request and returns the encoded response. Raises NodeUnreachable, MalformedFrame."""
 
     def close(self) -> None: ...
 
@@ -56,7 +56,7 @@ class FetcherLoop:
     def _on_work(self) -> None:
         self._wake.set()
         if self._fetcher.is_closed:
-            self._close()  # aborts a request in flight
+            self._close()  # Closing the connection aborts any request in flight.
 
     async def _step(self) -> None:
         fetcher = self._fetcher
@@ -74,10 +74,10 @@ class FetcherLoop:
             if fetcher.before_append is not None:
                 await fetcher.before_append(response)
             fetcher.on_response(response, trio.current_time())
-        await trio.lowlevel.checkpoint()  # a busy fetcher must not starve other tasks
+        await trio.lowlevel.checkpoint()  # Yield, so that a busy fetcher does not starve other tasks.
 
     async def _ask(self, asked: LeaderRequest) -> "Message":
-        """Raises NodeUnreachable, MalformedFrame."""
+        """Sends a request to the leader and returns its response. Raises NodeUnreachable, MalformedFrame."""
         body = bytes(asked.request.encode(asked.version))
         answer = await self._connected().send_frame(asked.api_key, asked.version, body, timeout=asked.timeout)
         # The records are views into the channel's buffer. That is safe, as they are appended before the next request.

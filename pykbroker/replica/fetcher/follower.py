@@ -52,10 +52,10 @@ class Truncation(Protocol):
         """Groups truncate_to() calls on many logs. A truncated log must not be appended to inside the block."""
 
     def truncate_to(self, log: "UnifiedLog", offset: int) -> bool:
-        """Raises OSError."""
+        """Truncates the log to `offset`. Raises OSError."""
 
     def truncate_fully_and_start_at(self, log: "UnifiedLog", offset: int) -> None:
-        """Raises OSError."""
+        """Deletes all records of the log and restarts it at `offset`. Raises OSError."""
 
 
 class Follower:
@@ -156,7 +156,7 @@ class Follower:
         return Outcome.RETRIED
 
     def _store(self, row: "PartitionData", now_ms: int) -> None:
-        """Raises KafkaError."""
+        """Applies the fetched records and the leader's offsets to the local log. Raises KafkaError."""
         log = self.partition.log
         if self.fetch_offset != log.log_end_offset:
             raise KafkaError(
@@ -174,7 +174,7 @@ class Follower:
         self.partition.followed(row.high_watermark, row.log_start_offset)
 
     def _append(self, records: bytes | bytearray | memoryview, now_ms: int) -> FollowerAppendInfo:
-        """Raises KafkaError."""
+        """Appends the fetched records to the local log. Raises KafkaError."""
         log = self.partition.log
         try:
             return append_as_follower(log, records, now_ms, self.leader_epoch)
@@ -217,7 +217,7 @@ class Follower:
         self._continue_at_end()
 
     def _truncate(self, offset: int) -> None:
-        """Raises KafkaError KAFKA_STORAGE_ERROR."""
+        """Truncates the log to `offset`. Raises KafkaError KAFKA_STORAGE_ERROR."""
         log = self.partition.log
         try:
             self._truncation.truncate_to(log, offset)
@@ -225,7 +225,7 @@ class Follower:
             raise log.storage_error(error) from error
 
     def _truncate_fully(self, offset: int) -> None:
-        """Raises KafkaError KAFKA_STORAGE_ERROR."""
+        """Deletes all records of the log and restarts it at `offset`. Raises KafkaError KAFKA_STORAGE_ERROR."""
         log = self.partition.log
         try:
             self._truncation.truncate_fully_and_start_at(log, offset)
@@ -259,7 +259,7 @@ class Follower:
         return Outcome.RETRIED
 
     def _reset(self, offset: int) -> Outcome:
-        """Raises KafkaError."""
+        """Applies the leader's latest or earliest `offset`, truncating the local log if needed. Raises KafkaError."""
         log = self.partition.log
         end = log.log_end_offset
         if self.lookup == LATEST and offset >= end:

@@ -45,7 +45,11 @@ def txn_offset_commit_support(version: int) -> Support:
 
 
 class Admission(NamedTuple):
-    """The verification result for one partition. `guard` is None on error, or if the transaction is already open."""
+    """The verification result for one partition.
+
+    `guard` is the token that the append must present as proof of the verification. It is None on error, or if the
+    transaction is already open.
+    """
 
     error: int = ErrorCode.NONE
     guard: Verification | None = None
@@ -100,7 +104,7 @@ class Admissions:
             if ErrorCode.CONCURRENT_TRANSACTIONS not in errors.values():
                 break
             await Pending[None]().wait_until(self._clock.monotonic() + self._backoff)
-            # Get the guards again, because a marker may have invalidated them during the wait.
+            # Start the verifications again, because a transaction marker may have invalidated them during the wait.
             found = self._start(sequences)
             to_ask = [tp for tp, admission in found.items() if admission.guard is not None]
             errors = await self._ask(to_ask)
@@ -135,7 +139,8 @@ class Admissions:
 
     def _client_error(self, code: int) -> int:
         if code == ErrorCode.PRODUCER_FENCED:
-            return ErrorCode.INVALID_PRODUCER_EPOCH  # the fencing error that producers expect in a Produce response
+            # Producers expect this code instead of PRODUCER_FENCED in a Produce response.
+            return ErrorCode.INVALID_PRODUCER_EPOCH
         if code == ErrorCode.TRANSACTION_ABORTABLE and not self._support.abortable_error:
             return ErrorCode.INVALID_TXN_STATE
         return code

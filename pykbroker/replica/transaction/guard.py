@@ -1,6 +1,6 @@
-"""The guard that a producer holds while its transaction is being verified with the coordinator (KIP-890).
+"""The verification guard: a token that proves that a producer's transaction was verified with the coordinator.
 
-(VerificationGuard, VerificationStateEntry)
+(VerificationGuard, VerificationStateEntry; KIP-890)
 """
 
 from typing import Final
@@ -9,7 +9,7 @@ NO_SEQUENCE: Final = -1
 
 
 class Verification:
-    """One producer's pending verification. The object itself is the guard.
+    """One producer's pending verification. The append must present this same object as proof of the verification.
 
     The producer's first appended batch may not have a sequence above `lowest_sequence`. `started_ms` is monotonic time.
     """

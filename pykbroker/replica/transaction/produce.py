@@ -73,7 +73,7 @@ class TransactionalProduce:
         )
 
     def check(self, name: str, index: int, records: "Records", partition: "Partition | None") -> None:
-        """Raises KafkaError."""
+        """Raises KafkaError if the partition's batch failed the verification or must not be appended."""
         admission = self._admissions.get(TopicPartition(name, index))
         if admission is None:
             return

@@ -1,7 +1,8 @@
 """Ensures that transactional records are appended only if the coordinator knows the transaction (KIP-890).
 
-The producer holds a guard while the coordinator verifies its first batch. Appending that batch or a marker removes the
-guard. A late verification therefore cannot reopen a finished transaction, which would then stay open forever.
+Before the coordinator verifies a producer's first batch, the partition issues a token (the guard), which the append
+must present. Appending that batch or a marker invalidates the guard. A late verification therefore cannot reopen a
+finished transaction, which would then stay open forever.
 (VerificationGuard, VerificationStateEntry, UnifiedLog.maybeStartTransactionVerification)
 """
 

@@ -96,7 +96,7 @@ class DeadLetterLoop:
         pending.result()
 
     async def _create(self, name: str) -> None:
-        """Raises KafkaError."""
+        """Asks the controller to create the dead letter topic. Raises KafkaError."""
         configs = [CreatableTopicConfig(name=key, value=value) for key, value in CONFIGS.items()]
         topic = CreatableTopic(
             name=name, num_partitions=BROKER_DEFAULT, replication_factor=BROKER_DEFAULT, configs=configs

@@ -21,7 +21,7 @@ from pykbroker.share.share_partition import SharePartitionKey, StateRow
 LOG = logging.getLogger("pykbroker.share")
 
 ATTEMPTS: Final = 5
-# The backoff doubles with each failure, so the first one is twice this value.
+# The backoff doubles with each failure, so the wait after the first failure is twice this value.
 MIN_BACKOFF_SECONDS: Final = 1.0
 MAX_BACKOFF_SECONDS: Final = 30.0
 JITTER: Final = 0.2
@@ -47,7 +47,7 @@ ReadLog: TypeAlias = Callable[[TopicPartition, int], bytes]
 
 
 class _PendingRange:
-    """A range of records that need dead letters. `next_offset` is the first whose dead letter is not written yet."""
+    """A range of records that need dead letters. `next_offset` is the first offset that has no dead letter yet."""
 
     __slots__ = ("due", "failures", "key", "next_offset", "on_done", "row")
 
@@ -224,5 +224,5 @@ class DeadLetterQueue:
             errand.next_offset = end
             if end > errand.row.last_offset:
                 errand.on_done()
-            else:  # only the batch's last range can be incomplete
+            else:  # The rest of this range goes first into the next batch. Only a batch's last range can be incomplete.
                 self._lanes.setdefault(lane, []).insert(0, errand)

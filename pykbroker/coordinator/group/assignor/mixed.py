@@ -93,7 +93,8 @@ class _Builder:
         """Moves partitions of one topic to less loaded subscribers, and returns how many were moved."""
         loads = [self._load[member_id] for member_id in self._subscribers[topic_id]]
         if max(loads) - min(loads) <= 1:
-            return 0  # already balanced: the usual case, which must be fast with thousands of topics
+            # The topic is already balanced. This is the usual case, which must be fast with thousands of topics.
+            return 0
         members = sorted(self._subscribers[topic_id], key=self._by_load)
         held: dict[str, list[int]] = {}
         for partition, owner in enumerate(self._owners[topic_id]):

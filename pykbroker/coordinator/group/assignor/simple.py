@@ -127,7 +127,8 @@ class _Spreading:
         """
         unfilled = sorted(member for member, quota in self.quotas.items() if len(self.kept[member]) < quota)
         position, gave = 0, False
-        # Reversed, because Java's HashMap.computeIfAbsent inserts at the head of a bucket.
+        # `holders` is reversed below to match Kafka's order, because Java's HashMap.computeIfAbsent inserts at the head
+        # of a bucket.
         table = sized_table(len(self.holders), len(self.targets))
         for key in java_order(reversed(self.holders), self.hash_of, table):
             members = self.holders[key]

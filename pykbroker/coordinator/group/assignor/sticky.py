@@ -48,7 +48,7 @@ def assign_sticky(
 
 
 class _Quota:
-    """Computes how many tasks a member may keep in a balanced assignment."""
+    """Computes a member's quota, which is the number of tasks that it may keep in a balanced assignment."""
 
     def __init__(self, tasks: int, members: int) -> None:
         self._tasks = tasks
@@ -100,7 +100,8 @@ class _Assignment:
             for task, rank in _standby_ranks(row).items():
                 with_state.setdefault(task, []).append((rank, member))
         self._had_standby = {task: _by_rank(candidates) for task, candidates in with_state.items()}
-        # Java's HashMap.computeIfAbsent inserts at the head of a bucket, and resizes only on the next insertion.
+        # Order the processes as Kafka's HashMap does. Java's HashMap.computeIfAbsent inserts at the head of a bucket,
+        # and resizes the table only on the next insertion.
         table = grown_table(processes_before, _table_for(len(members)))
         latest_first = list(reversed(self._processes))
         self._ordered = [self._processes[key] for key in java_order(latest_first, string_hash, table)]
@@ -219,7 +220,7 @@ def _by_rank(candidates: list[tuple[tuple[bool, int], _Member]]) -> list[_Member
 def _least_loaded(members: list[_Member] | None, without: TaskId | None = None) -> _Member | None:
     """Returns the least loaded member, skipping processes that already have the task `without`.
 
-    A member replaces an earlier one in the list only if both its process load and its own task count are lower.
+    A later member in the list is preferred only if both its process load and its own task count are lower.
     """
     least = None
     for member in members or ():

@@ -39,7 +39,7 @@ def _assign_alike(spec: GroupSpec) -> Assignment:
         kept = result[member_id]
         for topic_id, partition in _present(member.target.items(), topics, spec):
             if (topic_id, partition) not in assigned:
-                continue  # an earlier member's previous target has this partition too
+                continue  # An earlier member's previous target had this partition too, so this member does not keep it.
             assigned.remove((topic_id, partition))
             if left:
                 kept.setdefault(topic_id, set()).add(partition)

@@ -170,7 +170,10 @@ class ClassicGroup:
         self._count(protocols, 1)
 
     def replace_static(self, instance_id: str, old: ClassicMember, new_id: str) -> ClassicMember:
-        """Gives a static member a new id, keeping its leadership. `old` must have no waiting requests."""
+        """Gives the static member `old` a new id. If it was the group leader, it stays the leader.
+
+        `old` must have no waiting requests.
+        """
         check(old.awaiting_join is None and old.awaiting_sync is None, "a replaced member waits for nothing")
         del self.members[old.member_id]
         self.pending_sync.pop(old.member_id, None)
@@ -262,7 +265,10 @@ class ClassicGroup:
 
 
 def _first_in_java(choices: Mapping[str, str], leading: Collection[str]) -> str:
-    """Breaks a tie between protocols by Java's HashMap order, as Kafka does. `choices` maps member ids to votes."""
+    """Picks one of the protocols that are tied for the most votes, by Java's HashMap order as Kafka does.
+
+    `choices` maps each member id to the protocol that the member voted for.
+    """
     from pykbroker.coordinator.group.assignor.java_order import grown_table, java_order, string_hash
 
     voters = java_order(choices, string_hash, grown_table(len(choices)))

@@ -104,7 +104,8 @@ class Joiner:
         if not self._has_room(group, member_id):
             group.remove(member_id)
             out.reply(join.reply, join_error("", ErrorCode.GROUP_MAX_SIZE_REACHED))
-            # The other members may have been waiting only for this one. Kafka lets them wait until the timeout.
+            # The other members may have been waiting only for the rejected member, so try to complete the join phase
+            # now. Kafka lets them wait until the timeout.
             self._rebalancer.maybe_complete(group, out)
         elif not group.supports(join.request.protocol_type, [name for name, _ in join.protocols]):
             out.reply(join.reply, join_error(member_id, ErrorCode.INCONSISTENT_GROUP_PROTOCOL))
@@ -197,14 +198,15 @@ class Joiner:
                 group, f"member {member_id} joins in state {group.state}; client reason: {join.reason}", out
             )
             return
-        # Nothing changed. The member may have missed the response, so return the current generation again.
+        # The member's protocols have not changed. It may have missed the last response, so return the current
+        # generation again.
         leads = member_id == group.leader_id and group.state == COMPLETING_REBALANCE
         out.reply(join.reply, joined(group, member_id, with_members=leads))
 
     def _needs_rebalance(self, group: ClassicGroup, member: ClassicMember, join: Join) -> bool:
         if group.state == PREPARING_REBALANCE or member.protocols != join.protocols:
             return True
-        # The leader rejoins to trigger a new assignment, e.g. after topics have changed.
+        # When the leader of a stable group rejoins, it wants a new assignment, e.g. because topics have changed.
         return group.state == STABLE and member.member_id == group.leader_id
 
     def _update(self, group: ClassicGroup, member: ClassicMember, join: Join, out: Outcome[Any]) -> None:

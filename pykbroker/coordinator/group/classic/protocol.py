@@ -47,7 +47,10 @@ if TYPE_CHECKING:
 
 
 class ClassicGroups:
-    """The classic groups of one shard. `consumer_side` is set when the first consumer group appears."""
+    """The classic groups of one shard.
+
+    `consumer_side` handles classic requests to consumer groups. It is set when the first consumer group appears.
+    """
 
     __slots__ = ("_clock", "_groups", "_joiner", "_max_size", "_tombstones", "consumer_side", "rebalancer")
 

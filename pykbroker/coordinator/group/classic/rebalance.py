@@ -230,7 +230,8 @@ class Rebalancer:
         if member is None or member.has_satisfied_heartbeat:
             return
         logger.debug("Member %s of group %s has failed", member_id, group.group_id)
-        if not member.is_new:  # for a new member this is the join timeout, not a session timeout
+        # Report an expired session only for an existing member. For a new member, this timer is the join timeout.
+        if not member.is_new:
             who = group.group_id, member_id, member.client_id, member.client_host
             note(SessionExpired(*who, member.session_timeout_ms / 1000, "session.timeout.ms", group.awaits(member)))
         self.reply_join(group, member, join_error("", ErrorCode.UNKNOWN_MEMBER_ID), out)

@@ -112,10 +112,11 @@ def check_commit(
     transactional: bool,
     version: int,
 ) -> None:
-    """Validates an offset commit. An older epoch is valid for partitions held since that epoch (KIP-1251).
+    """Validates an offset commit.
 
-    `partitions` yields (topic name, topic id, partition).
-    Raises KafkaError UNKNOWN_MEMBER_ID, UNSUPPORTED_VERSION, STALE_MEMBER_EPOCH, ILLEGAL_GENERATION.
+    A commit with an older member epoch is accepted for partitions that the member has owned since that epoch
+    (KIP-1251). `partitions` yields (topic name, topic id, partition). Raises KafkaError UNKNOWN_MEMBER_ID,
+    UNSUPPORTED_VERSION, STALE_MEMBER_EPOCH, ILLEGAL_GENERATION.
     """
     if epoch < 0 and group.is_empty:
         return

@@ -26,7 +26,7 @@ class ResolvedPattern(NamedTuple):
 
 
 class ConsumerGroup(ModernGroup[ConsumerMember]):
-    """A consumer group. Its lookup indexes include uncommitted changes."""
+    """A consumer group. Its lookup tables, such as `static_members`, include uncommitted changes."""
 
     __slots__ = (
         "classic_protocols",
@@ -137,7 +137,8 @@ class ConsumerGroup(ModernGroup[ConsumerMember]):
         _count(self.classic_protocols, _protocols(member), 1)
         for owned in (member.owned, member.revoking):
             for key in pairs(owned):
-                # The higher epoch wins, because compaction may have removed a revocation record (KAFKA-19862).
+                # If two members claim a partition, the higher epoch wins. That can happen because compaction may have
+                # removed the record of a revocation (KAFKA-19862).
                 if (since := self.partition_epochs.get(key)) is None or since < member.epoch:
                     self.partition_epochs[key] = member.epoch
 
@@ -147,7 +148,7 @@ class ConsumerGroup(ModernGroup[ConsumerMember]):
             self._forget(member)
 
     def _forget(self, member: ConsumerMember) -> None:
-        """Removes the member from the indexes, except for entries that another member has taken over."""
+        """Removes the member from the lookup tables, except for entries that another member has taken over."""
         if self.static_members.get(member.instance_id or "") == member.member_id:
             del self.static_members[member.instance_id or ""]
         _count(self.regex_counts, [member.regex] if member.regex else [], -1)

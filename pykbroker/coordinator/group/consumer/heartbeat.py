@@ -59,7 +59,10 @@ logger = logging.getLogger(__name__)
 
 
 class ConsumerGroups:
-    """The consumer groups of one shard. The creator must set `migration`. TIMERS holds the timer key prefixes."""
+    """The consumer groups of one shard. The caller must set `migration` after creating this object.
+
+    `TIMERS` holds the prefixes of the timer keys that this class handles.
+    """
 
     TIMERS = frozenset((*MEMBER_TIMERS, PATTERNS, ASSIGNMENT))
 
@@ -216,7 +219,7 @@ class ConsumerGroups:
         names_changed = new.topics != old.topics
         pattern = self.patterns.update(ctx, group, old, new, out)
         changed = names_changed or pattern is not Change.NONE
-        # An unresolved regex bumps the epoch later, once it is resolved.
+        # A regex whose matching topics are not known yet bumps the group epoch later, when they are known.
         bump = (changed and new.uses_classic) or names_changed or pattern is Change.RESOLVED
         bump = bump or self._prefers_another_assignor(group, old, new)
         return changed, self._refresh(group, new, bump, out)
@@ -331,8 +334,8 @@ class ConsumerGroups:
         out.records.extend(pattern_tombstone(group.group_id, regex) for regex in sorted(unused))
         epoch = group.epochs.group + 1
         out.records.append(group_epoch_record(group.group_id, epoch, self._hash(group, left)))
-        # The group becomes empty, so no heartbeat will advance the assignment epoch. Timestamp 0 lets the next member
-        # get an assignment without waiting for the assignment interval.
+        # If the group becomes empty, advance the assignment epoch here, because no heartbeat will do so. Timestamp 0
+        # lets the next member get an assignment without waiting for the assignment interval.
         if not left:
             out.records.append(target_epoch_record(group.group_id, epoch, 0))
         logger.info("Bumped epoch of group %s to %d after removing members %s", group.group_id, epoch, sorted(gone))

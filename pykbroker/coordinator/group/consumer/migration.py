@@ -39,7 +39,8 @@ if TYPE_CHECKING:
 
 logger = logging.getLogger(__name__)
 
-# Added to the stored generation on a downgrade, to exceed any generation that was started but never stored.
+# A downgrade adds this number to the stored generation, so that it exceeds any generation that was started but never
+# stored.
 SKIPPED_GENERATIONS: Final = 1000
 
 
@@ -126,7 +127,7 @@ class Migration:
     # -- consumer to classic
 
     def downgrade_without(self, group: ConsumerGroup, leaving: list[ConsumerMember], out: Outcome[Any]) -> bool:
-        """Downgrades the group if only classic members remain without the `leaving` members. Returns whether it did."""
+        """Downgrades the group if all members other than the `leaving` ones are classic. Returns whether it did."""
         gone = {member.member_id for member in leaving}
         left = [member for _, member in group.members.items() if member.member_id not in gone]
         if not left or not all(member.uses_classic for member in left) or not self._allows_downgrade(group, len(left)):
@@ -179,7 +180,10 @@ class Migration:
         *,
         rebalance: bool,
     ) -> None:
-        """Replaces the group with a classic one directly, not by replay, because rebalance state is not stored."""
+        """Replaces the group with a classic group in memory.
+
+        Replay cannot do that, as records hold no rebalance state.
+        """
         classic = self._classic(group, rows)
         assignments = {member.member_id: member.assignment for member in classic.members.values()}
         record = classic_group_record(classic, assignments)

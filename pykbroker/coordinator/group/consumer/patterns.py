@@ -76,7 +76,8 @@ class _Resolution:
         for regex, topics in self.found.items():
             try:
                 matches = compile_pattern(regex)
-            except InvalidPattern:  # Apache Kafka, which supports more regex syntax, stored this pattern.
+            # The pattern was stored by Apache Kafka, which supports more regex syntax. Here it matches no topic.
+            except InvalidPattern:
                 continue
             for name in names:
                 if matches(name) and (self._may_see is None or self._may_see(name)):

@@ -38,7 +38,7 @@ def assignor_input(group: ConsumerGroup, members: Iterable[ConsumerMember]) -> l
 
 
 def is_large(told: Iterable[AssignorInput], topics: "TopicsImage") -> bool:
-    """Returns whether the assignment would take more than a few milliseconds."""
+    """Returns whether computing the assignment would take more than a few milliseconds."""
     count = 0
     known: set[frozenset[str]] = set()
     for row in told:

@@ -77,13 +77,14 @@ class Targets:
     def _assignor(self, group: ConsumerGroup, told: list[AssignorInput]) -> Assignor:
         name = group.preferred_assignor(row.member for row in told) or ""
         assignors = self._settings.assignors
-        # A stored member may name an assignor that is no longer configured.
+        # Fall back to the default, because a member loaded from the log may name an assignor that is no longer
+        # configured.
         return assignors.get(name) or assignors[self._settings.default_assignor]
 
     # -- background assignment of large groups
 
     def on_deadline(self, group_id: str, out: Outcome[Any]) -> None:
-        """Starts the background assignment, unless the epoch bump that requested it was not written."""
+        """Starts the background assignment, unless the write of the new group epoch has failed."""
         group = self._groups.get(group_id)
         if not isinstance(group, ConsumerGroup) or group.epochs.group <= group.epochs.assignment:
             self.delayed.end(group_id, out)

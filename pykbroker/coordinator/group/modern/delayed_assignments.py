@@ -1,7 +1,8 @@
 """Computes the target assignments of large groups in a thread, while heartbeats use the previous assignment.
 
-A zero-delay timer starts the computation after the heartbeat's records are written. The result belongs to the epoch in
-which it started: members that left are skipped, and new members wait for the next assignment (as in KIP-1263).
+A zero-delay timer starts the computation after the heartbeat's records are written. The result belongs to the group
+epoch in which the computation started. Members that have left since then are skipped, and new members wait for the next
+assignment (as in KIP-1263).
 """
 
 import logging
@@ -24,7 +25,7 @@ if TYPE_CHECKING:
 
 logger = logging.getLogger(__name__)
 
-# Groups with more subscriptions plus partitions than this are assigned in a thread.
+# A group's assignment is computed in a thread if its subscriptions and partitions together exceed this number.
 MAX_INLINE_ASSIGNMENT_SIZE: Final = 2000
 
 

@@ -15,7 +15,10 @@ STABLE: Final = "Stable"
 
 
 class Epochs(NamedTuple):
-    """A group's epochs. `metadata_hash` covers the subscribed topics. `assigned_at` is wall-clock ms, 0 if never."""
+    """A group's epochs. `metadata_hash` is a hash of the metadata of the subscribed topics.
+
+    `assigned_at` is the time of the last target assignment in wall-clock milliseconds, or 0 if there was none.
+    """
 
     group: int = 1
     metadata_hash: int = 0
@@ -33,8 +36,8 @@ class ModernGroup(Generic[M]):
         self.members: TimelineDict[str, M] = TimelineDict(timeline)
         self.targets: TimelineDict[str, Partitions] = TimelineDict(timeline)
         self._epochs: TimelineDict[str, Epochs] = TimelineDict(timeline)
-        # The topics image of the last metadata hash check, and the group epoch after it. The check is skipped while
-        # both are unchanged.
+        # The topics image that the metadata hash was last computed from, and the resulting group epoch. The hash is
+        # computed again only if the image or the epoch changes.
         self.refreshed_for: tuple[TopicsImage, int] | None = None
 
     @property

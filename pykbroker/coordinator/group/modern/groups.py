@@ -68,7 +68,8 @@ class ModernGroups:
         self._consumers: ConsumerGroups | None = None
         self._shares: ShareGroups | None = None
         self._streams: StreamsGroups | None = None
-        self._replays: dict[str, GroupReplay[Any]] = {}  # keyed by the prefix of the record class names
+        # prefix of the record class names, such as "ShareGroup" → the object that replays those records
+        self._replays: dict[str, GroupReplay[Any]] = {}
 
     @property
     def consumers(self) -> "ConsumerGroups":

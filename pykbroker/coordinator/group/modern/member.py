@@ -36,7 +36,7 @@ class ManyTopics(frozenset[str]):
 def prepared(names: Collection[str]) -> ManyTopics:
     topics = ManyTopics(names)
     topics.in_order = sorted(names if len(names) == len(topics) else topics)
-    hash(topics)  # compute the hash now, because a frozenset caches it
+    hash(topics)  # The frozenset caches its hash, so computing it here saves that work on the event loop.
     return topics
 
 

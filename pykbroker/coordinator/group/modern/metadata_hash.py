@@ -16,7 +16,10 @@ _GROUPS = 100  # maximum number of cached subscription hashes
 
 
 class MetadataHasher:
-    """Computes metadata hashes, cached per topic and per large subscription. A thread may warm the cache."""
+    """Computes metadata hashes, cached per topic and per large subscription.
+
+    A thread may compute a hash in advance, so that the event loop finds it in the cache.
+    """
 
     __slots__ = ("_groups", "_image", "_known", "_latest")
 

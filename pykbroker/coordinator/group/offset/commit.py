@@ -136,7 +136,10 @@ class OffsetWriter:
         return len(metadata.encode("utf-16-le", "surrogatepass")) // 2 > self._max_metadata
 
     def commit_plain(self, api_version: int, committer: Committer, rows: list[PartitionCommit]) -> Outcome[None]:
-        """Commits offsets without metadata (fast path). The caller builds the response. Raises KafkaError."""
+        """Commits offsets that have no metadata string (fast path).
+
+        The caller builds the response. Raises KafkaError.
+        """
         self._validate(api_version, committer, ((topic.name, topic.id, index) for topic, index, _, _ in rows))
         out: Outcome[None] = Outcome()
         out.encoded = PlainCommit(committer.group_id, rows, self._clock.wall_ms())

@@ -21,7 +21,8 @@ from pykbroker.protocol.messages.offset_fetch import (
 class OffsetReader:
     """Reads committed offsets.
 
-    With `require_stable`, it reads the latest offsets, except those that an open transaction may still change.
+    With `require_stable`, it reads the latest offsets, but returns none for a partition whose offset an open
+    transaction may still change.
     """
 
     __slots__ = ("_groups", "_table")

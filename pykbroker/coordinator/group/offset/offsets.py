@@ -6,14 +6,14 @@ from pykbroker.coordinator.group.offset.offset_and_metadata import OffsetAndMeta
 from pykbroker.coordinator.timeline import Timeline, TimelineDict
 from pykbroker.ids import TopicPartition, Uuid
 
-# Offsets to scan before yielding to other tasks, which takes a few milliseconds. Deleting an offset counts as scanning
-# ten.
+# Offsets to scan before yielding to other tasks, which takes a few milliseconds. Each deleted offset counts as ten
+# scanned offsets.
 OFFSETS_PER_SLICE = 5000
 GroupOffsets = TimelineDict[TopicPartition, OffsetAndMetadata]
 
 
 class Offsets:
-    """Group → partition → offset. Empty groups are not kept."""
+    """A table of group → partition → offset. It has no entry for a group without offsets."""
 
     __slots__ = ("_by_group", "_timeline")
 

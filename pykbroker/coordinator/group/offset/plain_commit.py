@@ -24,7 +24,7 @@ PartitionCommit: TypeAlias = tuple[TopicImage, int, int, int]
 # topic id). The last byte is the record's header count of 0.
 _VALUE: Final = Struct(">hqiBqBBB16sB")
 _pack_value = _VALUE.pack
-# Faster than a named tuple's own constructor, which costs an extra call.
+# Builds a named tuple faster than the class's own constructor, which costs an extra Python call.
 _new = tuple.__new__
 
 

@@ -18,10 +18,10 @@ from pykbroker.metadata.topics import TopicsImage
 
 
 class ShareGroup(ModernGroup[ShareMember]):
-    """A share group. Its lookup indexes include uncommitted changes.
+    """A share group. Its lookup tables, such as `subscribers`, include uncommitted changes.
 
-    `settled` holds the (states, topics image, subscribed topics) of the last check that found no partition to
-    initialize. The check is skipped while they are unchanged.
+    `settled` holds the (partition states, topics image, subscribed topics) of the last search for uninitialized
+    partitions that found none. The search is skipped while these three values are unchanged.
     """
 
     __slots__ = ("_assigned", "_states", "settled", "subscribers")

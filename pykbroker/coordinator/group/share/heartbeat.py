@@ -64,7 +64,7 @@ class ShareHeartbeat(NamedTuple):
 
 
 class ShareGroups:
-    """The share groups of one shard. TIMERS holds the timer key prefixes."""
+    """The share groups of one shard. `TIMERS` holds the prefixes of the timer keys that this class handles."""
 
     TIMERS = frozenset((SHARE_SESSION, SHARE_ASSIGNMENT))
 
@@ -214,7 +214,8 @@ class ShareGroups:
         metadata_hash = self.hasher.group_hash(group.topics_without(member.member_id))
         epoch = group.epochs.group + 1
         out.records.append(group_epoch_record(group_id, epoch, metadata_hash))
-        if len(group.members) == 1:  # The last member is leaving, so no heartbeat will advance the assignment epoch.
+        # The last member is leaving, so advance the assignment epoch here, because no heartbeat will do so.
+        if len(group.members) == 1:
             out.records.append(target_epoch_record(group_id, epoch, NEVER_ASSIGNED))
         self._timers.cancel((SHARE_SESSION, group_id, member.member_id))
         timeout = TIMER_RETRY_MS if is_timed_out else self.settings.session_timeout_ms(group_id)

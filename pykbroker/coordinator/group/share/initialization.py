@@ -67,7 +67,7 @@ class ShareInitialization:
         now_ms, retry_ms = self._clock.wall_ms(), self._settings.initialize_retry_ms
         found = states.uninitialized(names, topics, now_ms, retry_ms)
         if not found:
-            # Cache the result only if no initialization is pending, because a pending one may need a retry.
+            # Let later heartbeats skip this search, unless a pending initialization may still need a retry.
             if not states.initializing:
                 group.settled = states, topics, names
             return None

@@ -1,7 +1,8 @@
 """The group coordinator's part of AlterShareGroupOffsets, DeleteShareGroupOffsets and DeleteGroups.
 
-The share coordinator stores the offsets. A first step here returns what to request from the persister, and a second
-step records the result. Kafka: GroupMetadataManager.alterShareGroupOffsets, sharePartitionsEligibleForOffsetDeletion,
+The share coordinator stores the offsets, so each request takes two steps here. The first step returns what to request
+from the share coordinator, and the second step records the result.
+Kafka: GroupMetadataManager.alterShareGroupOffsets, sharePartitionsEligibleForOffsetDeletion,
 completeDeleteShareGroupOffsets, shareGroupBuildPartitionDeleteRequest.
 """
 
@@ -39,7 +40,7 @@ NOTHING_TO_DELETE = "There is no offset information to delete."
 
 
 class Alteration(NamedTuple):
-    """The response topics so far, and the request to send to the persister."""
+    """The first step's result for AlterShareGroupOffsets: the response's topics and the request for the persister."""
 
     rows: list[AlterShareGroupOffsetsResponseTopic]
     request: "InitializeShareGroupStateRequest"

@@ -392,7 +392,7 @@ def _in_slices(lists: Iterable[list[str]]) -> Iterator[list[str]]:
 
 
 def _count(topics: "Iterable[_Topic]") -> int:
-    """Counts topics and partitions, stopping once there are enough to justify a thread."""
+    """Counts topics and partitions. Stops counting once the number is large enough to need a thread."""
     return up_to_many(len(topic.partitions) + 1 for topic in topics)
 
 

@@ -39,7 +39,7 @@ def assignor_input(group: ShareGroup, updated: ShareMember | None = None) -> Sha
 
 
 def is_large(told: ShareAssignorInput) -> bool:
-    """Returns whether the assignment would take more than a few milliseconds."""
+    """Returns whether computing the assignment would take more than a few milliseconds."""
     count = sum(map(len, told.initialized.values()))
     for member in told.members.values():
         count += len(member.topics)

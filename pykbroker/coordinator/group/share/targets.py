@@ -69,7 +69,7 @@ class ShareTargets:
         return epoch, targets[member.member_id]
 
     def on_deadline(self, group_id: str, out: Outcome[Any]) -> None:
-        """Starts the background assignment, unless the epoch bump that requested it was not written."""
+        """Starts the background assignment, unless the write of the new group epoch has failed."""
         group = self._groups.get(group_id)
         if not isinstance(group, ShareGroup) or group.epochs.group <= group.epochs.assignment:
             self.delayed.end(group_id, out)

@@ -159,8 +159,9 @@ def check_commit(
     transactional: bool,
     version: int,
 ) -> None:
-    """Validates an offset commit. An older epoch is valid for tasks held since that epoch (KIP-1251).
+    """Validates an offset commit.
 
+    A commit with an older member epoch is accepted for tasks that the member has held since that epoch (KIP-1251).
     Raises KafkaError UNKNOWN_MEMBER_ID, UNSUPPORTED_VERSION, STALE_MEMBER_EPOCH.
     """
     if epoch < 0 and group.is_empty:

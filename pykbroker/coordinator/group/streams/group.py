@@ -212,7 +212,7 @@ class StreamsGroup:
                 index[task] = index.get(task, _NOBODY) | {process_id}
 
     def _forget(self, member: StreamsMember) -> None:
-        """Removes the member from the indexes, except for entries that another member or process has taken over."""
+        """Removes the member from the lookup tables, except for entries that another member or process now has."""
         if self.static_members.get(member.instance_id or "") == member.member_id:
             del self.static_members[member.instance_id or ""]
         for tasks in (member.held, member.revoking):

@@ -75,7 +75,7 @@ class HeartbeatResult(NamedTuple):
 
 
 class StreamsGroups:
-    """The streams groups of one shard. TIMERS holds the timer key prefixes."""
+    """The streams groups of one shard. `TIMERS` holds the prefixes of the timer keys that this class handles."""
 
     TIMERS = frozenset((*STREAMS_TIMERS, STREAMS_ASSIGNMENT))
 
@@ -110,7 +110,10 @@ class StreamsGroups:
     def heartbeat(
         self, ctx: "RequestContext", request: "StreamsGroupHeartbeatRequest", told: Configured | None = None
     ) -> Outcome[HeartbeatResult]:
-        """Handles a validated heartbeat. `told` is the precomputed result of `configured`. Raises KafkaError."""
+        """Handles a validated heartbeat. Raises KafkaError.
+
+        `told` is the request's topology, if the method `configured` has already resolved it against the topics.
+        """
         from pykbroker.coordinator.group.streams.response import heartbeat_answer, status_rows
 
         if request.member_epoch in (LEAVE, LEAVE_STATIC):
@@ -315,7 +318,7 @@ class StreamsGroups:
         out.records.extend(member_tombstones(group.group_id, member.member_id))
         out.records.append(group_epoch_record(group.group_id, epochs._replace(group=epochs.group + 1)))
         if len(group.members) == 1:
-            # The last member is leaving, so no heartbeat will advance the assignment epoch.
+            # The last member is leaving, so advance the assignment epoch here, because no heartbeat will do so.
             out.records.append(target_epoch_record(group.group_id, epochs.group + 1, 0))
         self.timers.forget(group.group_id, member.member_id)
         timeout = TIMER_RETRY_MS if is_timed_out else self.settings.session_timeout_ms(group.group_id)

@@ -26,7 +26,7 @@ _NAMES_IN_A_LINE: Final = 3
 
 
 def configure_topics(topology: Topology, topics: "TopicsImage") -> ConfiguredTopology:
-    """Resolves the topology against `topics`. Raises KafkaError STREAMS_INVALID_TOPOLOGY if it can never run."""
+    """Resolves the topology against `topics`. Raises KafkaError STREAMS_INVALID_TOPOLOGY if the topology is invalid."""
     try:
         return _configured(topology, topics)
     except Unconfigurable as problem:

@@ -30,7 +30,7 @@ class StreamsAssignorInput(NamedTuple):
 
     @property
     def is_large(self) -> bool:
-        """Returns whether the assignment would take more than a few milliseconds."""
+        """Returns whether computing the assignment would take more than a few milliseconds."""
         subtopologies = (self.topology.subtopologies or {}).values()
         return (
             len(self.members) + sum(row.tasks for row in subtopologies) * (1 + self.standby_replicas)

@@ -84,7 +84,7 @@ class StreamsTargets:
         """Computes the first assignment when the initial rebalance delay ends."""
         group = self._groups.get(group_id)
         if not isinstance(group, StreamsGroup) or group.is_empty or group.configured is None:
-            return  # the next heartbeat makes the assignment
+            return  # The next heartbeat computes the first assignment instead.
         epochs = group.epochs
         if epochs.group <= epochs.assignment or self._is_too_soon(group):
             return
@@ -99,7 +99,7 @@ class StreamsTargets:
         configs: tuple[tuple[str, str], ...],
         out: Outcome[Any],
     ) -> dict[str, Tasks] | None:
-        """Computes and writes every member's target. Returns None if the group is assigned in the background."""
+        """Computes and writes every member's target. Returns None if the computation continues in the background."""
         if self.delayed.running(group.group_id) is not None:
             return None
         told = assignor_input(group, updated, topology, configs)
@@ -124,7 +124,7 @@ class StreamsTargets:
     # -- background assignment of large groups
 
     def on_deadline(self, group_id: str, out: Outcome[Any]) -> None:
-        """Starts the background assignment, unless the epoch bump that requested it was not written."""
+        """Starts the background assignment, unless the write of the new group epoch has failed."""
         group = self._groups.get(group_id)
         topology = self._topologies.pop(group_id)
         if not isinstance(group, StreamsGroup) or group.epochs.group <= group.epochs.assignment:

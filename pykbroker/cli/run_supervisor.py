@@ -189,7 +189,7 @@ def _run(plan: Plan, options: Namespace, secured: "Secured | None") -> int:
 @contextmanager
 def _launcher() -> Iterator[Launcher]:
     """Yields a launcher that forks brokers on Linux (faster, shared memory) and spawns them elsewhere."""
-    if sys.platform == "linux" and uses_linux_features():  # mypy understands only the sys.platform check
+    if sys.platform == "linux" and uses_linux_features():  # the first test is for the type checker
         from pykbroker.supervisor import spawner
         from pykbroker.supervisor.processes_loop import Processes
 

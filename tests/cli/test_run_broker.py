@@ -270,7 +270,7 @@ def test_a_file_in_the_place_of_the_data_is_one_line(options: tuple[str, ...], t
 def test_a_broken_broker_ends_with_exit_code_1(caplog: pytest.LogCaptureFixture, tmp_path: Path) -> None:
     class Broken:
         is_serving = is_stopping = False
-        page = cluster = None
+        page = cluster = registry_url = None
 
         def __init__(self, config: BrokerConfig) -> None:
             return

@@ -133,7 +133,7 @@ class _NewRecord:
         ([PartitionChangeRecord(topic_id=TOPIC, partition_id=0)], "no topic has id"),
         ([*TWO_PARTITIONS, PartitionChangeRecord(topic_id=TOPIC, partition_id=2)], "no partition 2"),
         ([*TWO_PARTITIONS, TopicRecord(name="t", topic_id=uuid(2))], "exists already"),
-        ([ClearElrRecord(topic_name="t")], "no topic t"),
+        ([ClearElrRecord(topic_name="t")], "unknown topic t"),
         ([UnfenceBrokerRecord(id=1, epoch=1)], "not registered"),
         ([RegisterBrokerRecord(broker_id=1, broker_epoch=5), UnfenceBrokerRecord(id=1, epoch=4)], "does not match"),
         (

@@ -34,7 +34,7 @@ def test_who_reads_nothing_for_longest_is_given_up(caplog: pytest.LogCaptureFixt
         unread.add(reader, 40)
     assert unread.size == 80
     assert [len(reader.closed) for reader in readers] == [1, 1, 0, 0]
-    assert [record.getMessage().split(":")[0] for record in caplog.records] == ["Closed a", "Closed b"]
+    assert [record.getMessage().split(" because")[0] for record in caplog.records] == ["Closed a", "Closed b"]
     unread.remove(readers[0])  # what its task does when it ends
     assert unread.size == 80
 

@@ -15,7 +15,7 @@ class Advancement(Protocol):
     advanced_seconds: float
 
     def dated(self, topic_id: "Uuid", partition: int, offset: int, timestamp: int) -> int:
-        """Returns the timestamp that a record would have if its producer had used the advanced clock."""
+        """Returns the timestamp that a record would have if its producer's clock had been advanced too."""
 
 
 class Clock(Protocol):
@@ -37,7 +37,7 @@ class SystemClock:
     Sessions therefore do not expire while the broker cannot receive heartbeats.
     """
 
-    # A function and not a method, which saves one Python call. Each request reads the time several times.
+    # Each request reads the time several times. Using time.monotonic directly, without a method, saves a Python call.
     monotonic: ClassVar[Callable[[], float]] = staticmethod(time.monotonic)
     left_out: ClassVar[float] = 0.0
     advancement: ClassVar[Advancement | None] = None

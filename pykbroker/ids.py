@@ -20,7 +20,8 @@ class Uuid(bytes):
     @classmethod
     def parse(cls, text: str) -> Self:
         """Inverse of str(). Raises ValueError unless text is 22 URL-safe base64 characters for 16 bytes."""
-        if not text.isascii() or "+" in text or "/" in text:  # b64decode would also accept standard base64
+        # Reject + and /, which are not URL-safe but which b64decode() would accept.
+        if not text.isascii() or "+" in text or "/" in text:
             raise ValueError(f"{text!r} is not a Kafka uuid: a character outside of URL-safe base64")
         try:
             raw = base64.b64decode(text + "=" * (-len(text) % 4), b"-_", validate=True)

@@ -19,7 +19,8 @@ NowOrLater: TypeAlias = T | Coroutine[Any, Any, T]
 
 # Entries that a handler builds before it yields to the event loop. This takes a few milliseconds.
 SLICE: Final = 200
-MANY: Final = 2000  # entries that can be scanned in a few milliseconds
+# The number of entries that can be scanned in a few milliseconds. compute() uses a thread for more than this.
+MANY: Final = 2000
 _WAITING = object()
 _GIVE_WAY: trio.lowlevel.RunVar[trio.StrictFIFOLock] = trio.lowlevel.RunVar("those who give way")
 
@@ -157,11 +158,14 @@ async def give_way() -> None:
         queue = trio.StrictFIFOLock()
         _GIVE_WAY.set(queue)
     async with queue:
-        pass  # the next task in the queue resumes one scheduler round later
+        pass  # Each task that waits for this lock resumes one scheduler round after the task before it.
 
 
 class Turn:
-    """A time slice for loops with steps of uneven cost. Between steps: `if turn.is_over: await turn.pass_on()`."""
+    """A time slice for a loop whose steps vary in cost.
+
+    To yield to the event loop when the slice has ended, run `if turn.is_over: await turn.pass_on()` between steps.
+    """
 
     SECONDS = 0.004
     __slots__ = ("_ends", "_monotonic")
@@ -192,7 +196,7 @@ async def in_thread(function: Callable[[], T]) -> T:
 
 
 async def compute(function: Callable[[], T], rows: int) -> T:
-    """Runs `function` in a thread if it processes more than MANY entries (`rows`), or else inline."""
+    """Runs `function` inline, or in a thread if `rows`, the number of entries it processes, exceeds `MANY`."""
     return await in_thread(function) if rows > MANY else function()
 
 
@@ -205,7 +209,7 @@ def compute_or_return(function: Callable[[], T], rows: int) -> NowOrLater[T]:
 
 
 def up_to_many(counts: Iterable[int]) -> int:
-    """Sums `counts` for compute(), stopping as soon as the total exceeds MANY."""
+    """Sums `counts` to decide whether work needs a thread. Stops as soon as the sum exceeds the threshold, `MANY`."""
     total = 0
     for count in counts:
         total += count

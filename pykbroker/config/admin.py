@@ -33,7 +33,10 @@ Errors = dict[int, KafkaError | None]  # resource index in the request → its e
 
 
 class ConfigAdmin:
-    """Preprocesses one request. Resources that get a result here are not forwarded to the controller."""
+    """Validates one request that alters configs.
+
+    Resources that get a result here are not forwarded to the controller.
+    """
 
     def __init__(self, node_id: int, configs: "DynamicBrokerConfig", image: "MetadataImage") -> None:
         self._node_id = node_id

@@ -109,7 +109,7 @@ def describe_new_topic(config: BrokerConfig, image: MetadataImage, overrides: Ma
 
 
 def describe_overrides(overrides: Mapping[str, str]) -> list[ConfigEntry]:
-    """Returns only the entries of describe_new_topic() that are set on the topic itself."""
+    """Returns a config entry for each of `overrides`, the configs that are set on a new topic itself."""
     return [_overridden(name, overrides) for name in overrides]
 
 

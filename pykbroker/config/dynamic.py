@@ -54,7 +54,7 @@ class DynamicBrokerConfig:
 
     def log_config(self, topic: str) -> "LogConfig":
         config = self.topic_config(topic)
-        # Kafka's tests use this config to get segments smaller than 1 MiB.
+        # internal.segment.bytes overrides segment.bytes. Kafka's tests use it to get segments smaller than 1 MiB.
         if config.internal_segment_bytes is not None:
             config.segment_bytes = config.internal_segment_bytes
         return config
@@ -63,7 +63,7 @@ class DynamicBrokerConfig:
         return self._derive(GroupConfig, f"group {group}", self._image.configs.group(group))
 
     def broker_quota(self, name: str) -> int:
-        """Returns a throttle rate of this broker in bytes per second. It is a dynamic config (BrokerConfigHandler)."""
+        """Returns this broker's dynamic throttle rate `name`, in bytes per second (BrokerConfigHandler)."""
         row = QUOTA_BROKER[name]
         text = self.levels.broker.get(name, self.levels.cluster.get(name))
         return int(row[1] if text is None else parse_valid(name, text, row))
@@ -91,7 +91,7 @@ class DynamicBrokerConfig:
 
 
 def levels_of(static: BrokerConfig, image: MetadataImage, node_id: int) -> BrokerLevels:
-    """Returns a broker's config values at each precedence level, omitting those that why_ignored() rejects."""
+    """Returns a broker's config values at each precedence level, without the stored values that are ignored."""
     return BrokerLevels(
         broker=accepted(image.configs.broker(node_id), per_broker=True),
         cluster=accepted(image.configs.broker(CLUSTER_DEFAULT), per_broker=False),

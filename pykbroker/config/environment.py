@@ -13,9 +13,11 @@ PREFIX = "KAFKA_"
 # Bitnami's image uses this prefix for settings. The other images use plain KAFKA_.
 BITNAMI_PREFIX = "KAFKA_CFG_"
 CLUSTER_ID = "CLUSTER_ID"
-# The supervisor warns about the settings once, and sets this variable so that its brokers do not repeat the warnings.
+# The parent process of `--brokers N` warns about the settings once. It sets this variable so that its brokers do not
+# repeat the warnings.
 SETTINGS_REPORTED_VARIABLE = "PYKBROKER_SETTINGS_TOLD"
-# Bitnami's names for CLUSTER_ID. CLUSTER_ID takes precedence, because these may be meant for another cluster's client.
+# Bitnami's names for CLUSTER_ID. CLUSTER_ID takes precedence, because Bitnami's names may have been set for a client of
+# another cluster.
 OTHER_CLUSTER_IDS = ("KAFKA_CLUSTER_ID", "KAFKA_KRAFT_CLUSTER_ID")
 
 # KAFKA_* variables that are not broker settings: they are meant for start scripts or for client programs.

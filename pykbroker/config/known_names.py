@@ -6,7 +6,7 @@ from pykbroker.config.definitions import BROKER, QUOTA_BROKER, Row
 from pykbroker.config.types import INERT, PER_BROKER, READ_ONLY
 
 _LISTENER_PREFIX = r"listener\.name\.[^.]*\.(.*)"
-# These can be updated dynamically only with a listener prefix (DynamicSecurityConfigs).
+# These configs can be updated dynamically only with a listener prefix (DynamicSecurityConfigs).
 SECURITY_CONFIGS = frozenset(
     {
         "ssl.key.password",
@@ -30,9 +30,9 @@ PLUGIN_PREFIXES = (
     "rsm.config.",
     "confluent.",
 )
-# Read by the authorizer.
+# Configs that the authorizer reads.
 _OF_AUTHORIZER = frozenset({"allow.everyone.if.no.acl.found", "super.users"})
-# Read by Kafka's own metric reporters.
+# Configs that Kafka's own metric reporters read.
 PLUGIN_NAMES = frozenset(
     {"external.kafka.metrics.exclude", "kafka.csv.metrics.dir", "kafka.csv.metrics.reporter.enabled"}
 )

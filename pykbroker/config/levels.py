@@ -54,8 +54,10 @@ class _Derived(ConfigValues):
     @classmethod
     @cache
     def _inheritance(cls) -> tuple[dict[str, Any], dict[str, list[str]]]:
-        """Returns two dicts: the values inherited if the broker has only defaults, and the inheriting configs of each
-        broker attribute.
+        """Returns the data from which inherited values are computed, as two dicts.
+
+        The first dict has the values that a topic or group inherits from a broker with default configs. The second maps
+        each BrokerConfig attribute to the names of the configs that inherit from it.
         """
         plain = BrokerConfig()
         heirs: dict[str, list[str]] = {}

@@ -37,9 +37,10 @@ class ListenerConfig:
         return common | {name.removeprefix(self._prefix): text for name, text in texts.items() if name.startswith(own)}
 
     def get_for(self, mechanism: str, name: str) -> Any:
-        """Like get(), but prefers the SASL mechanism's override `MECHANISM.CONFIG`.
+        """Returns the typed value of a config for this listener and a SASL mechanism.
 
-        Raises ConfigError if the override is invalid. No earlier step validates such overrides.
+        The mechanism's override, `MECHANISM.CONFIG`, takes precedence. Raises ConfigError if the override is invalid,
+        because no earlier step validates it.
         """
         own = self.text(f"{mechanism}.{name}")
         if own is None:

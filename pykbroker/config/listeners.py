@@ -35,8 +35,8 @@ def controller_listeners(config: "BrokerConfig") -> list[Endpoint]:
 def advertised_listeners(config: "BrokerConfig") -> dict[str, tuple[str, int]] | None:
     """Returns the advertised (host, port) of each client listener, or None if advertised.listeners is not set.
 
-    Omits a listener that has no entry there, or an entry without a host. Such a listener advertises the address that
-    the client connected to.
+    Omits a listener for which advertised.listeners gives no host. Such a listener advertises the address that the
+    client connected to.
     """
     if config.advertised_listeners is None:
         return None
@@ -103,7 +103,7 @@ def security_protocols(config: "BrokerConfig") -> dict[str, str]:
     return protocols
 
 
-@lru_cache(8)  # called about a dozen times during startup
+@lru_cache(8)  # Cached, because startup parses the same map about a dozen times.
 def _protocol_map(text: str) -> dict[str, str]:
     protocols = {}
     for entry in filter(None, re.split(r"\s*,\s*", text.strip())):

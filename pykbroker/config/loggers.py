@@ -19,7 +19,7 @@ LEVELS = {
     "TRACE": TRACE,
     "WARN": logging.WARNING,
 }
-# By logger: the level before any client changed it, and the thread of the broker that made the last change.
+# Maps a logger name to its level before any client changed it, and to the thread of the broker that changed it last.
 _CHANGED: dict[str, tuple[int, threading.Thread]] = {}
 _CHANGING = threading.Lock()
 

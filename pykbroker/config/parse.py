@@ -181,7 +181,8 @@ def _is_known(setting: Setting) -> bool:
     name, value, source = setting
     row = definition_of(name) if name in BROKER or base_name(name) else None
     if name == "broker.id":
-        row = BROKER["node.id"]  # broker.id also sets node.id, whose validator is stricter
+        # Validate broker.id by the stricter rules of node.id, because its value also becomes node.id.
+        row = BROKER["node.id"]
     if row is not None:
         try:
             parse_valid(name, value, row)
@@ -206,7 +207,7 @@ def _hint(setting: Setting, reason: str) -> str:
 
 
 def _check_directories(merged: Mapping[str, Setting]) -> list[str]:
-    """Returns a warning for each suspicious directory name. Raises ConfigError instead if it does not exist yet."""
+    """Returns a warning for each suspicious directory name. Raises ConfigError if no such directory exists yet."""
     remarks = []
     for name in _DIRECTORIES:
         if name in merged and not _ODD_SIGNS.isdisjoint(merged[name].value):

@@ -37,7 +37,7 @@ def redact_setting(name: str, value: str) -> str:
     """Returns the value of a setting as it may be shown."""
     if is_secret_setting(name):
         return HIDDEN
-    # Unlike in a message, the URL ends where the value ends, so its password may even contain spaces.
+    # The URL extends to the end of the value, so even a password that contains spaces is hidden.
     start, separator, rest = value.partition("://")
     return start + separator + _redact_url(rest)
 
@@ -57,7 +57,7 @@ def redact_text(text: str) -> str:
 def _redact_url(url: str) -> str:
     """Redacts the part of a URL after "://". A password may contain any character, because people rarely encode it."""
     address, _, query = url.partition("?")
-    if "@" in query and ":" in address:  # the question mark may be part of a password
+    if "@" in query and ":" in address:  # The question mark may be part of a password, so hide the whole URL.
         return HIDDEN
     if "@" in address and not address.startswith("/"):
         address = HIDDEN + address[address.rindex("@") :]

@@ -14,7 +14,7 @@ REQUIRED, INTERNAL, INERT = 1, 2, 4
 
 _KEEP_DUPLICATES = ("throttled-replicas", "voters", "servers")
 _BITS = {SHORT: 16, INT: 32, LONG: 64}
-# These patterns are compiled on first use, because most broker starts need none of them.
+# Regular expressions are stored as text and compiled on first use, because most broker starts need none of them.
 _INTEGER = r"[+-]?[0-9]+"
 _DOUBLE = r"([+-]?(?:NaN|Infinity|(?:[0-9]+\.?[0-9]*|\.[0-9]+)(?:[eE][+-]?[0-9]+)?))[dDfF]?"
 _THROTTLED = r"([0-9]+:[0-9]+)?"

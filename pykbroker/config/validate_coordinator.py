@@ -127,7 +127,7 @@ def _check_bounds(config: "BrokerConfig", kind: str, rest: str) -> None:
     value, minimum, maximum = config.get(name), config.get(low), config.get(high)
     require(maximum >= minimum, f"{high} must be greater than or equal to {low}")
     if name in OUR_DEFAULTS and name not in config.texts:
-        return  # clamp_intervals() keeps pykbroker's default within the bounds
+        return  # pykbroker's own default needs no check, because clamp_intervals() later moves it within the bounds.
     require(value >= minimum, f"{name} must be greater than or equal to {low}")
     require(value <= maximum, f"{name} must be less than or equal to {high}")
 

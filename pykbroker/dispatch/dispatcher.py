@@ -15,9 +15,11 @@ if TYPE_CHECKING:
 
 
 class Dispatcher:
-    """The APIs of one node, shared by its sessions. `package` is the folder in handlers/ that has the handlers.
+    """The APIs of one node, shared by the sessions of all its connections.
 
-    `logins` has the listeners that use SASL. `on_close` is called with both addresses of each closed connection."""
+    `package` is the folder in handlers/ that has the handlers. `logins` maps the name of each SASL listener to its SASL
+    settings. `on_close` is called with the client and local addresses of each closed connection.
+    """
 
     def __init__(
         self,
@@ -32,8 +34,10 @@ class Dispatcher:
         self.apis = {int(key): ServedApi(API_TABLE[key], module, unstable, package) for key, module in served.items()}
         self._quotas: QuotaManagers | None = None
         self.tap: RequestTap | None = None
-        self.intercept: Intercept | None = None  # set it with set_intercept()
-        self.has_detour = False  # true with quotas or an interceptor, so the fast path needs one check
+        self.intercept: Intercept | None = None  # change it only with set_intercept()
+        # True if there are quotas or an interceptor. One flag lets an ordinary request rule out both with a single
+        # check.
+        self.has_detour = False
 
     @property
     def quotas(self) -> "QuotaManagers | None":

@@ -1,10 +1,12 @@
-"""Counts requests against quotas. A client that exceeds one gets a throttle time, and is not read from for that long.
+"""Counts requests against quotas, and throttles the clients that exceed them.
 
-The bytes of Produce and the time of every request are counted here. Fetch counts its own bytes before it responds, and
-the controller counts mutations. Requests between nodes are exempt. Kafka: RequestHandlerHelper, ThrottledChannel.
+A throttled client gets a throttle time in its response, and is muted: the broker reads nothing from it for that long.
+This module counts the bytes of Produce requests and the processing time of every request. The Fetch handler counts its
+own bytes, and the controller counts partition creations and deletions. Requests between nodes are exempt. Kafka:
+RequestHandlerHelper, ThrottledChannel.
 
-ShareFetch gets its full response before its client is muted. Its records are already acquired, so after Kafka's empty
-response no consumer would get them until their locks expire.
+A throttled ShareFetch gets its full response, whereas Kafka sends an empty one. The records are already acquired, so
+after an empty response no consumer would get them until their locks expire.
 """
 
 import struct
@@ -121,11 +123,12 @@ class MeteredRequest:
 
 
 def is_for_nodes(api: ServedApi) -> bool:
-    """Returns whether the API needs CLUSTER_ACTION, which clients don't have."""
+    """Returns whether the API is meant for other nodes, because it needs the CLUSTER_ACTION permission."""
     info = api.info
     if "broker" not in info.listeners or (info.cluster_action and not info.forwardable):
         return True
-    return info.key == ApiKey.FETCH and api.package == "controller"  # a Fetch of the metadata log
+    # A Fetch on the controller reads the metadata log, which only nodes do.
+    return info.key == ApiKey.FETCH and api.package == "controller"
 
 
 def _size(answer: Answer) -> int:

@@ -109,7 +109,8 @@ class LargeRequest:
     async def _finish(self) -> Answer:
         api, ctx, frame = self._api, self._ctx, self._frame
         handle = api.handle_large or api.handle
-        messages: list[Any] = []  # holds the only references to the request and response, to free them gradually
+        # This list holds the only references to the request and the response, so that they can be freed gradually.
+        messages: list[Any] = []
         try:
             messages += (await in_thread(partial(api.request_class.decode, frame, ctx.api_version, self._position)))[:1]
             messages.append(await eventually(handle(self._broker, ctx, messages[0])))
@@ -128,7 +129,7 @@ class LargeRequest:
 
 
 class FirstRequest:
-    """The first request of an API. A thread imports the handler, so other clients are not blocked."""
+    """The first request of an API. A thread imports the API's handler, so that other clients are not blocked."""
 
     __slots__ = ("_api", "_begin")
 
@@ -224,9 +225,9 @@ def _encode_or_fail(
 def _encode_and_free(
     session: Named, api: ServedApi, ctx: RequestContext, frame: memoryview, messages: list[Any]
 ) -> Answer:
-    """Encodes the response, then frees `messages` (request, response).
+    """Encodes the response, then frees `messages`, which holds the request and the response.
 
-    Runs in a thread: do not modify them meanwhile.
+    Runs in a thread, so no other code may modify the messages meanwhile.
     """
     answer = _encode_or_fail(session, api, ctx, frame, *messages)
     free_gradually(messages)

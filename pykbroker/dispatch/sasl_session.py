@@ -83,9 +83,11 @@ class SaslSession(Session):
             if key != ApiKey.SASL_HANDSHAKE and now >= self._ends:
                 raise AuthenticationFailed("the client's SASL session has expired, and it has not re-authenticated")
             if key != ApiKey.SASL_HANDSHAKE or not login.may_renew(now):
-                return super().begin(frame, now)  # its handler rejects a SaslHandshake that is too early
+                # Handle the request normally. If it is a SaslHandshake that came too early, the ordinary handler
+                # rejects it.
+                return super().begin(frame, now)
         elif key == ApiKey.API_VERSIONS and login.step is Step.VERSIONS_OR_HANDSHAKE:
-            self.apis[key].load()  # load it now, because the response is needed synchronously below
+            self.apis[key].load()  # Import the handler now, so that begin() returns the response without waiting.
             answer = super().begin(frame, now)
             if isinstance(answer, bytearray) and answer[8:10] == b"\0\0":  # the response's error code is NONE
                 login.step = Step.HANDSHAKE

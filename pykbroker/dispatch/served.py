@@ -159,7 +159,7 @@ class ServedApi:
         self.variant: Callable[[Services, Any], object] = _single_variant
         self.prepared = ResponseCache()
         self.handle: Callable[[Services, RequestContext, Any], Any] = _forward
-        # If set, handles the requests that were decoded in a thread.
+        # The handler's optional function for large requests, which are decoded in a thread.
         self.handle_large: Callable[[Services, RequestContext, Any], Any] | None = None
         self.handle_frame: Callable[[Services, RequestContext, memoryview, int], Any] | None = None
         self.error_response: Callable[[Any, KafkaError, int], Message] | None = None
@@ -172,7 +172,8 @@ class ServedApi:
         self.request_class = getattr(messages, f"{self.name}Request")
         self.response_class = getattr(messages, f"{self.name}Response")
         if self.module == FORWARDED:
-            # The handler runs in the controller. Only its error_response is used here.
+            # A forwarded request is handled by the controller. Import the controller's handler only for its
+            # `error_response`.
             handler = import_module(f"pykbroker.handlers.controller.{self.info.module}")
             self.handle = self.wrap(_forward)
         else:
@@ -196,11 +197,12 @@ class ServedApi:
 
 
 def _single_variant(broker: Services, response: Any) -> None:
-    """The default for a handler's `variant` function (see response_cache.py): one cached response per request."""
+    """Lets the response cache keep one response per request, for handlers that define no `variant` function."""
 
 
 async def _forward(broker: Services, ctx: RequestContext, request: Any) -> Any:
     response = await broker.controller.forward(ctx, request)
     if ctx.usage is not None:
-        ctx.usage.throttle(getattr(response, "throttle_time_ms", 0))  # the controller enforces the mutation quota
+        # Apply the throttle time that the controller has set for its mutation quota (KIP-599).
+        ctx.usage.throttle(getattr(response, "throttle_time_ms", 0))
     return response

@@ -45,7 +45,8 @@ _CARRIES_RECORDS = frozenset((ApiKey.PRODUCE,))
 _API_VERSIONS = int(ApiKey.API_VERSIONS)
 HEADER = struct.Struct(">hhih")  # API key, version, correlation id, length of the client id
 _INT16 = struct.Struct(">h")
-_ANSWERS = (bytearray, RawResponse, Message)  # what handle_frame returns besides None and coroutines
+# The types that a handler's `handle_frame` may return, besides None and coroutines.
+_ANSWERS = (bytearray, RawResponse, Message)
 
 Serve = Callable[[], Answer | Later]
 # A function that the dispatcher calls instead of Session.begin.
@@ -53,7 +54,7 @@ Intercept = Callable[["Session", memoryview, float], Answer | Later]
 
 
 class RequestTap(Protocol):
-    """The methods of capture.tap.Tap, which records requests, that the dispatcher uses."""
+    """The methods that the dispatcher calls on the tap (capture.tap.Tap), the object that records requests."""
 
     def sample(self, session: "Session", frame: memoryview, received_at: float, serve: Serve) -> Answer | Later: ...
     def watch(self, session: "Session", frame: memoryview, received_at: float, serve: Serve) -> Answer | Later: ...
@@ -113,7 +114,7 @@ class Session:
         self._on_close = dispatcher.on_close
         self._broker = dispatcher.broker
         self._dispatcher = dispatcher
-        self.is_intercepted = False  # the interceptor has seen the current request
+        self.is_intercepted = False  # true if the dispatcher's `intercept` has seen the current request
         self._close_listeners: tuple[Callable[[], None], ...] = ()
         self.untapped: frozenset[int] = frozenset()  # the APIs whose requests the tap does not record
         self.client_id: str | None = None
@@ -131,7 +132,7 @@ class Session:
 
     @property
     def may_stay(self) -> bool:
-        """Always true, because clients need not authenticate here."""
+        """Returns true, because an open connection needs no authentication on a listener without SASL."""
         return True
 
     @property
@@ -149,7 +150,7 @@ class Session:
         return f"{self.apis[key].name} v{version} #{correlation_id}"
 
     def check_size(self, size: int) -> None:
-        """Accepts a frame of any size: clients need not authenticate here."""
+        """Accepts a frame of any size. Only SaslSession limits the size, until its client has authenticated."""
 
     def admit(self, start: memoryview, size: int) -> None:
         """Checks the first bytes of a large frame before the rest is received. Raises MalformedFrame to reject it."""
@@ -241,7 +242,8 @@ class Session:
         except Exception as error:
             return encode_error(self, api, ctx, frame, request, error)
         if request is None and not api.keeps_frame:
-            frame = memoryview(bytes(frame))  # copy it: an error response may need it after the buffer is reused
+            # Copy the frame, because an error response may need it after the receive buffer has been reused.
+            frame = memoryview(bytes(frame))
         return Suspended(self, api, ctx, frame, request, coroutine)
 
     def authenticated(self, principal: str) -> None:
@@ -302,7 +304,7 @@ def _client_id(raw: memoryview) -> str:
     try:
         return str(raw, "utf-8")
     except UnicodeDecodeError:
-        return str(raw, "utf-8", "replace")  # as Java's decoder does
+        return str(raw, "utf-8", "replace")  # Replace invalid bytes, as Java's decoder does.
 
 
 _UNSUPPORTED_API_VERSIONS = struct.Struct(">hihhh")  # error code, entry count (1), API key, min and max version

@@ -20,7 +20,7 @@ from pykbroker.security.acl_filter import AclFilter
 def describe_acls(
     node: Guarded, ctx: RequestContext, request: DescribeAclsRequest, acls: Collection[AclImage]
 ) -> NowOrLater[DescribeAclsResponse]:
-    """Raises KafkaError."""
+    """Returns the ACLs that match the request's filter. Raises KafkaError."""
     require_acls(node, ctx, AclOperation.DESCRIBE)
     wanted = AclFilter.of(request)
     if (error := wanted.why_invalid()) is not None:

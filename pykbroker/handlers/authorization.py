@@ -30,7 +30,7 @@ _REFUSALS: Final = {
 
 
 class Guarded(Protocol):
-    """A broker or a controller."""
+    """A broker or a controller, as far as authorization checks use it."""
 
     @property
     def authorizer(self) -> "StandardAuthorizer | None": ...
@@ -74,7 +74,7 @@ def may_cluster(node: Guarded, ctx: RequestContext, operation: AclOperation, *, 
 
 
 def require_cluster(node: Guarded, ctx: RequestContext, operation: AclOperation) -> None:
-    """Raises KafkaError(CLUSTER_AUTHORIZATION_FAILED)."""
+    """Raises KafkaError(CLUSTER_AUTHORIZATION_FAILED) unless the operation is allowed on the cluster."""
     require(node, ctx, operation, ResourceType.CLUSTER, CLUSTER_NAME)
 
 
@@ -127,7 +127,10 @@ async def refused_names(
 
 
 def cluster_operations(node: Guarded, ctx: RequestContext) -> int:
-    """Returns authorized_operations() for the cluster, or 0 if the client may not describe the cluster."""
+    """Returns the operations that the client may perform on the cluster, as a bit field of AclOperation.
+
+    Returns 0 if the client may not describe the cluster.
+    """
     if not may_cluster(node, ctx, AclOperation.DESCRIBE, is_asked_for=True):
         return 0
     return authorized_operations(node, ctx, ResourceType.CLUSTER, CLUSTER_NAME)

@@ -66,7 +66,10 @@ async def without_denied(
 
 
 def why_denied(node: Guarded, ctx: RequestContext, operation: AclOperation, kind: int, name: str) -> KafkaError | None:
-    """Returns the authorization error or None. Topics and groups use their own ACLs; other types use the cluster's."""
+    """Returns the authorization error for a resource, or None if the operation is allowed.
+
+    Topics and groups are checked against their own ACLs, and other resource types against the cluster's ACLs.
+    """
     resource_type = _GUARDED_BY.get(kind, ResourceType.CLUSTER)
     guarded = CLUSTER_NAME if resource_type == ResourceType.CLUSTER else name
     return None if may(node, ctx, operation, resource_type, guarded) else refusal(resource_type)

@@ -27,8 +27,9 @@ _MALFORMED = (
     "This most likely occurs because of a request being malformed by the client library or the message was sent to an "
     "incompatible broker. See the broker logs for more details."
 )
-# The maximum number of configs in a response. It stops requests that repeat a resource or name nonexistent groups, each
-# of which adds up to about 300 configs. The first entry for each topic does not count.
+# The maximum number of configs in a response. Each resource adds up to about 300 configs, so a request that repeats a
+# resource or names nonexistent groups could otherwise cause a huge response. The first mention of each topic does not
+# count towards the limit.
 MAX_ROWS = 200_000
 TURN = 20  # resources described before yielding; takes about 10 ms
 _INT_RANGE = range(-(1 << 31), 1 << 31)
@@ -125,7 +126,7 @@ def _describe(
 
 
 def _entries(known: KnownConfigs, kind: int, name: str) -> list[ConfigEntry]:
-    """Raises KafkaError."""
+    """Returns the config entries of one resource. Raises KafkaError."""
     configs = known.own
     if kind == ConfigResourceType.TOPIC:
         _check_topic(known, name)

@@ -26,7 +26,7 @@ from pykbroker.security.delegation_tokens import token_hmac
 if TYPE_CHECKING:
     from pykbroker.config.broker_config import BrokerConfig
 
-NEVER: Final = -1  # the timestamps in a response without a token
+NEVER: Final = -1  # the value of each timestamp field in a response without a token
 _USER: Final = "User"
 _TELLS_REQUESTER: Final = 3  # first version whose response names the requester
 

@@ -8,7 +8,7 @@ from pykbroker.protocol.message import Struct
 if TYPE_CHECKING:
     from pykbroker.protocol.message import Message
 
-MAX_MESSAGE_LENGTH = 8191  # characters of up to 4 bytes; a protocol string holds 32,767 bytes
+MAX_MESSAGE_LENGTH = 8191  # A protocol string holds 32,767 bytes, and a character takes up to 4 bytes.
 UNEXPECTED = "The server experienced an unexpected error when processing the request."
 
 
@@ -29,7 +29,7 @@ def error_response(response_class: "type[Message]", request: Any, error: KafkaEr
 def shorten_messages(response: Struct) -> bool:
     """Truncates error messages that are too long for a protocol string. Returns whether any was truncated.
 
-    Kafka sends no response in that case. pykbroker does, because the response's other entries are still valid.
+    Kafka sends no response if a message is too long. pykbroker responds, because the other entries are still valid.
     """
     shortened = False
     for field in response.__slots__:

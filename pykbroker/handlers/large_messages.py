@@ -10,7 +10,7 @@ from pykbroker.pending import SLICE
 from pykbroker.protocol.message import Struct
 
 _SAMPLE = 16
-PIECE = 500  # partitions per piece; handling them takes a few milliseconds
+PIECE = 500  # the partitions in each part of a split request; handling them takes a few milliseconds
 T = TypeVar("T")
 
 
@@ -44,7 +44,9 @@ class GcTuning:
             if not self._large:
                 gc.set_threshold(*self._thresholds)
                 if gc.get_count()[1] > self.RARELY // 2:
-                    gc.collect(1)  # collect now, while few objects exist, not during the next large request
+                    # Collect the older generation now, while few objects exist, rather than during the next large
+                    # request.
+                    gc.collect(1)
 
 
 GC_TUNING = GcTuning()

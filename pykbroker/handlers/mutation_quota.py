@@ -35,9 +35,9 @@ class Mutations:
             )
 
     def begin(self) -> Charge:
-        """Starts a new attempt at the request.
+        """Starts a new attempt at the request, and resets the count of its created or deleted partitions.
 
-        Returns a function that counts partitions against the quota, from zero.
+        Returns the function that adds partitions to that count.
         """
         if self._quota is None:
             return free
@@ -45,7 +45,7 @@ class Mutations:
         return self._quota.record
 
     def settle(self, response: Throttled) -> None:
-        """Takes the partitions that the last attempt counted from the quota, and sets the response's throttle time."""
+        """Charges the quota for the partitions of the last attempt, and sets the response's throttle time."""
         if self._quota is not None:
             response.throttle_time_ms = self._quota.settle(self._controller.clock.monotonic())
             if self._ctx.usage is not None:

@@ -17,7 +17,8 @@ from typing import Final
 MAX_CACHED_REQUEST_BYTES: Final = 1024
 _MAX_RESPONSE_BYTES: Final = 64 * 1024
 _MAX_CACHE_BYTES: Final = 1024 * 1024  # for all requests and responses of one API
-# Maximum age of a cached response. Bounds the delay for changes outside `basis`, such as this host's addresses.
+# The maximum age of a cached response. It limits how long a response stays stale after a change that the handler's
+# `basis` function does not cover, such as a change of this host's addresses.
 _TTL_SECONDS: Final = 1.0
 
 

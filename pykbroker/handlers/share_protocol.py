@@ -7,6 +7,6 @@ from pykbroker.services import Services
 
 
 def require_share_protocol(broker: Services) -> None:
-    """Raises KafkaError UNSUPPORTED_VERSION."""
+    """Raises KafkaError(UNSUPPORTED_VERSION) unless share groups are enabled."""
     if not broker.image.features.level(SHARE_VERSION):
         raise KafkaError(ErrorCode.UNSUPPORTED_VERSION)

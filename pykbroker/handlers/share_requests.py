@@ -96,7 +96,7 @@ class Acknowledging:
                 try:
                     self._start(key, row.acknowledgement_batches)
                 except KafkaError as error:
-                    # the traceback would form a reference cycle through this frame
+                    # Drop the traceback, because it would form a reference cycle through this stack frame.
                     self._errors[key] = error.with_traceback(None)
 
     def _start(self, key: RowKey, batches: Sequence[AcknowledgementBatch]) -> None:
@@ -114,7 +114,10 @@ class Acknowledging:
             self._empty.append(key)
 
     def _validated(self, batches: Sequence[AcknowledgementBatch]) -> list[Acknowledgement]:
-        """Raises KafkaError INVALID_REQUEST (validateAcknowledgementBatches)."""
+        """Validates a partition's acknowledgement batches (Kafka's validateAcknowledgementBatches).
+
+        Raises KafkaError(INVALID_REQUEST).
+        """
         before = -1
         acknowledgements = []
         for batch in batches:

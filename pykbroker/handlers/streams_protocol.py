@@ -7,7 +7,7 @@ from pykbroker.services import Services
 
 
 def require_streams_protocol(broker: Services) -> None:
-    """Raises KafkaError UNSUPPORTED_VERSION."""
+    """Raises KafkaError(UNSUPPORTED_VERSION) unless the streams protocol is enabled."""
     enabled = "streams" in broker.config.group_coordinator_rebalance_protocols
     if not enabled or not broker.image.features.level(STREAMS_VERSION):
         raise KafkaError(ErrorCode.UNSUPPORTED_VERSION)

@@ -15,7 +15,7 @@ from pykbroker.quota.rate import Windows
 
 LOG = logging.getLogger("pykbroker.network")
 NAME: Final = "connection_creation_rate"
-_FEW: Final = 500  # IP addresses that can be parsed in a few milliseconds
+_FEW: Final = 500  # up to this many IP addresses are parsed on the event loop, in a few milliseconds
 
 
 class AddressQuotas:

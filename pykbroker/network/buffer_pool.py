@@ -39,7 +39,7 @@ class BufferPool:
             free.append(buffer)
 
     def trim(self) -> None:
-        """Frees the buffers that were not used since the last call. Called by the periodic sweep."""
+        """Frees the buffers that were not used since the last call. sweep.py calls it periodically."""
         for capacity, free in self._free.items():
             del free[: self._least[capacity]]
             self._least[capacity] = len(free)

@@ -151,7 +151,8 @@ class Connection:
         self._writer = ResponseWriter(transport)
         self._scope = trio.CancelScope()
         self._seat: ConnectionSlot | None = None
-        # What take_turn() leaves for the connection's task: a delayed request, a wait for memory, more input or EOF.
+        # take_turn() sets these four fields to hand work over to the connection's task: a delayed request, a wait for
+        # memory, more input, or EOF.
         self._begun: Suspended | None = None
         self._granted: trio.Event | None = None
         self._has_more = False
@@ -227,7 +228,8 @@ class Connection:
                 LOG.debug("Closed %s: %s", self.name, self.why_closed)
             if loop is not None and self._seat is not None:
                 loop.leave(self._seat)
-                self._seat = None  # breaks the reference cycle with the turn loop's ConnectionSlot
+                # Break the reference cycle between this connection and its ConnectionSlot in the turn loop.
+                self._seat = None
             self._buffer.close(self._shared.clock.monotonic())
             self._transport.close()
             self._session.closed()
@@ -271,9 +273,9 @@ class Connection:
                 await self._mute(throttle_time)
 
     async def _take_turns(self) -> None:
-        """Serves the connection when there is no turn loop. Trio's scheduler decides which task runs between turns."""
+        """Serves the connection from its own task, on systems without epoll and therefore without a TurnLoop."""
         while True:
-            # Read it each time, because SystemClock replaces this function when time jumps.
+            # Look up the function on each turn, because SystemClock replaces it when time jumps.
             monotonic = self._shared.clock.monotonic
             began = monotonic()
             state = self.take_turn(began)
@@ -363,7 +365,8 @@ class Connection:
             buffer.grow()
             return True
         self._granted = trio.Event()
-        # Do not use a method of `self`: the reference cycle would keep closed connections in memory.
+        # The callback must not be a method of `self`, because that reference cycle would keep closed connections in
+        # memory.
         claim.wake = self._granted.set
         self._has_more = True
         return False
@@ -436,7 +439,7 @@ class Connection:
             unread.remove(self)
 
     def _tell_malformed(self, error: MalformedFrame) -> None:
-        """Logs a malformed frame. Uses DEBUG if a diagnostic rule will report the cause, which controllers never do."""
+        """Logs a malformed frame, at DEBUG level if a diagnostic rule will report the cause and at INFO otherwise."""
         start = bytes(self._buffer.peek()[:8]) if isinstance(error, FrameTooLarge) else b""
         is_noted = JOURNAL.get() is not None if isinstance(error, VersionRemoved) else self._note_mistake(start)
         level = logging.DEBUG if is_noted else logging.INFO

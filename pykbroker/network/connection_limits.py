@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from pykbroker.quota.rate import Rate
 
-UNLIMITED = 2**31 - 1  # Kafka's default of every one of these limits
+UNLIMITED = 2**31 - 1  # Kafka's default for all connection limits
 
 
 class CreationRate:
@@ -71,7 +71,7 @@ class ConnectionLimits:
         return self.count >= self._total
 
     def when_free(self, callback: Callable[[], None]) -> None:
-        """Calls back once, when the next connection ends."""
+        """Calls `callback` once, the next time that a connection closes."""
         self._when_free.append(callback)
 
     def pause_after_accepting(self, now: float) -> float:

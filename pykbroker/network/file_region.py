@@ -29,7 +29,8 @@ class FileRegion(Protocol):
     def length(self) -> int: ...
 
 
-SENDFILE_FROM = 32 * 1024  # bytes; smaller regions are read and sent together with the adjacent parts
+# The smallest region, in bytes, for sendfile. A smaller one is read into memory and sent with the rest of the response.
+SENDFILE_FROM = 32 * 1024
 
 PIECE: Final = 256 * 1024  # bytes that a thread reads into the page cache at a time
 

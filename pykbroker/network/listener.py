@@ -22,7 +22,8 @@ LOG = logging.getLogger("pykbroker.network")
 BACKLOG = 1024  # minimum listen backlog; the kernel caps it at somaxconn
 _BURST = 64  # connections accepted before yielding to other tasks
 _OUT_OF_RESOURCES = frozenset((errno.EMFILE, errno.ENFILE, errno.ENOBUFS, errno.ENOMEM))
-_NO_SUCH_FAMILY = frozenset((errno.EADDRNOTAVAIL, errno.EAFNOSUPPORT))  # the machine has no IPv6
+# The errors that binding an IPv6 address raises on a machine without IPv6.
+_NO_SUCH_FAMILY = frozenset((errno.EADDRNOTAVAIL, errno.EAFNOSUPPORT))
 _ATTEMPTS = 100  # attempts to find a port that is free on all addresses of a host name
 _RETRY_AFTER = 0.1  # seconds before accepting again when the process has no file descriptors left
 
@@ -156,7 +157,7 @@ class Listener:
                 if self._closing or listening.fileno() < 0:
                     return
                 if error.errno in SHORTAGE:
-                    make_room()  # closes files, or logs how to raise the limit
+                    make_room()  # Free some file descriptors by closing files, or log how to raise the limit.
                 else:
                     LOG.warning("Cannot accept connections on %s: %s", self.name, error)
                 await trio.sleep(_RETRY_AFTER)
@@ -164,7 +165,9 @@ class Listener:
     async def _accept_burst(self, listening: socket.socket, nursery: trio.Nursery, accepting: trio.Nursery) -> None:
         turn_loop = self._shared.turn_loop
         while turn_loop is not None and turn_loop.newcomers >= _BURST:
-            await trio.lowlevel.checkpoint()  # under overload, new clients wait in the kernel's backlog
+            # Accept no more clients while many still wait for their first request to be handled. New clients wait in
+            # the kernel's backlog meanwhile.
+            await trio.lowlevel.checkpoint()
         for _ in range(_BURST):
             await self._wait_for_slot()
             try:
@@ -247,7 +250,7 @@ async def _close_later(client: socket.socket, seconds: float) -> None:
 def addresses_of(host: str) -> list[tuple[int, str]]:
     """Resolves `host` to (family, address) pairs, without DNS for localhost. Raises OSError."""
     if host in ("", "0.0.0.0"):
-        # Like Java's wildcard address, this covers IPv4 and IPv6, because localhost may resolve to either.
+        # Listen on both IPv4 and IPv6 if possible, as Java does, because a client may resolve localhost to either.
         return [(socket.AF_INET6, "::")] if socket.has_dualstack_ipv6() else [(socket.AF_INET, "0.0.0.0")]
     if host == "localhost":
         return [(socket.AF_INET, "127.0.0.1"), (socket.AF_INET6, "::1")]

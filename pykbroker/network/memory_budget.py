@@ -22,9 +22,10 @@ class Claim:
     __slots__ = ("held", "since", "waiting_for", "waiting_since", "wake")
 
     def __init__(self, wake: Callable[[], None] | None = None) -> None:
-        """`wake` is called once when a queued take() is granted, and must not call the budget.
+        """Creates an empty claim.
 
-        The caller may also set `wake` after take() has returned.
+        If the claim has to wait for memory, `wake` is called once when the memory is granted. `wake` must not call any
+        method of the MemoryBudget. The caller may also set `wake` after MemoryBudget.take() has returned.
         """
         self.held = 0
         self.since = 0.0
@@ -34,7 +35,10 @@ class Claim:
 
 
 class MemoryBudget:
-    """Keeps the sum of all claims within `limit` bytes. One claim at a time may exceed it, and so may hold()."""
+    """Keeps the sum of all claims within `limit` bytes.
+
+    There are two exceptions: one claim at a time may grow past the limit, and hold() ignores the limit.
+    """
 
     def __init__(self, limit: int = DEFAULT_LIMIT) -> None:
         self.limit = limit
@@ -51,7 +55,7 @@ class MemoryBudget:
         return not self._queue and self.used + size <= self.limit
 
     def take(self, claim: Claim, size: int, now: float) -> bool:
-        """Grants `size` more bytes and returns True, or queues the claim and returns False. See Claim.wake."""
+        """Grants `size` more bytes and returns True, or returns False and calls `claim.wake` once they are granted."""
         check(claim.waiting_for == 0, "a claim waits for one grant at a time")
         # A claim that is already over the limit may keep growing until its frame is complete.
         if self.has_room(size) or self._overdrawn is claim:

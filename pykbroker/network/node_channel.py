@@ -32,7 +32,7 @@ if TYPE_CHECKING:
 
 MAX_RESPONSE: Final = 100 * 1024 * 1024
 SMALL: Final = 16 * 1024
-# A buffer larger than this is kept only while its responses fill a good part of it.
+# A receive buffer larger than this many bytes is kept only as long as the responses fill a good part of it.
 _LARGE: Final = 1 << 20
 _INT32: Final = Struct(">i")
 
@@ -88,7 +88,8 @@ class SocketChannel:
 
     async def send_frame(self, api_key: int, version: int, body: bytes, *, timeout: float) -> memoryview:
         try:
-            self._turn.acquire_nowait()  # avoids a task switch if the lock is free, as it is for replica fetchers
+            # Try to take the lock without a task switch. A replica fetcher always finds it free.
+            self._turn.acquire_nowait()
         except trio.WouldBlock:
             await self._turn.acquire()
         try:
@@ -134,7 +135,8 @@ class SocketChannel:
             raise self._unreachable(f"authentication was rejected: {error}") from error
         except trio.ClosedResourceError:
             raise self._unreachable("closed") from None
-        except BaseException:  # includes cancellation: a late response would be mistaken for the next one
+        # Drop the connection on cancellation too, or a late response would be mistaken for the next response.
+        except BaseException:
             self._drop()
             raise
 
@@ -315,7 +317,7 @@ async def _open_address(
             if error:
                 raise OSError(error, os.strerror(error)) from None
         return connection
-    except BaseException:  # includes cancellation: no other code could close the socket
+    except BaseException:  # Close the socket on cancellation too, because no other code has a reference to it.
         connection.close()
         raise
 

@@ -103,7 +103,9 @@ class ReceiveBuffer:
             self.settle(now)
         elif left <= _MAX_COPIED_BYTES:
             self._swap(memoryview(bytearray(left)))
-            if self._claim.held:  # a leftover claim would let the next large frame skip the memory budget
+            # Release the reserved memory, or the next large frame would reuse the reservation without waiting for the
+            # budget.
+            if self._claim.held:
                 self._budget.release(self._claim, now)
 
     def settle(self, now: float) -> None:

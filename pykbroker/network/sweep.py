@@ -12,7 +12,7 @@ from pykbroker.network.connection import MUTED, READING, WAITING, WRITING, Conne
 from pykbroker.observability.time_jumps import OF_THIS_PROCESS, TimeJumps
 
 INTERVAL = 1.0  # seconds
-STALL = 0.25  # seconds; a longer delay of the sweep is reported as an event loop stall
+STALL = 0.25  # If the periodic check is late by more than this many seconds, an event loop stall is reported.
 
 
 class Sweep:
@@ -46,9 +46,9 @@ class Sweep:
             self.once(now)
 
     def _leave_out_advance(self, advanced_seconds: float, now: float) -> float:
-        """Returns the seconds by which a test has advanced the clock since the last sweep.
+        """Returns the seconds by which a test has advanced the clock since the last check.
 
-        They do not count as idle.
+        Those seconds do not count towards a connection's idle time.
         """
         jump, self._advanced_seconds = advanced_seconds - self._advanced_seconds, advanced_seconds
         for connection in self._connections:

@@ -21,7 +21,8 @@ _START: Final = 256  # first bytes kept, enough for the header of a Kafka reques
 _RECORD: Final = 16 * 1024  # maximum payload bytes of a TLS record
 _MAX_FEED_BYTES: Final = 32 * 1024  # bytes passed to OpenSSL at a time, because its buffers never shrink
 _OVERHEAD: Final = 256  # bytes that encryption may add to a record
-# Records passed to OpenSSL at a time. It also limits how many records without application data are read in a row.
+# The number of TLS records passed to OpenSSL at a time. It also limits how many records without application data are
+# read in a row.
 _GROUP: Final = 32
 # Bytes to encrypt (about 0.1 ms) before other tasks run. Also the read size for file regions.
 _MAX_TURN_BYTES: Final = 256 * 1024
@@ -192,7 +193,7 @@ class TlsTransport:
                     had = len(data)
                     data, is_drained = self._receive(data, wanted - total)
                     if len(data) == had:
-                        break  # EOF, which the next read will report again
+                        break  # The peer has closed the connection. The next read detects that again and reports it.
                 data = self._give(data)
         except BlockingIOError:
             if not total:
@@ -208,7 +209,7 @@ class TlsTransport:
     def _end_reading(self) -> None:
         """Marks EOF, and shuts down the read side so that the socket stays readable and the caller sees the EOF."""
         self._has_ended = True
-        with contextlib.suppress(OSError):  # already disconnected
+        with contextlib.suppress(OSError):  # This fails if the peer has already disconnected.
             self._socket.shutdown(socket.SHUT_RD)
 
     def send(self, data: Bytes, flags: int = 0, /) -> int:
@@ -271,7 +272,8 @@ class TlsTransport:
     def close(self) -> None:
         """Sends close_notify or a pending alert, and closes the socket without waiting for the peer's close_notify."""
         self.wake()
-        with contextlib.suppress(OSError, ValueError):  # no close_notify from the peer yet, or no completed handshake
+        # unwrap() raises if the peer has not sent its close_notify yet, or if the handshake did not complete.
+        with contextlib.suppress(OSError, ValueError):
             self._tls.unwrap()
         if self._outgoing.pending and not self._sealed:
             with contextlib.suppress(OSError):  # the peer has disconnected or is not reading

@@ -58,7 +58,7 @@ class ConnectionSlot(Account):
 
     def wake(self, result: "outcome.Outcome[None]") -> None:
         task, self.task = self.task, None
-        if task is not None:  # None if another turn of this pass closed the connection
+        if task is not None:  # The task is None if the connection was closed while the loop served another connection.
             trio.lowlevel.reschedule(task, result)
 
 
@@ -137,7 +137,8 @@ class TurnLoop:
         seat.has_asked = True
         self._turns.ask(seat)
         if self._is_asleep:
-            # notify_closing is Trio's only way to wake run() while the epoll is not readable.
+            # Wake run() with notify_closing(), although nothing is closed. Trio has no other way to end a wait for a
+            # descriptor that is not readable.
             self._is_asleep = False
             trio.lowlevel.notify_closing(self._epoll.fileno())
 
@@ -164,7 +165,7 @@ class TurnLoop:
         while (seat := turns.next(now)) is not None:
             seat.has_asked = False
             if seat.task is None:
-                continue  # closed meanwhile
+                continue  # the connection was closed while it waited for its turn
             began = now
             try:
                 state = seat.client.take_turn(now)

@@ -12,10 +12,12 @@ from typing import Final, Generic, TypeVar
 # The time slice in seconds. A pass has about 50 µs of overhead, and a client waits for at most two passes.
 SLICE: Final = 0.003
 HALF_LIFE: Final = 0.5  # half-life, in seconds, of a connection's recorded usage
-# The minimum usage of a connection in seconds, so that new connections do not overtake long-waiting ones.
+# Each connection is assumed to have used at least this many seconds, so that new connections do not overtake those that
+# have waited for a long time.
 _MIN_SECONDS: Final = 0.0005
 _FIRST_STEP: Final = 0.0002  # initial estimate, in seconds, for one step of a connection's task
-_MAX_LOG2_SECONDS: Final = 8.0  # caps log2 of the usage in seconds; reached only if the clock is set back
+# The upper limit for log2 of a connection's usage in seconds. It is reached only if the clock is set back.
+_MAX_LOG2_SECONDS: Final = 8.0
 
 
 class Account:

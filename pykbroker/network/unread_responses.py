@@ -12,7 +12,7 @@ DEFAULT_LIMIT = 256 * 1024 * 1024
 
 
 class Reader(Protocol):
-    """A connection."""
+    """A connection whose client has not read all its responses yet."""
 
     @property
     def name(self) -> str: ...

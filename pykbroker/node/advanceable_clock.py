@@ -46,11 +46,12 @@ class AdvanceableClock(trio.abc.Clock):
     def advancement(self) -> Advancement | None:
         return self if self.advanced_seconds else None
 
-    # The age of records
+    # Computing the age of records
 
     def note_append(self, topic_id: Uuid, partition: int, end_offset: int) -> None:
         appends = self._appends.setdefault((topic_id, partition), [])
-        # Until the first advance, one entry is enough. Also drop entries for offsets that a truncation has removed.
+        # Before the clock is first advanced, keep only the latest append. Afterwards, forget only the appends whose
+        # offsets a log truncation has removed.
         while appends and (not self.advanced_seconds or appends[-1].end_offset >= end_offset):
             appends.pop()
         appends.append(_Append(end_offset, round(self.advanced_seconds * 1000), self.wall_ms()))
@@ -60,10 +61,10 @@ class AdvanceableClock(trio.abc.Clock):
         at = bisect_right(appends, offset, key=lambda append: append.end_offset)
         if at == len(appends):
             return timestamp
-        # Cap the result at the arrival time, because a timestamp that the broker assigned is already advanced.
+        # Cap the result at the time of the append, because a timestamp that the broker assigned is already advanced.
         return max(timestamp, min(timestamp + appends[at].advanced_ms, appends[at].wall_ms))
 
-    # trio.abc.Clock
+    # The methods that trio.abc.Clock requires
 
     def start_clock(self) -> None:
         return

@@ -103,7 +103,7 @@ class Broker:
         self._bound: list[BoundListener] = []
         self._logins: dict[str, SaslSettings] = {}  # SASL settings by listener name
         self._advertised = advertised_listeners(config)
-        # The host name registered for a wildcard listener that has no advertised address.
+        # The host name to register for a listener that binds all interfaces and has no advertised address.
         self._host_name = ""
         self.logs = LogManager(
             config.log_dirs or config.log_dir,
@@ -277,7 +277,7 @@ class Broker:
         return None if broker is None or broker.fenced else self._reachable(broker)
 
     def _reachable(self, broker: "BrokerRegistration") -> Endpoint | None:
-        """Returns a broker's inter-broker endpoint. This machine's name may not resolve, so it becomes localhost."""
+        """Returns a broker's inter-broker endpoint, with localhost for this machine's name, which may not resolve."""
         endpoint = broker.endpoint(inter_broker_listener(self._static))
         if endpoint is not None and endpoint.host == self._host_name:
             return endpoint._replace(host="localhost")
@@ -326,13 +326,13 @@ class Broker:
         """Stops the broker without a controlled shutdown, and makes run() raise BrokerFailure."""
         self._failure = self._failure or reason
         self._starting.cancel()
-        self._shutdown_scope.cancel()  # a controlled shutdown may already be waiting for the controller
+        self._shutdown_scope.cancel()  # stop waiting for the controller, if a controlled shutdown has begun
         self._stop.set()
 
     def _on_directory_failure(self, path: str) -> None:
         self.replicas.on_directory_failure(path)
         if self._lifecycle is None:
-            return  # the logs are still loading or already closing, in another thread
+            return  # ignore the failure while another thread is loading or closing the logs
         failed = [directory.id for directory in self.logs.directories if directory.path == path]
         if path == self._shared.metadata_directory.path:
             self._fail(f"the directory of the metadata log, {path}, has failed")
@@ -353,7 +353,7 @@ class Broker:
             try:
                 await self._run(on_ready)
             except BaseException:
-                self.logs.close_files()  # in tests, the process outlives a cancelled broker
+                self.logs.close_files()  # a test process keeps running, so it must not leak the files
                 raise
         if self._failure is not None:
             raise BrokerFailure(self._failure)
@@ -362,7 +362,7 @@ class Broker:
         """Loads the logs in a thread, so that a signal can interrupt a long recovery. Raises LogDirError."""
         load = partial(self.logs.load, self.dynamic_config.log_config, self._assigned_directory)
         if self._shared.is_new and not self._shared.waits_for_disk:
-            load()  # nothing to recover
+            load()  # a newly formatted directory has no logs to recover, so no thread is needed
         else:
             await trio.to_thread.run_sync(load, abandon_on_cancel=True)
         directory = self._shared.metadata_directory.path
@@ -430,11 +430,11 @@ class Broker:
             await data.start(self._publishing.run, name="metadata publisher")
             with self._starting:
                 await self._live(lifecycle.catch_up)
-                await trio.lowlevel.checkpoint()  # a broker that has failed must not become a leader
+                await trio.lowlevel.checkpoint()  # if the broker has failed, stop here, before it becomes a leader
                 self._follow_metadata()
                 await self._publishing.settled()
                 await self._live(lifecycle.unfence)
-                await self._publishing.settled()  # an embedded controller has already made this broker a leader
+                await self._publishing.settled()  # apply any leadership that an embedded controller has just assigned
                 await self._create_first_topics()
             data.start_soon(self._live, lifecycle.run, name="lifecycle")
             data.start_soon(lifecycle.watch_failures, name="failed log directories")
@@ -544,9 +544,9 @@ class Broker:
         return endpoint.host if endpoint.host not in WILDCARDS else "localhost", endpoint.port
 
     def _follow_metadata(self) -> None:
-        """Subscribes the components to metadata.
+        """Subscribes the broker's components to metadata updates.
 
-        Replicas come first, because a new coordinator appends to its replica immediately.
+        The replicas subscribe first, because a newly elected coordinator immediately appends to its partition.
         """
         self._shared.publisher.subscribe(self.replicas)
         self._shared.publisher.subscribe(self.replicas.directories)

@@ -146,7 +146,7 @@ def to_paste(secured: Secured, addresses: str) -> list[str]:
 
 
 def _login(secured: Secured, user: str | None = None) -> tuple[str, str, str] | None:
-    """Returns (SASL mechanism, user, password), or None if there are no users. Without TLS, it chooses SCRAM."""
+    """Returns (SASL mechanism, user, password), or None if there are no users. Chooses SCRAM if TLS is off."""
     name = next(iter(secured.users), None) if user is None else user
     return None if name is None else ("PLAIN" if secured.has_tls else "SCRAM-SHA-256", name, secured.users[name])
 

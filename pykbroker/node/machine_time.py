@@ -22,7 +22,8 @@ class Machine:
         self._origin_ns = now - round(self.monotonic() * 1e9)
 
     def time_ns(self) -> int:
-        # time-machine patches the built-in function itself, at any moment and from another thread.
+        # time-machine may patch the built-in time.time_ns itself at any moment, even from another thread. If it is
+        # loaded, derive the wall time from the monotonic time instead.
         if "time_machine" in sys.modules:
             return self._origin_ns + round(self.monotonic() * 1e9)
         return self._time_ns()

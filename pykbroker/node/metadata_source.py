@@ -26,7 +26,7 @@ class MetadataSource(Protocol):
     def link(self) -> "ControllerLink": ...
 
     async def finish_shutdown(self) -> None:
-        """Waits until the other brokers know that this broker is fenced, if only this node can tell them."""
+        """Waits until the other brokers know that this broker is fenced. Only an in-process controller has to wait."""
 
     def close(self) -> None:
         """Closes the source after a graceful shutdown, once its tasks have ended."""

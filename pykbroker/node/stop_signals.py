@@ -26,7 +26,7 @@ def stop_signals() -> "Iterator[AsyncIterator[str]]":
         if number != system.HANG_UP or signal.getsignal(number) is not signal.SIG_IGN
     ]
     wishes: _StopRequests | None = None
-    system.block_signals(numbers)  # block the signals so that none is lost while handlers change
+    system.block_signals(numbers)  # Block the signals, so that none is lost while their handlers are replaced.
     # Set SIG_IGN first. Trio restores these handlers when its receiver closes, so later signals are ignored.
     handlers = {number: signal.signal(number, signal.SIG_IGN) for number in numbers}
     try:

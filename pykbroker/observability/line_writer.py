@@ -62,7 +62,7 @@ class LineWriter:
             self._has_thread = True
         try:
             Thread(target=self._run, name="log lines", daemon=True).start()
-        except RuntimeError:  # too many threads; the next put() tries again
+        except RuntimeError:  # No more threads can be started now. The next call of put() tries again.
             self._has_thread = False
 
     def flush(self, deadline: float) -> None:
@@ -118,7 +118,7 @@ def say(text: str, stream: TextIO | None) -> None:
         return
     try:
         descriptor = stream.fileno()
-    except OSError:  # an in-memory stream, as in tests
+    except OSError:  # An in-memory stream, as in tests, has no file descriptor.
         print(text, file=stream, flush=True)
         return
     _writer(descriptor).put(f"{text}\n".encode(stream.encoding, "backslashreplace"))

@@ -124,7 +124,8 @@ class StandardAuthorizer:
     ) -> bool:
         """Returns whether the client may perform `operation` on at least one resource of this type.
 
-        For example, a client that may write to any topic may get a producer id. Implied operations do not count.
+        For example, a client that may write to any topic may get a producer id. ACLs for other operations that imply
+        `operation` are not considered.
         """
         if self.authorize(ctx, operation, resource_type, "hardcode", is_asked_for=False):
             return True
@@ -153,7 +154,7 @@ class StandardAuthorizer:
             return False
         return any(not _is_covered(pattern, denied) for pattern in allowed)
 
-    # ACL index
+    # Maintaining the index of ACLs
 
     def on_metadata_update(self, delta: "MetadataDelta", image: "MetadataImage") -> Iterator[None] | None:
         if image.acls is self._known:
@@ -310,7 +311,8 @@ def _audit(
     AUDIT.log(
         level,
         "Principal = %s is %s operation = %s from host = %s on resource = %s:LITERAL:%s for request = %s "
-        "with resourceRefCount = 1 based on rule %s",  # each call authorizes one resource
+        # The count is always 1, because each call authorizes one resource.
+        "with resourceRefCount = 1 based on rule %s",
         ctx.principal,
         "Allowed" if verdict.is_allowed else "Denied",
         operation.name,

@@ -9,9 +9,10 @@ _NEW = os.O_WRONLY | os.O_CREAT | os.O_EXCL
 
 
 def write(path: str, content: bytes, *, mode: int = _PRIVATE) -> None:
-    """Raises OSError."""
+    """Creates or replaces the file at `path` atomically. Raises OSError."""
     temporary = f"{path}.tmp"
-    if os.path.lexists(temporary):  # a leftover file may be readable by other users
+    # Do not reuse a leftover temporary file, because other users may be able to read it.
+    if os.path.lexists(temporary):
         os.unlink(temporary)
     descriptor = create_private(temporary) if mode == _PRIVATE else os.open(temporary, _NEW, mode)
     with open(descriptor, "wb") as file:

@@ -85,7 +85,7 @@ def _salted_password(mechanism: Mechanism, name: str, fields: dict[str, str], sa
 
 
 def _decoded(name: str, field: str, text: str) -> bytes:
-    """Base64, with or without its padding (java.util.Base64)."""
+    """Decodes base64, with or without its padding, as java.util.Base64 does."""
     try:
         return base64.b64decode(text + "=" * (-len(text) % 4), validate=True)
     except binascii.Error:

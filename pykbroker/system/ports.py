@@ -3,8 +3,8 @@
 import sys
 from typing import Final
 
-# Whether a program can bind one address of a port that another program has bound on all addresses. The first program
-# would then receive the other's clients.
+# Whether a program can bind a port on one address although another program has bound that port on all addresses. The
+# program with the specific address would then receive the other program's clients.
 ALLOWS_OVERLAPPING_BINDS: Final = sys.platform != "linux"
 # Whether a socket that is bound but not listening keeps other programs off its port, while a broker can still use it.
 CAN_RESERVE_PORTS: Final = sys.platform == "linux"

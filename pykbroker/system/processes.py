@@ -70,7 +70,7 @@ def descriptors_below(folders: Iterable[str]) -> list[int]:
     prefixes = tuple(os.path.join(os.path.realpath(folder), "") for folder in folders)
     descriptors = []
     for number in os.listdir("/proc/self/fd") if os.path.isdir("/proc/self/fd") else ():
-        with suppress(FileNotFoundError):  # the descriptor that listdir() itself used
+        with suppress(FileNotFoundError):  # The descriptor that listdir() itself used is listed, but is already closed.
             if os.readlink(f"/proc/self/fd/{number}").startswith(prefixes):
                 descriptors.append(int(number))
     return descriptors

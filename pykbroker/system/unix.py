@@ -118,7 +118,7 @@ def sync_directory(path: str) -> None:
 
 
 def make_read_only(fd: int, mode: int = 0o400) -> None:
-    """Raises OSError."""
+    """Removes the write permission of an open file by setting its mode. Raises OSError."""
     os.fchmod(fd, mode)
 
 

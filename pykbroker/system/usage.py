@@ -33,7 +33,8 @@ def usage() -> Usage:
             fields = (_OWN / "stat").read_bytes().rpartition(b")")[2].split()
             started, virtual, resident = map(int, fields[19:22])
             found = found._replace(virtual_bytes=virtual, resident_bytes=resident * os.sysconf("SC_PAGE_SIZE"))
-            found = found._replace(open_files=len(os.listdir(_OWN / "fd")) - 1)  # minus listdir()'s own descriptor
+            # Subtract the descriptor that listdir() itself opens.
+            found = found._replace(open_files=len(os.listdir(_OWN / "fd")) - 1)
             if booted := _number(Path("/proc/stat"), b"btime"):
                 found = found._replace(started_at=booted + started / os.sysconf("SC_CLK_TCK"))
             io = _OWN / "io"

@@ -129,7 +129,7 @@ def _at(position: int) -> _Overlapped:
 
 
 def read_at(fd: int, length: int, position: int) -> bytes:
-    """Raises OSError."""
+    """Reads up to `length` bytes at `position`, like os.pread(). Raises OSError."""
     buffer = ctypes.create_string_buffer(length)
     done = wintypes.DWORD()
     handle = msvcrt.get_osfhandle(fd)
@@ -141,7 +141,7 @@ def read_at(fd: int, length: int, position: int) -> bytes:
 
 
 def write_at(fd: int, data: Buffer, position: int) -> int:
-    """Raises OSError."""
+    """Writes `data` at `position`, like os.pwrite(), and returns the number of bytes written. Raises OSError."""
     size = len(data)
     is_fixed = isinstance(data, bytes) or (isinstance(data, memoryview) and data.readonly)
     source = ctypes.c_char_p(bytes(data)) if is_fixed else (ctypes.c_char * size).from_buffer(data)
@@ -253,9 +253,9 @@ _calls = count()
 
 
 def times_waited() -> int:
-    """Stands in for the thread's count of blocking waits, which Windows lacks.
+    """Returns a higher number on each call, because Windows does not count how often a thread has blocked.
 
-    Returns a higher number on each call, so that every slow write counts as a wait for the disk.
+    The caller therefore treats every slow write as a wait for the disk.
     """
     return next(_calls)
 

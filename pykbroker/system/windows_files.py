@@ -12,14 +12,15 @@ from pykbroker.system.paths import native
 
 assert sys.platform == "win32"  # also makes the type checker skip this module on other systems
 
-# ERROR_ACCESS_DENIED, ERROR_SHARING_VIOLATION and ERROR_LOCK_VIOLATION.
+# The errors for a file that another program has open: ERROR_ACCESS_DENIED, ERROR_SHARING_VIOLATION and
+# ERROR_LOCK_VIOLATION.
 _HELD: Final = frozenset((5, 32, 33))
 _DELETE: Final = 0x10000  # the DELETE access right, which renaming also needs
 _SHARE_ALL: Final = 0x7
 _OPEN_EXISTING: Final = 3
 _ALSO_DIRECTORIES: Final = 0x02000000
 _INVALID: Final = wintypes.HANDLE(-1).value
-_END_OF_FILE, _RENAME = 6, 22  # FILE_INFO_BY_HANDLE_CLASS
+_END_OF_FILE, _RENAME = 6, 22  # values of Windows' FILE_INFO_BY_HANDLE_CLASS enum
 # Rename flags: replace an existing file, even if it is open (POSIX semantics) or read-only.
 _REPLACE: Final = 0x1 | 0x2 | 0x40
 _SET_SPARSE: Final = 0x900C4
@@ -55,7 +56,7 @@ def is_held(error: OSError) -> bool:
 
 
 def _open_to_move(path: str) -> int:
-    """Raises OSError."""
+    """Opens a file or directory with the access right to rename or delete it. Returns the handle. Raises OSError."""
     handle = _kernel.CreateFileW(native(path), _DELETE, _SHARE_ALL, None, _OPEN_EXISTING, _ALSO_DIRECTORIES, None)
     if handle == _INVALID:
         raise _last_error(path)
@@ -84,7 +85,7 @@ def _replace_shared(old: str, new: str) -> bool:
         return False
     try:
         name = native(new).encode("utf-16-le")
-        head = struct.pack("@IPI", _REPLACE, 0, len(name))  # FILE_RENAME_INFO
+        head = struct.pack("@IPI", _REPLACE, 0, len(name))  # the fixed-size fields of Windows' FILE_RENAME_INFO
         info = ctypes.create_string_buffer(head + name + b"\0\0")
         return bool(_kernel.SetFileInformationByHandle(handle, _RENAME, info, len(info)))
     finally:

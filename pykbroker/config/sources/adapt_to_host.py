@@ -68,9 +68,10 @@ def _derive_listeners(settings: Settings) -> None:
     entries = _split(advertised.value)
     found = [entry for entry in map(_entry, entries) if entry is not None]
     if len(found) < len(entries):
-        return  # the validation of advertised.listeners reports the malformed entry
+        return  # A malformed entry is reported later, when advertised.listeners is validated.
     if len(found) == 1 and found[0].name.upper() == "PLAINTEXT" and not is_variable(advertised):
-        # The setting is not from an image's variable, so behave like plain Kafka, which listens on port 9092.
+        # A container image would listen on the advertised port. This setting is not from an environment variable, so
+        # listen on port 9092, as plain Kafka does.
         found = [found[0]._replace(port=_DEFAULT_PORT)]
     listeners = ",".join(_opened(*entry) for entry in found)
     settings[LISTENERS] = Setting(LISTENERS, listeners, advertised.source)
@@ -87,7 +88,10 @@ def _opened(name: str, host: str, port: str) -> str:
 
 
 def _refuse_strange_hosts(settings: Settings) -> None:
-    """Raises ConfigError if a listener's host is not this machine. Other nodes need it, so it cannot be replaced."""
+    """Raises ConfigError if a listener's host is not this machine.
+
+    The host cannot be replaced with localhost, because other nodes must be able to reach the listener.
+    """
     listeners = settings.get(LISTENERS)
     if listeners is None or listeners.source == COMMAND_LINE:
         return

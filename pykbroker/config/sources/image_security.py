@@ -200,7 +200,7 @@ class _Image:
                     f"{_NO_DEFAULT}"
                 )
         for mechanism in mechanisms:
-            # SCRAM credentials belong to the cluster, so they apply on every listener.
+            # SCRAM credentials belong to the cluster, so the inter-broker user can authenticate on every listener.
             is_shared = mechanism != "PLAIN" and mechanism == self._value("sasl.mechanism.inter.broker.protocol")
             users = dict([*clients.items(), *([broker] if broker and (is_between or is_shared) else [])])
             if not users:
@@ -239,7 +239,7 @@ class _Image:
         known = {name.strip(): protocol.strip() for name, _, protocol in (entry.partition(":") for entry in entries)}
         listeners = (self._value("listeners") or self._value("advertised.listeners")).upper().split(",")
         names = [listener.partition("://")[0].strip() for listener in listeners]
-        # A broker without the controller role connects to the controller's listener, but does not open one.
+        # Include the controller listeners: a broker-only node connects to them, but does not list them in `listeners`.
         names += re.findall(r"[^,\s]+", self._value("controller.listener.names").upper())
         return [name for name in dict.fromkeys(names) if known.get(name, name) in protocols]
 

@@ -80,7 +80,7 @@ def expand(text: str, properties: Mapping[str, str]) -> str:
 
     def value_of(match: re.Match[str]) -> str:
         name = match[1]
-        if name is None:  # Java keeps ${{…}}, and a ${ that is not closed
+        if name is None:  # Like Java, leave ${{…}} and an unclosed ${ unchanged.
             return match[0]
         value = properties[name] if name in properties else _predefined(name)
         if value is None:
@@ -99,7 +99,7 @@ def _predefined(name: str) -> str | None:
     if name in sources:
         try:
             return sources[name]()
-        except (OSError, KeyError):  # a deleted directory, or a user id without a name
+        except (OSError, KeyError):  # The working directory was deleted, or the user id has no name.
             return None
     return {
         "/": os.sep,
@@ -147,7 +147,7 @@ def _argument_file_words(text: str) -> Iterator[str]:
 
 
 def _read(path: str) -> str:
-    """Raises ValueError."""
+    """Returns the text of a file with JVM options. Raises ValueError if it cannot be read."""
     from pykbroker.config.sources.text_file import read_text
 
     try:

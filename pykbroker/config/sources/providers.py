@@ -51,7 +51,7 @@ def why_unfilled(value: str, settings: Mapping[str, Setting]) -> str | None:
 
 
 def _filled(match: re.Match[str], readers: Mapping[str, Read | None]) -> str:
-    """Raises ValueError."""
+    """Returns the value of a ${provider:…} reference, or the reference itself if it has none. Raises ValueError."""
     read = readers.get(match[1])
     value = None if read is None else read(match[2] or "", match[3])
     return match[0] if value is None else value
@@ -77,7 +77,7 @@ def _provider(name: str, settings: Mapping[str, Setting], environ: Mapping[str, 
 
 
 def _environment(pattern: Setting | None, environ: Mapping[str, str]) -> Read:
-    """Raises ConfigError."""
+    """Returns a function that looks up the environment variables that match `pattern`. Raises ConfigError."""
     try:
         allowed = re.compile(pattern.value if pattern is not None else ".*", re.DOTALL)
     except re.error as error:
@@ -94,7 +94,7 @@ def _environment(pattern: Setting | None, environ: Mapping[str, str]) -> Read:
 
 
 def _allowed(paths: Setting | None) -> list[str] | None:
-    """Raises ConfigError."""
+    """Returns the paths that a provider may read, or None if it may read any path. Raises ConfigError."""
     if paths is None or not paths.value.strip():
         return None
     found = re.split(r"\s*,\s*", paths.value.strip())
@@ -112,7 +112,7 @@ def _is_allowed(path: str, allowed: list[str] | None) -> bool:
 
 
 def _from_properties(path: str, key: str) -> str | None:
-    """Raises ValueError."""
+    """Returns the value of `key` in a properties file, or None if it is missing. Raises ValueError."""
     from pykbroker.config.properties import parse_properties
     from pykbroker.config.sources.text_file import decode
 
@@ -129,7 +129,7 @@ def _from_directory(path: str, key: str) -> str | None:
 
 
 def _content(path: str) -> bytes:
-    """Raises ValueError."""
+    """Reads a file. Raises ValueError if that fails."""
     try:
         with open(path, "rb") as file:
             return file.read()

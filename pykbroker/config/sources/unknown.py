@@ -7,7 +7,7 @@ from difflib import get_close_matches
 from pykbroker.config.definitions import BROKER, TOPIC, TOPIC_SYNONYMS
 from pykbroker.config.sources.setting import Setting, is_variable, on_one_line
 
-# The difflib similarity that allows about one or two wrong letters.
+# The minimum difflib similarity for a name to count as a typo. It allows about one or two wrong letters.
 _NEAR = 0.93
 # Client configs that resemble broker configs. They often share the broker's environment or file, and are not typos.
 _CLIENTS = frozenset(
@@ -61,7 +61,8 @@ def near_miss(setting: Setting) -> str | None:
     if name in BROKER:
         return name
     if name in TOPIC:
-        # For a topic config in a file, suggest its broker-level name. In a variable it may be meant for a client.
+        # For a topic config in a file, suggest its broker-level name. Suggest nothing for an environment variable,
+        # which may be meant for a client.
         return None if is_from_environment else next(iter(TOPIC_SYNONYMS.get(name, ())), None)
     if name in _CLIENTS:
         return None

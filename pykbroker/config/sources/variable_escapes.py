@@ -43,7 +43,7 @@ class _Choice(NamedTuple):
 def read_escapes(setting: Setting) -> tuple[Setting, str | None]:
     """Returns the setting, unescaped if its backslashes are escapes, and a warning if that decision is a guess."""
     name = base_name(setting.name) or setting.name
-    # A path may end with a backslash, and is continued only after a comma or a space.
+    # In a path, a trailing backslash continues the line only after a comma or a space.
     text = _join_lines(setting.value, r"(?<=[,\s])" if is_path_setting(f"{name}=") else "")
     is_continued = text != setting.value
     protected = re.sub(_PROVIDER_REFERENCE, _escape_path, text)
@@ -54,7 +54,7 @@ def read_escapes(setting: Setting) -> tuple[Setting, str | None]:
         # Drop an unpaired trailing backslash, which Java reads as an empty line continuation.
         unescaped = unescape(re.sub(r"(\\\\)|\\\Z", r"\1", protected))
     except ValueError:
-        # a malformed escape: Kafka would not start
+        # Kafka would not start with this malformed escape, so the backslashes must be meant literally.
         unescaped, choice = text, _Choice(is_escaped=False, is_certain=True)
     else:
         choice = _choose(name, without_paths, unescaped, is_continued=is_continued)
@@ -81,7 +81,8 @@ def _choose(name: str, text: str, unescaped: str, *, is_continued: bool) -> _Cho
     if name.endswith((".rules", ".pattern")):
         return _choose_for_regex(text)
     if name in _PEM_SETTINGS or (row is not None and row[0] not in (STRING, PASSWORD)):
-        return _Choice(is_escaped=True, is_certain=True)  # a valid value of this setting contains no backslash
+        # A valid value of this setting contains no backslash, so every backslash must be an escape.
+        return _Choice(is_escaped=True, is_certain=True)
     if name == "super.users":
         return _choose_for_principals(text, unescaped)
     is_escaped = _is_all_deliberate(text)

@@ -13,7 +13,7 @@ from pykbroker.protocol.messages.add_offsets_to_txn import AddOffsetsToTxnReques
 from pykbroker.request import RequestContext
 from pykbroker.services import Services
 
-FENCED_FROM: Final = 2  # older clients know only INVALID_PRODUCER_EPOCH
+FENCED_FROM: Final = 2  # The first version with PRODUCER_FENCED. Older versions get INVALID_PRODUCER_EPOCH instead.
 
 
 async def handle(broker: Services, ctx: RequestContext, request: AddOffsetsToTxnRequest) -> AddOffsetsToTxnResponse:

@@ -27,7 +27,7 @@ from pykbroker.protocol.messages.add_partitions_to_txn import (
 from pykbroker.request import RequestContext
 from pykbroker.services import Services
 
-FENCED_FROM: Final = 2  # older clients know only INVALID_PRODUCER_EPOCH
+FENCED_FROM: Final = 2  # The first version with PRODUCER_FENCED. Older versions get INVALID_PRODUCER_EPOCH instead.
 BATCHED_FROM: Final = 4
 
 Errors = Mapping[TopicPartition, int]

@@ -1,4 +1,4 @@
-"""DescribeClientQuotas (48): KIP-546. (ClientQuotasImage.describe)"""
+"""DescribeClientQuotas (48): returns the quotas that match a filter. KIP-546. Kafka: ClientQuotasImage.describe."""
 
 from collections.abc import Mapping
 from functools import partial
@@ -62,7 +62,7 @@ def _matches(entity: QuotaEntity, request: DescribeClientQuotasRequest) -> bool:
 
 
 def _check(components: list[ComponentData]) -> None:
-    """Raises KafkaError."""
+    """Raises KafkaError if a component of the request's filter is invalid."""
     seen: set[str] = set()
     for component in components:
         kind, match = component.entity_type, component.match

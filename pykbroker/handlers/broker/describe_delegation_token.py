@@ -1,4 +1,4 @@
-"""DescribeDelegationToken (41): KIP-48."""
+"""DescribeDelegationToken (41): lists the delegation tokens that the client may see. KIP-48."""
 
 from pykbroker.handlers.delegation_tokens_view import describe_tokens
 from pykbroker.protocol.messages.describe_delegation_token import (

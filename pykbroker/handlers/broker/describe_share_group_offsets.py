@@ -37,7 +37,7 @@ async def handle(
     rows = 0
     for group in request.groups:
         response.groups.append(await _describe(broker, ctx, group))
-        # A topic counts as four entries, because it needs a share coordinator lookup.
+        # When estimating the work between yields, count a topic as four entries, because it needs a coordinator lookup.
         rows += 4 * (1 + len(group.topics or ()))
         if rows >= SLICE:
             rows = 0

@@ -1,4 +1,4 @@
-"""DescribeUserScramCredentials (50): KIP-554."""
+"""DescribeUserScramCredentials (50): lists the SCRAM mechanisms and iteration counts of users. KIP-554."""
 
 from pykbroker.handlers.scram_view import describe_credentials
 from pykbroker.handlers.scram_view import error_response as error_response

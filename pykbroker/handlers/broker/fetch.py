@@ -43,7 +43,8 @@ if TYPE_CHECKING:
 FAST = True
 # The frame is not needed after decoding, so a waiting fetch releases its receive buffer.
 KEEPS_FRAME = False
-LARGE = 64 * 1024  # bytes; larger requests take over about 10 ms to decode and use a thread
+# The request size in bytes above which a thread decodes the request, because decoding takes more than about 10 ms.
+LARGE = 64 * 1024
 TOPIC_IDS_FROM = 13
 LEADERS_FROM = 16
 STORAGE_ERROR_FROM = 6
@@ -58,7 +59,7 @@ SESSION_ERRORS = (
     ErrorCode.INVALID_FETCH_SESSION_EPOCH,
     ErrorCode.FETCH_SESSION_TOPIC_ID_ERROR,
 )
-_READ, _TOPIC = AclOperation.READ, ResourceType.TOPIC  # cached, because enum attribute lookups are slow
+_READ, _TOPIC = AclOperation.READ, ResourceType.TOPIC  # These enum members are cached, because looking them up is slow.
 _TOPIC_OF = attrgetter("row.topic")
 _ERROR_OF = attrgetter("error_code")
 ResponseContent = tuple[list[FetchedPartition], int, int]  # a response's (partitions, session id, error code)
@@ -183,7 +184,9 @@ class Fetch:
             query.replica_id >= 0 or ctx.api_version < FOLLOWER_FETCH_FROM,
             query.replica_epoch,
             query.rack_id if config.replica_selector_class == RACK_AWARE and query.replica_id < 0 else "",
-            query.replica_id < 0,  # is_hurried; passed by position because keywords are slower
+            # This argument is `is_hurried`: a read that would wait for the disk raises NeedsDisk instead. It is passed
+            # by position, because keyword arguments are slower.
+            query.replica_id < 0,
         )
         self.session: FetchSession | None = None
         self.epoch = FINAL_EPOCH
@@ -233,14 +236,15 @@ class Fetch:
         return result
 
     async def _read_from_disk(self, *, is_first: bool = True) -> FetchResult:
-        """Like read(), but first locates each fetch offset on disk in a thread."""
+        """Reads the partitions, after a thread has located each fetch offset on disk."""
         replicas = self.broker.replicas
         work = []
         for row in self.rows.values() if self.access is None else self.access.readable:
             name = replicas.name_of(row.topic) if isinstance(row.topic, Uuid) else row.topic
             partition = None if name is None else replicas.find(name, row.partition)
             if partition is not None:
-                with suppress(OSError):  # the read below reports the same error
+                # An error can be ignored here, because the read below fails in the same way and reports it.
+                with suppress(OSError):
                     work.append(partition.log.look_for(row.fetch_offset))
         await in_thread(partial(do_all, work))
         self.params = self.params._replace(is_hurried=False)
@@ -339,7 +343,7 @@ class Fetch:
         return self._encode(*self._told(result))
 
     async def _answer_in_turns(self, result: FetchResult) -> RawResponse:
-        """Builds the response for thousands of partitions. Unlike answer(), it encodes and frees them in a thread."""
+        """Builds the response for thousands of partitions, encoding and freeing their entries in a thread."""
         told = self._refusal(result.partitions) or await self._told_in_turns(result.partitions)
 
         def encode() -> RawResponse:
@@ -362,7 +366,8 @@ class Fetch:
                 await give_way()
             fetched = news
         elif self.may_open:
-            await in_thread(partial(tell_all, fetched))  # thread-safe: no session shares these entries yet
+            # A thread may change these entries, because they do not belong to a fetch session yet.
+            await in_thread(partial(tell_all, fetched))
             session_id = self._open_session()
         if self.query.replica_id >= 0:
             self._count_throttled(fetched)
@@ -457,12 +462,12 @@ class Fetch:
         parts, size = encode_fetch_response(
             version, topics, error_code=error_code, session_id=session_id, endpoints=nodes
         )
-        return RawResponse(parts, size)  # type: ignore[arg-type]  # the codec types Regions as plain objects
+        return RawResponse(parts, size)  # type: ignore[arg-type]  # the codec declares file regions as `object`
 
     def _explained(self, one: FetchedPartition) -> FetchedPartition:
         """Converts the partition's error to a code that the request's version knows.
 
-        Adds the current leader if useful.
+        Adds the current leader to an error in WITH_LEADER, if the version supports that (KIP-951).
         """
         version = self.ctx.api_version
         if one.error_code == ErrorCode.KAFKA_STORAGE_ERROR and version < STORAGE_ERROR_FROM:

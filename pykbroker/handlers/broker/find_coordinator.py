@@ -34,7 +34,7 @@ MALFORMED: Final = (
     "This most likely occurs because of a request being malformed by the client library or the message was sent to an "
     "incompatible broker. See the broker logs for more details."
 )
-# Error messages for the single-key versions. Newer versions leave the message empty.
+# Error messages for the request versions that look up a single key. Newer versions leave the message empty.
 MESSAGES: Final[dict[int, str]] = {
     ErrorCode.NONE: "NONE",
     ErrorCode.COORDINATOR_NOT_AVAILABLE: "The coordinator is not available.",
@@ -91,7 +91,7 @@ def _answer(ctx: RequestContext, keys: Sequence[str], all_found: list[Found]) ->
 
 
 def find(broker: Services, ctx: RequestContext, key_type: int, key: str) -> Found:
-    """Raises KafkaError."""
+    """Returns the coordinator of one key, or the error for that key. Raises KafkaError."""
     if broker.authorizer is not None and (refused := _refused(broker, ctx, key_type, key)) is not None:
         return refused
     if key_type == CoordinatorType.GROUP:
@@ -129,7 +129,7 @@ def _refused(broker: Services, ctx: RequestContext, key_type: int, key: str) -> 
 
 
 def share_partition(ctx: RequestContext, key: str) -> "SharePartitionKey":
-    """Raises ValueError."""
+    """Parses the key of a share partition. Raises ValueError if it is malformed or the request is too old."""
     from pykbroker.coordinator.share.share_partition_key import SharePartitionKey
 
     if ctx.api_version < SHARE_FROM:

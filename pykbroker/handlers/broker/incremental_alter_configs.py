@@ -1,4 +1,4 @@
-"""IncrementalAlterConfigs (44): sets, removes, appends, subtracts (KIP-339); loggers too (KIP-412)."""
+"""IncrementalAlterConfigs (44): changes individual configs (KIP-339) or log levels (KIP-412)."""
 
 from functools import partial
 

@@ -14,7 +14,7 @@ from pykbroker.services import Services
 if TYPE_CHECKING:
     from pykbroker.security.authorizer import StandardAuthorizer
 
-FENCED_FROM: Final = 4  # older clients know only INVALID_PRODUCER_EPOCH
+FENCED_FROM: Final = 4  # The first version with PRODUCER_FENCED. Older versions get INVALID_PRODUCER_EPOCH instead.
 
 
 async def handle(broker: Services, ctx: RequestContext, request: InitProducerIdRequest) -> InitProducerIdResponse:
@@ -39,7 +39,7 @@ async def handle(broker: Services, ctx: RequestContext, request: InitProducerIdR
 def _check(
     broker: Services, authorizer: "StandardAuthorizer", ctx: RequestContext, request: InitProducerIdRequest
 ) -> None:
-    """Raises KafkaError."""
+    """Raises KafkaError unless the client is authorized to get a producer id."""
     if request.transactional_id is not None:
         require(broker, ctx, AclOperation.WRITE, ResourceType.TRANSACTIONAL_ID, request.transactional_id)
         if request.enable2_pc:

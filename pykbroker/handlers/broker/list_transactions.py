@@ -45,7 +45,7 @@ async def handle(broker: Services, ctx: RequestContext, request: ListTransaction
 
 
 def _matcher(pattern: str | None) -> Callable[[str], bool]:
-    """Raises KafkaError INVALID_REGULAR_EXPRESSION."""
+    """Returns a filter for transactional ids. Raises KafkaError(INVALID_REGULAR_EXPRESSION) for a bad pattern."""
     if not pattern:
         return lambda _: True
     try:

@@ -36,7 +36,10 @@ def basis(broker: Services) -> MetadataImage:
 
 
 def variant(broker: Services, response: MetadataResponse | None) -> int:
-    """Returns the controller id under which a response is cached. The id is random, to spread clients over brokers."""
+    """Returns the controller id by which the response cache tells responses to the same request apart.
+
+    If `response` is None, picks a random broker as the controller, to spread clients over the brokers.
+    """
     return any_alive_broker(broker.image) if response is None else response.controller_id
 
 
@@ -84,7 +87,7 @@ def _judged(
     for name in names:
         row = None
         if not may(broker, ctx, AclOperation.DESCRIBE, kind, name, is_asked_for=not about_all):
-            # A request by id reveals that the topic exists. A request by name does not.
+            # A denial reveals that the topic exists if it was requested by id, but not if it was requested by name.
             topic = image.topics.get(name) if by_id else None
             row = MetadataResponseTopic(code, name) if topic is None else MetadataResponseTopic(code, None, topic.id)
         elif creates and name not in image.topics and not _may_create(broker, ctx, name):

@@ -40,7 +40,10 @@ async def handle(broker: Services, ctx: RequestContext, request: OffsetFetchRequ
 
 
 async def handle_large(broker: Services, ctx: RequestContext, request: OffsetFetchRequest) -> OffsetFetchResponse:
-    """Returns the offsets for a large request, using threads. Raises KafkaError, also above MAX_PARTITIONS."""
+    """Returns the offsets for a large request, using threads.
+
+    Raises KafkaError, for example if the request names more than MAX_PARTITIONS partitions.
+    """
     groups = await in_thread(partial(_limited_groups, request, ctx.api_version))
     rows = await _fetch_all(broker, ctx, groups, request)
     return await in_thread(partial(_response, rows, ctx.api_version))
@@ -51,7 +54,7 @@ def error_response(request: OffsetFetchRequest, error: KafkaError, version: int)
 
 
 def _limited_groups(request: OffsetFetchRequest, version: int) -> list[OffsetFetchRequestGroup]:
-    """Raises KafkaError."""
+    """Returns the requested groups. Raises KafkaError if they name more than MAX_PARTITIONS partitions in total."""
     groups = _groups(request, version)
     if sum(len(topic.partition_indexes) for group in groups for topic in group.topics or ()) > MAX_PARTITIONS:
         raise KafkaError(ErrorCode.INVALID_REQUEST)
@@ -76,7 +79,7 @@ async def _fetch_all(
 async def _fetch(
     broker: Services, ctx: RequestContext, group: OffsetFetchRequestGroup, require_stable: bool
 ) -> OffsetFetchResponseGroup:
-    """Raises KafkaError."""
+    """Returns the committed offsets of one group. Raises KafkaError."""
     require(broker, ctx, AclOperation.DESCRIBE, ResourceType.GROUP, group.group_id)
     topics = broker.image.topics
     use_ids = ctx.api_version >= FIRST_VERSION_WITH_TOPIC_IDS

@@ -63,7 +63,8 @@ WITHOUT_LOG_START = frozenset(
     )
 )
 LARGE = 128 * 1024  # bytes; smaller requests are handled without yielding to other tasks
-_WRITE, _TOPIC = AclOperation.WRITE, ResourceType.TOPIC  # cached, because enum attribute lookups are slow
+# These enum members are cached, because looking them up is slow.
+_WRITE, _TOPIC = AclOperation.WRITE, ResourceType.TOPIC
 Where = tuple[int, int]  # position in the response: (topic entry, partition entry)
 
 
@@ -135,7 +136,8 @@ async def _produce_transactional(produce: "Produce", topics: Topics) -> RawRespo
 
 async def _produce_in_turns(produce: "Produce", topics: Topics) -> RawResponse | None:
     """Appends to many partitions, periodically yielding to other tasks. Raises MalformedFrame."""
-    turn = Turn(produce.broker.clock.monotonic)  # yield by time, not by count: the cost per partition varies widely
+    # Yield after a time slice rather than after a number of partitions, because the cost per partition varies widely.
+    turn = Turn(produce.broker.clock.monotonic)
     for topic, rows in topics:
         name, answers = produce.begin_topic(topic)
         for index, records in rows:
@@ -146,7 +148,10 @@ async def _produce_in_turns(produce: "Produce", topics: Topics) -> RawResponse |
 
 
 def _count_refusal(partition: Partition, code: int, size: int) -> None:
-    """Updates the metrics for a rejected batch. As in Kafka, an error in WITHOUT_LOG_START is not a failed request."""
+    """Updates the metrics for a rejected batch.
+
+    As in Kafka, the errors in WITHOUT_LOG_START do not count towards the metric of failed produce requests.
+    """
     partition.stats.produces += 1
     if code == ErrorCode.MESSAGE_TOO_LARGE:
         partition.stats.bytes_rejected += size
@@ -295,7 +300,10 @@ class Produce:
         return index, error.code, -1, -1, start
 
     def _note(self, error: KafkaError, partition: Partition, records: memoryview) -> None:
-        """Reports a rejected batch to the metrics and to the diagnostic rules, which otherwise only sample requests."""
+        """Reports a rejected batch to the metrics and to the diagnostic rules.
+
+        The rules otherwise see only a sample of the requests, and could miss the rejection.
+        """
         _count_refusal(partition, error.code, len(records))
         if len(records) < HEADER_SIZE:
             return

@@ -1,4 +1,4 @@
-"""SaslAuthenticate (36) on a connection that is not authenticating. Real SASL exchanges go to sasl_session.py."""
+"""SaslAuthenticate (36) on a connection that is not authenticating. dispatch/sasl_session.py handles real logins."""
 
 from pykbroker.errors import KafkaError
 from pykbroker.protocol.error_codes import ErrorCode

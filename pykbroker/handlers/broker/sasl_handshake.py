@@ -1,4 +1,4 @@
-"""SaslHandshake (17) on a connection that is not authenticating. Real SASL exchanges go to sasl_session.py."""
+"""SaslHandshake (17) on a connection that is not authenticating. dispatch/sasl_session.py handles real logins."""
 
 import logging
 

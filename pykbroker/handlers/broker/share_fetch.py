@@ -47,7 +47,7 @@ from pykbroker.share.share_session import (
 
 NEEDS = ("share.share_services_loop",)
 
-BATCH_OPTIMIZED, RECORD_LIMIT = 0, 1  # ShareAcquireMode
+BATCH_OPTIMIZED, RECORD_LIMIT = 0, 1  # the values of the request's ShareAcquireMode
 
 
 async def handle(broker: Services, ctx: RequestContext, request: ShareFetchRequest) -> ShareFetchResponse:
@@ -62,7 +62,8 @@ async def handle(broker: Services, ctx: RequestContext, request: ShareFetchReque
         fetch.open_session()
     except KafkaError as error:
         if error.code == ErrorCode.SHARE_SESSION_LIMIT_REACHED:
-            await Pending[None]().wait_until(fetch.deadline)  # delay the error, or the client retries immediately
+            # Delay the error until the fetch's deadline, because the client would otherwise retry immediately.
+            await Pending[None]().wait_until(fetch.deadline)
         raise
     acknowledging = Acknowledging(
         broker, ctx, group_id, member_id, knows_renewal=ctx.api_version >= RENEW_FROM, is_renew_ack=is_renew_ack
@@ -84,7 +85,7 @@ async def handle(broker: Services, ctx: RequestContext, request: ShareFetchReque
 
 
 def _require_no_fetch(request: ShareFetchRequest) -> None:
-    """Raises KafkaError INVALID_REQUEST."""
+    """Raises KafkaError(INVALID_REQUEST) if a request that renews locks also tries to fetch records."""
     if request.max_bytes or request.min_bytes or request.max_records or request.max_wait_ms:
         raise KafkaError(
             ErrorCode.INVALID_REQUEST, "max.bytes, min.bytes, max.records, max.wait.ms must be 0 if isRenewAck is true."
@@ -119,7 +120,10 @@ class ShareFetch:
             self._asked = self._asked_rows(must_tell=request.share_session_epoch != INITIAL_EPOCH)
 
     def open_session(self) -> None:
-        """Raises KafkaError SHARE_SESSION_NOT_FOUND, INVALID_SHARE_SESSION_EPOCH, SHARE_SESSION_LIMIT_REACHED."""
+        """Opens, continues or ends the share session, depending on the request's epoch.
+
+        Raises KafkaError: SHARE_SESSION_NOT_FOUND, INVALID_SHARE_SESSION_EPOCH or SHARE_SESSION_LIMIT_REACHED.
+        """
         sessions, epoch = self.broker.share_partitions.sessions, self.request.share_session_epoch
         if epoch == FINAL_EPOCH:
             sessions.require(self.key)
@@ -179,7 +183,8 @@ class ShareFetch:
         rows: dict[RowKey, LedPartition] = {}
         errors: dict[RowKey, KafkaError] = {}
         for count, topic in enumerate(wanted, 1):
-            await pause_after(8 * count)  # a partition counts as 8 entries, because it may have to load its state
+            # Yield eight times as often as for plain entries, because a partition may have to load its state.
+            await pause_after(8 * count)
             key = (topic.topic_id, topic.partition)
             try:
                 rows[key] = share.open(self.key.group_id, topic)
@@ -215,7 +220,7 @@ class ShareFetch:
             self.broker.share_partitions.limits.isolation_level(self.key.group_id),
         )
 
-    # Response
+    # Building the response
 
     async def respond(self, answers: list[Answer]) -> ShareFetchResponse:
         response = ShareFetchResponse(

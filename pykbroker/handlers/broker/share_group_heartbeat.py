@@ -19,6 +19,7 @@ async def handle(
     """Raises KafkaError."""
     require_share_protocol(broker)
     require_group(broker, ctx, request.group_id)
-    if is_member_id_valid(request.member_id):  # an invalid member id takes precedence over topic authorization
+    # Skip the topic authorization if the member id is invalid, so that the client gets the error about its member id.
+    if is_member_id_valid(request.member_id):
         await require_topics(broker, ctx, request.subscribed_topic_names or ())
     return await broker.share_groups.heartbeat(ctx, request)

@@ -27,7 +27,8 @@ from pykbroker.replica.transaction.guard import NO_SEQUENCE, Verification
 from pykbroker.request import RequestContext
 from pykbroker.services import Services
 
-LOAD_IN_PROGRESS_FROM: Final = 2  # older clients crash on COORDINATOR_LOAD_IN_PROGRESS
+# The first version that may get COORDINATOR_LOAD_IN_PROGRESS. Older clients crash on that error.
+LOAD_IN_PROGRESS_FROM: Final = 2
 
 FIRST_VERSION_WITH_TOPIC_IDS: Final = 6
 

@@ -1,4 +1,4 @@
-"""AlterClientQuotas (49): KIP-546, KIP-612 (addresses)."""
+"""AlterClientQuotas (49): sets or removes the quotas of users, clients and IP addresses (KIP-546, KIP-612)."""
 
 from functools import partial
 

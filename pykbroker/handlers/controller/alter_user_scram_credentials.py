@@ -1,4 +1,4 @@
-"""AlterUserScramCredentials (51): KIP-554."""
+"""AlterUserScramCredentials (51): sets or deletes the SCRAM credentials of users (KIP-554)."""
 
 from functools import partial
 

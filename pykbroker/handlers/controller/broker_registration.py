@@ -1,4 +1,4 @@
-"""BrokerRegistration (62): a broker starts, with a new incarnation (KIP-631, KIP-858)."""
+"""BrokerRegistration (62): registers a broker each time that it starts (KIP-631, KIP-858)."""
 
 from pykbroker.controller.controller import Controller
 from pykbroker.controller.result import ControllerResult

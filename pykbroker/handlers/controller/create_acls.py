@@ -1,4 +1,4 @@
-"""CreateAcls (30): KIP-140, KIP-290 (prefixes)."""
+"""CreateAcls (30): adds ACLs for literal or prefixed resource names (KIP-140, KIP-290)."""
 
 from functools import partial
 

@@ -1,4 +1,4 @@
-"""CreateDelegationToken (38): KIP-48, and KIP-373 for tokens owned by another user."""
+"""CreateDelegationToken (38): creates a token for the requester (KIP-48) or for another user (KIP-373)."""
 
 from functools import partial
 

@@ -1,4 +1,4 @@
-"""CreateTopics (19): KIP-4, KIP-464 (defaults), KIP-525 (configs in the response)."""
+"""CreateTopics (19): creates topics. KIP-4, KIP-464 (defaults), KIP-525 (configs in the response)."""
 
 from collections.abc import Mapping
 from functools import cache, partial

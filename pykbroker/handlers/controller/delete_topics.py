@@ -1,4 +1,4 @@
-"""DeleteTopics (20): by name, from version 6 by id too (KIP-516)."""
+"""DeleteTopics (20): deletes topics by name or, from version 6, by id (KIP-516)."""
 
 from collections import Counter
 from collections.abc import Callable
@@ -107,7 +107,8 @@ class _Selection:
     def _take_name(self, name: str) -> None:
         topic = self._image.topics.get(name)
         if not self._may_do(AclOperation.DESCRIBE, name):
-            self._deny(name, ZERO_UUID)  # does not reveal whether the topic exists
+            # Return no topic id, so that the denial does not reveal whether the topic exists.
+            self._deny(name, ZERO_UUID)
         elif topic is None:
             self._refuse(name, ZERO_UUID, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, UNKNOWN_TOPIC)
         elif not self._may_do(AclOperation.DELETE, name):

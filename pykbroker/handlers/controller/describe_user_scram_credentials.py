@@ -1,4 +1,4 @@
-"""DescribeUserScramCredentials (50) of the controller's listener: KIP-554."""
+"""DescribeUserScramCredentials (50) on the controller's listener: lists the SCRAM mechanisms of users (KIP-554)."""
 
 from pykbroker.controller.controller import Controller
 from pykbroker.handlers.scram_view import describe_credentials

@@ -21,7 +21,7 @@ async def handle(controller: Controller, ctx: RequestContext, request: EndQuorum
         return EndQuorumEpochResponse(error_code=error)
     topic = request.topics[0]
     asked = topic.partitions[0]
-    # Only this node can be the leader of the current or a later epoch.
+    # Reject the resignation, because only this node can be the leader of the current or a later epoch.
     error = error_of_voter(state, asked.leader_id, asked.leader_epoch) or ErrorCode.INVALID_REQUEST
     leader = state.leader(ctx.listener_name, (ctx.local_host, ctx.local_port))
     row = EndQuorumEpochResponsePartitionData(0, error, leader.id, leader.epoch)

@@ -1,4 +1,4 @@
-"""RenewDelegationToken (39): KIP-48."""
+"""RenewDelegationToken (39): extends the validity of a token (KIP-48)."""
 
 from functools import partial
 

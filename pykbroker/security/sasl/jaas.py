@@ -12,7 +12,8 @@ from typing import Final, NamedTuple
 from pykbroker.config.sources.jaas_text import CLASSES as CLASSES
 from pykbroker.config.sources.jaas_text import as_jaas as as_jaas
 
-# _tokens() replaces SIGNS with the punctuation characters. Braces are punctuation only in a JAAS file.
+# The regex for one JAAS token. _tokens() replaces the placeholder SIGNS with the punctuation characters, which include
+# braces only in a JAAS file.
 _TOKEN: Final = r"""(?sx)
     \s+ | //[^\r\n]* | /\*.*?(?:\*/|\Z) | (?<!=)\#[^\r\n]*         # whitespace and comments
     | (?P<quoted>"(?:[^"\\]|\\.)*" | '(?:[^'\\]|\\.)*')
@@ -32,7 +33,7 @@ class LoginModule(NamedTuple):
     options: Mapping[str, str]
 
     def __repr__(self) -> str:
-        return f"<LoginModule {displayed_class(self.name)}>"  # omits the options, which contain passwords
+        return f"<LoginModule {displayed_class(self.name)}>"  # Omit the options, because they contain passwords.
 
     @property
     def kind(self) -> str:

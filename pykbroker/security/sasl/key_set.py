@@ -48,14 +48,14 @@ _MIN_FETCH_INTERVAL: Final = 1.0
 
 
 class KeySet(Protocol):
-    url: str  # redacted, for messages
+    url: str  # the URL with its secrets hidden, for use in messages
 
     def find(self, key_id: str | None) -> Iterator[Key]:
         """Returns the keys with this id, or all keys if `key_id` is None. Raises BadToken."""
 
 
 def check_url(url: str) -> None:
-    """Raises ConfigError."""
+    """Raises ConfigError unless `url` is an http, https or file URL that the operator has allowed."""
     try:
         scheme = urlsplit(url).scheme.lower()
     except ValueError as error:
@@ -75,7 +75,7 @@ class FileKeySet:
     """A JWKS in a local file. It is reloaded when the file changes."""
 
     def __init__(self, url: str) -> None:
-        """Raises ConfigError."""
+        """Loads the keys from the file that `url` names. Raises ConfigError."""
         check_url(url)
         self.url = redact_setting(URL, url)
         self._path = url2pathname(urlsplit(url).path)
@@ -116,7 +116,7 @@ class HttpKeySet:
         """Fetches the keys, or continues in the background if the provider is slow. Raises ConfigError on an error."""
         check_url(url)
         self.url = redact_setting(URL, url)
-        # Java ignores the credentials in a URL.
+        # Remove the user and password from the URL, because Java ignores them too.
         self._request_url = re.sub(r"(?<=://)[^/?#]*@", "", url, count=1)
         self._opener = _opener(url, jaas_options or {})
         self._refresh = refresh
@@ -160,9 +160,10 @@ class HttpKeySet:
             with self._opener.open(self._request_url, timeout=_RESPONSE_TIMEOUT) as answer:
                 content = answer.read(MAX_KEY_SET_BYTES + 1)
         except HTTPError as error:
-            error.close()  # an HTTPError keeps its connection open
+            error.close()  # Close the error, because an HTTPError keeps its connection open.
             raise
-        # Do not parse an unchanged response again. Any client could otherwise make the warnings fill the log.
+        # Do not parse an unchanged response again. Parsing logs a warning for each unusable key, and any client can
+        # trigger a fetch, so a client could fill the log.
         keys = self._keys if self._keys and content == self._content else parse_keys(content)
         self._content = content
         return keys
@@ -236,7 +237,8 @@ def _keep_fresh(key_set: "weakref.ref[HttpKeySet]", wake: threading.Event, heard
 def _reason(error: Exception) -> str:
     """Returns a readable reason for a failed fetch, unwrapping a URLError."""
     inner = getattr(error, "reason", error)
-    if isinstance(inner, InvalidURL):  # its message quotes a part of the URL, which may be a password
+    # Hide the error's message, because it quotes a part of the URL that may be a password.
+    if isinstance(inner, InvalidURL):
         return "it is not a valid URL"
     if isinstance(inner, ssl.SSLCertVerificationError):
         return (

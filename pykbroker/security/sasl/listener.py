@@ -130,7 +130,10 @@ class SaslSettings:
         return [name.removeprefix(_USER) for name in options if name.startswith(_USER)]
 
     def password_checks(self, name: str, password: str) -> "list[Callable[[], bool]]":
-        """Returns a function for each mechanism with passwords, which checks this one. Call them in a thread."""
+        """Returns functions that check the user's `password`, one for PLAIN and one for each SCRAM mechanism.
+
+        Call them in a thread, because a SCRAM check is slow.
+        """
         checks: list[Callable[[], bool]] = []
         if (module := self.mechanisms.get(PLAIN)) is not None and (known := module.options.get(_USER + name)):
             checks.append(partial(compare_digest, password.encode(), known.encode()))

@@ -96,7 +96,7 @@ class Login:
         return self.ends != FOR_EVER and now - self._renewed_at >= _MIN_REAUTHENTICATION_INTERVAL
 
     def handshake(self, request: SaslHandshakeRequest, version: int) -> SaslHandshakeResponse:
-        """Raises LoginRefused."""
+        """Selects the SASL mechanism that the client requests. Raises LoginRefused."""
         mechanisms = list(self._listener.mechanisms)
         if request.mechanism not in mechanisms:
             answer = SaslHandshakeResponse(ErrorCode.UNSUPPORTED_SASL_MECHANISM, mechanisms)
@@ -117,7 +117,7 @@ class Login:
         return SaslHandshakeResponse(mechanisms=mechanisms)
 
     def authenticate(self, request: SaslAuthenticateRequest) -> SaslAuthenticateResponse:
-        """Raises LoginRefused."""
+        """Passes the client's SASL message to the mechanism, and returns the response. Raises LoginRefused."""
         if self.step is Step.OTHER_MECHANISM and self._before is not None:
             raise LoginRefused(
                 f"the client re-authenticates with {self._mechanism} instead of {self._before.mechanism}"

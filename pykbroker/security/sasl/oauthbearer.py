@@ -138,7 +138,8 @@ def unsecured_token(options: Mapping[str, str], now: int) -> str:
     for name, value in options.items():
         match = re.fullmatch(r"unsecuredLogin(String|Number|List)Claim_(.+)", name)
         if match is not None and match[1] == "List":
-            claims[match[2]] = value[1:].split(value[0]) if value else []  # the first character is the separator
+            # The value is a list whose first character is its separator, as in Kafka.
+            claims[match[2]] = value[1:].split(value[0]) if value else []
         elif match is not None:
             claims[match[2]] = value if match[1] == "String" else float(value)
     if options.get("unsecuredLoginPrincipalClaimName", "sub") not in claims:

@@ -35,7 +35,10 @@ def credential_of(mechanism: Mechanism, password: str) -> ScramCredential:
 
 
 def is_password(mechanism: Mechanism, account: Account | None, user: str, password: str) -> bool:
-    """Checks a password that was sent as it is. It takes as long for an unknown user, whose `account` is None."""
+    """Checks a plaintext password against a SCRAM credential.
+
+    The check takes equally long for an unknown user, whose `account` is None.
+    """
     credential = _fake_credential(mechanism, user) if account is None else account.credential
     salted = mechanism.salted_password(password, credential.salt, credential.iterations)
     return hmac.compare_digest(mechanism.stored_key(salted), credential.stored_key) and account is not None

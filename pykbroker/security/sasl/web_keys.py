@@ -33,7 +33,7 @@ class Key(NamedTuple):
     key: Any
 
     def __repr__(self) -> str:
-        return f"<Key {self.id}>"  # an HMAC key is a secret
+        return f"<Key {self.id}>"  # Omit the key material, because an HMAC key is a secret.
 
 
 def parse_keys(content: bytes) -> list[Key]:
@@ -69,7 +69,7 @@ def parse_keys(content: bytes) -> list[Key]:
 
 
 def _is_for_signatures(entry: object) -> bool:
-    """Raises ValueError if the entry is malformed."""
+    """Returns whether a JWKS entry is meant for verifying signatures. Raises ValueError if it is malformed."""
     if not isinstance(entry, dict):
         raise ValueError("is not a JSON object")
     for field in ("kid", "kty", "use", "alg"):
@@ -99,7 +99,8 @@ def _key(entry: Mapping[str, Any]) -> Key:
     try:
         key = jwt.PyJWK({"kty": kind, **fields}, algorithm).key
     except (jwt.PyJWTError, ValueError, OverflowError, UnsupportedAlgorithm, InternalError):
-        raise ValueError(f"is not a valid {kind} key") from None  # the library's message may quote an HMAC key
+        # Hide the library's error message, because it may quote an HMAC key.
+        raise ValueError(f"is not a valid {kind} key") from None
     if algorithm is not None:
         return Key(entry.get("kid"), (algorithm,), key)
     bits, least = (key.key_size, MIN_RSA_BITS) if kind == "RSA" else (len(key) * 8, 256)

@@ -31,7 +31,7 @@ _KEY_TYPES: Final = {
     "1.2.840.10040.4.1": "DSA",
     "1.2.840.10045.2.1": "EC",
 }
-# Signature algorithms, and the digests in the parameters of RSASSA-PSS.
+# The OIDs of signature algorithms, and of the digests that the parameters of RSASSA-PSS may name.
 _SHA1: Final = "1.3.14.3.2.26"
 _WEAK_DIGESTS: Final = {
     **dict.fromkeys(("1.2.840.113549.1.1.4", "1.2.840.113549.2.5"), "MD5"),
@@ -121,7 +121,7 @@ def pem(encoded: bytes, label: str = "CERTIFICATE") -> bytes:
 
 
 def from_pem(text: bytes) -> list[Certificate]:
-    """Parses what pem() wrote for one or more certificates."""
+    """Parses one or more PEM certificates, in the form that this module's pem() writes."""
     return [Certificate(base64.b64decode(body)) for body in text.split(b"-----")[2::4]]
 
 

@@ -101,7 +101,10 @@ def _set_cipher_suites(context: ssl.SSLContext, suites: list[str]) -> None:
 
 
 def _openssl_name(suite: str) -> str:
-    """`TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256` → `ECDHE-RSA-AES128-GCM-SHA256`."""
+    """Converts Java's name of a cipher suite to OpenSSL's.
+
+    For example, `TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256` becomes `ECDHE-RSA-AES128-GCM-SHA256`.
+    """
     name = suite.removeprefix("TLS_").replace("RSA_WITH_", "RSA_", 1).replace("_WITH_", "_", 1)
     name = name.removeprefix("RSA_").replace("AES_", "AES").replace("_CBC_", "_").replace("POLY1305_SHA256", "POLY1305")
     return name.replace("_", "-")
@@ -164,7 +167,7 @@ def _client_key(own: Sequence[KeyStore], trusted: list[Certificate]) -> list[Key
 def _load_keys(
     context: ssl.SSLContext, own: Sequence[KeyStore], trusted: list[Certificate], config: "ListenerConfig"
 ) -> None:
-    """Loads the first key of each type. The handshake chooses among the types, as in Java."""
+    """Loads the first key of each type, such as RSA or EC. The handshake chooses among them, as in Java."""
     loaded = set()
     for store in own:
         chain = from_pem(store.chain)

@@ -25,7 +25,7 @@ class JksEntry(NamedTuple):
     alias: str = ""
 
     def __repr__(self) -> str:
-        return "<JksEntry>"  # the key is a secret
+        return "<JksEntry>"  # omit the fields, because the key is a secret
 
 
 class _Reader:

@@ -13,7 +13,7 @@ from pykbroker.security.tls import der, rc2
 
 _T = TypeVar("_T")
 
-MAX_ITERATIONS: Final = 5_000_000  # as in Java
+MAX_ITERATIONS: Final = 5_000_000  # the same limit on key derivation iterations as in Java
 _PBKDF2: Final = "1.2.840.113549.1.5.12"
 _PBES2: Final = "1.2.840.113549.1.5.13"
 _PBMAC1: Final = "1.2.840.113549.1.5.14"
@@ -59,7 +59,8 @@ def decrypt(identifier: der.Element, data: bytes, password: str) -> bytes | None
         try:
             (content,) = der.elements(unpadder.update(padded) + unpadder.finalize())
         except ValueError:
-            continue  # a wrong key yields random bytes
+            # The key is wrong, because the decrypted bytes are not valid DER. Try the next encoding of the password.
+            continue
         if content.tag == der.SEQUENCE:
             return content.encoded
     return None
@@ -84,7 +85,7 @@ def mac_matches(mac_data: der.Element, content: bytes, password: str) -> bool:
 def encrypt_key(key: bytes, random_password: str) -> bytes:
     """Returns a PKCS #8 key as an EncryptedPrivateKeyInfo. The password is not stretched, so it must be random."""
     salt, iv = secrets.token_bytes(16), secrets.token_bytes(16)
-    iterations = 1024  # OpenSSL's FIPS provider requires 1000
+    iterations = 1024  # OpenSSL's FIPS provider requires at least 1000
     secret = hashlib.pbkdf2_hmac("sha256", random_password.encode(), salt, iterations)
     padder, encryptor = PKCS7(128).padder(), Cipher(algorithms.AES(secret), modes.CBC(iv)).encryptor()
     encrypted = encryptor.update(padder.update(key) + padder.finalize()) + encryptor.finalize()

@@ -29,7 +29,7 @@ class Bag(NamedTuple):
     is_encrypted: bool
 
     def __repr__(self) -> str:
-        return "<Bag>"  # a key is a secret
+        return "<Bag>"  # omit the fields, because a key is a secret
 
 
 class Pkcs12(NamedTuple):

@@ -48,7 +48,7 @@ class KeyStore(NamedTuple):
     chain: bytes
 
     def __repr__(self) -> str:
-        return "<KeyStore>"  # the key is a secret
+        return "<KeyStore>"  # omit the fields, because the key is a secret
 
 
 def key_store(config: "ListenerConfig") -> KeyStore | None:
@@ -188,7 +188,7 @@ def _content(setting: str, path: str) -> bytes:
         raise ConfigError(f"{setting!r} is not a valid path") from None
 
 
-# PEM
+# Reading PEM
 
 
 def _pem_text(setting: str, content: bytes) -> str:
@@ -199,7 +199,7 @@ def _pem_text(setting: str, content: bytes) -> str:
 
 
 def _blocks(pattern: str, text: str) -> list[bytes]:
-    """Returns the PEM blocks in `text`. Accepts spaces or escapes in place of line breaks, as settings may have."""
+    """Returns the PEM blocks in `text`. Accepts spaces or escapes instead of line breaks, as in one-line settings."""
     found = re.findall(pattern, text.replace("\\n", "\n"))
     # Keep the line breaks of a legacy OpenSSL encrypted key, because it has header lines.
     return [
@@ -261,7 +261,7 @@ def _reject_der_certificate(setting: str, content: bytes) -> None:
     )
 
 
-# Java's stores
+# Reading JKS and PKCS12 stores
 
 
 def _from_java(setting: str, content: bytes, password: str, key_password: str) -> list[KeyStore]:

@@ -17,12 +17,13 @@ from pykbroker.security.tls.certificate import DIGITAL_SIGNATURE, KEY_CERT_SIGN,
 
 LOG = logging.getLogger(__name__)
 
-_MAX_CHAIN_LENGTH: Final = 10  # jdk.tls.maxCertificateChainLength
-_MIN_BITS: Final = 1024  # jdk.certpath.disabledAlgorithms
+_MAX_CHAIN_LENGTH: Final = 10  # the default of Java's jdk.tls.maxCertificateChainLength
+_MIN_BITS: Final = 1024  # the smallest key size that Java's jdk.certpath.disabledAlgorithms allows
 _MIN_EC_BITS: Final = 224
 _MIN_STRONG_BITS: Final = 2048
 _JAVA_CURVES: Final = (None, "secp256r1", "secp384r1", "secp521r1")
-# Key usage, alternative names, basic and name constraints, the four policy extensions, and extended key usage.
+# The extensions that Java accepts as critical: key usage, alternative names, basic and name constraints, the four
+# policy extensions, and extended key usage.
 _JAVA_CRITICAL_EXTENSIONS: Final = frozenset(f"2.5.29.{number}" for number in (15, 17, 19, 30, 32, 33, 36, 54, 37))
 _TLS_PURPOSES: Final = ("1.3.6.1.5.5.7.3.1", "1.3.6.1.5.5.7.3.2")  # serverAuth, clientAuth
 

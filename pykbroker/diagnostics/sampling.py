@@ -27,7 +27,7 @@ _MAX_FREQUENT = 200  # samples of the _FREQUENT APIs per sweep, for all connecti
 _FIRST_PRODUCES = 32
 _MAX_FIRST_PRODUCE_BYTES = 2048
 _MAX_FIRST_PRODUCES = 128  # per sweep, for all connections together
-_MAX_RESUMED = 16  # busy connections that are sampled again after a sweep
+_MAX_RESUMED = 16  # each second, sampling resumes for at most this many connections that had used up their samples
 
 
 class Sampler(Subscriber[SampledRequest]):

@@ -6,7 +6,7 @@ from pykbroker.record.builder import build_batch, encode_headers
 from pykbroker.record.compression import Codec
 from pykbroker.serde.record import NewRecord, name_bytes
 
-_OVERHEAD = 100  # bytes that a batch, a record or a header takes at most in addition to its data
+_OVERHEAD = 100  # an upper bound for the framing bytes of a one-record batch, and of each header
 # gzip comes first, because every client can read it. zstd is the fallback: like snappy and lz4, it finds repetitions
 # that are too far apart for gzip.
 _CODECS = ((Codec.GZIP, 9), (Codec.ZSTD, 19))  # each with a slow, high compression level

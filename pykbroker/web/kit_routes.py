@@ -1,4 +1,4 @@
-"""The test kit's operations as POST /api/NAME, and below /api/kits/ID for fresh kits."""
+"""Serves each operation as POST /api/NAME, and as POST /api/kits/ID/NAME for a kit that was started over HTTP."""
 
 from difflib import get_close_matches
 from functools import partial

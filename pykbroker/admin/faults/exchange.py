@@ -68,7 +68,7 @@ class LoggedExchange(Exchange):
         return [] if session is None else list(session.rows.keys() - query.forgotten)
 
     def rows(self, kind: str) -> Entries:
-        """Returns a reader for the message. `kind` is "Request" or "Response"."""
+        """Returns an object that reads and edits the entries of a message. `kind` is "Request" or "Response"."""
         key_type = getattr(self.request, "key_type", -1) if self.key == ApiKey.FIND_COORDINATOR else -1
         return Entries(self.api + kind, self.version, self.image, key_type)
 

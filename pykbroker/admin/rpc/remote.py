@@ -39,7 +39,7 @@ async def send(
 
 
 async def execute(cluster: Cluster, call: dict[str, Any]) -> tuple[dict[str, Any], Exception | None]:
-    """Runs a call in the broker's process. Returns the response, and the error in it if the call failed."""
+    """Runs a call in the broker's process. Returns the response and, if the call failed, its exception."""
     try:
         key = call["module"], call["name"]
         if key not in _RESOLVED:

@@ -64,7 +64,7 @@ def _hash_of_topics(subscription: frozenset[str] | bytes) -> int | None:
         return None
     try:
         return hash(frozenset(parse_subscription(subscription).topics))
-    except MalformedFrame:  # the member is not a consumer
+    except MalformedFrame:  # the member's metadata is not a consumer subscription
         return None
 
 

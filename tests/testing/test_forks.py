@@ -109,9 +109,10 @@ def test_the_child_can_start_a_kit_of_its_own_and_fork_again():
 
 
 EXITING_CHILD = """
-import os, sys
+import logging, os, sys
 from pykbroker.testing import KafkaBroker
 from tools.bench.wire import Wire, fetch_frame
+logging.getLogger("pykbroker.slow").disabled = True  # a busy machine causes these warnings
 with KafkaBroker(**{options}) as kafka:
     kafka.produce("orders", "tea")
     host, port = kafka.bootstrap_servers.split(",")[0].split(":")

@@ -145,7 +145,7 @@ def test_who_ends_it_may_close_its_pipes_first(tmp_path: Path) -> None:
         errors = process.stderr.read()
         process.wait(timeout=SECONDS)
     assert process.returncode == 0
-    assert "at once;" not in errors
+    assert "stopping immediately" not in errors
     assert (tmp_path / ".kafka_cleanshutdown").exists()
 
 

@@ -91,7 +91,7 @@ def test_a_cluster_notices_nothing(kafka, caplog):
     kafka.produce(topic, "new")
     assert kafka._call(partitions) == before
     assert [record.text for record in kafka.records(topic)] == ["new"]
-    assert "no answer" not in caplog.text
+    assert "no response" not in caplog.text
 
 
 def test_the_clock_of_a_process_is_wound_with_its_loop(monkeypatch):

@@ -83,7 +83,7 @@ def test_csv_cells_get_the_types_of_the_schema(cli: Commands, schema: str):
 
 def test_input_without_rows_and_unknown_subjects_are_rejected(cli: Commands):
     write(Path(), {"numbers": "7\n", "pairs": "1:2\n3:\n"})
-    assert "--input lines reads plain values" in cli("produce numbers numbers --schema orders-key", 1)
+    assert "use --input lines for plain values" in cli("produce numbers numbers --schema orders-key", 1)
     assert "did you mean orders-key?" in cli("produce numbers numbers --schema order-key", 1)
     assert "--message is for Protobuf" in cli("produce numbers numbers --schema orders-key --message A", 2)
     assert "the key of -k does not fit" in cli("produce numbers numbers --key-schema orders-key -k x", 2)

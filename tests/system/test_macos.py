@@ -2,9 +2,7 @@
 
 import ctypes
 import errno
-import fcntl
 import os
-import resource
 import sys
 from types import SimpleNamespace
 
@@ -13,6 +11,8 @@ import pytest
 from pykbroker import system
 from pykbroker.log.files import Files
 
+# Windows has neither module.
+fcntl, resource = pytest.importorskip("fcntl"), pytest.importorskip("resource")
 F_FULLFSYNC = 51
 
 

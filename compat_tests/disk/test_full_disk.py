@@ -88,7 +88,7 @@ def test_a_disk_that_fills_up_loses_nothing(
     assert "KAFKA_STORAGE_ERROR" in errors
     assert broker.stop() == 1
     data = broker.data_dir
-    assert f"The data directory {data} failed and goes offline: no space is left on its disk; make room" in (
+    assert f"The data directory {data} failed and goes offline: no space is left on its disk; free some" in (
         broker.errors.read_text()
     )
     disk.fill()

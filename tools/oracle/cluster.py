@@ -1,9 +1,11 @@
 """A KRaft cluster of real Kafka brokers on loopback: properties, formatting, start and stop."""
 
-import atexit
+import fcntl
+import os
 import signal
 import socket
 import subprocess
+import tempfile
 import time
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import ExitStack
@@ -213,7 +215,7 @@ def free_ports(count: int) -> list[int]:
 
     A port from bind(0) would not do: until its broker starts, the kernel may give it to any other socket.
     """
-    ports = list(islice(filter(_is_free, islice(_own_ports(), PORT_BLOCK - 1)), count))
+    ports = list(islice(filter(_is_free, islice(_own_ports(), PORT_BLOCK)), count))
     if len(ports) < count:
         raise OracleError(f"only {len(ports)} of {count} ports are free")
     return ports
@@ -221,23 +223,24 @@ def free_ports(count: int) -> list[int]:
 
 @cache
 def _own_ports() -> Iterator[int]:
-    """Reserves a block of ports for this process by holding the first one, and cycles through the others."""
+    """Reserves a block of ports until this process exits, and cycles through it.
+
+    The reservation is a file lock. A listening socket would not do, because the caller may be in a network namespace.
+    """
     for first in TEST_PORTS[::PORT_BLOCK]:
-        if (holder := _listen(first)) is not None:
-            atexit.register(holder.close)
-            return cycle(range(first + 1, first + PORT_BLOCK))
+        lock = os.open(Path(tempfile.gettempdir(), f"pykbroker-test-ports-{first}"), os.O_RDONLY | os.O_CREAT, 0o444)
+        try:
+            fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except BlockingIOError:  # another process has this block
+            os.close(lock)
+        else:
+            return cycle(range(first, first + PORT_BLOCK))
     raise OracleError(f"all blocks of ports from {TEST_PORTS.start} to {TEST_PORTS.stop} are in use")
 
 
-def _listen(port: int) -> socket.socket | None:
-    """Returns None if the port is in use."""
-    try:
-        return socket.create_server((HOST, port))
-    except OSError:
-        return None
-
-
 def _is_free(port: int) -> bool:
-    if (probe := _listen(port)) is not None:
-        probe.close()
-    return probe is not None
+    try:
+        socket.create_server((HOST, port)).close()
+    except OSError:
+        return False
+    return True

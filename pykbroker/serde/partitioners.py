@@ -50,7 +50,7 @@ CRC32 = Partitioner(
     "consistent_random",
     hashes_empty_key=False,
 )
-# If two producers partition differently, the one whose partitioner is later in this tuple is advised to change.
+# In order of preference: if two producers use different partitioners, `why` recommends the earlier one for both.
 PARTITIONERS = (MURMUR2, FNV1A, CRC32)
 
 

@@ -31,7 +31,7 @@ class RepeatedNames(dict[str, Any]):
 
 
 def decoder(parse_constant: Callable[[str], Any] | None = None) -> json.JSONDecoder:
-    """Returns a decoder whose values dumps() writes again as they were."""
+    """Returns a decoder that keeps duplicate keys and the exact digits of numbers, for dumps() to restore."""
     return json.JSONDecoder(
         parse_float=_float, parse_int=_int, parse_constant=parse_constant, object_pairs_hook=_object
     )

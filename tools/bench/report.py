@@ -26,7 +26,10 @@ def table(results: Results, targets: Mapping[str, str]) -> str:
 
 
 def verdict(target: str, ours: float, ratio: float | None) -> str:
-    """Returns "reached" or "missed". A target with a unit applies to pykbroker's value, otherwise to the ratio."""
+    """Returns "reached" or "missed".
+
+    A target with a unit limits pykbroker's value. A target without one limits the ratio of pykbroker to Kafka.
+    """
     sign, limit, *unit = target.split()
     value = ours if unit else ratio
     if value is None:

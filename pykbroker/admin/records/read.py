@@ -159,7 +159,7 @@ async def records(cluster: Cluster, topic: str, partition: int | None = None, co
     partitions are merged by timestamp."""
     reader = TopicReader(cluster, topic, partition=partition, committed=committed)
     await reader.catch_up()
-    if not reader.has_broker:  # this must not look like an empty topic
+    if not reader.has_broker:  # an empty list would wrongly suggest that the topic is empty
         raise BrokerUnavailable(cluster.brokers.none_serving)
     return await reader.merged()
 

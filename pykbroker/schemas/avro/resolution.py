@@ -28,7 +28,8 @@ class TooComplex(Exception):
 class Fault(NamedTuple):
     """A violated resolution rule.
 
-    `code` is Confluent's errorType. `pointer` is appended to the path in the reader's schema.
+    `code` is Confluent's errorType. `pointer` is a JSON pointer from the compared type to the offending part of the
+    reader's schema.
     """
 
     code: str

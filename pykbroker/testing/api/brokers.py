@@ -55,7 +55,7 @@ class Brokers(Face, ABC):
         """Takes followers out of sync until the ISR is one replica smaller than min.insync.replicas.
 
         Applies to `partition`, or to all partitions of the topic. The topic needs min.insync.replicas of 2 or more. The
-        fault fires for each Produce request that gets NOT_ENOUGH_REPLICAS.
+        fault's `fired` counts the Produce requests that got NOT_ENOUGH_REPLICAS.
         """
         return Fault(self, self._call(min_isr.below_min_isr, topic, partition))
 

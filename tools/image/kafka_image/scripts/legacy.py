@@ -106,7 +106,3 @@ def _connect(options: Namespace) -> KafkaAdminClient:
     except KafkaTimeoutError:
         advice = "check the address, and give TLS settings and a login by --command-config"
         raise Failure(f"no broker answers at {options.bootstrap_server}: {advice}") from None
-
-
-if __name__ == "__main__":
-    sys.exit(main(sys.argv[1], sys.argv[2:]))

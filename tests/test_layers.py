@@ -33,7 +33,7 @@ LAYERS: list[set[str]] = [
     {"protocol", "record"},
     {"metadata", "log", "config", "security", "serde", "request", "pending", "channel", "services", "observability"}
     | {"schemas"},
-    {"raft", "controller", "replica", "coordinator", "quota", "telemetry", "registry"},
+    {"raft", "controller", "replica", "coordinator", "quota", "telemetry", "registry", "client"},
     {"handlers", "controller_link", "share"},
     {"dispatch", "network", "controller/apis", "capture", "state", "diagnostics"},
     {"handlers/broker", "handlers/controller"},  # no module below imports them: the dispatcher loads them by name

@@ -1,0 +1,18 @@
+"""A Kafka client on blocking sockets, for the commands and the container's scripts. It works with any Kafka.
+
+cluster       Client: metadata, coordinators, and requests with retries
+connection    one socket: TLS, SASL, version negotiation and pipelined requests
+security      the TLS and SASL settings
+errors        ClientError and its subclasses
+producer      Producer: idempotent, pipelined writes
+reader        Reader: fetches from assigned partitions
+group_member  GroupMember: membership in a classic consumer group
+
+Only Client and ClientError are imported here, because start-up time is import time.
+May import protocol, record, config, security, serde. Kafka: org.apache.kafka.clients.
+"""
+
+from pykbroker.client.cluster import Client
+from pykbroker.client.errors import ClientError
+
+__all__ = ["Client", "ClientError"]

@@ -1,0 +1,211 @@
+"""Finds the brokers of a cluster and sends requests to them. Kafka: AdminClient, Metadata."""
+
+import copy
+import time
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from typing import Any, Self, TypeVar
+
+from pykbroker.client.connection import Connection, Versions
+from pykbroker.client.errors import BrokerError, ClientError, ConnectionFailed, InvalidSettings, Unreachable, check
+from pykbroker.client.security import Security
+from pykbroker.protocol.error_codes import RETRIABLE, ErrorCode
+from pykbroker.protocol.message import Message
+from pykbroker.protocol.messages.metadata import MetadataRequest, MetadataRequestTopic, MetadataResponse
+
+T = TypeVar("T")
+
+MAX_BACKOFF_SECONDS = 0.5
+_FIRST_BACKOFF_SECONDS = 0.01
+_MAX_FIND_COORDINATOR_VERSION = 3  # later versions only add batching
+_SPARE = ("", 0)  # the key of a second connection to some broker
+
+
+class Client:
+    """A client of one cluster, for one thread. It connects on first use. All methods raise ClientError.
+
+    `brokers` has the advertised host and port of each node id, as of the latest metadata.
+    """
+
+    def __init__(self, bootstrap: Sequence[str], settings: Mapping[str, str]) -> None:
+        """`bootstrap` has HOST:PORT strings. `settings` has Java's property names, and unknown names are ignored."""
+        self.settings = settings
+        self.security = Security(settings)
+        self.client_id = settings.get("client.id", "pykbroker")
+        self.timeout = self.number("default.api.timeout.ms", 60_000) / 1000
+        self.request_timeout = min(self.number("request.timeout.ms", 30_000) / 1000, self.timeout)
+        self.brokers: dict[int, tuple[str, int]] = {}
+        self._bootstrap = [_host_and_port(address) for address in bootstrap]
+        if not self._bootstrap:
+            raise InvalidSettings("bootstrap.servers is empty: give a broker's address, such as localhost:9092")
+        self._connections: dict[tuple[str, int], Connection] = {}
+        self._coordinators: dict[str, int] = {}
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def close(self) -> None:
+        while self._connections:
+            self._connections.popitem()[1].close()
+
+    def clone(self) -> Self:
+        """Returns a client with the same settings and its own connections, for another thread or for long requests."""
+        other = copy.copy(self)
+        other.brokers, other._connections, other._coordinators = dict(self.brokers), {}, {}  # noqa: SLF001 (same class)
+        return other
+
+    def number(self, name: str, default: int) -> int:
+        """Returns a setting that is a whole number and not negative."""
+        text = self.settings.get(name, str(default)).strip()
+        if not (text.isascii() and text.isdigit()):
+            raise InvalidSettings(f"{name}={text} is not valid: give a whole number, such as {default}")
+        return int(text)
+
+    def connection(self, node_id: int | None = None) -> Connection:
+        """Returns a connection to a broker, by default an idle one to any broker. Tries each address only once."""
+        if node_id is None:
+            return self._any_connection()
+        if node_id not in self.brokers:
+            self.fetch_metadata([])
+        if node_id not in self.brokers:
+            raise ConnectionFailed(f"broker {node_id}", "it is not among the cluster's running brokers")
+        try:
+            return self._connection_to(self.brokers[node_id])
+        except ConnectionFailed:
+            self._coordinators.clear()
+            raise
+
+    def retry(self, attempt: Callable[[], T], timeout: float | None = None) -> T:
+        """Calls `attempt` until it raises no retriable error. After `timeout` seconds, raises the last error."""
+        deadline = time.monotonic() + (self.timeout if timeout is None else timeout)
+        backoff = _FIRST_BACKOFF_SECONDS
+        while True:
+            try:
+                return attempt()
+            except ClientError as error:
+                if not error.is_retriable or time.monotonic() + backoff > deadline:
+                    raise
+            time.sleep(backoff)
+            backoff = min(backoff * 2, MAX_BACKOFF_SECONDS)
+
+    def send(self, request: Message, node_id: int | None = None, *, max_version: int | None = None) -> Any:
+        """Returns the response, whose error codes the caller checks. Retries if a connection fails."""
+        return self.retry(lambda: self.send_once(request, node_id, max_version=max_version))
+
+    def send_once(
+        self,
+        request: Message,
+        node_id: int | None = None,
+        *,
+        max_version: int | None = None,
+        timeout: float | None = None,
+    ) -> Any:
+        """Like send(), but does not retry. Use it inside retry()."""
+        connection = self.connection(node_id)
+        if connection.in_flight:  # an interrupted call has left its response unread
+            connection.close()
+            connection = self.connection(node_id)
+        return connection.ask(request, self.request_timeout if timeout is None else timeout, max_version)
+
+    def send_to_coordinator(
+        self,
+        request: Message,
+        group: str,
+        error_code: Callable[[Any], int] = lambda response: response.error_code,
+        *,
+        max_version: int | None = None,
+        timeout: float | None = None,
+    ) -> Any:
+        """Sends a request to the group's coordinator. Also retries while `error_code(response)` is retriable."""
+
+        def attempt() -> Any:
+            try:
+                node_id = self._find_coordinator(group)
+                response = self.send_once(request, node_id, max_version=max_version, timeout=timeout)
+                if (code := error_code(response)) in RETRIABLE:
+                    raise BrokerError(code)
+            except ClientError:
+                self._coordinators.pop(group, None)
+                raise
+            return response
+
+        return self.retry(attempt)
+
+    def metadata(self, topics: Iterable[str] | None = None, *, auto_create: bool = False) -> MetadataResponse:
+        """Returns the brokers and the given topics, by default all. The caller checks each topic's error code."""
+        names = None if topics is None else list(topics)
+        return self.retry(lambda: self.fetch_metadata(names, auto_create=auto_create))
+
+    def fetch_metadata(self, topics: Iterable[str] | None, *, auto_create: bool = False) -> MetadataResponse:
+        """Like metadata(), but does not retry."""
+        entries = None if topics is None else [MetadataRequestTopic(name=name) for name in topics]
+        response: MetadataResponse = self.send_once(MetadataRequest(entries, auto_create))
+        if not response.brokers:
+            raise BrokerError(ErrorCode.LEADER_NOT_AVAILABLE, "the cluster has no running broker yet")
+        self.brokers = {broker.node_id: (broker.host, broker.port) for broker in response.brokers}
+        return response
+
+    def coordinator(self, group: str) -> int:
+        """Returns the node id of the group's coordinator."""
+        self._coordinators.pop(group, None)
+        return self.retry(lambda: self._find_coordinator(group))
+
+    def api_versions(self, node_id: int | None = None) -> Versions:
+        """Returns a broker's lowest and highest version of each API, by API key."""
+        return self.retry(lambda: self.connection(node_id)).versions
+
+    def _find_coordinator(self, group: str) -> int:
+        from pykbroker.protocol.messages.find_coordinator import FindCoordinatorRequest
+
+        if group not in self._coordinators:
+            response = self.send_once(FindCoordinatorRequest(group), max_version=_MAX_FIND_COORDINATOR_VERSION)
+            check(response.error_code, response.error_message)
+            self.brokers[response.node_id] = (response.host, response.port)
+            self._coordinators[group] = response.node_id
+        return self._coordinators[group]
+
+    def _connection_to(self, address: tuple[str, int]) -> Connection:
+        connection = self._connections.get(address)
+        if connection and connection.is_expiring and not connection.in_flight:
+            connection.close()
+        if connection is None or connection.is_closed:
+            connection = Connection(*address, self.security, self.client_id, self.request_timeout)
+            self._connections[address] = connection
+        return connection
+
+    def _any_connection(self) -> Connection:
+        """Prefers an open connection. If all brokers are busy with pipelined requests, opens one more connection."""
+        for connection in self._connections.values():
+            if not (connection.is_closed or connection.in_flight or connection.is_expiring):
+                return connection
+        if spare := self._connections.pop(_SPARE, None):
+            spare.close()
+        failures: list[ConnectionFailed] = []
+        for address in dict.fromkeys([*self._bootstrap, *self.brokers.values()]):
+            try:
+                connection = Connection(*address, self.security, self.client_id, self.request_timeout)
+            except ConnectionFailed as failure:
+                failures.append(failure)
+                continue
+            previous = self._connections.get(address)
+            self._connections[address if previous is None or previous.is_closed else _SPARE] = connection
+            return connection
+        raise _most_informative(failures)
+
+
+def _most_informative(failures: list[ConnectionFailed]) -> ConnectionFailed:
+    """Prefers the failure at an address that accepts connections. Otherwise the message lists all addresses."""
+    for failure in failures:
+        if not isinstance(failure, Unreachable):
+            return failure
+    failures[0].args = (", ".join(map(str, failures)),)
+    return failures[0]
+
+
+def _host_and_port(address: str) -> tuple[str, int]:
+    host, _, port = address.strip().rpartition("://")[2].rpartition(":")
+    if not (host and port.isascii() and port.isdigit() and int(port) < 2**16):
+        raise InvalidSettings(f"{address!r} is not a broker's address, such as localhost:9092")
+    return host.strip("[]"), int(port)

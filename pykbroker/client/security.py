@@ -1,0 +1,83 @@
+"""Reads a client's TLS and SASL settings, by their names in Java or librdkafka."""
+
+from collections.abc import Mapping
+from typing import TYPE_CHECKING
+
+from pykbroker.client.errors import InvalidSettings
+
+if TYPE_CHECKING:
+    import ssl
+
+    from pykbroker.security.sasl.client import Steps
+
+_PROTOCOLS = ("PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL")
+_MECHANISMS = ("PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512")
+
+
+class Security:
+    """The security of all connections of a client. `tls` or `mechanism` is None if TLS or SASL is not used."""
+
+    def __init__(self, settings: Mapping[str, str]) -> None:
+        """Raises InvalidSettings."""
+        self.protocol = _choice(settings, "security.protocol", _PROTOCOLS)
+        self.mechanism = _choice(settings, "sasl.mechanism", _MECHANISMS) if "SASL" in self.protocol else None
+        self.user, self._password = login(settings) if self.mechanism else ("", "")
+        self.tls = tls_context(settings) if "SSL" in self.protocol else None
+
+    def steps(self) -> "Steps":
+        """Starts the SASL exchange for one connection."""
+        from pykbroker.security.sasl.client import log_in
+        from pykbroker.security.sasl.jaas import LoginModule
+
+        assert self.mechanism is not None
+        return log_in(self.mechanism, LoginModule("", {"username": self.user, "password": self._password}))
+
+
+def _choice(settings: Mapping[str, str], name: str, known: tuple[str, ...]) -> str:
+    value = settings.get(name, known[0]).upper()
+    if value not in known:
+        raise InvalidSettings(f"{name}={value} is not supported: use one of {', '.join(known)}")
+    return value
+
+
+def login(settings: Mapping[str, str]) -> tuple[str, str]:
+    """Returns the name and the password for SASL. Raises InvalidSettings."""
+    from pykbroker.security.sasl.jaas import parse_jaas
+
+    try:
+        modules = parse_jaas(settings["sasl.jaas.config"]) if "sasl.jaas.config" in settings else []
+    except ValueError as error:
+        raise InvalidSettings(f"sasl.jaas.config: {error}") from None
+    given = modules[0].options if modules else {name.removeprefix("sasl."): text for name, text in settings.items()}
+    if not (given.get("username") and given.get("password")):
+        raise InvalidSettings(
+            "SASL needs sasl.username and sasl.password, or a sasl.jaas.config with username and password"
+        )
+    return given["username"], given["password"]
+
+
+def tls_context(settings: Mapping[str, str]) -> "ssl.SSLContext":
+    """Builds the TLS context. Java key and trust stores are read with the broker's own code. Raises InvalidSettings."""
+    from pykbroker.config.broker_config import BrokerConfig
+    from pykbroker.config.errors import ConfigError
+    from pykbroker.config.listener_config import ListenerConfig
+    from pykbroker.security.tls.context import client_context
+
+    java = {name: text for name, text in settings.items() if name.startswith("ssl.")}
+    for theirs, ours in (("ssl.ca.location", "location"), ("ssl.ca.pem", "certificates")):
+        if theirs in settings:
+            java |= {"ssl.truststore.type": "PEM", f"ssl.truststore.{ours}": settings[theirs]}
+    identification = "ssl.endpoint.identification.algorithm"
+    if java.get(identification, "").lower() == "none" or java.get("ssl.check.hostname", "").lower() == "false":
+        java[identification] = ""
+    try:
+        context = client_context(ListenerConfig(BrokerConfig(java), "client"))
+        if certificate := settings.get("ssl.certificate.location"):
+            context.load_cert_chain(certificate, settings.get("ssl.key.location"), settings.get("ssl.key.password", ""))
+    except (ConfigError, ValueError) as error:
+        raise InvalidSettings(str(error)) from None
+    except OSError as error:
+        raise InvalidSettings(
+            f"check ssl.certificate.location, ssl.key.location and ssl.key.password: {error}"
+        ) from None
+    return context

@@ -111,3 +111,20 @@ def test_a_toolchain_is_blocked_without_its_marker(run, monkeypatch, tmp_path):
     """
     summary = run(source)
     assert (summary.passed, summary.failed) == (1, ["test_sample.py::test_unmarked"])
+
+
+@pytest.mark.linux
+def test_a_test_that_the_timeout_cannot_interrupt_fails_and_the_run_continues(run):
+    source = """
+        import signal, threading
+
+        @pytest.mark.timeout(0.5)
+        def test_blocked():
+            signal.pthread_sigmask(signal.SIG_BLOCK, signal.valid_signals())
+            threading.Event().wait()
+
+        def test_next():
+            assert threading.main_thread().is_alive()
+    """
+    summary = run(source, "-p", "pytest_timeout", "-n", "1")
+    assert summary.lines()[-2:] == ["FAILED test_sample.py::test_blocked", "1 passed, 1 failed, 0 skipped"]

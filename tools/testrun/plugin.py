@@ -1,5 +1,6 @@
 """The pytest plugin of this repository: it selects the quick or the slow tests, skips by marker, and counts."""
 
+import faulthandler
 import os
 import re
 import tempfile
@@ -16,6 +17,7 @@ from tools.testrun.summary import Summary
 # The reason of a `flaky` marker must name one of these third-party clients.
 CLIENTS = ("kafka-python", "confluent-kafka", "librdkafka", "aiokafka", "franz-go", "KafkaJS", "Java client")
 _BLOCKERS = pytest.StashKey[Path]()
+_STDERR = pytest.StashKey[int]()  # a copy that pytest does not capture
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -31,6 +33,22 @@ def pytest_configure(config: pytest.Config) -> None:
     config.add_cleanup(folder.cleanup)
     config.stash[_BLOCKERS] = Path(folder.name)
     programs.write_blockers(Path(folder.name))
+    config.stash[_STDERR] = stderr = os.dup(2)
+    config.add_cleanup(lambda: os.close(stderr))
+
+
+@pytest.hookimpl(optionalhook=True)
+def pytest_timeout_set_timer(item: pytest.Item, settings: Any) -> None:
+    """Prints all stacks and ends the process at twice the timeout. xdist then fails the test and continues.
+
+    pytest-timeout alone cannot interrupt a test that is blocked in C code.
+    """
+    faulthandler.dump_traceback_later(2 * settings.timeout, exit=True, file=item.config.stash[_STDERR])
+
+
+@pytest.hookimpl(optionalhook=True)
+def pytest_timeout_cancel_timer() -> None:
+    faulthandler.cancel_dump_traceback_later()
 
 
 def pytest_itemcollected(item: pytest.Item) -> None:

@@ -1,8 +1,10 @@
 import java.io.BufferedReader;
+import java.io.ByteArrayInputStream;
 import java.io.InputStreamReader;
 import java.io.PrintStream;
 import java.lang.reflect.InvocationTargetException;
 import java.util.Arrays;
+import java.util.Base64;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.locks.LockSupport;
 
@@ -10,8 +12,8 @@ import java.util.concurrent.locks.LockSupport;
 import org.apache.kafka.common.utils.*;
 import org.apache.kafka.common.utils.internals.*;
 
-/** Runs many of Kafka's tools in one JVM. A line on standard input: class and arguments, between them 0x1f; then what
- *  the tool printed on both streams, and a line of 0x1e and its exit code. */
+/** Runs many of Kafka's tools in one JVM. Each input line has the tool's standard input in base64, its class and its
+ *  arguments, separated by 0x1f. The output is what the tool printed on both streams, then 0x1e and its exit code. */
 public class Tools {
     static volatile CompletableFuture<Integer> code;
 
@@ -23,8 +25,9 @@ public class Tools {
         BufferedReader in = new BufferedReader(new InputStreamReader(System.in));
         for (String line = in.readLine(); line != null; line = in.readLine()) {
             String[] words = line.split("\u001f", -1);
+            System.setIn(new ByteArrayInputStream(Base64.getDecoder().decode(words[0])));
             code = new CompletableFuture<>();
-            Thread tool = new Thread(() -> run(words[0], Arrays.copyOfRange(words, 1, words.length)));
+            Thread tool = new Thread(() -> run(words[1], Arrays.copyOfRange(words, 2, words.length)));
             tool.setDaemon(true);
             tool.start();
             out.printf("%n\u001e%d%n", code.get());

@@ -1,5 +1,6 @@
 """Runs the classes behind Kafka's own command-line tools, from the jars that tools/oracle fetches."""
 
+import base64
 import subprocess
 from pathlib import Path
 from typing import Self
@@ -43,11 +44,12 @@ class ToolShell:
         self._process.kill()
         self._process.communicate()
 
-    def call(self, tool: str, *arguments: str) -> tuple[int, str]:
+    def call(self, tool: str, *arguments: str, stdin: str = "") -> tuple[int, str]:
         """The exit code, and what it printed (both streams)."""
         assert self._process.stdin is not None
         assert self._process.stdout is not None
-        print("\x1f".join((tool, *arguments)), file=self._process.stdin, flush=True)
+        encoded = base64.b64encode(stdin.encode()).decode()
+        print("\x1f".join((encoded, tool, *arguments)), file=self._process.stdin, flush=True)
         lines: list[str] = []
         for line in self._process.stdout:
             if line.startswith("\x1e"):

@@ -1,9 +1,8 @@
-"""The running schema registry of a cluster. It is the only writer of `_schemas`, and decides one call at a time."""
+"""A running schema registry. It is the only writer of its topic, and decides one call at a time."""
 
 import json
 import logging
 from collections.abc import Callable, Sequence
-from contextlib import suppress
 from functools import partial
 from itertools import count
 from typing import Any, Final, TypeVar
@@ -13,10 +12,8 @@ import trio
 
 from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.local_broker import BrokerUnavailable
-from pykbroker.admin.records import schemas_topic
-from pykbroker.admin.records.schemas_topic import TOPIC, Position, Tail, TopicView
-from pykbroker.admin.records.write import encode_batches, send, target_of
-from pykbroker.admin.topics import ensure_topic
+from pykbroker.admin.records.schemas_topic import ClusterStore, Position, Store, Tail, TopicView
+from pykbroker.admin.records.write import encode_batches
 from pykbroker.errors import KafkaError
 from pykbroker.node.advanceable_clock import MACHINE
 from pykbroker.pending import in_thread
@@ -26,7 +23,7 @@ from pykbroker.registry.content import LATEST
 from pykbroker.registry.errors import Code, RegistryError
 from pykbroker.registry.rest import Reply, decide
 from pykbroker.registry.settings import READONLY
-from pykbroker.registry.state import Registered, State
+from pykbroker.registry.state import DEFAULT_LEVEL, Registered, State
 from pykbroker.serde.record import NewRecord
 
 T = TypeVar("T")
@@ -37,16 +34,24 @@ _RETRY_DELAY: Final = 0.02
 _STORE_ERRORS: Final = (KafkaError, BrokerUnavailable, OSError)  # TimeoutError is an OSError
 
 
+def built_in(cluster: Cluster) -> "Registry":
+    """Creates the registry that a cluster serves itself. Get it with `cluster.part(built_in)`."""
+    return Registry(ClusterStore(cluster))
+
+
 class Registry:
-    """Get it with `cluster.part(Registry)`. All methods except request() raise RegistryError.
+    """The registry of the topic in `store`. All methods except request() raise RegistryError.
 
     While the topic has no leader, reads get the last known state, as they do from Confluent's registry.
     """
 
-    def __init__(self, cluster: Cluster) -> None:
-        self._cluster = cluster
+    def __init__(self, store: Store, default_level: str = DEFAULT_LEVEL, replicas: int = MAX_REPLICAS) -> None:
+        self._store = store
+        self._topic = store.topic
+        self._default_level = default_level
+        self._replicas = replicas
         self._lock = trio.StrictFIFOLock()
-        self._state = State()
+        self._state = State(default_level)
         self._position = Position()
         self._view = TopicView("", 0)
         self._is_loaded = False
@@ -78,6 +83,14 @@ class Registry:
     async def by_subject(self, subject: str, version: int = LATEST) -> Registered:
         return await self.read(lambda state: state.by_subject(subject, version))
 
+    async def prepare(self) -> None:
+        """Creates the topic and loads it, which the first write would otherwise do."""
+        async with self._lock:
+            try:
+                await self._prepare_write(MACHINE.monotonic() + STORE_TIMEOUT)
+            except _STORE_ERRORS as error:
+                raise self._store_error("prepare", error) from error
+
     async def _execute(self, method: str, path: str, query: str, body: bytes) -> Any:
         def decide_now() -> Decision:
             return decide(self._state, method, path, query, body, self._view.cluster_id)
@@ -86,7 +99,7 @@ class Registry:
         async with self._lock:
             await self._refresh(deadline)
             decision = await in_thread(decide_now)
-            if decision.is_mode and await self._other_registry():
+            if decision.is_mode and await self._store.other_registry():
                 return {"mode": READONLY}
             if decision.records:
                 try:
@@ -97,7 +110,7 @@ class Registry:
                     with trio.CancelScope(shield=True):  # the next call must know the outcome
                         await self._write(decision)
                 except _STORE_ERRORS as error:
-                    raise _store_error("write to", error) from error
+                    raise self._store_error("write to", error) from error
         return decision.body
 
     async def _refresh(self, deadline: float) -> None:
@@ -107,25 +120,25 @@ class Registry:
                 await _pause(deadline, "it has no leader")
         except _STORE_ERRORS as error:
             if not self._is_loaded:
-                raise _store_error("read", error) from error
-            LOG.debug("The registry responds from memory, because it cannot read %s: %s", TOPIC, error)
+                raise self._store_error("read", error) from error
+            LOG.debug("The registry responds from memory, because it cannot read %s: %s", self._topic, error)
 
-    async def _catch_up(self) -> bool:
+    async def _catch_up(self, *, for_write: bool = False) -> bool:
         """Replays the records that are committed now. Returns False if the topic has no leader."""
         end = None  # is fixed by the first response, so that a busy producer cannot prolong the call
         while True:
-            self._view = view = await self._ask_leader()
+            self._view = view = await self._store.view(self._position, for_write=for_write)
             if view.partitions > 1:
-                message = f"The topic {TOPIC} has {view.partitions} partitions, but a registry needs exactly one"
+                message = f"The topic {self._topic} has {view.partitions} partitions, but a registry needs exactly one"
                 raise RegistryError(Code.STORE_FAILED, f"{message}. Delete the topic, or create it again with one")
             if view.partitions == 0:
                 if self._position.topic_id:
-                    self._state, self._position = State(), Position()
+                    self._state, self._position = State(self._default_level), Position()
                 break
             if (tail := view.tail) is None:
                 return False
             if tail.is_restart:
-                self._state, self._position, self._is_loaded, end = State(), Position(), False, None
+                self._state, self._position, self._is_loaded, end = State(self._default_level), Position(), False, None
             if tail.records:
                 await in_thread(partial(self._replay, tail.records, tail.position))
             self._position, self._view = tail.position, view._replace(tail=tail._replace(records=[]))
@@ -134,20 +147,6 @@ class Registry:
                 break
         self._is_loaded = True
         return True
-
-    async def _ask_leader(self) -> TopicView:
-        brokers, known = self._cluster.brokers, self._view.leader
-        with suppress(BrokerUnavailable):  # the other brokers know the next leader
-            if known >= 0 and (view := await brokers.call(known, schemas_topic.read_tail, self._position)).tail:
-                return view
-        view = await brokers.call_any(schemas_topic.read_tail, self._position)
-        if view.tail is None and view.leader >= 0:
-            if view.leader not in brokers.ids:
-                raise BrokerUnavailable(f"broker {view.leader} leads it, so use the registry of that broker")
-            with suppress(BrokerUnavailable):  # the caller waits for an election
-                if (led := await brokers.call(view.leader, schemas_topic.read_tail, self._position)).tail:
-                    return led
-        return view
 
     def _replay(self, records: Sequence[tuple[int, bytes | None, bytes | None, int]], position: Position) -> None:
         skipped = []
@@ -159,40 +158,37 @@ class Registry:
         self._position = position
         if skipped:
             text = "The registry skips %d invalid record(s) of %s. The first is at offset %d: %s"
-            LOG.warning(text, len(skipped), TOPIC, *skipped[0])
-
-    async def _other_registry(self) -> str | None:
-        """Returns the group of another registry that is running on this cluster."""
-        reported = await self._cluster.brokers.call_all(schemas_topic.registry_groups)
-        return min((name for names in reported.values() for name in names), default=None)
+            LOG.warning(text, len(skipped), self._topic, *skipped[0])
 
     async def _prepare_write(self, deadline: float) -> None:
         """Creates the topic if necessary, and waits until the state includes every record in the leader's log.
 
         A record that is not committed yet may have taken the next id: that of a write that has timed out, for example.
         """
-        if group := await self._other_registry():
+        if group := await self._store.other_registry():
             raise RegistryError(
                 Code.NOT_PERMITTED,
-                f"This registry is read-only while another registry writes the topic {TOPIC} (its group {group!r} has "
-                "members). Send changes to that registry, or stop it",
+                f"This registry is read-only while another registry writes the topic {self._topic} (its group "
+                f"{group!r} has members). Send changes to that registry, or stop it",
             )
         while (tail := await self._settled_tail()) is None:
             await _pause(deadline, "it has no leader, or its last records are not committed")
         if not tail.is_compacted:
-            await self._cluster.brokers.call_any(schemas_topic.make_compacted)
-            LOG.warning("Set cleanup.policy=compact for the topic %s, so that retention deletes no schemas", TOPIC)
+            await self._store.make_compacted()
+            LOG.warning(
+                "Set cleanup.policy=compact for the topic %s, so that retention deletes no schemas", self._topic
+            )
 
     async def _settled_tail(self) -> Tail | None:
-        if await self._catch_up() and not self._view.partitions:
-            await self._create_topic(min(self._view.brokers, MAX_REPLICAS))
-            await self._catch_up()
+        if await self._catch_up(for_write=True) and not self._view.partitions:
+            await self._create_topic(min(self._view.brokers, self._replicas))
+            await self._catch_up(for_write=True)
         tail = self._view.tail
         return tail if tail is not None and self._position.offset >= tail.log_end else None
 
     async def _create_topic(self, replicas: int) -> None:
         try:
-            await ensure_topic(self._cluster, TOPIC, 1, replicas, {schemas_topic.CLEANUP_POLICY: "compact"})
+            await self._store.create_topic(replicas)
         except KafkaError as error:
             if error.code != ErrorCode.INVALID_REPLICATION_FACTOR or replicas <= 1:
                 raise
@@ -200,15 +196,15 @@ class Registry:
 
     async def _write(self, decision: Decision) -> None:
         """Writes the records with acks=all, and replays them."""
-        cluster, records = self._cluster, [NewRecord(value, key) for key, value in decision.records]
-        if (target := await cluster.brokers.call_any(target_of, TOPIC)) is None:
+        records = [NewRecord(value, key) for key, value in decision.records]
+        if (target := await self._store.target()) is None:
             raise BrokerUnavailable("it was deleted")
         batches = await in_thread(partial(encode_batches, target, records, count()))
         if any(len(batch.data) > target.max_message_bytes for batch in batches):
-            limit = f"max.message.bytes of the topic {TOPIC} ({target.max_message_bytes:,})"
+            limit = f"max.message.bytes of the topic {self._topic} ({target.max_message_bytes:,})"
             raise RegistryError(Code.SCHEMA_TOO_LARGE, f"The schema is too large: its record exceeds {limit}")
         for batch in batches:
-            appended = await send(cluster, target, batch)
+            appended = await self._store.send(target, batch)
             if appended.offset != self._position.offset:
                 raise BrokerUnavailable("another client wrote to it at the same time. Repeat the call")
             timestamp = max(appended.log_append_time, target.now)
@@ -217,19 +213,15 @@ class Registry:
             ]
             await in_thread(partial(self._replay, written, self._position._replace(offset=written[-1][0] + 1)))
         if decision.hazards:
-            try:
-                await cluster.brokers.call_any(schemas_topic.note_hazards, list(decision.hazards))
-            except BrokerUnavailable:  # the schema is stored, so the call has succeeded
-                LOG.warning("Subject %r: %s", decision.hazards[0].subject, decision.hazards[0].text)
+            await self._store.report_hazards(decision.hazards)
+
+    def _store_error(self, action: str, error: Exception) -> RegistryError:
+        has_timed_out = isinstance(error, TimeoutError) or getattr(error, "code", None) == ErrorCode.REQUEST_TIMED_OUT
+        code = Code.STORE_TIMED_OUT if has_timed_out else Code.STORE_FAILED
+        return RegistryError(code, f"The registry cannot {action} the topic {self._topic}: {error}")
 
 
 async def _pause(deadline: float, problem: str) -> None:
     if MACHINE.monotonic() >= deadline:
         raise TimeoutError(f"{problem} after {STORE_TIMEOUT:g} s. Check that its brokers are running")
     await trio.sleep(_RETRY_DELAY)
-
-
-def _store_error(action: str, error: Exception) -> RegistryError:
-    has_timed_out = isinstance(error, TimeoutError) or getattr(error, "code", None) == ErrorCode.REQUEST_TIMED_OUT
-    code = Code.STORE_TIMED_OUT if has_timed_out else Code.STORE_FAILED
-    return RegistryError(code, f"The registry cannot {action} the topic {TOPIC}: {error}")

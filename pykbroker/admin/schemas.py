@@ -94,8 +94,9 @@ async def has_registry(cluster: Cluster) -> bool:
 
 
 async def registry_of(cluster: Cluster) -> "Registry":
-    kind: type[Registry] = (await in_thread(lambda: import_module("pykbroker.admin.registry"))).Registry
-    return cluster.part(kind)
+    module = await in_thread(lambda: import_module("pykbroker.admin.registry"))
+    registry: Registry = cluster.part(module.built_in)
+    return registry
 
 
 def find_version(state: "State", topic: str, key: SchemaKey) -> "Version":

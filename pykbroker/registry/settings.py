@@ -14,7 +14,6 @@ LEVELS: Final = ("NONE", *(f"{way}{reach}" for way in ("BACKWARD", "FORWARD", "F
 READWRITE, READONLY, READONLY_OVERRIDE = "READWRITE", "READONLY", "READONLY_OVERRIDE"
 IMPORT, FORWARD = "IMPORT", "FORWARD"
 _MODES: Final = (READWRITE, READONLY, READONLY_OVERRIDE, IMPORT, FORWARD)
-_DEFAULTS: Final = {LEVEL: "BACKWARD"}
 _ALL_CONTEXTS: Final = subjects.join(subjects.GLOBAL_CONTEXT, "")
 _SWITCHES: Final = ("normalize", "validateFields", "validateNewSchemas", "validateRules")
 _CONTRACTS: Final = ("defaultMetadata", "overrideMetadata", "defaultRuleSet", "overrideRuleSet")
@@ -27,7 +26,8 @@ def _scopes(scope: str | None) -> tuple[str | None, ...]:
 
 
 def config_for(state: State, scope: str | None) -> Json:
-    return _DEFAULTS | {name: value for own in _scopes(scope) for name, value in state.configs.get(own, {}).items()}
+    stored = {name: value for own in _scopes(scope) for name, value in state.configs.get(own, {}).items()}
+    return {LEVEL: state.default_level} | stored
 
 
 def mode_for(state: State, scope: str | None) -> str:

@@ -13,6 +13,7 @@ from pykbroker.registry.records import Key, Record, Version
 from pykbroker.schemas.base import Schema
 
 K = TypeVar("K")
+DEFAULT_LEVEL = "BACKWARD"
 Place = tuple[str, int]  # a subject and a version
 Places = dict[Place, None]  # an ordered set
 
@@ -42,7 +43,8 @@ class _Subject:
 class State:
     """`configs` and `modes` are by subject, or by `:.context:`. None is the default context."""
 
-    def __init__(self) -> None:
+    def __init__(self, default_level: str = DEFAULT_LEVEL) -> None:
+        self.default_level = default_level  # applies where no config sets a compatibility level
         self.configs: dict[str | None, Json] = {}
         self.modes: dict[str | None, str] = {}
         self.contexts: set[str] = set()  # except the default one

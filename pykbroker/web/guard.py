@@ -45,6 +45,11 @@ def check(
     # Prevents DNS rebinding: a foreign page could resolve its own host name to this machine.
     elif not is_loopback(re.sub(r":[0-9]+$", "", host).strip("[]")):
         raise HttpError(403, f"Host {host!r}: without --http-token, call localhost, 127.0.0.1 or [::1]")
-    # Prevents CSRF: a browser sends JSON to another origin only after a CORS preflight, which is never granted.
-    if request.method == "POST" and headers.get("content-type", "").partition(";")[0].strip().lower() not in types:
+    check_content_type(request, types)
+
+
+def check_content_type(request: Request, types: tuple[str, ...]) -> None:
+    """Prevents CSRF: a browser sends JSON to another origin only after a CORS preflight. Raises HttpError."""
+    content_type = request.headers.get("content-type", "").partition(";")[0].strip().lower()
+    if request.method == "POST" and content_type not in types:
         raise HttpError(415, f"send the header Content-Type: {types[0]}")

@@ -14,7 +14,6 @@ import pytest
 from pykbroker.admin import registry as running
 from pykbroker.admin.local.options import Options
 from pykbroker.admin.records.write import target_of
-from pykbroker.admin.registry import Registry
 from pykbroker.admin.topics import create_topic
 from pykbroker.protocol.messages.alter_user_scram_credentials import (
     AlterUserScramCredentialsRequest,
@@ -262,7 +261,7 @@ def test_without_a_leader_reads_work_and_writes_fail(monkeypatch):
             assert register(url, "t", '"long"') == 50002
         run(lambda cluster: cluster.stop())
         assert register(url, "t", '"long"') == 50001
-        assert run(lambda cluster: cluster.part(Registry).by_id(1)).schema.text == '"int"'
+        assert run(lambda cluster: cluster.part(running.built_in).by_id(1)).schema.text == '"int"'
         run(lambda cluster: cluster.start())
         assert register(url, "t", '"long"') == 2
 

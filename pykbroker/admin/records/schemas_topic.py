@@ -1,11 +1,16 @@
-"""The broker calls with which the registry reads and prepares the topic `_schemas`."""
+"""How a registry reaches its topic: the interface Store, and the broker calls that implement it for `_schemas`."""
 
-from typing import Final, NamedTuple
+import logging
+from collections.abc import Sequence
+from contextlib import suppress
+from typing import Final, NamedTuple, Protocol
 
-from pykbroker.admin.local_broker import LocalBroker
+from pykbroker.admin.cluster import Cluster
+from pykbroker.admin.local_broker import BrokerUnavailable, LocalBroker
 from pykbroker.admin.operation import broker_call
 from pykbroker.admin.records.read import read_led_partitions
-from pykbroker.admin.topics import SCHEMAS_TOPIC
+from pykbroker.admin.records.write import Appended, Batch, Target, send, target_of
+from pykbroker.admin.topics import SCHEMAS_TOPIC, ensure_topic
 from pykbroker.diagnostics.events.schemas import SchemaHazard
 from pykbroker.errors import KafkaError
 from pykbroker.pending import in_turns
@@ -17,11 +22,12 @@ from pykbroker.protocol.messages.incremental_alter_configs import (
 )
 from pykbroker.state.groups import coordinated_groups
 
+LOG = logging.getLogger("pykbroker.registry")
 TOPIC: Final = SCHEMAS_TOPIC
 CLEANUP_POLICY: Final = "cleanup.policy"
 # the protocol type of the group in which Confluent's registry and Karapace elect their writer
-_REGISTRY_PROTOCOL: Final = "sr"
-_TOPIC_RESOURCE, _SET = 2, 0  # a resource type and an operation of IncrementalAlterConfigs
+REGISTRY_PROTOCOL: Final = "sr"
+TOPIC_RESOURCE, _SET = 2, 0  # a resource type and an operation of IncrementalAlterConfigs
 
 
 class Position(NamedTuple):
@@ -56,6 +62,95 @@ class TopicView(NamedTuple):
     tail: Tail | None = None
 
 
+class Store(Protocol):
+    """The topic of a registry, which makes one call at a time. Raises KafkaError, BrokerUnavailable or OSError."""
+
+    topic: str
+
+    async def view(self, position: Position, *, for_write: bool) -> TopicView:
+        """Reads some records from `position` on. `log_end` and `is_compacted` need to be exact only `for_write`."""
+
+    async def other_registry(self) -> str | None:
+        """Returns the group of another registry that is running on the cluster."""
+
+    async def create_topic(self, replicas: int) -> None:
+        """Creates the compacted topic, unless it exists."""
+
+    async def make_compacted(self) -> None: ...
+
+    async def target(self) -> Target | None:
+        """Returns None if the topic does not exist."""
+
+    async def send(self, target: Target, batch: Batch) -> Appended:
+        """Writes a batch with acks=all."""
+
+    async def report_hazards(self, hazards: Sequence[SchemaHazard]) -> None:
+        """Raises nothing, because the schema is already stored."""
+
+
+class ClusterStore:
+    """The Store for the topic `_schemas` of our own brokers."""
+
+    topic: str = TOPIC
+
+    def __init__(self, cluster: Cluster) -> None:
+        self._cluster = cluster
+        self._leader = -1
+
+    async def view(self, position: Position, *, for_write: bool) -> TopicView:
+        view = await self._ask_leader(position)
+        self._leader = view.leader
+        return view
+
+    async def _ask_leader(self, position: Position) -> TopicView:
+        brokers = self._cluster.brokers
+        with suppress(BrokerUnavailable):  # the other brokers know the next leader
+            if self._leader >= 0 and (view := await brokers.call(self._leader, read_tail, position)).tail:
+                return view
+        view = await brokers.call_any(read_tail, position)
+        if view.tail is None and view.leader >= 0:
+            if view.leader not in brokers.ids:
+                raise BrokerUnavailable(f"broker {view.leader} leads it, so use the registry of that broker")
+            with suppress(BrokerUnavailable):  # the caller waits for an election
+                if (led := await brokers.call(view.leader, read_tail, position)).tail:
+                    return led
+        return view
+
+    async def other_registry(self) -> str | None:
+        reported = await self._cluster.brokers.call_all(registry_groups)
+        return min((name for names in reported.values() for name in names), default=None)
+
+    async def create_topic(self, replicas: int) -> None:
+        await ensure_topic(self._cluster, TOPIC, 1, replicas, {CLEANUP_POLICY: "compact"})
+
+    async def make_compacted(self) -> None:
+        await self._cluster.brokers.call_any(make_compacted)
+
+    async def target(self) -> Target | None:
+        return await self._cluster.brokers.call_any(target_of, TOPIC)
+
+    async def send(self, target: Target, batch: Batch) -> Appended:
+        return await send(self._cluster, target, batch)
+
+    async def report_hazards(self, hazards: Sequence[SchemaHazard]) -> None:
+        try:
+            await self._cluster.brokers.call_any(note_hazards, list(hazards))
+        except BrokerUnavailable:
+            log_hazards(hazards)
+
+
+def log_hazards(hazards: Sequence[SchemaHazard]) -> None:
+    for hazard in hazards:
+        LOG.warning("Subject %r: %s", hazard.subject, hazard.text)
+
+
+def compaction_request(topic: str) -> IncrementalAlterConfigsRequest:
+    """Returns the request that sets cleanup.policy=compact."""
+    config = AlterableConfig(name=CLEANUP_POLICY, config_operation=_SET, value="compact")
+    resource = AlterConfigsResource(resource_type=TOPIC_RESOURCE, resource_name=topic, configs=[config])
+    return IncrementalAlterConfigsRequest(resources=[resource])
+
+
 @broker_call
 async def read_tail(local: LocalBroker, position: Position) -> TopicView:
     """Reads a few thousand records from `position` on."""
@@ -84,9 +179,7 @@ async def read_tail(local: LocalBroker, position: Position) -> TopicView:
 @broker_call
 async def make_compacted(local: LocalBroker) -> None:
     """Sets cleanup.policy=compact on the topic `_schemas`. Raises KafkaError."""
-    config = AlterableConfig(name=CLEANUP_POLICY, config_operation=_SET, value="compact")
-    resource = AlterConfigsResource(resource_type=_TOPIC_RESOURCE, resource_name=TOPIC, configs=[config])
-    [result] = (await local.client.ask(IncrementalAlterConfigsRequest(resources=[resource]))).responses
+    [result] = (await local.client.ask(compaction_request(TOPIC))).responses
     if result.error_code:
         raise KafkaError(ErrorCode(result.error_code), result.error_message)
 
@@ -95,7 +188,7 @@ async def make_compacted(local: LocalBroker) -> None:
 async def registry_groups(local: LocalBroker) -> list[str]:
     """Returns the groups of other registries that have members."""
     views = await in_turns(coordinated_groups(local.broker, with_members=True))
-    return [view.name for view in views if getattr(view.group, "protocol_type", None) == _REGISTRY_PROTOCOL]
+    return [view.name for view in views if getattr(view.group, "protocol_type", None) == REGISTRY_PROTOCOL]
 
 
 @broker_call

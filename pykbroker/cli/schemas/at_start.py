@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 import trio
 
-from pykbroker.admin.registry import Registry
+from pykbroker.admin.registry import built_in
 from pykbroker.cli.schemas import files, registration
 from pykbroker.node.shared_server import StartError
 from pykbroker.observability.log_setup import one_line
@@ -30,7 +30,7 @@ def prepare(folder: str) -> "Callable[[Cluster], Awaitable[None]]":
 
 
 async def _register(folder: str, entries: list[files.Entry], cluster: "Cluster") -> None:
-    registry = cluster.part(Registry)
+    registry = cluster.part(built_in)
 
     def call(method: str, path: str, body: Any = None) -> Any:
         return trio.from_thread.run(partial(registry.call, method, path, body))

@@ -3,6 +3,7 @@
 import re
 import sys
 from collections.abc import Awaitable, Callable
+from functools import partial
 from importlib import import_module
 from typing import Any, Final
 from urllib.parse import quote
@@ -17,7 +18,7 @@ from pykbroker.web.registry.passwords import is_user
 KitCall = Callable[[str, Callable[..., Awaitable[Any]], dict[str, Any]], Awaitable[Any]]
 CONTENT_TYPE: Final = "application/vnd.schemaregistry.v1+json"
 # A browser sends none of these to another origin without a CORS preflight.
-_ACCEPTED: Final = (CONTENT_TYPE, "application/vnd.schemaregistry+json", JSON, "application/octet-stream")
+ACCEPTED_TYPES: Final = (CONTENT_TYPE, "application/vnd.schemaregistry+json", JSON, "application/octet-stream")
 _BELOW_PREFIX: Final = re.compile(r"(?:/+api/+kits/+(?P<kit>\w+))?/+registry(?P<path>/.*|)")
 _AT_ROOT: Final = re.compile(r"(?P<kit>)(?P<path>.*)")
 _CHALLENGE: Final = (("WWW-Authenticate", 'Basic realm="pykbroker", charset="UTF-8"'),)
@@ -44,7 +45,7 @@ class RegistryService:
         scheme, _, credentials = request.headers.get("authorization", "").partition(" ")
         has_basic = self._token is not None and scheme.lower() == "basic"
         try:
-            guard.check(self._token, request, types=_ACCEPTED, has_public_paths=False, is_authenticated=has_basic)
+            guard.check(self._token, request, types=ACCEPTED_TYPES, has_public_paths=False, is_authenticated=has_basic)
         except HttpError as error:
             if error.response.status != 401 or scheme.lower() == "bearer":
                 raise
@@ -60,19 +61,10 @@ class RegistryService:
             raise HttpError(401, "Unauthorized: the user name or the password is wrong", _CHALLENGE)
 
     async def answer(self, request: Request) -> Response:
-        method = "GET" if request.method == "HEAD" else request.method
-        path, query = _percent_encoded(self._part(request, "path")), _percent_encoded(request.query)
-        status, body = await self._run(request, _request, method=method, path=path, query=query, body=request.body)
-        response = (
-            Response(status, body.encode(errors="replace")) if isinstance(body, str) else json_response(body, status)
-        )
-        accepted = request.headers.get("accept", "")
-        return response._replace(content_type=JSON if JSON in accepted and "vnd." not in accepted else CONTENT_TYPE)
+        return await respond(request, self._part(request, "path"), partial(self._run, request, _request))
 
     def rejection(self, error: HttpError) -> Response:
-        status, headers = error.response.status, error.response.headers
-        response = json_response({"error_code": status, "message": str(error)}, status, headers)
-        return response._replace(content_type=CONTENT_TYPE)
+        return error_response(error)
 
     def _part(self, request: Request, name: str) -> str:
         match = self._paths.fullmatch(request.path)
@@ -84,13 +76,29 @@ class RegistryService:
         return await function(self._cluster, **arguments)
 
 
+async def respond(request: Request, path: str, call: Callable[..., Awaitable[Any]]) -> Response:
+    """Serves a request with `call`, which works like Registry.request(). `path` is relative to the registry's root."""
+    method = "GET" if request.method == "HEAD" else request.method
+    path, query = _percent_encoded(path), _percent_encoded(request.query)
+    status, body = await call(method=method, path=path, query=query, body=request.body)
+    response = Response(status, body.encode(errors="replace")) if isinstance(body, str) else json_response(body, status)
+    accepted = request.headers.get("accept", "")
+    return response._replace(content_type=JSON if JSON in accepted and "vnd." not in accepted else CONTENT_TYPE)
+
+
+def error_response(error: HttpError) -> Response:
+    status, headers = error.response.status, error.response.headers
+    response = json_response({"error_code": status, "message": str(error)}, status, headers)
+    return response._replace(content_type=CONTENT_TYPE)
+
+
 async def _request(cluster: Cluster, method: str, path: str, query: str, body: bytes) -> Any:
     """Returns the status and the body of the registry's response. A body that is a string is a schema's own text."""
     if not hasattr(sys.modules.get(_REGISTRY_MODULE), "Registry"):
         await in_thread(lambda: import_module(_REGISTRY_MODULE))
-    from pykbroker.admin.registry import Registry
+    from pykbroker.admin.registry import built_in
 
-    return await cluster.part(Registry).request(method, path, query, body)
+    return await cluster.part(built_in).request(method, path, query, body)
 
 
 def _percent_encoded(text: str) -> str:

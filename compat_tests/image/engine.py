@@ -26,11 +26,22 @@ FOLDER = ROOT / "tools" / "image"
 RUNNING = "Transitioning from RECOVERY to RUNNING"
 HOSTS = ("kafka", "other")
 _PACKAGES = sysconfig.get_path("purelib")
-_SYSTEM = [Path(name) for name in ("/usr", "/bin", "/sbin", "/lib", "/lib64", "/etc/ld.so.cache")]
-_BORROWED = [
-    *(path for path in _SYSTEM if path.exists() and not path.is_symlink()),
-    *map(Path, (sys.base_prefix, _PACKAGES, ROOT / "pykbroker", "/dev/null", "/dev/urandom")),
+_SYSTEM = [
+    *map(Path, ("/bin", "/sbin", "/lib", "/lib64", "/etc/ld.so.cache")),
+    *(Path("/usr", name) for name in ("lib", "lib64", "libexec", "local", "share")),
 ]
+# The image adds files to these two directories, so they hold a link to each of this machine's programs.
+_PROGRAMS = {Path("/usr/bin"): Path("/usr/host-bin"), Path("/usr/sbin"): Path("/usr/host-sbin")}
+# Each borrowed path of this machine, and where it is mounted in a container.
+BORROWED = _PROGRAMS | {
+    path: path
+    for path in (
+        *(path for path in _SYSTEM if path.exists() and not path.is_symlink()),
+        *map(Path, (sys.base_prefix, _PACKAGES, ROOT / "pykbroker", "/dev/null", "/dev/urandom")),
+    )
+    if path != Path("/usr")
+}
+Volumes = Sequence[tuple[Path, str]]
 
 
 def inside(root: Path, path: str | Path) -> Path:
@@ -47,10 +58,11 @@ def write(root: Path, path: str | Path, content: str | bytes) -> None:
     draft.replace(target)
 
 
-def _in_root(root: Path, user: str, command: Sequence[str], host: str) -> list[str]:
+def _in_root(root: Path, user: str, command: Sequence[str], host: str, volumes: Volumes = ()) -> list[str]:
     """The command as process 1 of its own namespaces. The first line of the output is its process id out here."""
     steps = [
-        *(["mount", "--bind", "-o", "ro", str(path), str(inside(root, path))] for path in _BORROWED),
+        *(["mount", "--bind", "-o", "ro", str(path), str(inside(root, target))] for path, target in BORROWED.items()),
+        *(["mount", "--bind", str(path), str(inside(root, target))] for path, target in volumes),
         ["mount", "-t", "proc", "proc", str(root / "proc")],
         ["hostname", host],
         # A change of user clears the signal that --kill-child has set.
@@ -104,11 +116,16 @@ class Image:
         self.root.chmod(0o755)
         for path in filter(Path.is_symlink, _SYSTEM):
             inside(self.root, path).symlink_to(path.readlink())
-        for path in (*_BORROWED, Path("/proc"), Path("/tmp")):
+        for path, target in (BORROWED | {Path(name): Path(name) for name in ("/proc", "/tmp")}).items():
             if path.is_dir():
-                inside(self.root, path).mkdir(parents=True, exist_ok=True)
+                inside(self.root, target).mkdir(parents=True, exist_ok=True)
             else:
-                write(self.root, path, "")
+                write(self.root, target, "")
+        for folder in _PROGRAMS:
+            inside(self.root, folder).mkdir()
+            for program in folder.iterdir():
+                real = Path(os.path.realpath(program))
+                inside(self.root, program).symlink_to(_PROGRAMS.get(real.parent, real.parent) / real.name)
         (self.root / "tmp").chmod(0o1777)
         write(self.root, "/etc/passwd", "root:x:0:0::/root:/bin/sh\n")
         write(self.root, "/etc/group", "root:x:0:\n")
@@ -139,6 +156,7 @@ class Container:
         self.root, self.user, self.address = root, image.user, network.address(host)
         self.log = ""
         self.pid = 0
+        self._volumes: list[tuple[Path, str]] = []
         self._image, self._network, self._host = image, network, host
         self._process: subprocess.Popen[str] | None = None
         self.write("/etc/hosts", "127.0.0.1 localhost\n" + "".join(f"{network.address(one)} {one}\n" for one in HOSTS))
@@ -146,10 +164,17 @@ class Container:
     def write(self, path: str, content: str | bytes) -> None:
         write(self.root, path, content)
 
+    def mount(self, volume: Path, path: str) -> None:
+        """Mounts a directory. As with a named volume, a new one starts as a copy of the image's directory."""
+        inside(self.root, path).mkdir(parents=True, exist_ok=True)
+        if not volume.exists():
+            subprocess.run(["cp", "-a", inside(self.root, path), volume], check=True)
+        self._volumes.append((volume, path))
+
     def _spawn(self, command: Sequence[str], environment: Mapping[str, str]) -> subprocess.Popen[str]:
         with self._network.inside(self._host):
             return subprocess.Popen(
-                _in_root(self.root, self.user, command, self._host),
+                _in_root(self.root, self.user, command, self._host, self._volumes),
                 env={**self._image.environment, **environment},
                 stdin=subprocess.DEVNULL,
                 stdout=subprocess.PIPE,

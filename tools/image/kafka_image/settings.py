@@ -1,8 +1,8 @@
-"""Applies the defaults and listener settings of the apache/kafka image to the environment."""
+"""Applies the defaults and listener settings of the replaced images to the environment."""
 
 import os
 import re
-from collections.abc import Mapping, MutableMapping
+from collections.abc import Mapping, MutableMapping, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
@@ -10,14 +10,21 @@ from pykbroker.config.environment import OTHER_CLUSTER_IDS, SETTINGS_REPORTED_VA
 from pykbroker.config.errors import ConfigError
 from pykbroker.config.parse import given
 
-MOUNTED = "/mnt/shared/config/server.properties"
+from . import data_directory, wurstmeister
+
+# The first of these files that exists is read.
+_MOUNTED = tuple(
+    f"{folder}/server.properties"
+    for folder in ("/mnt/shared/config", "/bitnami/kafka/config", "/opt/bitnami/kafka/config", "/opt/kafka/config")
+)
+_STOCK_FILES = r"(/etc/kafka|/opt(/bitnami)?/kafka/config)(/kraft)?/(server|kafka|zookeeper)\.properties"
+_CONFLUENT_LOCAL_PROTOCOLS = "CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,PLAINTEXT_HOST:PLAINTEXT"
 # The default cluster id of apache/kafka. It lets containers without a CLUSTER_ID form one cluster.
 USUAL_CLUSTER_ID = "5L6g3nShT-eMCtK--X86sw"
 _WITHOUT_SETTINGS = {
     "KAFKA_LISTENERS": "PLAINTEXT://:9092,CONTROLLER://:9093",
     "KAFKA_ADVERTISED_LISTENERS": "PLAINTEXT://localhost:9092",
     "KAFKA_CONTROLLER_QUORUM_VOTERS": "1@localhost:9093",
-    "KAFKA_LOG_DIRS": "/tmp/kraft-combined-logs",
 }
 _ADDRESSES = {"listeners", "advertised.listeners", "advertised.host.name", "advertised.port", "host.name", "port"}
 _LOG_LEVELS = {
@@ -33,30 +40,51 @@ _LOG_LEVELS = {
 class Node(NamedTuple):
     id: str
     is_broker: bool
+    has_zookeeper: bool
     options: list[str]  # options for `pykbroker serve`
 
 
-def prepare(environ: MutableMapping[str, str]) -> Node:
-    """Adds the image's defaults to `environ` and returns the node's id, role and options. Raises ConfigError."""
-    file = MOUNTED if os.path.exists(MOUNTED) else None
-    _tidy_listeners(environ)
-    environ.update(_defaults(_written(file, environ)))
-    if not any(map(environ.get, OTHER_CLUSTER_IDS)):
-        # This is only a default: CLUSTER_ID and the id in formatted directories take precedence.
-        environ["KAFKA_CLUSTER_ID"] = USUAL_CLUSTER_ID
+def prepare(environ: MutableMapping[str, str], file: str | None = None, overrides: Sequence[str] = ()) -> Node:
+    """Adds the image's defaults to `environ` and returns the node's id, role and options. Raises ConfigError.
+
+    `file` and `overrides` are the arguments of kafka-server-start.
+    """
+    wurstmeister.run_commands(environ)
+    _override(environ, overrides)
+    file = add_defaults(environ, file)
     written = _written(file, environ)
+    has_zookeeper = bool(written.get("zookeeper.connect"))
     _refuse_fresh_dynamic_quorum(written)
     is_broker = "broker" in written.get("process.roles", "broker")
     options = [] if file is None else ["--config", file]
     advertised = written.get("advertised.listeners")
-    if advertised and "_{HOSTNAME_COMMAND}" not in advertised:
+    if advertised and wurstmeister.HOST_PLACEHOLDER not in advertised:
         # Only --set can advertise a name that the container cannot resolve, such as the Docker host's.
         options += ["--set", f"advertised.listeners={advertised}"]
     if is_broker and environ.get("PYKBROKER_HTTP_TOKEN"):
         options += ["--http-host", "0.0.0.0"]
     if level := _LOG_LEVELS.get(environ.get("KAFKA_LOG4J_ROOT_LOGLEVEL", "").strip().upper()):
         options += ["--log-level", level]
-    return Node(written.get("node.id") or written.get("broker.id", "1"), is_broker, options)
+    return Node(written.get("node.id") or written.get("broker.id", "1"), is_broker, has_zookeeper, options)
+
+
+def add_defaults(environ: MutableMapping[str, str], file: str | None) -> str | None:
+    """Adds the image's defaults to `environ`, and returns the properties file to read, if any. Raises ConfigError."""
+    if file is None or is_stock_file(file):
+        file = next(filter(os.path.exists, _MOUNTED), None)
+    _tidy_listeners(environ)
+    has_listeners = not {"listeners", "advertised.listeners"}.isdisjoint(_written(file, environ))
+    wurstmeister.convert_addresses(environ, has_listeners=has_listeners)
+    environ.update(_defaults(_written(file, environ), environ))
+    if not any(map(environ.get, OTHER_CLUSTER_IDS)):
+        # This is only a default: CLUSTER_ID and the id in formatted directories take precedence.
+        environ["KAFKA_CLUSTER_ID"] = USUAL_CLUSTER_ID
+    return file
+
+
+def is_stock_file(path: str) -> bool:
+    """Returns whether `path` is a file that the replaced images ship or generate, and that this container lacks."""
+    return re.fullmatch(_STOCK_FILES, os.path.abspath(path)) is not None and not os.path.exists(path)
 
 
 def _written(file: str | None, environ: Mapping[str, str]) -> dict[str, str]:
@@ -66,6 +94,16 @@ def _written(file: str | None, environ: Mapping[str, str]) -> dict[str, str]:
     }
 
 
+def _override(environ: MutableMapping[str, str], overrides: Sequence[str]) -> None:
+    """Turns each NAME=VALUE into a variable. Unlike --set, a variable may name a setting of an older Kafka."""
+    for override in overrides:
+        name, separator, value = override.partition("=")
+        if not separator:
+            raise ConfigError(f"--override {override}: must be NAME=VALUE")
+        variable = name.strip().upper().replace("_", "__").replace("-", "___").replace(".", "_")
+        environ[f"KAFKA_{variable}"] = value
+
+
 def _tidy_listeners(environ: MutableMapping[str, str]) -> None:
     """Removes empty listener variables, and the trailing comma that Testcontainers for .NET adds."""
     for name in ("KAFKA_LISTENERS", "KAFKA_ADVERTISED_LISTENERS"):
@@ -73,19 +111,23 @@ def _tidy_listeners(environ: MutableMapping[str, str]) -> None:
             environ[name] = value
 
 
-def _defaults(written: Mapping[str, str]) -> dict[str, str]:
-    if not written:
-        return _WITHOUT_SETTINGS
+def _defaults(written: Mapping[str, str], environ: Mapping[str, str]) -> dict[str, str]:
+    # Without advertised listeners, the broker advertises an address that other containers can reach.
+    is_in_network = "ALLOW_PLAINTEXT_LISTENER" in environ or "zookeeper.connect" in written
+    if not written and not is_in_network:
+        return _WITHOUT_SETTINGS | {"KAFKA_LOG_DIRS": data_directory.choose("/tmp/kraft-combined-logs")}
     added = {}
     if "log.dirs" not in written and "log.dir" not in written:
-        added["KAFKA_LOG_DIRS"] = "/tmp/kafka-logs"
-    advertised = written.get("advertised.listeners")
+        added["KAFKA_LOG_DIRS"] = data_directory.choose("/tmp/kafka-logs")
+    advertised = written.get("advertised.listeners", "")
     if _ADDRESSES.isdisjoint(written):
         added["KAFKA_LISTENERS"] = "PLAINTEXT://:9092"
-        if "process.roles" not in written:  # if process.roles is set, the broker advertises its host name instead
+        if "process.roles" not in written and not is_in_network:
             added["KAFKA_ADVERTISED_LISTENERS"] = "PLAINTEXT://localhost:9092"
     elif advertised and "listeners" not in written:
         added["KAFKA_LISTENERS"] = re.sub(r"://[^,]*:", "://:", advertised)
+    if "PLAINTEXT_HOST://" in advertised and "listener.security.protocol.map" not in written:
+        added["KAFKA_LISTENER_SECURITY_PROTOCOL_MAP"] = _CONFLUENT_LOCAL_PROTOCOLS
     return added
 
 

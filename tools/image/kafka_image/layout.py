@@ -1,0 +1,78 @@
+"""Creates the directories and scripts of the images that this one replaces. The Dockerfile runs it once, as root."""
+
+import compileall
+import shutil
+from pathlib import Path
+
+from . import scripts
+
+LIBS = Path("/opt/kafka/libs")
+CONFLUENT = Path("/etc/confluent/docker")
+# Any user may write here. A new named volume copies the mode of the directory that it is mounted on.
+_DATA_DIRECTORIES = (
+    *("/tmp/kafka-logs", "/tmp/kraft-combined-logs", "/opt/kafka/data", "/opt/kafka/logs"),
+    *("/var/lib/kafka", "/var/lib/kafka/data", "/var/log/kafka"),
+    *("/bitnami", "/bitnami/kafka", "/bitnami/kafka/data", "/kafka"),
+    *("/var/lib/zookeeper", "/var/lib/zookeeper/data", "/var/lib/zookeeper/log", "/bitnami/zookeeper"),
+    *("/data", "/datalog"),
+)
+# appuser and the group root may write here. Docker puts a numeric user without a group, such as 1001, in that group.
+_CONFIG_DIRECTORIES = (
+    *("/opt/kafka", "/opt/kafka/config", "/mnt/shared/config", "/etc/kafka", "/etc/kafka/secrets", str(CONFLUENT)),
+    *("/opt/bitnami/kafka", "/opt/bitnami/kafka/config", "/opt/bitnami/kafka/config/certs", "/bitnami/kafka/config"),
+)
+_SERVICES = ("kafka-server-start", "zookeeper-server-start", "start-kafka")
+_SCRIPT_DIRECTORIES = ("/opt/kafka/bin", "/usr/bin")
+_BITNAMI_SCRIPTS = tuple(f"/opt/bitnami/scripts/{name}" for name in ("kafka", "zookeeper", "schema-registry"))
+_LINKS = {
+    "/etc/kafka/docker/run": LIBS / "run",
+    f"{CONFLUENT}/launch": LIBS / "run",
+    **{f"{folder}/run.sh": LIBS / "run" for folder in ("", *_BITNAMI_SCRIPTS)},
+    **{f"{folder}/entrypoint.sh": LIBS / "entrypoint" for folder in ("", *_BITNAMI_SCRIPTS)},
+    **{f"{folder}/setup.sh": LIBS / "entrypoint" for folder in _BITNAMI_SCRIPTS},
+    "/__cacert_entrypoint.sh": LIBS / "entrypoint",
+    "/opt/bitnami/kafka/bin": Path("/opt/kafka/bin"),
+    "/opt/bitnami/zookeeper/bin": Path("/opt/kafka/bin"),
+    # In Confluent's images sh is bash, and their users' commands rely on that.
+    "/bin/sh": Path("/bin/bash"),
+}
+# Testcontainers writes this file to the working directory, which must stay / for commands like ./opt/kafka/bin/NAME.
+_EMBEDDED_ZOOKEEPER = Path("/zookeeper.properties")
+
+
+def main() -> None:
+    for names, mode in ((_DATA_DIRECTORIES, 0o1777), (_CONFIG_DIRECTORIES, 0o775)):
+        for path in map(Path, names):
+            path.mkdir(parents=True, exist_ok=True)
+            _give_to_appuser(path, mode)
+    for path in CONFLUENT.iterdir():
+        _give_to_appuser(path, 0o775)
+    _EMBEDDED_ZOOKEEPER.touch()
+    _give_to_appuser(_EMBEDDED_ZOOKEEPER, 0o664)
+    for name in ("entrypoint", "run", "tool"):
+        (LIBS / name).chmod(0o755)
+    for name, target in (_script_links() | _LINKS).items():
+        link = Path(name)
+        link.parent.mkdir(parents=True, exist_ok=True)
+        link.unlink(missing_ok=True)
+        link.symlink_to(target)
+    compileall.compile_dir(LIBS, quiet=1)
+
+
+def _script_links() -> dict[str, Path]:
+    programs = dict.fromkeys(scripts.NAMES, LIBS / "tool") | dict.fromkeys(_SERVICES, LIBS / "run")
+    return {
+        f"{folder}/{name}{suffix}": program
+        for name, program in programs.items()
+        for folder in _SCRIPT_DIRECTORIES
+        for suffix in ("", ".sh")
+    }
+
+
+def _give_to_appuser(path: Path, mode: int) -> None:
+    shutil.chown(path, "appuser", "root")
+    path.chmod(mode)
+
+
+if __name__ == "__main__":
+    main()

@@ -2,12 +2,14 @@
 
 import compileall
 import shutil
+from itertools import product
 from pathlib import Path
 
 from . import scripts
 
 LIBS = Path("/opt/kafka/libs")
-CONFLUENT = Path("/etc/confluent/docker")
+_STEP_DIRECTORIES = ("/etc/kafka/docker", "/etc/confluent/docker")
+_STEPS = ("bash-config", "configureDefaults", "configure", "ensure")
 # Any user may write here. A new named volume copies the mode of the directory that it is mounted on.
 _DATA_DIRECTORIES = (
     *("/tmp/kafka-logs", "/tmp/kraft-combined-logs", "/opt/kafka/data", "/opt/kafka/logs"),
@@ -18,7 +20,8 @@ _DATA_DIRECTORIES = (
 )
 # appuser and the group root may write here. Docker puts a numeric user without a group, such as 1001, in that group.
 _CONFIG_DIRECTORIES = (
-    *("/opt/kafka", "/opt/kafka/config", "/mnt/shared/config", "/etc/kafka", "/etc/kafka/secrets", str(CONFLUENT)),
+    *("/opt/kafka", "/opt/kafka/config", "/mnt/shared/config", "/etc/kafka", "/etc/kafka/secrets"),
+    *_STEP_DIRECTORIES,
     *("/opt/bitnami/kafka", "/opt/bitnami/kafka/config", "/opt/bitnami/kafka/config/certs", "/bitnami/kafka/config"),
 )
 _SERVICES = ("kafka-server-start", "zookeeper-server-start", "start-kafka")
@@ -26,7 +29,8 @@ _SCRIPT_DIRECTORIES = ("/opt/kafka/bin", "/usr/bin")
 _BITNAMI_SCRIPTS = tuple(f"/opt/bitnami/scripts/{name}" for name in ("kafka", "zookeeper", "schema-registry"))
 _LINKS = {
     "/etc/kafka/docker/run": LIBS / "run",
-    f"{CONFLUENT}/launch": LIBS / "run",
+    "/etc/confluent/docker/run": LIBS / "confluent-run",
+    **{f"{folder}/launch": LIBS / "run" for folder in _STEP_DIRECTORIES},
     **{f"{folder}/run.sh": LIBS / "run" for folder in ("", *_BITNAMI_SCRIPTS)},
     **{f"{folder}/entrypoint.sh": LIBS / "entrypoint" for folder in ("", *_BITNAMI_SCRIPTS)},
     **{f"{folder}/setup.sh": LIBS / "entrypoint" for folder in _BITNAMI_SCRIPTS},
@@ -45,11 +49,12 @@ def main() -> None:
         for path in map(Path, names):
             path.mkdir(parents=True, exist_ok=True)
             _give_to_appuser(path, mode)
-    for path in CONFLUENT.iterdir():
-        _give_to_appuser(path, 0o775)
+    for folder, step in product(_STEP_DIRECTORIES, _STEPS):
+        # These are copies, because start scripts edit them.
+        _give_to_appuser(shutil.copyfile(LIBS / "step", Path(folder, step)), 0o775)
     _EMBEDDED_ZOOKEEPER.touch()
     _give_to_appuser(_EMBEDDED_ZOOKEEPER, 0o664)
-    for name in ("entrypoint", "run", "tool"):
+    for name in ("confluent-run", "entrypoint", "run", "tool"):
         (LIBS / name).chmod(0o755)
     for name, target in (_script_links() | _LINKS).items():
         link = Path(name)

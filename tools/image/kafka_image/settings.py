@@ -70,7 +70,7 @@ def prepare(environ: MutableMapping[str, str], file: str | None = None, override
 
 def add_defaults(environ: MutableMapping[str, str], file: str | None) -> str | None:
     """Adds the image's defaults to `environ`, and returns the properties file to read, if any. Raises ConfigError."""
-    if file is None or is_stock_file(file):
+    if not file or is_stock_file(file):
         file = next(filter(os.path.exists, _MOUNTED), None)
     _tidy_listeners(environ)
     has_listeners = not {"listeners", "advertised.listeners"}.isdisjoint(_written(file, environ))

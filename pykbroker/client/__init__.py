@@ -1,12 +1,15 @@
 """A Kafka client on blocking sockets, for the commands and the container's scripts. It works with any Kafka.
 
-cluster       Client: metadata, coordinators, and requests with retries
-connection    one socket: TLS, SASL, version negotiation and pipelined requests
-security      the TLS and SASL settings
-errors        ClientError and its subclasses
-producer      Producer: idempotent, pipelined writes
-reader        Reader: fetches from assigned partitions
-group_member  GroupMember: membership in a classic consumer group
+cluster          Client: metadata, coordinators, and requests with retries
+connection       one socket: TLS, SASL, version negotiation and pipelined requests
+security         the TLS and SASL settings
+errors           ClientError and its subclasses
+offsets          leaders, the offsets of partitions, and committed offsets
+producer         Producer: collects the records of one topic in batches
+sender           sends the batches and retries them, in the producer's thread
+partition_queue  the order and the sequence numbers of a partition's batches
+reader           Reader: fetches from assigned partitions
+group_member     GroupMember: membership in a classic consumer group
 
 Only Client and ClientError are imported here, because start-up time is import time.
 May import protocol, record, config, security, serde. Kafka: org.apache.kafka.clients.

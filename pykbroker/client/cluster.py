@@ -7,7 +7,7 @@ from typing import Any, Self, TypeVar
 
 from pykbroker.client.connection import Connection, Versions
 from pykbroker.client.errors import BrokerError, ClientError, ConnectionFailed, InvalidSettings, Unreachable, check
-from pykbroker.client.security import Security
+from pykbroker.client.security import Security, choice
 from pykbroker.protocol.error_codes import RETRIABLE, ErrorCode
 from pykbroker.protocol.message import Message
 from pykbroker.protocol.messages.metadata import MetadataRequest, MetadataRequestTopic, MetadataResponse
@@ -50,10 +50,15 @@ class Client:
         while self._connections:
             self._connections.popitem()[1].close()
 
-    def clone(self) -> Self:
-        """Returns a client with the same settings and its own connections, for another thread or for long requests."""
+    def clone(self, timeout: float | None = None) -> Self:
+        """Returns a client with its own connections, for another thread or for long requests.
+
+        `timeout` replaces default.api.timeout.ms and request.timeout.ms, in seconds.
+        """
         other = copy.copy(self)
         other.brokers, other._connections, other._coordinators = dict(self.brokers), {}, {}  # noqa: SLF001 (same class)
+        if timeout is not None:
+            other.timeout = other.request_timeout = timeout
         return other
 
     def number(self, name: str, default: int) -> int:
@@ -62,6 +67,10 @@ class Client:
         if not (text.isascii() and text.isdigit()):
             raise InvalidSettings(f"{name}={text} is not valid: give a whole number, such as {default}")
         return int(text)
+
+    def choice(self, name: str, known: tuple[str, ...]) -> str:
+        """Returns a setting that has one of the `known` values. The first is the default."""
+        return choice(self.settings, name, known)
 
     def connection(self, node_id: int | None = None) -> Connection:
         """Returns a connection to a broker, by default an idle one to any broker. Tries each address only once."""

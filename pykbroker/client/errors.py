@@ -56,6 +56,17 @@ class LoginFailed(ClientError):
     """The broker did not accept the SASL mechanism or the credentials."""
 
 
+class DeliveryFailed(ClientError):
+    """A batch of `records` records was not acknowledged. `line` is the line of the record that the broker rejected.
+
+    If `cause` is retriable, delivery.timeout.ms has passed, and the records may or may not be written.
+    """
+
+    def __init__(self, cause: ClientError, partition: int, records: int, line: int | None) -> None:
+        super().__init__(str(cause))
+        self.cause, self.code, self.partition, self.records, self.line = cause, cause.code, partition, records, line
+
+
 def check(code: int, detail: str | None = None) -> None:
     """Raises BrokerError unless `code` is NONE."""
     if code:

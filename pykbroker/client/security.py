@@ -19,8 +19,8 @@ class Security:
 
     def __init__(self, settings: Mapping[str, str]) -> None:
         """Raises InvalidSettings."""
-        self.protocol = _choice(settings, "security.protocol", _PROTOCOLS)
-        self.mechanism = _choice(settings, "sasl.mechanism", _MECHANISMS) if "SASL" in self.protocol else None
+        self.protocol = choice(settings, "security.protocol", _PROTOCOLS)
+        self.mechanism = choice(settings, "sasl.mechanism", _MECHANISMS) if "SASL" in self.protocol else None
         self.user, self._password = login(settings) if self.mechanism else ("", "")
         self.tls = tls_context(settings) if "SSL" in self.protocol else None
 
@@ -33,11 +33,13 @@ class Security:
         return log_in(self.mechanism, LoginModule("", {"username": self.user, "password": self._password}))
 
 
-def _choice(settings: Mapping[str, str], name: str, known: tuple[str, ...]) -> str:
-    value = settings.get(name, known[0]).upper()
-    if value not in known:
-        raise InvalidSettings(f"{name}={value} is not supported: use one of {', '.join(known)}")
-    return value
+def choice(settings: Mapping[str, str], name: str, known: tuple[str, ...]) -> str:
+    """Returns the one of `known` that the setting names, in any case. The first is the default."""
+    given = settings.get(name, known[0]).strip()
+    for value in known:
+        if value.lower() == given.lower():
+            return value
+    raise InvalidSettings(f"{name}={given} is not supported: use one of {', '.join(known)}")
 
 
 def login(settings: Mapping[str, str]) -> tuple[str, str]:

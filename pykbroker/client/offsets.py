@@ -1,0 +1,128 @@
+"""Looks up leaders and offsets, and reads and commits the offsets of groups. All functions raise ClientError."""
+
+from collections.abc import Iterable, Iterator, Mapping
+from typing import Any, TypeAlias, TypeVar
+
+from pykbroker.client.cluster import Client
+from pykbroker.client.errors import BrokerError, check
+from pykbroker.ids import TopicPartition
+from pykbroker.protocol.apis import ApiKey
+from pykbroker.protocol.error_codes import RETRIABLE, ErrorCode
+
+T = TypeVar("T")
+Offsets: TypeAlias = dict[TopicPartition, int]
+
+START, END = -2, -1  # the ListOffsets timestamps for the earliest and latest offset
+ISOLATION_LEVELS = ("read_uncommitted", "read_committed")  # in the order of their numbers in the protocol
+_LAST_SINGLE_GROUP_FETCH = 7  # versions of OffsetFetch
+_LAST_VERSION_WITH_NAMES = 9  # of OffsetFetch and OffsetCommit
+
+
+def by_topic(values: Mapping[TopicPartition, T]) -> Iterable[tuple[str, list[tuple[int, T]]]]:
+    """Groups the values as requests do: (topic, [(partition number, value), ...])."""
+    topics: dict[str, list[tuple[int, T]]] = {}
+    for (topic, number), value in values.items():
+        topics.setdefault(topic, []).append((number, value))
+    return topics.items()
+
+
+def leaders(client: Client, topics: Iterable[str]) -> dict[TopicPartition, int]:
+    """Returns the node id of each partition that has a leader now. Does not retry."""
+    found = {}
+    for topic in client.fetch_metadata(set(topics)).topics:
+        if topic.error_code not in RETRIABLE:
+            check(topic.error_code)
+        for partition in topic.partitions:
+            if partition.leader_id >= 0:
+                found[TopicPartition(topic.name or "", partition.partition_index)] = partition.leader_id
+    return found
+
+
+def by_leader(client: Client, values: Mapping[TopicPartition, T]) -> dict[int, dict[TopicPartition, T]]:
+    """Groups the values by their partition's leader. Raises a retriable error if a partition has none."""
+    known = leaders(client, (topic for topic, _ in values)) if values else {}
+    grouped: dict[int, dict[TopicPartition, T]] = {}
+    for partition, value in values.items():
+        if partition not in known:
+            raise BrokerError(
+                ErrorCode.LEADER_NOT_AVAILABLE, f"partition {partition[1]} of {partition[0]} has no leader"
+            )
+        grouped.setdefault(known[partition], {})[partition] = value
+    return grouped
+
+
+def list_offsets(
+    client: Client, partitions: Iterable[TopicPartition], timestamp: int, isolation: str = "read_uncommitted"
+) -> Offsets:
+    """Returns each partition's offset at START, END or a time in milliseconds. It is -1 if no record is that new."""
+    from pykbroker.protocol.messages.list_offsets import ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic
+
+    wanted = dict.fromkeys(partitions, timestamp)
+
+    def attempt() -> Offsets:
+        found = {}
+        for leader, own in by_leader(client, wanted).items():
+            topics = [
+                ListOffsetsTopic(name, [ListOffsetsPartition(number, timestamp=time) for number, time in entries])
+                for name, entries in by_topic(own)
+            ]
+            timeout_ms = int(client.request_timeout * 1000)
+            request = ListOffsetsRequest(-1, ISOLATION_LEVELS.index(isolation), topics, timeout_ms)
+            for partition, entry in entries_of(client.send_once(request, leader).topics):
+                check(entry.error_code)
+                found[partition] = entry.offset
+        return dict(sorted(found.items()))
+
+    return client.retry(attempt)
+
+
+def entries_of(topics: Iterable[Any]) -> Iterator[tuple[TopicPartition, Any]]:
+    """Yields each partition's entry of a response whose topics have `name` and `partitions`."""
+    for topic in topics:
+        for entry in topic.partitions:
+            yield TopicPartition(topic.name, entry.partition_index), entry
+
+
+def committed(client: Client, group: str) -> Offsets:
+    """Returns all committed offsets of a group."""
+    return client.retry(lambda: committed_at(client, client.coordinator(group), [group]))[group]
+
+
+def committed_at(client: Client, coordinator: int, groups: list[str]) -> dict[str, Offsets]:
+    """Returns the committed offsets of groups that have the same coordinator. Does not retry."""
+    from pykbroker.protocol.messages.offset_fetch import OffsetFetchRequest, OffsetFetchRequestGroup
+
+    if not groups:
+        return {}
+    if client.connection(coordinator).version(ApiKey.OFFSET_FETCH) > _LAST_SINGLE_GROUP_FETCH:
+        request = OffsetFetchRequest(groups=[OffsetFetchRequestGroup(group, topics=None) for group in groups])
+        response = client.send_once(request, coordinator, max_version=_LAST_VERSION_WITH_NAMES)
+        results = {result.group_id: result for result in response.groups}
+    else:
+        results = {group: client.send_once(OffsetFetchRequest(group, None), coordinator) for group in groups}
+    found: dict[str, Offsets] = {group: {} for group in groups}
+    for group, result in results.items():
+        if result.error_code != ErrorCode.GROUP_ID_NOT_FOUND:
+            check(result.error_code)
+        for partition, entry in entries_of(result.topics):
+            check(entry.error_code)
+            if entry.committed_offset >= 0:
+                found[group][partition] = entry.committed_offset
+    return found
+
+
+def commit(client: Client, group: str, offsets: Offsets, generation: int = -1, member_id: str = "") -> None:
+    """Commits the offsets. Without a generation and a member id, the group must have no members."""
+    from pykbroker.protocol.messages import offset_commit as messages
+
+    def first_error(response: Any) -> int:
+        return next((entry.error_code for _, entry in entries_of(response.topics) if entry.error_code), 0)
+
+    topics = [
+        messages.OffsetCommitRequestTopic(
+            name, partitions=[messages.OffsetCommitRequestPartition(number, offset) for number, offset in entries]
+        )
+        for name, entries in by_topic(offsets)
+    ]
+    request = messages.OffsetCommitRequest(group, generation, member_id, topics=topics)
+    check(first_error(client.send_to_coordinator(request, group, first_error, max_version=_LAST_VERSION_WITH_NAMES)))

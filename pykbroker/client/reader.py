@@ -1,0 +1,225 @@
+"""Fetches records from assigned partitions. Kafka: Fetcher, CompletedFetch."""
+
+import time
+from collections import deque
+from collections.abc import Iterator, Mapping
+from itertools import islice
+from typing import Any
+
+from pykbroker.client import offsets
+from pykbroker.client.cluster import Client
+from pykbroker.client.connection import Connection, wait_for_responses
+from pykbroker.client.errors import BrokerError, ClientError, ConnectionFailed
+from pykbroker.client.offsets import END, ISOLATION_LEVELS, START, Offsets
+from pykbroker.errors import KafkaError
+from pykbroker.ids import TopicPartition
+from pykbroker.protocol.apis import ApiKey
+from pykbroker.protocol.error_codes import ErrorCode
+from pykbroker.protocol.messages.fetch import FetchPartition, FetchRequest, FetchTopic
+from pykbroker.record.batch import CURRENT_MAGIC, MAGIC_OFFSET, BatchHeader, crc_is_valid, iterate_frames, parse_header
+from pykbroker.record.control import ControlType, control_type_of
+from pykbroker.record.damage import CorruptBatch
+from pykbroker.record.reader import MAX_RECORD_BYTES, iterate_records
+from pykbroker.serde.record import Record
+
+FETCH_VERSION = 12  # the last version that identifies topics by name
+_FETCH_BYTES = 8 << 20
+_PARTITION_BYTES = 1 << 20
+_BACKOFF_SECONDS = 0.1
+_NO_END = 2**63
+
+
+class Reader:
+    """Reads the partitions of assign(), and follows their leaders. All methods raise ClientError.
+
+    `positions` has the offset after the last record that poll() has returned, and after any markers that follow it.
+    `last_error` is the latest retriable error since the last successful fetch.
+    """
+
+    def __init__(
+        self,
+        client: Client,
+        *,
+        isolation: str = "read_uncommitted",
+        reset: str = "earliest",
+        ends: Mapping[TopicPartition, int] | None = None,
+    ) -> None:
+        """`reset` is auto.offset.reset. With `ends`, each partition is read only up to that offset."""
+        self.positions: Offsets = {}
+        self.last_error: ClientError | None = None
+        self._client = client
+        self._fetcher = client.clone()  # a waiting fetch would hold up other requests on its connection
+        self._isolation, self._reset, self._ends = isolation, reset, ends
+        self._max_wait_ms = client.number("fetch.max.wait.ms", 500 if ends is None else 20)
+        self._leaders: dict[TopicPartition, int] = {}  # the partition that was served longest ago is first
+        self._retry_at = 0.0
+        self._fetches: dict[Connection, tuple[int, list[TopicPartition]]] = {}  # the leader and its partitions
+        self._fetched: dict[TopicPartition, Iterator[Record]] = {}
+
+    @property
+    def unfinished(self) -> list[TopicPartition]:
+        """Returns the assigned partitions that have not reached their end."""
+        return [partition for partition, offset in self.positions.items() if offset < self._end(partition)]
+
+    def assign(self, starts: Mapping[TopicPartition, int | None]) -> None:
+        """Replaces the assignment. A partition whose offset is None starts where `reset` says."""
+        self.close()
+        self._fetches, self._fetched, self._leaders, self._retry_at = {}, {}, {}, 0.0
+        known = {partition: offset for partition, offset in starts.items() if offset is not None}
+        unknown = [partition for partition in starts if partition not in known]
+        self.positions = dict(sorted((known | self._reset_offsets(unknown)).items()))
+
+    def poll(self, timeout: float, limit: int = 2000) -> list[Record]:
+        """Returns up to `limit` records. Waits up to `timeout` seconds, and may return none before that."""
+        if not self._fetched:
+            self._send_fetches()
+            if self._fetches:
+                for connection in wait_for_responses(self._fetches, timeout):
+                    self._receive(connection)
+            elif self.unfinished or self._ends is None:
+                time.sleep(min(timeout, _BACKOFF_SECONDS))
+        records: list[Record] = []
+        for partition, fetched in list(self._fetched.items()):
+            try:
+                records += islice(fetched, limit - len(records))
+            except KafkaError as error:
+                place = f"offset {self.positions[partition]} of {partition}"
+                raise ClientError(f"the records at {place} cannot be read: {error.message}") from None
+            if len(records) == limit:
+                self.positions[partition] = records[-1].offset + 1
+                break
+            del self._fetched[partition]
+        return records
+
+    def close(self) -> None:
+        self._fetcher.close()
+
+    def _end(self, partition: TopicPartition) -> int:
+        return _NO_END if self._ends is None else self._ends.get(partition, 0)
+
+    def _reset_offsets(self, partitions: list[TopicPartition]) -> Offsets:
+        if partitions and self._reset not in ("earliest", "latest"):
+            raise ClientError(f"{partitions[0]} has no valid offset, and auto.offset.reset is {self._reset}")
+        timestamp = START if self._reset == "earliest" else END
+        return offsets.list_offsets(self._client, partitions, timestamp, self._isolation)
+
+    def _send_fetches(self) -> None:
+        pending = {partition for _, partitions in self._fetches.values() for partition in partitions}
+        wanted = set(self.unfinished) - pending
+        if not wanted <= self._leaders.keys() and time.monotonic() >= self._retry_at:
+            self._find_leaders()
+        busy = {leader for leader, _ in self._fetches.values()}
+        by_leader: dict[int, Offsets] = {}
+        for partition, leader in self._leaders.items():
+            if partition in wanted and leader not in busy:
+                by_leader.setdefault(leader, {})[partition] = self.positions[partition]
+        for leader, positions in by_leader.items():
+            try:
+                connection = self._fetcher.connection(leader)
+                version = connection.version(ApiKey.FETCH, FETCH_VERSION)
+                timeout = self._client.request_timeout + self._max_wait_ms / 1000
+                connection.send(self._request(positions), version, timeout)
+                self._fetches[connection] = leader, list(positions)
+            except ClientError as error:
+                self._retry_later(error, list(positions))
+
+    def _find_leaders(self) -> None:
+        self._retry_at = time.monotonic() + _BACKOFF_SECONDS
+        try:
+            leaders = offsets.leaders(self._client, (topic for topic, _ in self.positions))
+        except ClientError as error:
+            self._retry_later(error, [])
+        else:
+            self._leaders = {partition: leaders[partition] for partition in self.positions if partition in leaders}
+            self._fetcher.brokers = dict(self._client.brokers)
+
+    def _request(self, positions: Offsets) -> FetchRequest:
+        topics = [
+            FetchTopic(
+                name,
+                partitions=[
+                    FetchPartition(number, fetch_offset=offset, partition_max_bytes=_PARTITION_BYTES)
+                    for number, offset in entries
+                ],
+            )
+            for name, entries in offsets.by_topic(positions)
+        ]
+        level = ISOLATION_LEVELS.index(self._isolation)
+        return FetchRequest(
+            max_wait_ms=self._max_wait_ms, min_bytes=1, max_bytes=_FETCH_BYTES, isolation_level=level, topics=topics
+        )
+
+    def _receive(self, connection: Connection) -> None:
+        _, partitions = self._fetches.pop(connection)
+        try:
+            response = connection.receive()
+        except ConnectionFailed as error:
+            self._retry_later(error, partitions)
+            return
+        self.last_error = None
+        if response.error_code:
+            self._retry_later(BrokerError(response.error_code), partitions)
+        out_of_range = []
+        for topic in response.responses:
+            for entry in topic.partitions:
+                partition = TopicPartition(topic.topic, entry.partition_index)
+                if entry.error_code == ErrorCode.OFFSET_OUT_OF_RANGE:
+                    out_of_range.append(partition)
+                elif entry.error_code:
+                    self._retry_later(BrokerError(entry.error_code), [partition])
+                elif entry.records:
+                    self._fetched[partition] = self._records(partition, entry)
+                    if partition in self._leaders:  # move it to the end, so that a full response starves no partition
+                        self._leaders[partition] = self._leaders.pop(partition)
+        self.positions |= self._reset_offsets(out_of_range)
+
+    def _retry_later(self, error: ClientError, partitions: list[TopicPartition]) -> None:
+        if not error.is_retriable:
+            raise error
+        self.last_error = error
+        for partition in partitions:
+            self._leaders.pop(partition, None)
+
+    def _records(self, partition: TopicPartition, entry: Any) -> Iterator[Record]:
+        """Yields the visible records of a response, and advances the position after each batch. Raises KafkaError."""
+        topic, number = partition
+        data, end = entry.records, self._end(partition)
+        aborted = _AbortedTransactions(entry.aborted_transactions or ())
+        for at, _ in iterate_frames(data):
+            start = next_offset = self.positions[partition]
+            is_visible = True
+            if data[at + MAGIC_OFFSET] == CURRENT_MAGIC:
+                header = parse_header(data, at)
+                if not crc_is_valid(data, at, header):
+                    raise CorruptBatch("the checksum of the batch is wrong")
+                next_offset = header.next_offset
+                if header.is_control:
+                    aborted.end(header, [record.key for record in iterate_records(data, at)])
+                is_visible = not (header.is_control or aborted.contains(header))
+            if is_visible:
+                batch = iterate_records(data, at, max_decompressed=MAX_RECORD_BYTES)
+                offset = -1
+                for offset, timestamp, key, value, headers, _ in batch:
+                    if start <= offset < end:
+                        yield Record(topic, number, offset, key, value, headers, timestamp)
+                next_offset = max(next_offset, offset + 1)
+            self.positions[partition] = max(start, min(next_offset, end))
+            if next_offset >= end:
+                return
+
+
+class _AbortedTransactions:
+    """Finds the aborted batches of one partition in a fetch response. It must see the batches in order."""
+
+    def __init__(self, entries: Any) -> None:
+        self._coming = deque(sorted((entry.first_offset, entry.producer_id) for entry in entries))
+        self._producers: set[int] = set()
+
+    def contains(self, header: BatchHeader) -> bool:
+        while self._coming and self._coming[0][0] <= header.last_offset:
+            self._producers.add(self._coming.popleft()[1])
+        return header.is_transactional and header.producer_id in self._producers
+
+    def end(self, header: BatchHeader, marker_keys: list[bytes | None]) -> None:
+        if self.contains(header) and ControlType.ABORT in map(control_type_of, marker_keys):
+            self._producers.remove(header.producer_id)

@@ -16,6 +16,9 @@ CLUSTER_ID = "CLUSTER_ID"
 # The parent process of `--brokers N` warns about the settings once. It sets this variable so that its brokers do not
 # repeat the warnings.
 SETTINGS_REPORTED_VARIABLE = "PYKBROKER_SETTINGS_TOLD"
+# The container image sets this variable to the reason why a broker with zookeeper.connect could not join a cluster.
+# It is empty if the broker has joined.
+ALONE_REASON_VARIABLE = "PYKBROKER_ALONE_REASON"
 # Bitnami's names for CLUSTER_ID. CLUSTER_ID takes precedence, because Bitnami's names may have been set for a client of
 # another cluster.
 OTHER_CLUSTER_IDS = ("KAFKA_CLUSTER_ID", "KAFKA_KRAFT_CLUSTER_ID")

@@ -8,7 +8,13 @@ from collections.abc import Mapping, Sequence
 
 from pykbroker.config.broker_config import BrokerConfig
 from pykbroker.config.definitions import BROKER, BROKER_SYNONYMS
-from pykbroker.config.environment import BITNAMI_PREFIX, SETTINGS_REPORTED_VARIABLE, is_image_security, settings
+from pykbroker.config.environment import (
+    ALONE_REASON_VARIABLE,
+    BITNAMI_PREFIX,
+    SETTINGS_REPORTED_VARIABLE,
+    is_image_security,
+    settings,
+)
 from pykbroker.config.errors import ConfigError as ConfigError
 from pykbroker.config.known_names import (
     base_name,
@@ -34,6 +40,10 @@ _ALSO_SYNONYMS = {
 }
 _ABOUT_LISTENERS = ("advertised.listeners", "inter.broker.listener.name")
 _DIRECTORIES = ("log.dirs", "log.dir", "metadata.log.dir")
+_WITHOUT_ZOOKEEPER = (
+    "it does not use ZooKeeper to find other brokers, and ignores %s. For a cluster, use --brokers N or "
+    "controller.quorum.voters"
+)
 _PIPES: dict[str, bytes] = {}
 # Characters that are probably a mistake in a directory name.
 _ODD_SIGNS = frozenset("\"'$%{:#\t\n\f\r")
@@ -66,7 +76,7 @@ def load(
         remarks += remarks_on(unknown)
     for remark in remarks:
         LOG.warning("%s", remark)
-    _tell_what_has_no_effect(config, merged)
+    _tell_what_has_no_effect(config, merged, environ.get(ALONE_REASON_VARIABLE))
     return config
 
 
@@ -232,10 +242,12 @@ def _texts(merged: Mapping[str, Setting]) -> dict[str, str]:
     return texts
 
 
-def _tell_what_has_no_effect(config: BrokerConfig, merged: Mapping[str, Setting]) -> None:
+def _tell_what_has_no_effect(config: BrokerConfig, merged: Mapping[str, Setting], alone_reason: str | None) -> None:
     names = sorted(name for name in merged if name in config.texts and _has_no_effect(config, name))
     old = [name for name in names if is_of_zookeeper(name)]
-    if old:
+    if config.texts.get("zookeeper.connect", "").strip() and "process.roles" not in merged:
+        LOG.warning("This broker runs alone, because %s", alone_reason or _WITHOUT_ZOOKEEPER % ", ".join(old))
+    elif old and alone_reason is None:
         LOG.info("ignoring ZooKeeper settings, because ZooKeeper is not needed: %s", ", ".join(old))
     if others := [name for name in names if name not in old]:
         from pykbroker.config.sources.without_effect import without_effect

@@ -14,13 +14,13 @@ EXPECTED = {
     "apache-kraft.env": 1,
     "application.env": 1,
     "bitnami-kraft.env": 1,
-    "bitnami-zookeeper.env": 0,
+    "bitnami-zookeeper.env": 1,
     "confluent-kraft.env": 2,
-    "confluent-zookeeper.env": 2,
-    "old.properties": 1,
-    "wurstmeister-command.env": 0,
-    "wurstmeister.env": 1,
-    "zookeeper.properties": 4,
+    "confluent-zookeeper.env": 3,
+    "old.properties": 2,
+    "wurstmeister-command.env": 1,
+    "wurstmeister.env": 2,
+    "zookeeper.properties": 5,
 }
 
 

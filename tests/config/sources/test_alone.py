@@ -16,6 +16,7 @@ def remarks(caplog, environ: dict[str, str], *overrides: str):
 
 def test_groups_of_a_broker_taken_out_of_three_do_not_hang(caplog) -> None:
     config, told = remarks(caplog, {**THREE, "KAFKA_ZOOKEEPER_CONNECT": "z:2181"})
+    assert "runs alone" in told.pop()
     assert (config.default_replication_factor, config.offsets_topic_replication_factor) == (1, 1)
     assert config.min_insync_replicas == 1
     assert told == [

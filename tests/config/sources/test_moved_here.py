@@ -187,11 +187,20 @@ def test_zookeeper_costs_one_line(tmp_path: Path, caplog: pytest.LogCaptureFixtu
         config = load(str(file), {"KAFKA_ZOOKEEPER_CONNECT": "z:2181"}, [])
     assert config.process_roles == ["broker", "controller"]
     (record,) = caplog.records
-    assert record.levelno == logging.INFO
+    assert record.levelno == logging.WARNING
     assert record.getMessage() == (
-        "ignoring ZooKeeper settings, because ZooKeeper is not needed: broker.id.generation.enable, zookeeper.connect, "
-        "zookeeper.connection.timeout.ms"
+        "This broker runs alone, because it does not use ZooKeeper to find other brokers, and ignores "
+        "broker.id.generation.enable, zookeeper.connect, zookeeper.connection.timeout.ms. For a cluster, use "
+        "--brokers N or controller.quorum.voters"
     )
+
+
+def test_a_kraft_node_only_mentions_its_zookeeper_settings(caplog: pytest.LogCaptureFixture) -> None:
+    with caplog.at_level(logging.INFO):
+        load(None, {"KAFKA_ZOOKEEPER_CONNECT": "z:2181", "KAFKA_PROCESS_ROLES": "broker,controller"}, [])
+    assert [(record.levelno, record.getMessage()) for record in caplog.records] == [
+        (logging.INFO, "ignoring ZooKeeper settings, because ZooKeeper is not needed: zookeeper.connect")
+    ]
 
 
 def test_a_broker_id_that_zookeeper_gave() -> None:

@@ -1,0 +1,57 @@
+"""A stand-in for ZooKeeper. It passes health checks and runs the brokers' controller, but it stores no znodes.
+
+settings      the ports, the data directory and the ensemble, from variables or from zoo.cfg
+server        listens, and routes each connection
+health        the four-letter commands and the admin server
+cluster       admits the brokers of one chroot path, and creates or restores their metadata
+controller    the controller's process
+metadata_copy compares and transfers copies of the metadata log
+link          the protocol between the stand-in and this image's brokers and tools
+tools         zookeeper-shell, zkCli.sh, zkServer.sh and cub zk-ready
+
+The broker's side is in ../zookeeper_cluster.py.
+"""
+
+import re
+import socket
+from collections.abc import Mapping
+
+from pykbroker.config.environment import settings as broker_settings
+
+# Kubernetes sets ZOOKEEPER_PORT and ZOOKEEPER_SERVICE_* in every pod, so not every ZOOKEEPER_* variable counts.
+_VARIABLE = r"ZOO_.+|ALLOW_ANONYMOUS_LOGIN|ZOOKEEPER_((SECURE_)?CLIENT_PORT|SERVER_ID|SERVERS|TICK_TIME|\w+_LIMIT)"
+_HOST_NAME = r"(zookeeper|zoo|zk)[-_]?\d*"
+_ONLY_FOR_BROKERS = {"zookeeper.connect", "process.roles", "listeners", "advertised.listeners"}
+
+
+def is_wanted(environ: Mapping[str, str]) -> bool:
+    """Returns whether the variables or the host name show that this container replaces ZooKeeper."""
+    names = {name for _, name, _ in broker_settings(environ)}
+    is_named = re.fullmatch(_HOST_NAME, socket.gethostname().partition(".")[0].lower()) is not None
+    if any(re.fullmatch(_VARIABLE, variable) for variable in environ):
+        return is_named or names.isdisjoint(_ONLY_FOR_BROKERS)
+    return is_named and names.isdisjoint(_ONLY_FOR_BROKERS)
+
+
+def main(environ: Mapping[str, str]) -> int:
+    """Serves until SIGTERM with the settings in `environ`, and returns the exit code."""
+    from . import server, settings
+
+    return server.run(lambda: settings.from_environment(environ))
+
+
+def main_with_file(path: str) -> int:
+    """Serves until SIGTERM with the settings in a zookeeper.properties or zoo.cfg, and returns the exit code."""
+    from . import server, settings
+
+    return server.run(lambda: settings.from_file(path))
+
+
+def serve_in_background() -> None:
+    """Serves port 2181 alongside the broker, for a container whose settings do not show which of the two it replaces.
+
+    wurstmeister/zookeeper and the official image need no variables, and neither does apache/kafka.
+    """
+    from . import server, settings
+
+    server.start_in_background(settings.from_environment({})._replace(admin_port=None))

@@ -1,0 +1,238 @@
+"""Admits the brokers of one chroot path to their cluster. Each broker's connection has its own thread.
+
+The cluster is created when the first brokers join. If they have data, it is restored from their newest metadata copy.
+"""
+
+import json
+import shutil
+import time
+from dataclasses import dataclass, field
+from itertools import count
+from logging import getLogger
+from pathlib import Path
+from threading import Condition
+from uuid import uuid4
+
+from pykbroker.errors import KafkaError, MalformedFrame
+from pykbroker.ids import Uuid
+from pykbroker.log.directory.log_dir import read_meta_properties
+from pykbroker.log.files import Files
+from pykbroker.metadata.delta import ReplayError
+from pykbroker.raft.formatting import METADATA_DIRECTORY
+from pykbroker.raft.observer_log import MetadataLost
+
+from . import metadata_copy
+from .controller import Controller, format_directory, registered_brokers
+from .link import CONTROLLER_ID, RETRY_SECONDS, Address, Link, Message
+
+LOG = getLogger("pykbroker.zookeeper")
+# An empty broker waits this long before it creates a cluster, in case a broker with data is starting too.
+NEW_CLUSTER_DELAY_SECONDS = 1.0
+# Brokers with data wait this long for the other brokers of their cluster, which may have newer metadata.
+RESTORE_TIMEOUT_SECONDS = 30.0
+FIRST_GENERATED_ID = 1001  # reserved.broker.max.id + 1
+_DAMAGED = (KafkaError, MalformedFrame, MetadataLost, ReplayError)
+
+
+class Rejected(Exception):
+    """The broker cannot join. The message is for the user."""
+
+
+@dataclass(eq=False)
+class Member:
+    """A connected broker. `request` is its first message: see zookeeper_cluster.py."""
+
+    link: Link
+    request: Message
+    broker_id: int | None
+    session: str = field(default_factory=lambda: uuid4().hex)
+    is_admitted: bool = False
+    is_ready: bool = False
+    # The directory with the broker's copy of the metadata log, and the brokers in that copy.
+    copy: Path | None = None
+    peers: set[int] = field(default_factory=set)
+
+    @property
+    def position(self) -> metadata_copy.Position | None:
+        position = self.request.get("position")
+        return None if position is None else (position[0], position[1])
+
+
+class Cluster:
+    def __init__(self, folder: Path) -> None:
+        """Raises LogDirError."""
+        self._folder = folder
+        self._directory = folder / "controller"
+        self._changed = Condition()
+        self._members: list[Member] = []
+        self._controller: Controller | None = None
+        self._is_stopped = False
+        stored = read_meta_properties(Files(), str(self._directory))
+        self._id = None if stored is None else stored.cluster_id
+        shutil.rmtree(folder / "copies", ignore_errors=True)
+
+    def describe(self) -> Message:
+        with self._changed:
+            ready = [member for member in self._members if member.is_ready]
+            return {"cluster_id": self._id, "brokers": {str(m.broker_id): m.request["listeners"] for m in ready}}
+
+    def serve(self, link: Link, request: Message) -> None:
+        """Serves a broker's `join` or `announce` until the broker disconnects. Raises OSError."""
+        member = Member(link, request, request["broker_id"])
+        with self._changed:
+            self._members.append(member)
+        try:
+            link.send(**(self._admit(member) if request["action"] == "join" else {}))
+            link.socket.settimeout(None)
+            while True:
+                member.is_ready = link.receive()["is_ready"]
+        except Rejected as error:
+            LOG.error("Broker %s cannot join: %s", member.broker_id, error)
+            link.send(error=str(error))
+        finally:
+            with self._changed:
+                self._members.remove(member)
+                self._changed.notify_all()
+
+    def controller_address(self, session: str) -> Address:
+        """Returns the controller's address for an admitted broker, and restarts it if it has ended. Raises OSError."""
+        with self._changed:
+            if not any(member.is_admitted and member.session == session for member in self._members):
+                raise OSError("the broker has not joined")
+            return self._run_controller(self._controller.settings if self._controller else {}).address
+
+    def stop(self, deadline: float) -> None:
+        """Stops the controller. Brokers that are stopping too get until `deadline` for their controlled shutdown."""
+        with self._changed:
+            self._changed.wait_for(lambda: not self._admitted(), deadline - time.monotonic())
+            self._is_stopped = True
+            if self._controller is not None:
+                self._controller.stop()
+
+    def _admitted(self) -> list[Member]:
+        return [member for member in self._members if member.is_admitted]
+
+    def _admit(self, member: Member) -> Message:
+        if member.broker_id == CONTROLLER_ID:
+            raise Rejected(f"broker.id={CONTROLLER_ID} is the controller's id: use another id")
+        if self._id is None and member.position is not None:
+            self._fetch_copy(member)
+        with self._changed:
+            self._wait_for_cluster(member)
+            self._check_data(member)
+            if member.broker_id is None:
+                member.broker_id = self._generate_id(member)
+            # The controller has the settings of the connected broker with the lowest id.
+            first = min([*self._admitted(), member], key=lambda each: each.broker_id or 0)
+            try:
+                controller = self._run_controller(first.request["settings"])
+            except OSError as error:
+                if self._is_stopped:
+                    raise
+                raise Rejected(str(error)) from error
+            member.is_admitted = True
+        LOG.info("Broker %d has joined cluster %s", member.broker_id, self._id)
+        return {
+            "broker_id": member.broker_id,
+            "cluster_id": self._id,
+            "session": member.session,
+            "needs_login": controller.needs_login,
+        }
+
+    def _run_controller(self, settings: dict[str, str]) -> Controller:
+        if self._is_stopped:
+            raise OSError("the ZooKeeper stand-in is stopping")
+        if self._controller is not None:
+            if self._controller.is_running and self._controller.settings == settings:
+                return self._controller
+            self._controller.stop()
+        self._controller = Controller(self._directory, settings)
+        return self._controller
+
+    def _fetch_copy(self, member: Member) -> None:
+        copy = self._folder / "copies" / member.session
+        member.link.send(send_copy=True)
+        metadata_copy.receive(member.link, copy / METADATA_DIRECTORY)
+        try:
+            member.peers = registered_brokers(copy)
+        except _DAMAGED as error:
+            raise Rejected(f"its copy of the metadata log is damaged: {error}") from error
+        member.copy = copy
+
+    def _wait_for_cluster(self, member: Member) -> None:
+        """Returns when the cluster exists. Creates or restores it if no other broker is expected."""
+        since = time.monotonic()
+        reported: set[int] = set()
+        while self._id is None:
+            if member.link.has_closed():
+                raise ConnectionError("the broker has disconnected")
+            waited = time.monotonic() - since
+            joining = [each for each in self._members if each.request["action"] == "join"]
+            with_data = [each for each in joining if each.position is not None]
+            if not with_data and waited >= NEW_CLUSTER_DELAY_SECONDS:
+                self._create(member)
+            elif with_data and all(each.copy for each in with_data):
+                newest = max(with_data, key=lambda each: each.position or ())
+                missing = newest.peers - {each.broker_id for each in joining}
+                if not missing or waited >= RESTORE_TIMEOUT_SECONDS:
+                    self._restore(newest, missing)
+                elif missing != reported:
+                    reported = missing
+                    member.link.send(waiting_for=sorted(missing), seconds=round(RESTORE_TIMEOUT_SECONDS - waited))
+            if self._id is None:
+                self._changed.wait(RETRY_SECONDS)
+
+    def _create(self, member: Member) -> None:
+        cluster_id = member.request["cluster_id"] or str(Uuid.random())
+        shutil.rmtree(self._directory, ignore_errors=True)  # an earlier attempt may have been interrupted
+        format_directory(self._directory, cluster_id, last_epoch=0)
+        self._id = cluster_id
+
+    def _restore(self, newest: Member, missing: set[int]) -> None:
+        assert newest.copy is not None
+        assert newest.position is not None
+        shutil.rmtree(self._directory, ignore_errors=True)  # an earlier attempt may have been interrupted
+        newest.copy.rename(self._directory)
+        format_directory(self._directory, newest.request["cluster_id"], last_epoch=newest.position[0])
+        self._store_ids({f"restored {broker_id}": broker_id for broker_id in newest.peers})
+        self._id = newest.request["cluster_id"]
+        LOG.info("Restored the metadata of cluster %s from the copy of broker %d", self._id, newest.broker_id)
+        if missing:
+            LOG.warning("Brokers %s did not connect in time. They can join unless they have newer metadata", missing)
+
+    def _check_data(self, member: Member) -> None:
+        """Raises Rejected if joining would discard the broker's topics or records."""
+        if member.copy is not None:
+            shutil.rmtree(member.copy, ignore_errors=True)  # the newest copy has been moved
+        if member.position is None:
+            return
+        if member.request["cluster_id"] != self._id:
+            raise Rejected(
+                f"its data belongs to cluster {member.request['cluster_id']}, but the ZooKeeper stand-in has cluster "
+                f"{self._id}. To keep this broker's data, remove the ZooKeeper container and its volumes, and start "
+                "the brokers that have data before any empty broker. Otherwise, give this broker an empty volume"
+            )
+        if not metadata_copy.read_history(self._directory / METADATA_DIRECTORY).contains(member.position):
+            raise Rejected(
+                "it has metadata that the ZooKeeper stand-in lacks, so joining could discard topics or records. To "
+                f"join anyway, delete {METADATA_DIRECTORY} in this broker's data directory. To return to this broker's "
+                "state, stop all containers, delete that folder on the other brokers, and remove the ZooKeeper "
+                "container and its volumes"
+            )
+
+    def _generate_id(self, member: Member) -> int:
+        """Returns an unused id. A broker that returns without its data gets the id that its listeners had before."""
+        file = self._folder / "broker-ids.json"
+        known: dict[str, int] = json.loads(file.read_text()) if file.exists() else {}
+        key = json.dumps([[listener["host"], listener["port"]] for listener in member.request["listeners"]])
+        connected = {each.broker_id for each in self._members}
+        if key not in known or known[key] in connected:
+            used = {*connected, *known.values()}
+            if key in known:
+                known[f"replaced {known[key]}"] = known[key]
+            known[key] = next(broker_id for broker_id in count(FIRST_GENERATED_ID) if broker_id not in used)
+            self._store_ids(known)
+        return known[key]
+
+    def _store_ids(self, ids: dict[str, int]) -> None:
+        Files().write_atomically(str(self._folder / "broker-ids.json"), json.dumps(ids).encode())

@@ -1,0 +1,70 @@
+"""Compares and transfers copies of the metadata log.
+
+Each broker keeps a copy of the controller's log. If the stand-in has lost its data, it continues from the newest copy.
+"""
+
+import re
+from contextlib import suppress
+from pathlib import Path
+from typing import NamedTuple
+
+from pykbroker.errors import KafkaError
+from pykbroker.raft.snapshot import find_snapshots
+from pykbroker.record.batch import iterate_batches
+
+from .link import Link
+
+# The epoch of a log's last batch, and the offset after that batch. A newer copy has a greater position.
+Position = tuple[int, int]
+# The other files of the log are rebuilt from these.
+_ESSENTIAL = r"\d{20}\.log|\d{20}-\d{10}\.checkpoint|leader-epoch-checkpoint"
+
+
+class History(NamedTuple):
+    end_offsets: dict[int, int]  # by epoch
+    is_trimmed: bool  # whether the oldest records have been deleted
+
+    @property
+    def position(self) -> Position | None:
+        return max(self.end_offsets.items(), default=None)
+
+    def contains(self, position: Position) -> bool:
+        """Returns whether a copy that ends at `position` has nothing that this log lacks."""
+        epoch, end_offset = position
+        if epoch in self.end_offsets:
+            return end_offset <= self.end_offsets[epoch]
+        return self.is_trimmed and epoch < min(self.end_offsets, default=0)
+
+
+def read_history(log: Path) -> History:
+    """Reads the directory of a metadata log, which may be in use or missing. Raises OSError."""
+    if not log.is_dir():
+        return History({}, is_trimmed=False)
+    segments = sorted(log.glob("*.log"))
+    ends = {snapshot.epoch: snapshot.end_offset for snapshot in find_snapshots(str(log)) if snapshot.end_offset}
+    for segment in segments:
+        # Retention may delete a segment, and a crash may leave a damaged tail, which recovery truncates.
+        with suppress(FileNotFoundError, KafkaError):
+            for header, _ in iterate_batches(segment.read_bytes()):
+                epoch = header.partition_leader_epoch
+                ends[epoch] = max(header.next_offset, ends.get(epoch, 0))
+    return History(ends, is_trimmed=bool(segments) and int(segments[0].stem) > 0)
+
+
+def send(link: Link, log: Path) -> None:
+    """Raises OSError."""
+    for file in sorted(log.iterdir()):
+        if re.fullmatch(_ESSENTIAL, file.name):
+            content = file.read_bytes()
+            link.send(file=file.name, size=len(content))
+            link.socket.sendall(content)
+    link.send(file=None)
+
+
+def receive(link: Link, log: Path) -> None:
+    """Raises OSError."""
+    log.mkdir(parents=True)
+    while name := (message := link.receive())["file"]:
+        if not re.fullmatch(_ESSENTIAL, name):
+            raise OSError(f"{name!r} is not a file of the metadata log")
+        (log / name).write_bytes(link.read(message["size"]))

@@ -1,0 +1,172 @@
+"""Listens on ZooKeeper's ports, and serves each connection in a thread."""
+
+import os
+import signal
+import socket
+import sys
+import tempfile
+import time
+from collections.abc import Callable
+from contextlib import suppress
+from logging import getLogger
+from pathlib import Path
+from socketserver import BaseRequestHandler, ThreadingTCPServer
+from threading import Event, Lock, Thread
+from typing import TYPE_CHECKING
+from urllib.parse import quote
+
+from pykbroker.config.errors import ConfigError
+from pykbroker.system.exit_codes import MISUSED
+
+from .link import COMMAND, TIMEOUT_SECONDS, Link, connect_to
+from .settings import Settings
+
+if TYPE_CHECKING:
+    from .cluster import Cluster
+
+LOG = getLogger("pykbroker.zookeeper")
+# After SIGTERM, the controller keeps running this long for brokers that were stopped at the same time.
+LINGER_SECONDS = 2.0
+
+
+def run(read_settings: Callable[[], Settings]) -> int:
+    """Serves until SIGTERM or SIGINT, and returns the exit code."""
+    stop = Event()
+    for number in (signal.SIGTERM, signal.SIGINT):
+        signal.signal(number, lambda *_: stop.set())
+    from pykbroker.observability.log_setup import configure
+
+    configure()
+    try:
+        settings = read_settings()
+        server = Server(settings)
+        server.start()
+    except ConfigError as error:
+        print(f"pykbroker: {error}", file=sys.stderr)
+        return MISUSED
+    if settings.leader is None:
+        LOG.info("This container stands in for ZooKeeper, and is the controller of the pykbroker brokers that join it")
+    else:
+        LOG.info("This ZooKeeper stand-in stands by. The controller runs on %s and never moves", settings.leader[0])
+    for port in settings.client_ports:
+        print(f"binding to port 0.0.0.0/0.0.0.0:{port}", flush=True)  # tools wait for this line of ZooKeeper's
+    stop.wait()
+    server.stop()
+    return 0
+
+
+def start_in_background(settings: Settings) -> None:
+    # The port may belong to a ZooKeeper on the same host network. This container is then only a broker.
+    with suppress(ConfigError):
+        Server(settings).start()
+
+
+class _Listener(ThreadingTCPServer):
+    allow_reuse_address = daemon_threads = True
+    request_queue_size = socket.SOMAXCONN
+
+    def __init__(self, port: int, handler: type[BaseRequestHandler]) -> None:
+        """Listens on all interfaces, and serves in a thread until the process ends. Raises ConfigError."""
+        super().__init__(("", port), handler, bind_and_activate=False)
+        self.socket.close()
+        has_ipv6 = socket.has_dualstack_ipv6()
+        family = socket.AF_INET6 if has_ipv6 else socket.AF_INET
+        try:
+            self.socket = socket.create_server(("", port), family=family, dualstack_ipv6=has_ipv6)
+        except OSError as error:
+            raise ConfigError(f"cannot listen on port {port}: {os.strerror(error.errno or 0)}") from error
+        Thread(target=self.serve_forever, args=(None,), name=f"zookeeper port {port}", daemon=True).start()
+
+
+class Server:
+    def __init__(self, settings: Settings) -> None:
+        self._settings = settings
+        self._lock = Lock()
+        self._clusters: dict[str, Cluster] = {}
+        self._has_warned_of_clients = False
+
+    def start(self) -> None:
+        """Opens the ports. Raises ConfigError."""
+        settings, serve = self._settings, self._serve
+
+        class Handler(BaseRequestHandler):
+            def handle(self) -> None:
+                # A peer may disconnect at any time, as `nc -z` does. A broker logs why it cannot reach the controller.
+                with suppress(OSError), Link(self.request) as link:
+                    serve(link)
+
+        if settings.admin_port is not None:
+            from .health import admin_handler
+
+            try:
+                _Listener(settings.admin_port, admin_handler(settings))
+            except ConfigError as error:
+                LOG.warning("The admin server is not available: %s", error)
+        for port in filter(None, [settings.peer_port, *settings.client_ports]):
+            _Listener(port, Handler)
+
+    def stop(self) -> None:
+        deadline = time.monotonic() + LINGER_SECONDS
+        for cluster in list(self._clusters.values()):
+            cluster.stop(deadline)
+
+    def _serve(self, link: Link) -> None:
+        from .health import four_letter_response
+
+        link.socket.settimeout(TIMEOUT_SECONDS)
+        command = link.read(4)
+        if command == COMMAND:
+            link.send(mode=self._settings.mode)
+            link.socket.settimeout(None)
+            self._serve_pykbroker(link)
+        elif command.isalpha():
+            name = command.decode()
+            response = four_letter_response(name, self._settings) or f"{name} is not supported by pykbroker.\n"
+            link.socket.sendall(response.encode())
+            # Closing with an unread newline would reset the connection, and the client could lose the response.
+            link.socket.shutdown(socket.SHUT_WR)
+            link.socket.recv(1024)
+        elif not self._has_warned_of_clients:
+            self._has_warned_of_clients = True
+            LOG.warning(
+                "%s connected with ZooKeeper's client protocol or with TLS, which this stand-in does not support. "
+                "If that is a Kafka broker, give it this image too. Other clients need a real ZooKeeper",
+                link.socket.getpeername()[0].removeprefix("::ffff:"),
+            )
+
+    def _serve_pykbroker(self, link: Link) -> None:
+        if self._settings.leader is not None:
+            with connect_to(self._settings.leader) as leader:
+                link.splice(leader)
+            return
+        request = link.receive()
+        cluster = self._cluster(request["chroot"])
+        match request["action"]:
+            case "join" | "announce":
+                cluster.serve(link, request)
+            case "describe":
+                link.send(**cluster.describe())
+            case "controller":
+                with Link(socket.create_connection(cluster.controller_address(request["session"]))) as controller:
+                    link.splice(controller)
+
+    def _cluster(self, chroot: str) -> "Cluster":
+        from .cluster import Cluster
+
+        with self._lock:
+            if chroot not in self._clusters:
+                # Settings reject a directory name with a percent sign, which looks like a placeholder.
+                name = "cluster" + quote(chroot.rstrip("/"), safe="").replace("%", "+")
+                self._clusters[chroot] = Cluster(self._data_directory() / name)
+            return self._clusters[chroot]
+
+    def _data_directory(self) -> Path:
+        directory = Path(self._settings.data_directory, "pykbroker")
+        with suppress(OSError):  # reported below
+            directory.mkdir(parents=True, exist_ok=True)
+        if os.access(directory, os.W_OK):
+            return directory
+        fallback = Path(tempfile.gettempdir(), f"pykbroker-zookeeper-{self._settings.client_ports[0]}")
+        fallback.mkdir(exist_ok=True)
+        LOG.warning("Cannot write to %s, so the metadata is stored in %s", self._settings.data_directory, fallback)
+        return fallback

@@ -1,0 +1,114 @@
+"""Reads the settings that the stand-in needs from the variables of ZooKeeper's images, or from zoo.cfg."""
+
+import os
+import re
+from collections.abc import Mapping
+from pathlib import Path
+from typing import NamedTuple
+
+from pykbroker.config.errors import ConfigError
+from pykbroker.config.properties import parse_properties
+
+from .link import CLIENT_PORT, Address
+
+_ADMIN_PORT = 8080
+_DATA_DIRECTORY = "/var/lib/zookeeper/data"
+# Where Bitnami's, wurstmeister's and the official image have their volumes. Confluent's has it at _DATA_DIRECTORY.
+_VOLUMES = ("/bitnami/zookeeper", "/bitnami", "/opt/zookeeper-3.4.13/data", "/data", "/var/lib/zookeeper")
+_CONFIG_FILES = ("/conf/zoo.cfg", "/opt/bitnami/zookeeper/conf/zoo.cfg", "/opt/zookeeper-3.4.13/conf/zoo.cfg")
+_VARIABLES = {
+    "clientPort": ("ZOOKEEPER_CLIENT_PORT", "ZOO_PORT_NUMBER", "ZOO_PORT"),
+    "secureClientPort": ("ZOOKEEPER_SECURE_CLIENT_PORT", "ZOO_TLS_PORT_NUMBER"),
+    "admin.enableServer": ("ZOOKEEPER_ADMIN_ENABLE_SERVER", "ZOO_ENABLE_ADMIN_SERVER", "ZOO_ADMINSERVER_ENABLED"),
+    "admin.serverPort": ("ZOOKEEPER_ADMIN_SERVER_PORT", "ZOO_ADMIN_SERVER_PORT_NUMBER"),
+    "dataDir": ("ZOOKEEPER_DATA_DIR", "ZOO_DATA_DIR"),
+    "myid": ("ZOOKEEPER_SERVER_ID", "ZOO_SERVER_ID", "ZOO_MY_ID"),
+    "servers": ("ZOOKEEPER_SERVERS", "ZOO_SERVERS"),
+}
+# [server.ID=]HOST:PEER_PORT:ELECTION_PORT[:ROLE][::ID][;[HOST:]CLIENT_PORT]
+_SERVER = re.compile(
+    r"(?:server\.(?P<id>\d+)\s*=\s*)?(?P<host>\[[^]]+\]|[\w.-]+):(?P<port>\d+):\d+(?::(?:participant|observer))?"
+    r"(?:::(?P<last_id>\d+))?(?:;(?:[\w.-]+:)?(?P<client_port>\d+)(?=[\s,]|$))?"
+)
+
+
+class Settings(NamedTuple):
+    client_ports: list[int]
+    admin_port: int | None
+    data_directory: str
+    # In an ensemble, the first server listens on `peer_port`, and the other servers forward to it as their `leader`.
+    peer_port: int | None = None
+    leader: Address | None = None
+
+    @property
+    def mode(self) -> str:
+        return "follower" if self.leader else "standalone" if self.peer_port is None else "leader"
+
+
+def from_environment(environ: Mapping[str, str]) -> Settings:
+    """Reads the variables, which override a mounted zoo.cfg. Raises ConfigError."""
+    values = next((_read(path) for path in _CONFIG_FILES if os.path.isfile(path)), {})
+    values.update(re.findall(r"(\S+?)=(\S+)", environ.get("ZOO_CFG_EXTRA", "")))
+    for name, variables in _VARIABLES.items():
+        for variable in reversed(variables):
+            value = environ.get(variable, "").strip().strip("\"'")
+            if value and not value.startswith("tcp://"):  # Kubernetes sets ZOO_PORT for a service named zoo
+                values[name] = value
+    return _settings(values)
+
+
+def from_file(path: str) -> Settings:
+    """Raises ConfigError."""
+    return _settings(_read(path))
+
+
+def _read(path: str) -> dict[str, str]:
+    try:
+        text = Path(path).read_text("utf-8-sig", "replace")
+        return {name: value.strip() for name, value, _ in parse_properties(text)}
+    except (OSError, ValueError) as error:
+        raise ConfigError(f"cannot read {path}: {getattr(error, 'strerror', error)}") from None
+
+
+def _settings(values: dict[str, str]) -> Settings:
+    directory = values.get("dataDir") or next(filter(os.path.ismount, _VOLUMES), _DATA_DIRECTORY)
+    servers = _servers(values)
+    own = _own_id(values, directory, servers) if len(servers) > 1 else min(servers, default=0)
+    if own in servers and servers[own]["client_port"]:
+        values["clientPort"] = servers[own]["client_port"]
+    ports = [_port(name, values[name]) for name in ("clientPort", "secureClientPort") if values.get(name)]
+    has_admin = values.get("admin.enableServer", "true").lower() not in ("false", "no", "0")
+    admin_port = _port("admin.serverPort", values.get("admin.serverPort", str(_ADMIN_PORT))) if has_admin else None
+    settings = Settings(ports or [CLIENT_PORT], admin_port, directory)
+    if len(servers) < 2:
+        return settings
+    first = servers[min(servers)]
+    peer_port = _port("the first server's port", first["port"])
+    if own == min(servers):
+        return settings._replace(peer_port=peer_port)
+    return settings._replace(leader=(first["host"].strip("[]"), peer_port))
+
+
+def _servers(values: Mapping[str, str]) -> dict[int, re.Match[str]]:
+    """Returns the servers of the ensemble by id. A server without an id is numbered by its position."""
+    text = values.get("servers") or " ".join(
+        f"{name}={value}" for name, value in values.items() if re.fullmatch(r"server\.\d+", name)
+    )
+    matches = list(_SERVER.finditer(text))
+    if len(matches) > 1 and _SERVER.sub("", text).strip(" \t\n,;"):
+        raise ConfigError(f"cannot read the list of ZooKeeper servers {text!r}: write each as HOST:2888:3888")
+    return {int(match["id"] or match["last_id"] or position): match for position, match in enumerate(matches, 1)}
+
+
+def _own_id(values: Mapping[str, str], directory: str, servers: Mapping[int, object]) -> int:
+    file = Path(directory, "myid")
+    text = values.get("myid") or (file.read_text().strip() if file.is_file() else "1")
+    if not text.isdecimal() or int(text) not in servers:
+        raise ConfigError(f"the ZooKeeper server id is {text}: use one of {', '.join(map(str, servers))}")
+    return int(text)
+
+
+def _port(name: str, text: str) -> int:
+    if not text.isdecimal() or int(text) > 65535:
+        raise ConfigError(f"ZooKeeper's setting {name} is {text!r}: use a port number")
+    return int(text)

@@ -95,7 +95,9 @@ def _servers(values: Mapping[str, str]) -> dict[int, re.Match[str]]:
         f"{name}={value}" for name, value in values.items() if re.fullmatch(r"server\.\d+", name)
     )
     matches = list(_SERVER.finditer(text))
-    if len(matches) > 1 and _SERVER.sub("", text).strip(" \t\n,;"):
+    # A single server's entry is not needed, so it may have any form.
+    is_list = len(matches) > 1 or re.search(r"[\s,]|;\D", _SERVER.sub("1", text).strip(" \t\n,;"))
+    if is_list and _SERVER.sub("", text).strip(" \t\n,;"):
         raise ConfigError(f"cannot read the list of ZooKeeper servers {text!r}: write each as HOST:2888:3888")
     return {int(match["id"] or match["last_id"] or position): match for position, match in enumerate(matches, 1)}
 

@@ -206,14 +206,25 @@ def bench(arguments: argparse.Namespace) -> int:
     return python("-m", "tools.bench", *arguments.rest)
 
 
+def image(arguments: argparse.Namespace) -> int:
+    """Build the container image without Docker, and run compose files on it. Needs root, buildah and debootstrap."""
+    install()
+    rest = [os.path.abspath(word) if os.path.exists(word) else word for word in arguments.rest]
+    return python("-m", "tools.image.trial", *rest)
+
+
 def main(argv: list[str] | None = None) -> int:
     parser = argparse.ArgumentParser(prog="tools/dev.py", description=__doc__)
     commands = parser.add_subparsers(required=True, metavar="COMMAND")
     parsers = {}
-    for function in (test, check, compat, windows, newest, generate, pin, dist, bench):
+    for function in (test, check, compat, windows, newest, generate, pin, dist, bench, image):
         summary = function.__doc__
         parsers[function] = commands.add_parser(
-            function.__name__, help=summary, description=summary, add_help=function is not bench, allow_abbrev=False
+            function.__name__,
+            help=summary,
+            description=summary,
+            add_help=function not in (bench, image),
+            allow_abbrev=False,
         )
         parsers[function].set_defaults(function=function)
     part = parsers[test].add_mutually_exclusive_group()
@@ -222,7 +233,7 @@ def main(argv: list[str] | None = None) -> int:
     parsers[compat].add_argument("--bootstrap", metavar="HOST:PORT", help="test against this running broker")
     parsers[compat].add_argument("--oracle", action="store_true", help="start Apache Kafka and test against it")
     arguments, rest = parser.parse_known_args(argv)
-    if rest and arguments.function not in (test, bench):
+    if rest and arguments.function not in (test, bench, image):
         parser.error(f"unknown arguments: {' '.join(rest)}")
     arguments.rest = rest
     result: int = arguments.function(arguments)

@@ -1,0 +1,118 @@
+"""Builds the Dockerfile with buildah, on a base image that debootstrap makes. No container registry is needed."""
+
+import fcntl
+import json
+import os
+import re
+import ssl
+import subprocess
+import sys
+import tempfile
+from ast import literal_eval
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+from tools.environment import ROOT
+from tools.image.trial.container import Image
+
+PROGRAMS = {"buildah": "buildah", "debootstrap": "debootstrap", "ip": "iproute2"}
+CACHE = Path(os.environ.get("PYKBROKER_IMAGE_CACHE") or Path.home() / ".cache" / "pykbroker-image")
+DOCKERFILE = ROOT / "tools" / "image" / "Dockerfile"
+# The Debian release that has the same Python as each base image.
+_RELEASES = {"python:3.13-slim": "trixie"}
+_BASE_PACKAGES = "python3,python3-venv,ca-certificates,netbase,tzdata"
+_BASE_PATH = "/usr/local/bin:/usr/local/sbin:/usr/sbin:/usr/bin:/sbin:/bin"
+_PIP_SETTINGS = ("index-url", "extra-index-url", "proxy", "trusted-host", "cert")
+_NAME = "localhost/pykbroker"
+_BUILDAH = ("buildah", f"--root={CACHE}/storage", f"--runroot={CACHE}/run", "--storage-driver=overlay")
+
+
+@contextmanager
+def built_image(*, rebuild: bool = True) -> Iterator[Image]:
+    """Builds the image and mounts it. Only the layers whose inputs have changed are built again."""
+    CACHE.mkdir(parents=True, exist_ok=True)
+    with (CACHE / "lock").open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if rebuild or not _exists(_NAME):
+            _build()
+        container = _output(*_BUILDAH, "from", "--pull-never", _NAME)
+    try:
+        config = json.loads(_output(*_BUILDAH, "inspect", container))["OCIv1"]["config"]
+        yield Image(
+            root=Path(_output(*_BUILDAH, "mount", container)),
+            user=config.get("User", "root"),
+            environment=dict(entry.split("=", 1) for entry in config["Env"]),
+            entrypoint=config.get("Entrypoint", []),
+            command=config.get("Cmd", []),
+            workdir=config.get("WorkingDir", "/"),
+        )
+    finally:
+        _output(*_BUILDAH, "rm", container)
+
+
+def _build() -> None:
+    (base,) = re.findall(r"^FROM (\S+)", DOCKERFILE.read_text(), re.MULTILINE)
+    if not _exists(base):
+        _make_base(base)
+    with tempfile.TemporaryDirectory() as folder:
+        options = ["--pull-never", "--isolation=chroot", "--layers", f"--ignorefile={DOCKERFILE}.dockerignore"]
+        options += [f"--volume={source}:{target}:ro" for target, source in _download_settings(Path(folder)).items()]
+        subprocess.run([*_BUILDAH, "build", *options, f"--tag={_NAME}", f"--file={DOCKERFILE}", ROOT], check=True)
+    if not _output(*_BUILDAH, "containers", "--quiet"):  # otherwise another run may use an older build
+        _output(*_BUILDAH, "rmi", "--prune")
+
+
+def _make_base(name: str) -> None:
+    """Commits a minimal Debian with Python under the name of the Dockerfile's base image."""
+    if name not in _RELEASES:
+        sys.exit(f"No Debian release is known for the base image {name}: add one to {__file__}")
+    print(f"Creating a replacement for {name} with debootstrap. This is done only once.", flush=True)
+    mirrors = _output("apt-get", "indextargets", "--format=$(REPO_URI)", "Label: Debian").split()
+    container = _output(*_BUILDAH, "from", "scratch")
+    try:
+        root = Path(_output(*_BUILDAH, "mount", container))
+        options = ["--variant=minbase", f"--include={_BASE_PACKAGES}"]
+        subprocess.run(["debootstrap", *options, _RELEASES[name], root, *mirrors[:1]], check=True)
+        for package in root.glob("var/cache/apt/archives/*.deb"):
+            package.unlink()
+        for program in ("python", "python3"):
+            (root / "usr/local/bin" / program).symlink_to("/usr/bin/python3")
+        _output(*_BUILDAH, "config", f"--env=PATH={_BASE_PATH}", container)
+        _output(*_BUILDAH, "commit", "--quiet", container, name)
+    finally:
+        _output(*_BUILDAH, "rm", container)
+
+
+def _download_settings(folder: Path) -> dict[str, Path]:
+    """Writes this machine's package index, proxies and certificates as files. Returns them by their path in the build.
+
+    The files are only mounted, so the image does not keep their content.
+    """
+    listed = dict(line.split("=", 1) for line in _output(sys.executable, "-m", "pip", "config", "list").splitlines())
+    pip = {
+        name: literal_eval(listed[f"{section}.{name}"])
+        for section in ("global", "install", ":env:")
+        for name in _PIP_SETTINGS
+        if f"{section}.{name}" in listed
+    }
+    files = {"/etc/pip.conf": folder / "pip.conf", "/etc/apt/apt.conf.d/90host": folder / "apt.conf"}
+    apt = [line for line in _output("apt-config", "dump").splitlines() if re.match(r"Acquire::https?::Proxy\b", line)]
+    if certificates := pip.get("cert") or ssl.get_default_verify_paths().cafile:
+        pip["cert"] = "/run/host-ca.crt"
+        files[pip["cert"]] = Path(certificates)
+        apt.append(f'Acquire::https::CaInfo "{pip["cert"]}";')
+    lines = [f"{name} = {' '.join(value.split())}" for name, value in pip.items()]
+    (folder / "pip.conf").write_text("\n".join(["[global]", *lines, ""]))
+    (folder / "apt.conf").write_text("\n".join([*apt, ""]))
+    return files
+
+
+def _exists(image: str) -> bool:
+    return (
+        subprocess.run([*_BUILDAH, "inspect", "--type=image", image], capture_output=True, check=False).returncode == 0
+    )
+
+
+def _output(*command: str) -> str:
+    return subprocess.run(command, stdout=subprocess.PIPE, text=True, check=True).stdout.strip()

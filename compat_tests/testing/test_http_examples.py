@@ -1,7 +1,8 @@
-"""The examples of manual/http.md, each run by the test runner of its language."""
+"""The examples of manual/http.md, each run by the test runner of its language under `pykbroker run`."""
 
 import shutil
 import subprocess
+import sys
 
 import pytest
 
@@ -10,10 +11,10 @@ from compat_tests.franz_go.programs import SOURCE
 from compat_tests.java.suites.runner import LAUNCHER
 from compat_tests.java.tools import OPTIONS
 from compat_tests.node.programs import install
-from tests.web.served import served
 from tools.oracle.jars import SUITES, jars
 
 pytestmark = [pytest.mark.own_broker, pytest.mark.timeout(400)]  # the first build compiles the client as well
+WITH_BROKER = (sys.executable, "-m", "pykbroker", "run", "--")
 
 
 @pytest.fixture
@@ -21,12 +22,10 @@ def example(tmp_path):
     def save(name):
         page, file = (ROOT / "pykbroker" / "manual" / "http.md").read_text("utf-8"), tmp_path / name
         code = page.split(f"```{file.suffix[1:]}\n")[1].partition("```")[0]
-        file.write_text(code.replace("http://localhost:9080", api.url))
+        file.write_text(code)
         return file
 
-    with served() as api:
-        yield save
-        assert api.ask("/api/kits", method="GET") == (200, [])
+    return save
 
 
 def run(folder, program, *arguments):
@@ -39,7 +38,9 @@ def run(folder, program, *arguments):
 def test_java(example, tmp_path):
     classpath = f".:{jars(pom=SUITES)}/*"
     run(tmp_path, "javac", "-proc:none", "-cp", classpath, example("OrdersTest.java"))
-    said = run(tmp_path, "java", *OPTIONS, "-cp", classpath, LAUNCHER, "execute", "--select-class=OrdersTest")
+    said = run(
+        tmp_path, *WITH_BROKER, "java", *OPTIONS, "-cp", classpath, LAUNCHER, "execute", "--select-class=OrdersTest"
+    )
     assert " 1 tests successful" in said
 
 
@@ -47,10 +48,11 @@ def test_java(example, tmp_path):
 def test_go(example, tmp_path):
     for name in ("go.mod", "go.sum"):
         shutil.copy(SOURCE / name, tmp_path)
-    assert "--- PASS" in run(tmp_path, "go", "test", "-mod=readonly", "-vet=off", "-v", example("orders_test.go"))
+    said = run(tmp_path, *WITH_BROKER, "go", "test", "-mod=readonly", "-vet=off", "-v", example("orders_test.go"))
+    assert "--- PASS" in said
 
 
 @pytest.mark.node
 def test_node(example, tmp_path_factory):
     program = install(tmp_path_factory.mktemp("node"), example("orders.test.js"))
-    assert "pass 1" in run(program.parent, "node", "--test", program)
+    assert "pass 1" in run(program.parent, *WITH_BROKER, "node", "--test", program)

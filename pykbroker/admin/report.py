@@ -35,8 +35,7 @@ class _Run(NamedTuple):
 @operation
 async def report(cluster: Cluster) -> str:
     """Returns a text with topics and offsets, groups with members and lag, faults, and each client's last requests."""
-    lines = await cluster.reasons()
-    lines += shortened([f"why, earlier: {event.text}" for event in await events(cluster) if event.ended])
+    lines = await diagnoses(cluster)
     serving = await cluster.brokers.call_all(topic_names)
     lines += [f"broker {number} does not run" for number in cluster.brokers.ids if number not in serving]
     if serving:
@@ -54,6 +53,12 @@ async def report(cluster: Cluster) -> str:
         for name, runs in by_client.items()
     ]
     return "\n".join(lines + (shortened(clients, _MAX_LINES) or ["no client has sent a request"]))
+
+
+async def diagnoses(cluster: Cluster) -> list[str]:
+    """Returns a line for each current problem, and then for each resolved one."""
+    lines = await cluster.reasons()
+    return lines + shortened([f"why, earlier: {event.text}" for event in await events(cluster) if event.ended])
 
 
 def _about_topic(topic: Topic) -> str:

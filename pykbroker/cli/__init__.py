@@ -14,5 +14,6 @@ wire, wire_show              decode and encode messages; print their schemas
 why                          why, watch and open
 help, markdown               the manual in a terminal
 client/                      topics, groups, produce, consume, save, load and completion
+run/                         `pykbroker run`, which runs a test command against a temporary broker
 schemas/                     `pykbroker schemas`, and the schemas of serve, produce and consume
 """

@@ -15,6 +15,7 @@ from pykbroker.system.exit_codes import INTERRUPTED, MISUSED
 USAGE = """\
 usage: pykbroker [serve] [options]     run a broker (the default)
        pykbroker demo                  run an online shop to play with
+       pykbroker run -- COMMAND        run a test command against a temporary broker
        pykbroker open                  open the page in a browser
        pykbroker topics [TOPIC]        show topics; create, alter and delete them
        pykbroker produce TOPIC [FILE]  write records: lines, JSON or CSV
@@ -39,6 +40,7 @@ Each command has its own help: pykbroker serve --help, pykbroker wire --help."""
 COMMANDS = {
     "serve": "cli.serve:main",
     "demo": "demo.main:main",
+    "run": "cli.run.main:main",
     "open": "cli.why:open_main",
     "topics": "cli.client.arguments:topics",
     "produce": "cli.client.arguments:produce",

@@ -44,7 +44,9 @@ is set, the broker advertises the address that the client connected to.
 
 def parser() -> Parser:
     result = Parser("pykbroker serve", DESCRIPTION, EPILOG)
-    result.add_argument("--port", type=_port, help=f"listen on this port, 0 for a free one (default: {DEFAULT_PORT})")
+    result.add_argument(
+        "--port", type=parse_port, help=f"listen on this port, 0 for a free one (default: {DEFAULT_PORT})"
+    )
     result.add_argument("--host", type=_host, help="listen on this address, 0.0.0.0 for all (default: localhost)")
     usual = shown(default_data_directory()).replace("%", "%%")
     storage = result.add_mutually_exclusive_group()
@@ -64,14 +66,7 @@ def parser() -> Parser:
         type=expand_home,
         help="read settings from FILE, e.g. Kafka's server.properties",
     )
-    result.add_argument(
-        "--set",
-        metavar="NAME=VALUE",
-        action="append",
-        default=[],
-        dest="settings",
-        help="override a broker setting; may be repeated",
-    )
+    add_set_option(result)
     result.add_argument(
         "--tls", action="store_true", help="enable TLS, with a certificate generated in the data directory"
     )
@@ -96,15 +91,10 @@ def parser() -> Parser:
     result.add_argument(
         "--registry-port",
         metavar="PORT",
-        type=_port,
+        type=parse_port,
         help="also serve the schema registry on this port, such as 8081 (default: only at /registry on the HTTP port)",
     )
-    result.add_argument(
-        "--schemas",
-        metavar="DIR",
-        type=_schema_folder,
-        help="register the .avsc, .json and .proto files in DIR at the start, each under its name without the suffix",
-    )
+    add_schemas_option(result)
     result.add_argument(
         "--http-host",
         metavar="HOST",
@@ -118,13 +108,7 @@ def parser() -> Parser:
         help="require this token for HTTP; @FILE reads it from a file (default: $PYKBROKER_HTTP_TOKEN)",
     )
     result.add_argument("--stop-with-stdin", action="store_true", help="stop when standard input ends")
-    result.add_argument(
-        "--log-level",
-        choices=("debug", "info", "warning", "error"),
-        default="info",
-        metavar="LEVEL",
-        help="log at debug, info, warning or error (default: info)",
-    )
+    add_log_level_option(result, "info")
     result.add_argument(
         "--log-format",
         choices=("text", "json"),
@@ -134,6 +118,36 @@ def parser() -> Parser:
     )
     result.add_argument("--version", action="version", version=f"pykbroker {__version__}")
     return result
+
+
+def add_set_option(command: Parser) -> None:
+    command.add_argument(
+        "--set",
+        metavar="NAME=VALUE",
+        action="append",
+        default=[],
+        dest="settings",
+        help="override a broker setting; may be repeated",
+    )
+
+
+def add_schemas_option(command: Parser) -> None:
+    command.add_argument(
+        "--schemas",
+        metavar="DIR",
+        type=_schema_folder,
+        help="register the .avsc, .json and .proto files in DIR at the start, each under its name without the suffix",
+    )
+
+
+def add_log_level_option(command: Parser, default: str) -> None:
+    command.add_argument(
+        "--log-level",
+        choices=("debug", "info", "warning", "error"),
+        default=default,
+        metavar="LEVEL",
+        help=f"log at debug, info, warning or error (default: {default})",
+    )
 
 
 def main(arguments: list[str]) -> int:
@@ -402,10 +416,10 @@ def _user(text: str) -> "User":
 
 
 def _port_or_off(text: str) -> int | str:
-    return "off" if text.strip().lower() == "off" else _port(text)
+    return "off" if text.strip().lower() == "off" else parse_port(text)
 
 
-def _port(text: str) -> int:
+def parse_port(text: str) -> int:
     if not (text.isascii() and text.isdigit() and int(text) <= 65535):
         raise ArgumentTypeError(f"{text} is not a port, a number from 0 to 65535")
     return int(text)

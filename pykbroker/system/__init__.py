@@ -3,9 +3,12 @@
 unix            Linux and macOS: mostly aliases of Python's own functions
 windows         the same functions for Windows
 windows_files   renaming open files, and sparse files, on Windows
+batch_files     the command line of a .cmd or .bat file
 browser         opens a web page
 epoll           the type of Linux's epoll object
+foreground      runs a user's command with this process's terminal and signals
 paths           long paths and reserved names on Windows
+process_tree    finds and signals the descendants of a process, on Linux and macOS
 processes       starts another Python, and creates private files
 ports           the rules for binding TCP ports
 runtime         the folder in which a user's processes find each other

@@ -6,6 +6,7 @@ HTTP port serves the same ones. Every `@operation` is a method; api/ declares th
 kafka_broker, api/, aio  KafkaBroker, its methods, and their awaitable forms
 link                     connects a method to the brokers: thread_link with loop_thread, or process_link with remote/
 forks, monkey_patching   keep a kit working when the test forks, or uses gevent or eventlet
+containers               Testcontainers' KafkaContainer and RedpandaContainer, configured by container_settings
 first_topics             creates the topics of `topics=`
 registry_url             opens the port of the schema registry
 plugin, own_address      the pytest fixtures, and an address that is known before the broker starts

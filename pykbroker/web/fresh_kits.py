@@ -38,7 +38,7 @@ _HARMLESS_TEXTS = {
     "listener.security.protocol.map",
 }
 _OF_ONE_LISTENER = re.compile(r"listener\.name\.[\w-]+\.(ssl\.client\.auth|sasl\.enabled\.mechanisms)")
-# Listeners must use loopback and port 0, so that an HTTP client cannot expose a kit to other machines.
+# Listeners must use loopback, so that an HTTP client cannot expose a kit to other machines. `port` fixes a port.
 _ADDRESSES = ("listeners", "advertised.listeners")
 _FREE_LOCAL_PORT = re.compile(r"[\w-]+://(127\.0\.0\.1|localhost):0")
 MAX_LISTENERS = 8
@@ -52,6 +52,7 @@ class KitOptions(NamedTuple):
     tls: bool = False
     version: str | None = None
     brokers: int = 1
+    port: int = 0
     topics: Sequence[str] | Mapping[str, int] = ()
 
 

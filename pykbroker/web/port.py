@@ -24,6 +24,7 @@ if TYPE_CHECKING:
 LOG = logging.getLogger("pykbroker.http")
 MAX_CONNECTIONS = 384  # further clients wait in the backlog
 MAX_STREAMS = 128  # event streams never end, so they may take only a part of the connections
+PAGE_SITE = "pykbroker.web.site"
 REGISTRY_SITE = "pykbroker.web.registry.own_site"
 _RETRY_DELAY = 5.0  # seconds after a failure
 
@@ -33,6 +34,12 @@ def is_loopback(host: str) -> bool:
         return ipaddress.ip_address(host).is_loopback
     except ValueError:
         return host.lower() == "localhost"
+
+
+def port_error(error: BindError, options: str) -> StartError:
+    """Returns the error for an HTTP port that cannot be opened. `options` are the flags that choose another one."""
+    cause = str(error).partition("; ")[0]  # drop the advice after "; ", which is meant for Kafka's listeners
+    return StartError(f"{cause}; choose another {options}")
 
 
 def _restricts_clients(config: "BrokerConfig") -> bool:
@@ -69,7 +76,7 @@ class HttpPort:
 
         `is_chosen` means that the user has named the port. Otherwise a free port is used if `port` is taken.
         """
-        url = self._listen("pykbroker.web.site", bind if is_chosen else _bind_or_free, port, "--http-port")
+        url = self._listen(PAGE_SITE, bind if is_chosen else _bind_or_free, port, "--http-port")
         self.page, self._is_chosen = Page(url, self._token), is_chosen
 
     def listen_for_registry(self, port: int) -> None:
@@ -81,8 +88,7 @@ class HttpPort:
         try:
             self._sites[site] = open_sockets(host, port)
         except BindError as error:
-            cause = str(error).partition("; ")[0]  # drop the advice after "; ", which is meant for Kafka's listeners
-            raise StartError(f"{cause}; choose another {flag} or --http-host") from error
+            raise port_error(error, f"{flag} or --http-host") from error
         host = "localhost" if host in ("", "0.0.0.0", "::") else f"[{host}]" if ":" in host else host
         return f"http://{host}:{self._sites[site][0].getsockname()[1]}"
 

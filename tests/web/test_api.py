@@ -6,6 +6,7 @@ import os
 import pytest
 
 from pykbroker.admin.catalog import catalog
+from pykbroker.testing.own_address import OwnAddress
 from pykbroker.web.fresh_kits import MAX_KITS
 from tests.web.served import JSON, served
 
@@ -88,6 +89,25 @@ def test_winding_the_clock_closes_no_connection(api):
             connection.request("POST", "/api/bootstrap_servers", headers=JSON)
             assert json.load(connection.getresponse()) == api.bootstrap
             api.call("advance_clock", seconds=120)
+
+
+@pytest.mark.slow
+def test_a_fresh_kit_listens_on_the_given_port(api):
+    address = OwnAddress([])
+    try:
+        kit = api.call("kits", port=address.port)
+        assert kit["bootstrap_servers"] == f"127.0.0.1:{address.port}"
+        assert api.ask("/api/kits", {"port": address.port})[0] == 409
+        assert api.ask(kit["path"], method="DELETE")[0] == 200
+    finally:
+        address.release()
+    status, error = api.ask("/api/kits", {"port": 65535, "brokers": 2})
+    assert (status, "from 1 to 65534" in error["message"]) == (400, True)
+    _, document = api.ask("/api/openapi.json", method="GET")
+    assert (
+        "port"
+        in document["paths"]["/api/kits"]["post"]["requestBody"]["content"]["application/json"]["schema"]["properties"]
+    )
 
 
 @pytest.mark.slow

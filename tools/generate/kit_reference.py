@@ -16,7 +16,7 @@ from pykbroker.admin.client_settings import ClientCertificate
 from pykbroker.admin.faults.match import RuleOptions
 from pykbroker.admin.topics import Topic
 from pykbroker.diagnostics.event import Event
-from pykbroker.testing import Fault, KafkaBroker, KafkaError, Record, Request, plugin
+from pykbroker.testing import Fault, KafkaBroker, KafkaError, Record, Request, containers, plugin
 from pykbroker.testing.api import brokers, faults, filling, inspection, schemas, timing, waits
 
 PAGE = "pykbroker/manual/reference-kit.md"
@@ -60,6 +60,11 @@ def _paragraphs() -> Iterator[str]:
         yield from (f"## KafkaBroker: {_SECTIONS[base]}", _docstring(_definition(base)), *_members(base))
     for kind in _TYPES:
         yield from (f"## {kind.__name__}", _docstring(_definition(kind)), _fields(kind), *_members(kind))
+    for container in (containers.KafkaContainer, containers.RedpandaContainer, containers.Container):
+        yield from (f"## containers.{container.__name__}", _docstring(_definition(container)))
+        if container is not containers.Container:
+            yield from _function(container.__name__, vars(container)["__init__"], returns=False)
+        yield from _members(container)
     yield "## pytest fixtures and marker"
     for name in _FIXTURES:
         yield from (f"### {name}", _docstring(_definitions(plugin.__name__)[1][name]))

@@ -19,6 +19,7 @@ DEBIAN_PACKAGES = {
     "kcat": "kcat",
     "ip": "iproute2",
     "nginx": "nginx",
+    "ps": "procps",
 }
 
 

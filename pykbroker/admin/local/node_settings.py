@@ -37,6 +37,7 @@ CLUSTER_DEFAULTS = {
     "replica.fetch.wait.max.ms": "50",
     "replica.fetch.backoff.ms": "10",
 }
+_LAST_PORT = 65535
 _OWN_OF_ONE_BROKER = frozenset({"broker.id", "node.id", "process.roles"})
 _INTER_BROKER = ("inter.broker.listener.name", "security.inter.broker.protocol")
 _PROTOCOL_MAP = "listener.security.protocol.map"
@@ -176,6 +177,9 @@ def _certified_super_users(parts: Sequence[ListenerSecurity], secured: Secured, 
 def _check(options: Options) -> None:
     if not isinstance(options.brokers, int) or not 1 <= options.brokers <= MAX_BROKERS:
         raise ConfigError(f"brokers={options.brokers!r}: must be a number from 1 to {MAX_BROKERS}")
+    last = _LAST_PORT - options.brokers + 1  # each further broker takes the next port
+    if isinstance(options.port, int) and not 0 <= options.port <= last:
+        raise ConfigError(f"port={options.port}: must be a number from 1 to {last}, or 0 for a free port")
     for name in options.settings:
         if name.strip() in (OWN_SETTINGS - _OF_LISTENERS if options.brokers > 1 else _OWN_OF_ONE_BROKER):
             raise ConfigError(f"KafkaBroker settings: the kit sets {name} for each broker itself: leave it out")

@@ -12,7 +12,7 @@ from pykbroker.system import paths
 LOG = logging.getLogger("pykbroker.config")
 JAAS_FILE: Final = "java.security.auth.login.config"
 # The variables that hold JVM options, in the order in which Kafka's JVM gets them. Later variables take precedence.
-_VARIABLES: Final = (
+VARIABLES: Final = (
     "JAVA_TOOL_OPTIONS",
     "JDK_JAVA_OPTIONS",
     "KAFKA_HEAP_OPTS",
@@ -41,7 +41,7 @@ _FILE_ESCAPES: Final = {"n": "\n", "r": "\r", "t": "\t", "f": "\f"}
 def system_properties(environ: Mapping[str, str] = os.environ) -> dict[str, str]:
     """Returns the properties that Kafka's JVM would get from `environ`. Raises ConfigError."""
     properties = {}
-    for variable in _VARIABLES:
+    for variable in VARIABLES:
         if variable == "JAVA_DEBUG_OPTS" and not environ.get("KAFKA_DEBUG"):
             continue
         try:

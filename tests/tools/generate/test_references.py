@@ -64,7 +64,7 @@ def test_every_option_in_the_help_is_listed(
     assert set(option.findall(capsys.readouterr().out)) - {"--help"} <= set(option.findall(section))
 
 
-@pytest.mark.parametrize(("wanted", "name"), [("run", "running"), ("test", "testing"), ("commands", "commands")])
+@pytest.mark.parametrize(("wanted", "name"), [("runn", "running"), ("test", "testing"), ("commands", "commands")])
 def test_the_references_do_not_hide_other_pages(wanted: str, name: str) -> None:
     page = find(wanted, read_pages())
     assert page is not None

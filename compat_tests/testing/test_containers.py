@@ -1,0 +1,107 @@
+"""KafkaContainer and RedpandaContainer, used as a suite for testcontainers-python uses them."""
+
+import json
+import socket
+from contextlib import closing
+from urllib.request import urlopen
+
+import pytest
+from kafka import KafkaProducer
+
+from pykbroker.config.errors import ConfigError
+from pykbroker.testing.container_settings import convert
+from pykbroker.testing.containers import KafkaContainer, RedpandaContainer
+from pykbroker.testing.own_address import OwnAddress
+
+pytestmark = pytest.mark.own_broker
+LOGIN = 'org.apache.kafka.common.security.plain.PlainLoginModule required user_alice="secret";'
+
+
+def send(container, **settings):
+    with closing(KafkaProducer(bootstrap_servers=container.get_bootstrap_server(), **settings)) as producer:
+        producer.send("orders", b"tea").get(30)
+
+
+def test_variables_configure_the_broker_and_stop_deletes_it(monkeypatch):
+    monkeypatch.setenv("KAFKA_AUTO_CREATE_TOPICS_ENABLE", "false")  # a container does not see the test's variables
+    container = KafkaContainer("confluentinc/cp-kafka:7.5.0", mem_limit="1g").with_kraft()
+    container.with_env("KAFKA_NUM_PARTITIONS", 3).with_envs(KAFKA_CREATE_TOPICS="first:1:1", KAFKA_NO_SUCH_THING="1")
+    with container:
+        send(container)
+        port = container.get_exposed_port(container.port)
+        assert container.get_bootstrap_server() == f"{container.get_container_host_ip()}:{port}"
+        assert (container.status, sorted(container.broker.topics())) == ("running", ["first", "orders"])
+        assert len(container.broker.describe_topic("orders").offsets) == 3
+    with pytest.raises(RuntimeError, match="KafkaContainer is not running"):
+        container.get_bootstrap_server()
+    container.stop()
+    with container:
+        assert container.broker.topics() == ["first"]
+
+
+def test_a_sasl_listener_on_a_bound_port():
+    container = KafkaContainer(port=9888, listener_name="OUTSIDE", security_protocol="SASL_PLAINTEXT").with_envs(
+        KAFKA_SASL_ENABLED_MECHANISMS="PLAIN", KAFKA_LISTENER_NAME_OUTSIDE_PLAIN_SASL_JAAS_CONFIG=LOGIN
+    )
+    address = OwnAddress([])
+    try:
+        with container.with_bind_ports("9888/tcp", address.port):
+            assert container.get_bootstrap_server() == f"localhost:{address.port}"
+            login = {"sasl_mechanism": "PLAIN", "sasl_plain_username": "alice", "sasl_plain_password": "secret"}
+            send(container, security_protocol="SASL_PLAINTEXT", **login)
+            socket.create_connection(("localhost", container.get_exposed_port(9092))).close()
+    finally:
+        address.release()
+
+
+def test_the_variables_of_a_kraft_node_start_one_broker():
+    container = KafkaContainer().with_envs(
+        KAFKA_NODE_ID=1,
+        KAFKA_PROCESS_ROLES="broker,controller",
+        KAFKA_LISTENERS="PLAINTEXT://0.0.0.0:9093,BROKER://0.0.0.0:9092,CONTROLLER://0.0.0.0:9094",
+        KAFKA_ADVERTISED_LISTENERS="PLAINTEXT://kafka:9093,BROKER://kafka:9092",
+        KAFKA_LISTENER_SECURITY_PROTOCOL_MAP="PLAINTEXT:PLAINTEXT,BROKER:PLAINTEXT,CONTROLLER:PLAINTEXT",
+        KAFKA_CONTROLLER_LISTENER_NAMES="CONTROLLER",
+        KAFKA_CONTROLLER_QUORUM_VOTERS="1@kafka:9094",
+    )
+    with container:
+        send(container)
+
+
+def test_redpanda_has_a_registry():
+    with RedpandaContainer() as container:
+        send(container)
+        container.broker.register_schema("orders-value", {"type": "string"})
+        with urlopen(f"{container.get_schema_registry_address()}/subjects") as response:
+            assert json.load(response) == ["orders-value"]
+        assert container.get_schema_registry_address().endswith(f":{container.get_exposed_port(8081)}")
+
+
+def test_a_directory_of_the_container_is_not_used_on_this_machine():
+    settings, _ = convert({"KAFKA_LOG_DIRS": "/var/lib/kafka/data", "KAFKA_CFG_LOG_DIR": "/bitnami"}, {})
+    assert settings == {"listeners": "PLAINTEXT://localhost:0"}
+
+
+@pytest.mark.parametrize(
+    ("use", "error", "message"),
+    [
+        (lambda it: it.exec("kafka-topics --list"), NotImplementedError, r"exec\(\) needs Docker.*create_topic"),
+        (lambda it: it.with_network(object()), NotImplementedError, "other containers cannot reach"),
+        (lambda it: it.with_kwargs(network="shop"), NotImplementedError, "network= needs Docker"),
+        (lambda _: KafkaContainer(volumes=[("a", "b", "ro")]), NotImplementedError, "volumes= needs Docker"),
+        (lambda it: it.with_bind_ports(8081, 8081).start(), NotImplementedError, "only a Kafka listener"),
+        (lambda it: it.with_enf("A", "b"), AttributeError, "with_enf"),
+        (lambda it: it.with_env("KAFKA_NUM_PARTITIONS", "x").start(), ConfigError, "KAFKA_NUM_PARTITIONS"),
+        (lambda it: it.with_env("KAFKA_BROKER_ID", 2).start(), ConfigError, "always 1"),
+        (lambda it: it.with_env("KAFKA_OPTS", "-Djava.security.auth.login.config=/a").start(), ConfigError, "JAAS"),
+        (lambda it: it.with_env("KAFKA_LISTENERS", "BROKER://:1").start(), ValueError, "9093: BROKER has 1"),
+    ],
+)
+def test_what_cannot_be_honoured_is_reported(use, error, message):
+    with pytest.raises(error, match=message):
+        use(KafkaContainer())
+
+
+def test_a_cluster_id_is_reported_as_unused():
+    with pytest.warns(UserWarning, match="cluster id abc is not used"):
+        KafkaContainer().with_cluster_id("abc")

@@ -1,0 +1,7 @@
+"""`pykbroker run -- COMMAND`: runs a test command against a temporary broker.
+
+main       parses the options, and prints the outcome
+once       runs the command once against a fresh test kit
+variables  the environment variables that give the command the addresses
+watchdog   a process that cleans up if `pykbroker run` is killed
+"""

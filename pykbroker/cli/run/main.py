@@ -1,0 +1,155 @@
+"""pykbroker run: parses the options, runs the command, and prints the diagnoses if it fails."""
+
+import re
+import sys
+from argparse import REMAINDER, ArgumentTypeError, Namespace
+from typing import TYPE_CHECKING
+
+from pykbroker.cli import serve
+from pykbroker.cli.parser import Parser
+from pykbroker.cli.run import variables
+from pykbroker.system.exit_codes import BROKEN, MISUSED
+
+if TYPE_CHECKING:
+    from pykbroker.cli.run.once import Outcome, Setup
+
+NOT_EXECUTABLE, NOT_FOUND = 126, 127  # the exit codes of a shell
+
+DESCRIPTION = """Starts a temporary broker, runs a command against it, and exits with the command's code."""
+EPILOG = """\
+examples:
+  pykbroker run -- mvn test
+  pykbroker run --brokers 3 --topic orders:6 -- go test ./...
+  pykbroker run --env KAFKA_BROKERS -- npm test
+
+The command gets KAFKA_BOOTSTRAP_SERVERS, SCHEMA_REGISTRY_URL and PYKBROKER_HTTP_URL.
+If it fails, the broker's diagnoses are printed. KAFKA_* variables do not configure this broker."""
+
+
+def parser() -> Parser:
+    result = Parser("pykbroker run", DESCRIPTION, EPILOG)
+    result.usage = "%(prog)s [options] -- COMMAND [ARGUMENT ...]"
+    add = result.add_argument
+    add("command", nargs=REMAINDER, metavar="COMMAND", help="run this program with these arguments, without a shell")
+    add(
+        "--env",
+        metavar="NAME[=TEXT]",
+        action="append",
+        default=[],
+        type=variables.parse,
+        help="also set NAME to the bootstrap servers, or to TEXT with {bootstrap}, {host}, {port}, {registry} and "
+        "{http} replaced; may be repeated",
+    )
+    add(
+        "--topic",
+        metavar="NAME[:PARTITIONS]",
+        action="extend",
+        default=[],
+        dest="topics",
+        type=_topics,
+        help="create this topic first; may be repeated",
+    )
+    serve.add_schemas_option(result)
+    serve.add_set_option(result)
+    add("--brokers", metavar="N", type=int, default=1, help="run N brokers (default: 1)")
+    for flag, purpose in (
+        ("--port", "listen on this port, and further brokers on the next ones"),
+        ("--http-port", "serve the HTTP API and the page on this port"),
+        ("--registry-port", "serve the schema registry on this port"),
+    ):
+        add(flag, metavar="PORT", type=serve.parse_port, default=0, help=f"{purpose} (default: a free port)")
+    serve.add_log_level_option(result, "error")
+    return result
+
+
+def main(arguments: list[str]) -> int:
+    """Runs the command line, and returns the exit code of the user's command."""
+    own = parser()
+    options = own.parse_args(arguments)
+    command = options.command[1:] if options.command[:1] == ["--"] else options.command
+    if not command:
+        own.error("the command is missing: write it after --, as in `pykbroker run -- mvn test`")
+    from pykbroker.system.foreground import find_program
+
+    try:
+        find_program(command[0])
+    except FileNotFoundError:
+        _say(f"{command[0]!r}: command not found: {_advice(command[0])}")
+        return NOT_FOUND
+    return _run(command, options)
+
+
+def _run(command: list[str], options: Namespace) -> int:
+    from pykbroker.cli.run.once import CommandError, run_once
+    from pykbroker.config.errors import ConfigError
+    from pykbroker.node.shared_server import StartError
+    from pykbroker.observability.log_setup import configure
+
+    configure(options.log_level)
+    try:
+        outcome = run_once(command, _setup(options))
+    except (ConfigError, StartError) as error:
+        _say(_with_option_names(str(error)))
+        return MISUSED
+    except CommandError as error:
+        _say(f"cannot start {command[0]!r}: {error}; check its permissions and, for a script, its #! line")
+        return NOT_FOUND if error.is_missing else NOT_EXECUTABLE
+    return _report(command[0], outcome)
+
+
+def _setup(options: Namespace) -> "Setup":
+    """Converts the options. Raises ConfigError or StartError."""
+    from pykbroker.admin.local.options import Options, as_topics
+    from pykbroker.cli.run.once import Setup
+    from pykbroker.config.parse import given
+
+    settings = {name: setting.value for name, setting in given(None, {}, options.settings).items()}
+    kit = Options(settings, brokers=options.brokers, port=options.port, topics=as_topics(dict(options.topics)))
+    register = serve.schema_registration(options)
+    return Setup(kit, dict(options.env), options.http_port, options.registry_port, [register] if register else [])
+
+
+def _report(program: str, outcome: "Outcome") -> int:
+    """Prints what the broker knows about a failure, and returns the exit code."""
+    from pykbroker.observability.log_setup import one_line
+
+    if outcome.broker_failure is not None:
+        _say(outcome.broker_failure)
+        return outcome.exit_code or BROKEN
+    if outcome.exit_code:
+        verdict = "The broker's diagnoses:" if outcome.diagnoses else "The broker has diagnosed no problem."
+        _say(f"{program} exited with code {outcome.exit_code}. {verdict}")
+        for line in outcome.diagnoses:
+            print(f"  {one_line(line)}", file=sys.stderr)
+    return outcome.exit_code
+
+
+def _say(message: str) -> None:
+    from pykbroker.observability.log_setup import one_line
+
+    print(f"pykbroker run: {one_line(message)}", file=sys.stderr)
+
+
+def _advice(program: str) -> str:
+    if re.match(r"\w+=", program):
+        return "set a variable with --env NAME=TEXT"
+    if len(program.split()) > 1:
+        return "write the program and its arguments as separate words, because no shell reads them"
+    return "check its name and PATH"
+
+
+def _with_option_names(message: str) -> str:
+    """Replaces the names of the test kit's arguments in an error message with those of the options."""
+    options = {"KafkaBroker settings": "--set", "KafkaBroker topics": "--topic", "topics": "--topic"}
+    source, _, rest = message.partition(": ")
+    return f"{options[source]}: {rest}" if source in options else re.sub("^(brokers|port)=", r"--\1 ", message)
+
+
+def _topics(text: str) -> list[tuple[str, int | None]]:
+    """Parses NAME or NAME:PARTITIONS, or several of them with commas between."""
+    topics = []
+    for entry in text.split(","):
+        if not (match := re.fullmatch(r"\s*([^\s:]+)\s*(?::\s*([0-9]{1,10})\s*)?", entry)):
+            raise ArgumentTypeError(f"{entry!r} is not NAME or NAME:PARTITIONS, such as orders:3")
+        topics.append((match[1], int(match[2]) if match[2] else None))
+    return topics

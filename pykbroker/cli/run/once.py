@@ -1,0 +1,118 @@
+"""Runs a command once against a fresh test kit, which serves in a thread of this process."""
+
+import os
+import socket
+import tempfile
+from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
+from contextlib import ExitStack, closing, contextmanager
+from typing import NamedTuple
+
+from pykbroker.admin.local.cluster import LocalCluster
+from pykbroker.admin.local.options import Options
+from pykbroker.admin.report import diagnoses
+from pykbroker.cli.run import variables
+from pykbroker.cli.run.watchdog import NO_COMMAND, watchdog
+from pykbroker.config.sources import java_options
+from pykbroker.network.listener import BindError, bind
+from pykbroker.node.shared_server import BrokerFailure
+from pykbroker.system import foreground
+from pykbroker.system.scratch import make_scratch_folder
+from pykbroker.testing.thread_link import ThreadLink
+from pykbroker.web.diagnostics.private_port import open_private_port
+from pykbroker.web.port import PAGE_SITE, REGISTRY_SITE, Page, port_error, serve_forever
+
+_HOST = "127.0.0.1"
+
+
+class Setup(NamedTuple):
+    """What a command runs against.
+
+    `variables` has the templates of --env. Each of `preparations` runs on the kit's event loop before the command.
+    """
+
+    kit: Options
+    variables: Mapping[str, str] = {}
+    http_port: int = 0
+    registry_port: int = 0
+    preparations: Sequence[Callable[[LocalCluster], Awaitable[None]]] = ()
+
+
+class Outcome(NamedTuple):
+    """`diagnoses` is filled only if the command has failed. `broker_failure` describes a crash of a broker."""
+
+    exit_code: int
+    diagnoses: Sequence[str] = ()
+    broker_failure: str | None = None
+
+
+class CommandError(Exception):
+    """The command could not be started."""
+
+    def __init__(self, cause: OSError) -> None:
+        super().__init__(cause.strerror)
+        self.is_missing = isinstance(cause, FileNotFoundError)
+
+
+def run_once(command: Sequence[str], setup: Setup) -> Outcome:
+    """Starts the brokers, runs the command, and deletes the brokers. Raises ConfigError, StartError or CommandError."""
+    environ = dict(os.environ)
+    with ExitStack() as stack:
+        stack.enter_context(_without_java_options())
+        folder = make_scratch_folder("pykbroker-run-")
+        report_pid = stack.enter_context(watchdog(folder))
+        stack.enter_context(_temporary_files_in(folder))
+        page = _listen(stack, setup.http_port, "--http-port")
+        registry = _listen(stack, setup.registry_port, "--registry-port")
+        link = stack.enter_context(closing(ThreadLink(setup.kit)))
+        for prepare in setup.preparations:
+            link.call(prepare)
+        addresses = link.call(_serve_http, page, registry)
+        try:
+            code = foreground.run(command, environ | variables.fill(setup.variables, addresses), report_pid)
+        except OSError as error:
+            raise CommandError(error) from error
+        report_pid(NO_COMMAND)
+        try:
+            link.check_brokers()
+            return Outcome(code, link.call(diagnoses) if code else ())
+        except BrokerFailure as failure:
+            return Outcome(code, broker_failure=str(failure))
+
+
+@contextmanager
+def _without_java_options() -> Iterator[None]:
+    """Hides KAFKA_OPTS and the like, which are meant for the command. A kit reads no other variable as a setting."""
+    hidden = {name: os.environ.pop(name) for name in java_options.VARIABLES if name in os.environ}
+    try:
+        yield
+    finally:
+        os.environ.update(hidden)
+
+
+@contextmanager
+def _temporary_files_in(folder: str) -> Iterator[None]:
+    """Makes every kit of this process store its data in `folder`, including the kits of POST /api/kits."""
+    before, tempfile.tempdir = tempfile.tempdir, folder
+    try:
+        yield
+    finally:
+        tempfile.tempdir = before
+
+
+def _listen(stack: ExitStack, port: int, flag: str) -> socket.socket:
+    try:
+        [listener] = bind(_HOST, port)
+    except BindError as error:
+        raise port_error(error, flag) from error
+    return stack.enter_context(listener)
+
+
+async def _serve_http(kit: LocalCluster, page: socket.socket, registry: socket.socket) -> variables.Addresses:
+    """Serves the HTTP API, the registry and `pykbroker why` until the kit closes."""
+    page_url, registry_url = (f"http://{_HOST}:{listener.getsockname()[1]}" for listener in (page, registry))
+    for listener, site in ((page, PAGE_SITE), (registry, REGISTRY_SITE)):
+        kit.nursery.start_soon(serve_forever, [listener], site, None, lambda: kit, name="http")
+    servers = kit.bootstrap_servers.split(",")
+    open_private_port(kit.nursery, lambda: kit, servers, page=Page(page_url, None))
+    host, _, port = servers[0].rpartition(":")
+    return variables.Addresses(kit.bootstrap_servers, host, port, registry_url, page_url)

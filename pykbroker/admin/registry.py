@@ -3,6 +3,7 @@
 import json
 import logging
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from functools import partial
 from itertools import count
 from typing import Any, Final, TypeVar
@@ -99,8 +100,9 @@ class Registry:
         async with self._lock:
             await self._refresh(deadline)
             decision = await in_thread(decide_now)
-            if decision.is_mode and await self._store.other_registry():
-                return {"mode": READONLY}
+            with suppress(*_STORE_ERRORS):  # without Kafka, the stored mode is the best response
+                if decision.is_mode and await self._store.other_registry():
+                    return {"mode": READONLY}
             if decision.records:
                 try:
                     basis = self._position

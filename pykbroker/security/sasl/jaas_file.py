@@ -13,14 +13,18 @@ from pykbroker.security.sasl.jaas import LoginModule, parse_jaas_file
 
 def modules_in_file(listener: str) -> tuple[str | None, list[LoginModule]]:
     """Returns the path of the file, if one is named, and the listener's modules in it. Raises ConfigError."""
-    properties = system_properties()
+    return modules_in_sections(system_properties(), f"{listener.lower()}.KafkaServer", "KafkaServer")
+
+
+def modules_in_sections(properties: Mapping[str, str], *names: str) -> tuple[str | None, list[LoginModule]]:
+    """Returns the path of the file, and the modules of the first of these sections that has any. Raises ConfigError."""
     path = location(properties, JAAS_FILE)
     if path is None:
         return None, []
     try:
         path = _without_scheme(expand(path.lstrip("="), properties))
         sections = parse_jaas_file(read_text(path))
-        modules = sections.get(f"{listener.lower()}.KafkaServer") or sections.get("KafkaServer") or []
+        modules = next((sections[name] for name in names if sections.get(name)), [])
         return path, [_expanded(module, properties) for module in modules]
     except ValueError as error:
         raise ConfigError(escaped(f"the JAAS file {path} cannot be read: {error}")) from None

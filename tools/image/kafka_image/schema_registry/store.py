@@ -1,0 +1,187 @@
+"""The registry's Store for a topic on any Kafka cluster. The client blocks, so each call runs in a thread."""
+
+import time
+from collections.abc import Callable, Sequence
+from functools import partial
+from typing import Any, Final, TypeVar
+
+import trio
+
+from pykbroker.admin.records.schemas_topic import (
+    CLEANUP_POLICY,
+    TOPIC,
+    TOPIC_RESOURCE,
+    Position,
+    Tail,
+    TopicView,
+    compaction_request,
+    log_hazards,
+)
+from pykbroker.admin.records.write import Appended, Batch, Target
+from pykbroker.client.cluster import Client
+from pykbroker.client.errors import BrokerError, ClientError, check
+from pykbroker.diagnostics.events.schemas import SchemaHazard
+from pykbroker.errors import KafkaError
+from pykbroker.protocol.error_codes import ErrorCode
+from pykbroker.protocol.messages.create_topics import CreatableTopic, CreatableTopicConfig, CreateTopicsRequest
+from pykbroker.protocol.messages.describe_configs import DescribeConfigsRequest, DescribeConfigsResource
+from pykbroker.protocol.messages.fetch import FetchPartition, FetchRequest, FetchTopic
+from pykbroker.protocol.messages.list_offsets import ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic
+from pykbroker.protocol.messages.produce import PartitionProduceData, ProduceRequest, TopicProduceData
+from pykbroker.record.batch import iterate_batches
+from pykbroker.record.reader import iterate_records
+from pykbroker.registry.errors import Code, RegistryError
+from pykbroker.serde.batches import batch_of
+from pykbroker.serde.record import NewRecord
+
+from .writer_lock import WriterLock
+
+T = TypeVar("T")
+_MAX_MESSAGE_BYTES: Final = "max.message.bytes"
+_FETCH_BYTES: Final = 2**20
+_FETCH_VERSION = _PRODUCE_VERSION = 12  # the last versions that need no topic id
+_EARLIEST: Final = -2
+_NOOP: Final = NewRecord(None, b'{"keytype":"NOOP","magic":0}')  # all registries skip this record
+
+
+class KafkaStore:
+    """While `outage` names a problem, calls fail immediately, so that the registry serves reads from memory."""
+
+    def __init__(self, client: Client, topic: str, lock: WriterLock) -> None:
+        self.topic = topic
+        self.outage: str | None = None
+        self._client = client
+        self._lock = lock
+        self._leader = -1
+        self._max_message_bytes = 0
+        self._settled_join = 0  # the lock's `joins` at the last acknowledged write; 0 after a failed write
+
+    async def view(self, position: Position, *, for_write: bool) -> TopicView:
+        return await self._run(partial(self._client.retry, partial(self._view, position, for_write=for_write)))
+
+    async def other_registry(self) -> str | None:
+        return None if await self._run(self._lock.renew) else self._lock.group
+
+    async def create_topic(self, replicas: int) -> None:
+        topic = CreatableTopic(self.topic, 1, replicas, configs=[CreatableTopicConfig(CLEANUP_POLICY, "compact")])
+
+        def create() -> None:
+            # Clusters with ZooKeeper accept the request only at their controller.
+            controller = self._client.fetch_metadata([]).controller_id
+            [result] = self._client.send_once(CreateTopicsRequest([topic], self._timeout_ms()), controller).topics
+            if result.error_code != ErrorCode.TOPIC_ALREADY_EXISTS:
+                check(result.error_code, result.error_message)
+
+        await self._run(partial(self._client.retry, create))
+
+    async def make_compacted(self) -> None:
+        [result] = (await self._run(partial(self._client.send, compaction_request(self.topic)))).responses
+        if result.error_code:
+            raise KafkaError(ErrorCode(result.error_code), result.error_message)
+
+    async def target(self) -> Target | None:
+        return Target(self.topic, [self._leader], self._max_message_bytes, _now())
+
+    async def send(self, target: Target, batch: Batch) -> Appended:
+        # Deciding may have taken longer than the session timeout.
+        if await self.other_registry() or self._settled_join != self._lock.joins:
+            raise ConnectionError("this registry has lost its group membership meanwhile. Repeat the call")
+        return await self._run(partial(self._produce, batch.data))
+
+    async def report_hazards(self, hazards: Sequence[SchemaHazard]) -> None:
+        log_hazards(hazards)
+
+    async def _run(self, function: Callable[[], T]) -> T:
+        if self.outage is not None:
+            raise ConnectionError(self.outage)
+        try:
+            return await trio.to_thread.run_sync(function)
+        except ClientError as error:
+            if error.code is None:
+                raise ConnectionError(f"no connection to Kafka: {error}") from error
+            raise KafkaError(error.code, getattr(error, "detail", None)) from error
+
+    def _view(self, position: Position, *, for_write: bool) -> TopicView:
+        metadata = self._client.fetch_metadata([self.topic])
+        view, [topic] = TopicView(metadata.cluster_id or "", len(metadata.brokers)), metadata.topics
+        if topic.error_code == ErrorCode.UNKNOWN_TOPIC_OR_PARTITION:
+            return view
+        check(topic.error_code)
+        self._leader = topic.partitions[0].leader_id
+        view = view._replace(partitions=len(topic.partitions), leader=self._leader)
+        if view.partitions > 1 or self._leader < 0:
+            return view
+        is_compacted = self._prepare_write() if for_write else True
+        return view._replace(tail=self._tail(str(topic.topic_id), position)._replace(is_compacted=is_compacted))
+
+    def _prepare_write(self) -> bool:
+        """Returns whether the topic is compacted. Afterwards all records that were written earlier can be read."""
+        resource = DescribeConfigsResource(TOPIC_RESOURCE, self.topic, [CLEANUP_POLICY, _MAX_MESSAGE_BYTES])
+        [result] = self._client.send_once(DescribeConfigsRequest([resource]), self._leader).results
+        check(result.error_code, result.error_message)
+        configs = {config.name: config.value for config in result.configs}
+        self._max_message_bytes = int(configs[_MAX_MESSAGE_BYTES])
+        is_compacted: bool = configs[CLEANUP_POLICY] == "compact"
+        if not is_compacted and self.topic != TOPIC:  # the topic may hold other data, which compaction would delete
+            message = f"The topic {self.topic} is not compacted. Set its cleanup.policy to compact, or choose another"
+            raise RegistryError(Code.STORE_FAILED, message)
+        if self._settled_join != self._lock.joins:
+            # A client cannot see records that are not committed. Once this one is, so are all before it.
+            self._produce(batch_of([_NOOP], _now()))
+        return is_compacted
+
+    def _produce(self, batch: bytes) -> Appended:
+        """Is not retried, because the batch may have been written."""
+        joins, self._settled_join = self._lock.joins, 0
+        data = TopicProduceData(self.topic, partition_data=[PartitionProduceData(0, batch)])
+        request = ProduceRequest(acks=-1, timeout_ms=self._timeout_ms(), topic_data=[data])
+        response = self._client.send_once(request, self._leader, max_version=_PRODUCE_VERSION)
+        [result] = response.responses[0].partition_responses
+        check(result.error_code, result.error_message)
+        self._settled_join = joins
+        return Appended(result.base_offset, result.log_append_time_ms, 0, None, None)
+
+    def _tail(self, topic_id: str, position: Position) -> Tail:
+        is_restart = position.topic_id != topic_id
+        if not is_restart:
+            fetched = self._fetch(position.offset)
+            is_out_of_range = fetched.error_code == ErrorCode.OFFSET_OUT_OF_RANGE
+            is_restart = is_out_of_range or fetched.log_start_offset > position.log_start
+        if is_restart:
+            start = self._log_start()
+            position, fetched = Position(topic_id, start, start), self._fetch(start)
+        check(fetched.error_code)
+        data, records, offset = bytes(fetched.records or b""), [], position.offset
+        for header, at in iterate_batches(data):
+            if not header.is_control:
+                records += [(r.offset, r.key, r.value, r.timestamp) for r in iterate_records(data, at)]
+            offset = max(offset, header.next_offset)
+        end = fetched.high_watermark
+        records = [record for record in records if record[0] >= position.offset]
+        if offset == position.offset < end:
+            raise BrokerError(ErrorCode.OFFSET_NOT_AVAILABLE, f"the broker returned no record at offset {offset}")
+        return Tail(records, is_restart, position._replace(offset=offset), end, end, True)
+
+    def _fetch(self, offset: int) -> Any:
+        partition = FetchPartition(fetch_offset=offset, partition_max_bytes=_FETCH_BYTES)
+        request = FetchRequest(topics=[FetchTopic(self.topic, partitions=[partition])])
+        response = self._client.send_once(request, self._leader, max_version=_FETCH_VERSION)
+        check(response.error_code)
+        if not response.responses:
+            raise BrokerError(ErrorCode.THROTTLING_QUOTA_EXCEEDED, "a fetch quota delays the registry")
+        return response.responses[0].partitions[0]
+
+    def _log_start(self) -> int:
+        topic = ListOffsetsTopic(self.topic, [ListOffsetsPartition(timestamp=_EARLIEST)])
+        response = self._client.send_once(ListOffsetsRequest(replica_id=-1, topics=[topic]), self._leader)
+        [result] = response.topics[0].partitions
+        check(result.error_code)
+        return int(result.offset)
+
+    def _timeout_ms(self) -> int:
+        """Leaves the broker time to report a timeout before the client gives up."""
+        return int(self._client.request_timeout * 800)
+
+
+def _now() -> int:
+    return time.time_ns() // 1_000_000

@@ -10,7 +10,7 @@ from types import NoneType, UnionType
 from typing import Any, NamedTuple, Union, get_args, get_origin, get_type_hints
 
 from pykbroker.serde.json_bytes import bytes_from_json, bytes_to_json
-from pykbroker.serde.record import Record
+from pykbroker.serde.record import Record, SentBytes
 from pykbroker.text import json_text
 
 Schema = dict[str, Any]
@@ -22,12 +22,6 @@ _DECODED = {
     "decoded_error": {"type": "string", "description": "Why the value's schema could not be applied."},
     "decoded_key_error": {"type": "string", "description": "Why the key's schema could not be applied."},
 }
-
-
-class SentBytes(bytes):
-    """Bytes from a JSON argument. `sent` is that JSON, in which the string "7" still differs from the number 7."""
-
-    sent: Any
 
 
 class Shape(NamedTuple):

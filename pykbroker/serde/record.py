@@ -79,12 +79,18 @@ def _decode(record: Record, *, is_key: bool) -> Any:
     return result.value
 
 
+class SentBytes(bytes):
+    """Bytes from a JSON argument. `sent` is that JSON, in which the string "7" still differs from the number 7."""
+
+    sent: Any
+
+
 class NewRecord(NamedTuple):
     """A record to write. The writer chooses the partition and the timestamp if they are None.
 
     A header's name is bytes if it is not UTF-8. `line` is the record's line in its file, for error messages."""
 
-    value: bytes | None = None
+    value: SentBytes | bytes | None = None
     key: bytes | None = None
     headers: Sequence[tuple[str | bytes, bytes | None]] | None = None
     partition: int | None = None

@@ -38,6 +38,16 @@ def test_the_kit_over_http(cluster, is_fresh):
         assert {"either", "order"} <= set(json.load(response))
 
 
+def test_fill_encodes_all_values_or_none(cluster):
+    cluster.call("register_schema", subject="filled", schema=["int", "string"])
+    cluster.call("create_topic", name="f", partitions=1)
+    records = [{"value": 7}, {"value": "7"}, {"key": "tombstone"}]
+    status, error = cluster.ask("/api/fill", {"topic": "f", "records": [*records, {"value": {}}], "schema": "filled"})
+    assert (status, error["message"][:9]) == (400, "record 4:")
+    assert cluster.call("fill", topic="f", records=records, schema="filled") == 3
+    assert [record.get("decoded") for record in cluster.call("records", topic="f")] == [7, "7", None]
+
+
 def test_the_page_decodes_and_encodes_protobuf(cluster):
     text = 'syntax = "proto3"; message A { string a = 1; } message B { int32 id = 1; }'
     number = cluster.call("register_schema", subject="p-value", schema=text)

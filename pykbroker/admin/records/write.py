@@ -1,16 +1,16 @@
 """The write path of the test kit, the HTTP API and the page: encodes batches and sends them to the leaders."""
 
 from collections.abc import Iterator
+from functools import partial
 from itertools import count
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 import trio
 
 from pykbroker.admin.cluster import Cluster
-from pykbroker.admin.json_values import SentBytes
 from pykbroker.admin.local_broker import BrokerUnavailable, LocalBroker
 from pykbroker.admin.operation import broker_call, operation
-from pykbroker.admin.schemas import encode_with
+from pykbroker.admin.schemas import encode_with, registry_of
 from pykbroker.admin.topics import ensure_topic, no_such_topic
 from pykbroker.errors import KafkaError
 from pykbroker.pending import Turn, compute, in_thread
@@ -18,10 +18,13 @@ from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages.produce import PartitionProduceData, ProduceRequest, TopicProduceData
 from pykbroker.record.builder import decode_header_name
 from pykbroker.serde.batches import batch_of, fitting_batch, size_of
-from pykbroker.serde.framing import without_schema_header
+from pykbroker.serde.framing import framed, without_schema_header
 from pykbroker.serde.partitioners import CRC32, MURMUR2, choose_partition
-from pykbroker.serde.record import NewRecord, Record, name_bytes
+from pykbroker.serde.record import NewRecord, Record, SentBytes, name_bytes
 from pykbroker.text import words
+
+if TYPE_CHECKING:
+    from pykbroker.registry.state import Registered
 
 _PRODUCE_VERSION = 12  # the last version that needs no topic id
 _PRODUCE_TIMEOUT_MS = 10_000
@@ -118,12 +121,30 @@ def _as_sent(data: bytes) -> object:
 
 
 @operation
-async def fill(cluster: Cluster, topic: str, records: list[NewRecord]) -> int:
+async def fill(cluster: Cluster, topic: str, records: list[NewRecord], schema: str | None = None) -> int:
     """Writes many records in order, and returns their number.
 
     With --brokers N, the order is kept only within each partition.
+
+    `schema` names a subject, whose latest version encodes the values. If a value does not fit, nothing is written.
     """
+    if schema is not None:
+        found = await (await registry_of(cluster)).by_subject(schema)
+        records = await in_thread(partial(_with_schema, records, found))
     return await write_all(cluster, await target_or_create(cluster, topic), records, may_compress=False)
+
+
+def _with_schema(records: list[NewRecord], found: "Registered") -> list[NewRecord]:
+    def encode(number: int, record: NewRecord) -> NewRecord:
+        if record.value is None:
+            return record
+        try:
+            value = framed(found.id, found.schema.encode(_as_sent(record.value)))
+        except ValueError as error:
+            raise ValueError(f"record {number}: {error}") from None
+        return record._replace(value=value, headers=without_schema_header(record.headers or ()))
+
+    return [encode(number, record) for number, record in enumerate(records, 1)]
 
 
 async def write_all(cluster: Cluster, target: Target, records: list[NewRecord], *, may_compress: bool) -> int:

@@ -1,5 +1,13 @@
 """The image's additions to pykbroker. They are installed in /opt/kafka/libs, so they use relative imports.
 
-start.py, settings.py   /etc/kafka/docker/run (Kafka: the scripts in docker/, KafkaDockerWrapper)
-scripts.py, topics.py   /opt/kafka/bin/*.sh, as far as health checks and init steps need them
+layout             creates the directories and scripts of the replaced images, during the build
+start              chooses and runs the service (Kafka: the scripts in docker/, KafkaDockerWrapper)
+settings           the broker's defaults and mounted files
+data_directory     finds the mounted volume
+wurstmeister       the variables that only wurstmeister's image has
+log_levels         translates log4j's levels
+scripts/           kafka-topics and the other scripts of health checks and init steps
+zookeeper/         the stand-in for ZooKeeper
+zookeeper_cluster  makes a broker join that stand-in's cluster
+schema_registry/   the stand-in for Confluent's Schema Registry
 """

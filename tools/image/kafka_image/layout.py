@@ -16,7 +16,7 @@ _DATA_DIRECTORIES = (
     *("/var/lib/kafka", "/var/lib/kafka/data", "/var/log/kafka"),
     *("/bitnami", "/bitnami/kafka", "/bitnami/kafka/data", "/kafka"),
     *("/var/lib/zookeeper", "/var/lib/zookeeper/data", "/var/lib/zookeeper/log", "/bitnami/zookeeper"),
-    *("/data", "/datalog"),
+    *("/data", "/datalog", "/opt/zookeeper-3.4.13/data"),
 )
 # appuser and the group root may write here. Docker puts a numeric user without a group, such as 1001, in that group.
 _CONFIG_DIRECTORIES = (
@@ -26,6 +26,7 @@ _CONFIG_DIRECTORIES = (
 )
 _SERVICES = ("kafka-server-start", "zookeeper-server-start", "start-kafka")
 _SCRIPT_DIRECTORIES = ("/opt/kafka/bin", "/usr/bin")
+_OTHER_HOMES = ("/opt/bitnami/kafka", "/opt/bitnami/zookeeper", "/opt/zookeeper-3.4.13")
 _BITNAMI_SCRIPTS = tuple(f"/opt/bitnami/scripts/{name}" for name in ("kafka", "zookeeper", "schema-registry"))
 _LINKS = {
     "/etc/kafka/docker/run": LIBS / "run",
@@ -35,8 +36,7 @@ _LINKS = {
     **{f"{folder}/entrypoint.sh": LIBS / "entrypoint" for folder in ("", *_BITNAMI_SCRIPTS)},
     **{f"{folder}/setup.sh": LIBS / "entrypoint" for folder in _BITNAMI_SCRIPTS},
     "/__cacert_entrypoint.sh": LIBS / "entrypoint",
-    "/opt/bitnami/kafka/bin": Path("/opt/kafka/bin"),
-    "/opt/bitnami/zookeeper/bin": Path("/opt/kafka/bin"),
+    **{f"{home}/bin": Path("/opt/kafka/bin") for home in _OTHER_HOMES},
     # In Confluent's images sh is bash, and their users' commands rely on that.
     "/bin/sh": Path("/bin/bash"),
 }

@@ -11,6 +11,7 @@ from pykbroker.config.errors import ConfigError
 from pykbroker.config.parse import given
 
 from . import data_directory, wurstmeister
+from .log_levels import level_of
 
 # The first of these files that exists is read.
 _MOUNTED = tuple(
@@ -26,21 +27,18 @@ _WITHOUT_SETTINGS = {
     "KAFKA_ADVERTISED_LISTENERS": "PLAINTEXT://localhost:9092",
     "KAFKA_CONTROLLER_QUORUM_VOTERS": "1@localhost:9093",
 }
+_UNSET_IF_EMPTY = (
+    *("KAFKA_LISTENERS", "KAFKA_ADVERTISED_LISTENERS", "KAFKA_ADVERTISED_HOST_NAME", "KAFKA_ADVERTISED_PORT"),
+    *("KAFKA_BROKER_ID", "KAFKA_LOG_DIRS"),
+)
 _ADDRESSES = {"listeners", "advertised.listeners", "advertised.host.name", "advertised.port", "host.name", "port"}
-_LOG_LEVELS = {
-    "TRACE": "debug",
-    "DEBUG": "debug",
-    "WARN": "warning",
-    "ERROR": "error",
-    "FATAL": "error",
-    "OFF": "error",
-}
 
 
 class Node(NamedTuple):
     id: str
     is_broker: bool
     has_zookeeper: bool
+    has_settings: bool
     options: list[str]  # options for `pykbroker serve`
 
 
@@ -51,9 +49,14 @@ def prepare(environ: MutableMapping[str, str], file: str | None = None, override
     """
     wurstmeister.run_commands(environ)
     _override(environ, overrides)
+    has_settings = bool(_written(_chosen(file), environ))
     file = add_defaults(environ, file)
     written = _written(file, environ)
-    has_zookeeper = bool(written.get("zookeeper.connect"))
+    if has_zookeeper := bool(written.get("zookeeper.connect")):
+        from . import zookeeper_cluster
+
+        zookeeper_cluster.join(environ, written)
+        written = _written(file, environ)
     _refuse_fresh_dynamic_quorum(written)
     is_broker = "broker" in written.get("process.roles", "broker")
     options = [] if file is None else ["--config", file]
@@ -63,18 +66,17 @@ def prepare(environ: MutableMapping[str, str], file: str | None = None, override
         options += ["--set", f"advertised.listeners={advertised}"]
     if is_broker and environ.get("PYKBROKER_HTTP_TOKEN"):
         options += ["--http-host", "0.0.0.0"]
-    if level := _LOG_LEVELS.get(environ.get("KAFKA_LOG4J_ROOT_LOGLEVEL", "").strip().upper()):
+    if level := level_of(environ.get("KAFKA_LOG4J_ROOT_LOGLEVEL", "")):
         options += ["--log-level", level]
-    return Node(written.get("node.id") or written.get("broker.id", "1"), is_broker, has_zookeeper, options)
+    node_id = written.get("node.id") or written.get("broker.id", "1")
+    return Node(node_id, is_broker, has_zookeeper, has_settings, options)
 
 
 def add_defaults(environ: MutableMapping[str, str], file: str | None) -> str | None:
     """Adds the image's defaults to `environ`, and returns the properties file to read, if any. Raises ConfigError."""
-    if not file or is_stock_file(file):
-        file = next(filter(os.path.exists, _MOUNTED), None)
-    _tidy_listeners(environ)
-    has_listeners = not {"listeners", "advertised.listeners"}.isdisjoint(_written(file, environ))
-    wurstmeister.convert_addresses(environ, has_listeners=has_listeners)
+    file = _chosen(file)
+    _tidy(environ)
+    wurstmeister.convert_addresses(environ, _written(file, environ))
     environ.update(_defaults(_written(file, environ), environ))
     if not any(map(environ.get, OTHER_CLUSTER_IDS)):
         # This is only a default: CLUSTER_ID and the id in formatted directories take precedence.
@@ -85,6 +87,10 @@ def add_defaults(environ: MutableMapping[str, str], file: str | None) -> str | N
 def is_stock_file(path: str) -> bool:
     """Returns whether `path` is a file that the replaced images ship or generate, and that this container lacks."""
     return re.fullmatch(_STOCK_FILES, os.path.abspath(path)) is not None and not os.path.exists(path)
+
+
+def _chosen(file: str | None) -> str | None:
+    return file if file and not is_stock_file(file) else next(filter(os.path.exists, _MOUNTED), None)
 
 
 def _written(file: str | None, environ: Mapping[str, str]) -> dict[str, str]:
@@ -104,9 +110,9 @@ def _override(environ: MutableMapping[str, str], overrides: Sequence[str]) -> No
         environ[f"KAFKA_{variable}"] = value
 
 
-def _tidy_listeners(environ: MutableMapping[str, str]) -> None:
-    """Removes empty listener variables, and the trailing comma that Testcontainers for .NET adds."""
-    for name in ("KAFKA_LISTENERS", "KAFKA_ADVERTISED_LISTENERS"):
+def _tidy(environ: MutableMapping[str, str]) -> None:
+    """Removes empty variables that the images ignore, and the trailing comma that Testcontainers for .NET adds."""
+    for name in _UNSET_IF_EMPTY:
         if value := environ.pop(name, "").strip().rstrip(","):
             environ[name] = value
 
@@ -126,6 +132,12 @@ def _defaults(written: Mapping[str, str], environ: Mapping[str, str]) -> dict[st
             added["KAFKA_ADVERTISED_LISTENERS"] = "PLAINTEXT://localhost:9092"
     elif advertised and "listeners" not in written:
         added["KAFKA_LISTENERS"] = re.sub(r"://[^,]*:", "://:", advertised)
+    listeners = added.get("KAFKA_LISTENERS", "")
+    if listeners and ":9093" not in listeners and ":9093" in environ.get("KAFKA_CFG_CONTROLLER_QUORUM_VOTERS", ""):
+        # Bitnami's stock file has this listener.
+        roles = written.get("process.roles", "")
+        if "controller" in roles:
+            added["KAFKA_LISTENERS"] = (f"{listeners}," if "broker" in roles else "") + "CONTROLLER://:9093"
     if "PLAINTEXT_HOST://" in advertised and "listener.security.protocol.map" not in written:
         added["KAFKA_LISTENER_SECURITY_PROTOCOL_MAP"] = _CONFLUENT_LOCAL_PROTOCOLS
     return added

@@ -18,18 +18,18 @@ def main(script: str, arguments: list[str]) -> int:
     """Starts the service. `script` is the name of the link to tools/image/run that was called."""
     # PID 1 ignores signals without a handler, and the services install their handlers only later.
     signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
-    from . import schema_registry
+    from . import schema_registry, zookeeper
+    from .settings import is_stock_file
 
-    if script.startswith("kafka-server-start"):
-        options = _server_options(script, arguments)
-        return _run_broker(options.file, options.override, [])
-    if schema_registry.is_wanted(os.environ):
-        return schema_registry.main(os.environ)
-    if script == "run":
-        return _run_broker(None, [], arguments, is_cluster_id_checked=True)
-    options = _server_options(script, arguments)
-    file = "/etc/kafka/kafka.properties" if script == "launch" else None
-    return _run_broker(options.file or file, options.override, [])
+    if script.startswith("zookeeper-server-start"):
+        file = _server_options(script, arguments).file
+        return zookeeper.main_with_file(file) if file and not is_stock_file(file) else zookeeper.main(os.environ)
+    if not script.startswith(("kafka-server-start", "start-kafka")):
+        for service in (schema_registry, zookeeper):
+            if service.is_wanted(os.environ):
+                exit_code: int = service.main(os.environ)
+                return exit_code
+    return _run_broker(script, arguments)
 
 
 def _server_options(script: str, arguments: list[str]) -> "Namespace":
@@ -46,26 +46,31 @@ def _server_options(script: str, arguments: list[str]) -> "Namespace":
     return options
 
 
-def _run_broker(
-    file: str | None, overrides: list[str], options: list[str], *, is_cluster_id_checked: bool = False
-) -> int:
-    """Runs `pykbroker serve` with the image's settings and the extra `options`."""
+def _run_broker(script: str, arguments: list[str]) -> int:
+    """Runs `pykbroker serve` with the image's settings."""
     from pykbroker.cli import main as cli
     from pykbroker.config.errors import ConfigError
     from pykbroker.system.exit_codes import MISUSED
 
+    from . import zookeeper
     from .settings import prepare
 
-    if not is_cluster_id_checked and (cluster_id := os.environ.pop("CLUSTER_ID", "")):
+    # The image's own command takes the options of `pykbroker serve`. The other scripts take Kafka's.
+    is_own_command = script == "run"
+    options = _server_options(script, [] if is_own_command else arguments)
+    if not is_own_command and (cluster_id := os.environ.pop("CLUSTER_ID", "")):
         # An earlier command may have formatted the directory with another id, which then takes precedence.
         os.environ["KAFKA_CLUSTER_ID"] = cluster_id
+    file = "/etc/kafka/kafka.properties" if script == "launch" else options.file
     try:
-        node = prepare(os.environ, file, overrides)
+        node = prepare(os.environ, file, options.override)
     except ConfigError as error:
         print(f"pykbroker: {error}", file=sys.stderr)
         return MISUSED
-    with _printed_when_ready(_ready_lines(node)):
-        return cli.main(["serve", *node.options, *options])
+    if is_own_command and not node.has_settings:
+        zookeeper.serve_in_background()
+    with _announced_when_ready(node):
+        return cli.main(["serve", *node.options, *(arguments if is_own_command else [])])
 
 
 def _ready_lines(node: "Node") -> str:
@@ -80,8 +85,8 @@ def _ready_lines(node: "Node") -> str:
 
 
 @contextmanager
-def _printed_when_ready(lines: str) -> Iterator[None]:
-    """Forwards standard output, and inserts `lines` after the "pykbroker ready:" line."""
+def _announced_when_ready(node: "Node") -> Iterator[None]:
+    """Forwards standard output. After the "pykbroker ready:" line, notifies ZooKeeper and inserts Kafka's lines."""
     output = os.dup(1)
     reading, writing = os.pipe()
     os.dup2(writing, 1)
@@ -90,7 +95,12 @@ def _printed_when_ready(lines: str) -> Iterator[None]:
     def pass_on() -> None:
         with open(reading, "rb") as pipe:
             for line in pipe:
-                os.write(output, line + lines.encode() if line.startswith(b"pykbroker ready: ") else line)
+                is_ready = line.startswith(b"pykbroker ready: ")
+                if is_ready and node.has_zookeeper:
+                    from .zookeeper_cluster import IS_READY
+
+                    IS_READY.set()
+                os.write(output, line + _ready_lines(node).encode() if is_ready else line)
 
     thread = Thread(target=pass_on, name="standard output", daemon=True)
     thread.start()

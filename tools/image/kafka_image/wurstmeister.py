@@ -1,8 +1,9 @@
 """Applies the variables that only wurstmeister's image has."""
 
+import re
 import subprocess
 import sys
-from collections.abc import MutableMapping
+from collections.abc import Mapping, MutableMapping
 
 from pykbroker.config.errors import ConfigError
 
@@ -31,19 +32,23 @@ def run_commands(environ: MutableMapping[str, str]) -> None:
         )
 
 
-def convert_addresses(environ: MutableMapping[str, str], *, has_listeners: bool) -> None:
+def convert_addresses(environ: MutableMapping[str, str], written: Mapping[str, str]) -> None:
     """Converts KAFKA_ADVERTISED_HOST_NAME and the two port variables to listeners, unless listeners are advertised.
 
     The broker listens on KAFKA_PORT, because KAFKA_ADVERTISED_PORT is the port that Docker publishes.
     """
     host = environ.get("KAFKA_ADVERTISED_HOST_NAME", "").strip()
-    if not host or has_listeners:
+    listeners = written.get("listeners")
+    # The old settings describe a listener named PLAINTEXT, and no other.
+    if not host or "advertised.listeners" in written or not re.fullmatch(r"(PLAINTEXT://[^,]*)?", listeners or ""):
         return
     # Kubernetes sets KAFKA_PORT to a URL if a service is named kafka.
     port = own if (own := environ.get("KAFKA_PORT", "").strip()).isdecimal() else "9092"
+    if listeners:
+        port = listeners.rpartition(":")[2]
     advertised_port = environ.pop("KAFKA_ADVERTISED_PORT", "").strip() or port
     del environ["KAFKA_ADVERTISED_HOST_NAME"]
-    environ["KAFKA_LISTENERS"] = f"PLAINTEXT://:{port}"
+    environ["KAFKA_LISTENERS"] = listeners or f"PLAINTEXT://:{port}"
     environ["KAFKA_ADVERTISED_LISTENERS"] = f"PLAINTEXT://{host.replace(HOST_PLACEHOLDER, '')}:{advertised_port}"
 
 

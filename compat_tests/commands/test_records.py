@@ -7,7 +7,6 @@ from pathlib import Path
 
 import pytest
 from confluent_kafka import Producer
-from kafka import codec
 
 from pykbroker.cli.client import reader, topic_facts
 
@@ -80,12 +79,7 @@ def test_the_end_of_a_compacted_topic(cli, kit):
 
 
 @pytest.mark.parametrize("kind", ["gzip", "snappy", "lz4", "zstd"])
-def test_codecs_without_python_snappy_and_lz4(cli, kind, monkeypatch):
-    monkeypatch.setattr(codec, "snappy", None)
-    monkeypatch.setattr(codec, "lz4", None)
-    for module in ("codec", "record.default_records", "record.legacy_records"):
-        monkeypatch.setattr(f"kafka.{module}.lz4_encode", None)
-        monkeypatch.setattr(f"kafka.{module}.lz4_decode", None)
+def test_codecs(cli, kind):
     Path("a").write_text("a" * 5000)
     cli(f"produce t a -z {kind}")
     producer = Producer({"bootstrap.servers": cli.address, "compression.type": kind})

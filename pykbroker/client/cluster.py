@@ -32,7 +32,9 @@ class Client:
         self.security = Security(settings)
         self.client_id = settings.get("client.id", "pykbroker")
         self.timeout = self.number("default.api.timeout.ms", 60_000) / 1000
-        self.request_timeout = min(self.number("request.timeout.ms", 30_000) / 1000, self.timeout)
+        request_ms = self.number("request.timeout.ms", min(30_000, int(self.timeout * 1000)))
+        self.request_timeout = request_ms / 1000
+        self._connect_timeout = self.number("socket.connection.setup.timeout.ms", min(10_000, request_ms)) / 1000
         self.brokers: dict[int, tuple[str, int]] = {}
         self._bootstrap = [_host_and_port(address) for address in bootstrap]
         if not self._bootstrap:
@@ -83,7 +85,7 @@ class Client:
         try:
             return self._connection_to(self.brokers[node_id])
         except ConnectionFailed:
-            self._coordinators.clear()
+            del self.brokers[node_id]  # the next attempt looks the address up again
             raise
 
     def retry(self, attempt: Callable[[], T], timeout: float | None = None) -> T:
@@ -142,6 +144,31 @@ class Client:
 
         return self.retry(attempt)
 
+    def send_to_all(self, request: Message) -> dict[int, Any]:
+        """Returns the response of each running broker, by node id."""
+
+        def attempt() -> dict[int, Any]:
+            node_ids = [broker.node_id for broker in self.fetch_metadata([]).brokers]
+            return {node_id: self.send_once(request, node_id) for node_id in node_ids}
+
+        return self.retry(attempt)
+
+    def send_to_controller(
+        self, request: Message, error_code: Callable[[Any], int], *, max_version: int | None = None
+    ) -> Any:
+        """Sends a request to the broker that the metadata names as the controller, which Kafka with ZooKeeper needs."""
+
+        def attempt() -> Any:
+            controller = self.fetch_metadata([]).controller_id
+            response = self.send_once(
+                request, controller if controller in self.brokers else None, max_version=max_version
+            )
+            if error_code(response) == ErrorCode.NOT_CONTROLLER:
+                raise BrokerError(ErrorCode.NOT_CONTROLLER)
+            return response
+
+        return self.retry(attempt)
+
     def metadata(self, topics: Iterable[str] | None = None, *, auto_create: bool = False) -> MetadataResponse:
         """Returns the brokers and the given topics, by default all. The caller checks each topic's error code."""
         names = None if topics is None else list(topics)
@@ -165,6 +192,10 @@ class Client:
         """Returns a broker's lowest and highest version of each API, by API key."""
         return self.retry(lambda: self.connection(node_id)).versions
 
+    @property
+    def _setup_timeout(self) -> float:
+        return min(self._connect_timeout, self.request_timeout)
+
     def _find_coordinator(self, group: str) -> int:
         from pykbroker.protocol.messages.find_coordinator import FindCoordinatorRequest
 
@@ -180,7 +211,7 @@ class Client:
         if connection and connection.is_expiring and not connection.in_flight:
             connection.close()
         if connection is None or connection.is_closed:
-            connection = Connection(*address, self.security, self.client_id, self.request_timeout)
+            connection = Connection(*address, self.security, self.client_id, self._setup_timeout)
             self._connections[address] = connection
         return connection
 
@@ -194,7 +225,7 @@ class Client:
         failures: list[ConnectionFailed] = []
         for address in dict.fromkeys([*self._bootstrap, *self.brokers.values()]):
             try:
-                connection = Connection(*address, self.security, self.client_id, self.request_timeout)
+                connection = Connection(*address, self.security, self.client_id, self._setup_timeout)
             except ConnectionFailed as failure:
                 failures.append(failure)
                 continue

@@ -11,6 +11,7 @@ from pykbroker.client import offsets
 from pykbroker.client.cluster import Client
 from pykbroker.client.errors import BrokerError, ClientError, check
 from pykbroker.client.offsets import Offsets
+from pykbroker.coordinator.group.classic.subscription import parse_assignment, parse_subscription
 from pykbroker.errors import MalformedFrame
 from pykbroker.ids import TopicPartition
 from pykbroker.protocol.embedded import consumer_protocol
@@ -28,7 +29,7 @@ _REBALANCE_SECONDS = 300  # Kafka's default of max.poll.interval.ms
 _LEAVE_SECONDS = 3
 _LAST_SINGLE_LEAVE_VERSION = 2
 _HEARTBEATS_PER_METADATA = 10
-_VERSION_0 = bytes(2)  # the prefix of a subscription or assignment. Later versions only append fields.
+_VERSION_0 = bytes(2)  # the prefix of a subscription or assignment
 _MUST_REJOIN = (ErrorCode.REBALANCE_IN_PROGRESS, ErrorCode.ILLEGAL_GENERATION, ErrorCode.UNKNOWN_MEMBER_ID)
 
 
@@ -140,7 +141,7 @@ def _partition_counts(client: Client, topics: set[str]) -> dict[str, int]:
 def subscribed_topics(metadata: bytes) -> list[str]:
     """Decodes a classic member's subscription. Returns no topics if it is empty or not in the consumer protocol."""
     try:
-        return ConsumerProtocolSubscription.decode(metadata, 0, len(_VERSION_0))[0].topics
+        return parse_subscription(metadata).topics
     except MalformedFrame:
         return []
 
@@ -148,7 +149,7 @@ def subscribed_topics(metadata: bytes) -> list[str]:
 def assigned_partitions(assignment: bytes) -> list[TopicPartition]:
     """Decodes a classic member's assignment. Returns no partitions if it is empty or not in the consumer protocol."""
     try:
-        topics = ConsumerProtocolAssignment.decode(assignment, 0, len(_VERSION_0))[0].assigned_partitions
+        topics = parse_assignment(assignment).assigned_partitions
     except MalformedFrame:
         return []
     return [TopicPartition(topic.topic, number) for topic in topics for number in topic.partitions]

@@ -32,6 +32,7 @@ class Producer:
 
     def __init__(self, client: Client, topic: str, on_error: Callable[[DeliveryFailed], None] | None = None) -> None:
         self.written = 0  # the number of acknowledged records
+        self.has_timed_out = False  # if so, more records than `written` may have arrived
         self._on_error = on_error
         self._batch_bytes = client.number("batch.size", 128 << 10) - HEADER_SIZE
         self._linger = client.number("linger.ms", 5) / 1000
@@ -146,7 +147,7 @@ class Producer:
         with self._lock:
             while not self._is_closed:
                 oldest = next(iter(self._open.values()), None)
-                linger = oldest and oldest.created_at + self._linger - time.monotonic()
+                linger = oldest.created_at + self._linger - time.monotonic() if oldest else None
                 if linger is not None and linger <= 0:
                     self._seal_all()
                 if self._buffered:
@@ -165,6 +166,7 @@ class Producer:
         if self._on_error:
             self._on_error(error)
         with self._lock:
+            self.has_timed_out |= error.cause.is_retriable
             if not self._on_error:
                 self._error = self._error or error
             self._buffered -= batch.memory

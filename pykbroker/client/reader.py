@@ -22,7 +22,6 @@ from pykbroker.record.damage import CorruptBatch
 from pykbroker.record.reader import MAX_RECORD_BYTES, iterate_records
 from pykbroker.serde.record import Record
 
-FETCH_VERSION = 12  # the last version that identifies topics by name
 _FETCH_BYTES = 8 << 20
 _PARTITION_BYTES = 1 << 20
 _BACKOFF_SECONDS = 0.1
@@ -116,7 +115,7 @@ class Reader:
         for leader, positions in by_leader.items():
             try:
                 connection = self._fetcher.connection(leader)
-                version = connection.version(ApiKey.FETCH, FETCH_VERSION)
+                version = connection.version(ApiKey.FETCH, offsets.LAST_FETCH_WITH_NAMES)
                 timeout = self._client.request_timeout + self._max_wait_ms / 1000
                 connection.send(self._request(positions), version, timeout)
                 self._fetches[connection] = leader, list(positions)

@@ -8,4 +8,6 @@ tour      the commands stop, start, replay, kill, twice and status
 puzzles   consumers that receive nothing, and the fix for each
 commands  parses and dispatches a typed command
 main      options, startup, the prompt and shutdown
+
+kafka_python checks that library's version.
 """

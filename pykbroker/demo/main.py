@@ -14,9 +14,9 @@ from collections.abc import Iterator
 from contextlib import closing
 from typing import TYPE_CHECKING
 
-from pykbroker.cli.client.library import lack, suppress_close_errors
 from pykbroker.cli.output import is_coloured, run_quietly
 from pykbroker.cli.parser import Parser
+from pykbroker.demo.kafka_python import lack, suppress_close_errors
 
 if TYPE_CHECKING:
     from pykbroker.demo.stage import Stage

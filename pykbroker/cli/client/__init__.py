@@ -1,12 +1,12 @@
-"""The client commands. They are built on kafka-python and work with any Kafka.
+"""The client commands. They are built on pykbroker.client and work with any Kafka.
 
 arguments, values           argument parsing; nothing else is imported until it is done
-run, library                runs a command and returns its exit code; checks kafka-python's version
+run                         runs a command and returns its exit code
 signals                     SIGTERM and SIGHUP stop a command as Ctrl-C does
 client_config, config_file  bootstrap servers, TLS and SASL; the formats of --config
-connection                  creates kafka-python's clients and formats their errors
-kafka_python_patches        adds what kafka-python lacks; the only module that uses its private parts
+connection                  creates the client and formats its errors
 topic_facts, group_facts    fill the types of state/model.py from Kafka's responses
+topic_changes               creates, alters and deletes topics
 records_end                 finds where the records of a partition end, for the lag
 topics, groups, produce, consume, saving    the commands
 reader, writer              consume and produce records

@@ -1,23 +1,18 @@
-"""Resolves the bootstrap servers and security settings. Accepts Java, librdkafka and kafka-python setting names."""
+"""Reads --config and finds the bootstrap servers. Accepts Java, librdkafka and kafka-python setting names."""
 
 import os
 import re
-import ssl
-from difflib import get_close_matches
-from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING
 
-from pykbroker.admin.rpc import discovery
-from pykbroker.cli.client import config_file
 from pykbroker.cli.client.screen import UsageError, remark
-from pykbroker.config.errors import ConfigError
-from pykbroker.config.sources.text_file import decode
-from pykbroker.security.sasl.jaas import parse_jaas
+from pykbroker.client import security
+from pykbroker.client.errors import InvalidSettings
+
+if TYPE_CHECKING:
+    import ssl
 
 _USUAL_PORT = 9092
 _BOOTSTRAP = "bootstrap.servers"
-_PROTOCOLS = ("PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL")
-_MECHANISMS = ("PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512")
 _SYNONYMS = {
     "metadata.broker.list": _BOOTSTRAP,
     "brokers": _BOOTSTRAP,
@@ -80,6 +75,11 @@ def read(path: str | None) -> dict[str, str]:
     """Returns the settings in a file, by their names in Java or librdkafka. Raises UsageError, OSError."""
     if path is None:
         return {}
+    from pathlib import Path
+
+    from pykbroker.cli.client import config_file
+    from pykbroker.config.sources.text_file import decode
+
     if "=" in path and not os.path.exists(path):
         raise UsageError("--config takes a client's properties file; a topic's config is given by -c NAME=VALUE")
     try:
@@ -112,6 +112,8 @@ def _dotted(name: str) -> str:
 
 def _meant(name: str) -> str | None:
     """Returns the setting that `name` is probably a misspelling of, or None."""
+    from difflib import get_close_matches
+
     if name in _USED or len(name) > _MAX_NAME_LENGTH:
         return None
     if re.search(r"(^|\.)(bootstrap(\.servers?)?|broker(\.list)?)$", name):
@@ -138,6 +140,8 @@ def _address(text: str) -> str:
 
 
 def _running_here() -> list[str]:
+    from pykbroker.admin.rpc import discovery
+
     running = [card.addresses for card in discovery.running() if card.addresses]
     usual = [own for own in running if any(one.endswith(f":{_USUAL_PORT}") for one in own)]
     found = usual or running or [[f"localhost:{_USUAL_PORT}"]]
@@ -147,57 +151,17 @@ def _running_here() -> list[str]:
     return found[0]
 
 
-def security(settings: dict[str, str]) -> dict[str, Any]:
-    """Returns the TLS and SASL arguments for kafka-python's clients. Raises UsageError."""
-    protocol = _choice(settings, "security.protocol", _PROTOCOLS)
-    arguments: dict[str, Any] = {"security_protocol": protocol}
-    if "SASL" in protocol:
-        arguments["sasl_mechanism"] = _choice(settings, "sasl.mechanism", _MECHANISMS)
-        arguments["sasl_plain_username"], arguments["sasl_plain_password"] = login(settings)
-    if "SSL" in protocol:
-        context = tls_context(settings)
-        arguments |= {"ssl_context": context, "ssl_check_hostname": context.check_hostname}
-    return arguments
-
-
-def _choice(settings: dict[str, str], name: str, known: tuple[str, ...]) -> str:
-    value = settings.get(name, known[0]).upper()
-    if value not in known:
-        raise UsageError(f"{name}={value} is not supported: use one of {', '.join(known)}")
-    return value
-
-
 def login(settings: dict[str, str]) -> tuple[str, str]:
     """Returns the name and the password for SASL. Raises UsageError."""
     try:
-        modules = parse_jaas(settings["sasl.jaas.config"]) if "sasl.jaas.config" in settings else []
-    except ValueError as error:
-        raise UsageError(f"sasl.jaas.config: {error}") from None
-    given = modules[0].options if modules else {name.removeprefix("sasl."): text for name, text in settings.items()}
-    if not (given.get("username") and given.get("password")):
-        raise UsageError("SASL needs sasl.username and sasl.password, or a sasl.jaas.config with username and password")
-    return given["username"], given["password"]
-
-
-def tls_context(settings: dict[str, str]) -> ssl.SSLContext:
-    """Builds the client's TLS context. Java key and trust stores are read with the broker's own code."""
-    from pykbroker.config.broker_config import BrokerConfig
-    from pykbroker.config.listener_config import ListenerConfig
-    from pykbroker.security.tls.context import client_context
-
-    java = {name: text for name, text in settings.items() if name.startswith("ssl.")}
-    for theirs, ours in (("ssl.ca.location", "location"), ("ssl.ca.pem", "certificates")):
-        if theirs in settings:
-            java |= {"ssl.truststore.type": "PEM", f"ssl.truststore.{ours}": settings[theirs]}
-    identification = "ssl.endpoint.identification.algorithm"
-    if java.get(identification, "").lower() == "none" or java.get("ssl.check.hostname", "").lower() == "false":
-        java[identification] = ""
-    try:
-        context = client_context(ListenerConfig(BrokerConfig(java), "client"))
-        if certificate := settings.get("ssl.certificate.location"):
-            context.load_cert_chain(certificate, settings.get("ssl.key.location"), settings.get("ssl.key.password", ""))
-    except (ConfigError, ValueError) as error:
+        return security.login(settings)
+    except InvalidSettings as error:
         raise UsageError(str(error)) from None
-    except OSError as error:
-        raise UsageError(f"check ssl.certificate.location, ssl.key.location and ssl.key.password: {error}") from None
-    return context
+
+
+def tls_context(settings: dict[str, str]) -> "ssl.SSLContext":
+    """Returns the TLS context for these settings. Raises UsageError."""
+    try:
+        return security.tls_context(settings)
+    except InvalidSettings as error:
+        raise UsageError(str(error)) from None

@@ -121,10 +121,6 @@ def _fetch_names(kind: str, options: Namespace) -> list[str]:
         from pykbroker.cli.schemas.command import subject_names
 
         return subject_names(options)
-    from pykbroker.cli.client import library
-
-    if library.lack():
-        return []
     from pykbroker.cli.client import connection, group_facts, topic_facts
 
     with connection.connected(options) as kafka:

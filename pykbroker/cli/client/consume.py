@@ -13,9 +13,9 @@ from pykbroker.cli.client.connection import Kafka
 from pykbroker.cli.client.reader import Reader
 from pykbroker.cli.client.screen import UsageError, remark
 from pykbroker.cli.client.template import Template
-from pykbroker.cli.client.topic_facts import END
 from pykbroker.cli.output import goes_to_file
 from pykbroker.cli.progress import Progress
+from pykbroker.client.offsets import END, list_offsets
 from pykbroker.serde.position import Position
 from pykbroker.serde.record import Record, exact_headers
 from pykbroker.serde.saved_topic import json_line
@@ -41,19 +41,19 @@ def run(kafka: Kafka, options: Namespace) -> None:
 
 
 def _consume(kafka: Kafka, options: Namespace, decoder: "Decoder | None") -> None:
-    isolation = options.isolation_level or kafka.settings.get("isolation.level", "read_committed").lower()
+    isolation = options.isolation_level or kafka.config.get("isolation.level", "read_committed").lower()
     if isolation not in ("read_committed", "read_uncommitted"):
         raise UsageError(f"isolation.level={isolation}: must be read_committed or read_uncommitted")
     partitions = topic_facts.chosen(topic_facts.require(kafka, options.topic), options.partition)
-    ends = topic_facts.offsets(kafka, partitions, END, isolation)
+    ends = list_offsets(kafka, partitions, END, isolation)
     if options.exit and isolation == "read_committed":
         topic_facts.remark_on_open_transactions(kafka, partitions)
     position = options.offset or Position("start" if options.exit else "end")
     reset = "latest" if options.group and position.kind == "end" else "earliest"
-    with closing(Reader(kafka, ends if options.exit else None, isolation, options.group, reset)) as reader:
+    with closing(Reader(kafka, ends if options.exit else None, isolation, reset)) as reader:
         total = 0
         if options.group:
-            reader.subscribe(options.topic)
+            reader.subscribe(options.group, options.topic)
         else:
             reader.assign(starts := topic_facts.offsets_at(kafka, position, ends))
             total = sum(ends.values()) - sum(starts.values())

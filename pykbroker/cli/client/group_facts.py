@@ -1,29 +1,34 @@
 """Fills state.model.Group from the responses of any Kafka."""
 
-from types import SimpleNamespace
-from typing import Any
+from collections import defaultdict
+from typing import Any, NamedTuple
 
-from kafka import errors
-
-from pykbroker.cli.client import kafka_python_patches
-from pykbroker.cli.client.connection import Kafka, check, check_text
-from pykbroker.cli.client.kafka_python_patches import OwnRequest
 from pykbroker.cli.client.screen import missing
+from pykbroker.client import Client, offsets
+from pykbroker.client.errors import BrokerError, check
 from pykbroker.ids import TopicPartition
-from pykbroker.protocol.messages import consumer_group_describe as consumer
-from pykbroker.protocol.messages import describe_share_group_offsets as share_offsets
-from pykbroker.protocol.messages import share_group_describe as share
-from pykbroker.state.groups import member_of, subscribed_topics
+from pykbroker.protocol.apis import ApiKey
+from pykbroker.protocol.error_codes import ErrorCode
+from pykbroker.protocol.message_classes import request_class
+from pykbroker.protocol.messages.list_groups import ListGroupsRequest
+from pykbroker.state.groups import member_of, parse_classic, subscribed_topics
 from pykbroker.state.model import Group, Member, by_topic
 
-# Maps a group type to the request, version and response that describe such a group. kafka-python itself can describe
-# only classic groups.
-_DESCRIBE: dict[str, tuple[Any, int, Any]] = {
-    "consumer": (consumer.ConsumerGroupDescribeRequest, 0, consumer.ConsumerGroupDescribeResponse),
-    "share": (share.ShareGroupDescribeRequest, 1, share.ShareGroupDescribeResponse),
+# The request that describes each type of group. Its first field is a list of names.
+_DESCRIBE = {
+    "classic": ApiKey.DESCRIBE_GROUPS,
+    "consumer": ApiKey.CONSUMER_GROUP_DESCRIBE,
+    "share": ApiKey.SHARE_GROUP_DESCRIBE,
 }
 _SHARE_LAG_VERSION = 1  # the first version of DescribeShareGroupOffsets that has the lag
 _NOT_DESCRIBED = ""  # the value of Group.protocol if the group could not be described
+
+
+class Listed(NamedTuple):
+    """A group without members and offsets, and the broker that has listed it."""
+
+    group: Group
+    coordinator: int
 
 
 def is_described(group: Group) -> bool:
@@ -38,29 +43,36 @@ def is_active(group: Group) -> bool:
     return bool(group.members) if is_described(group) else group.state not in ("Empty", "Dead")
 
 
-def listed(kafka: Kafka) -> dict[str, Any]:
-    return {row["group_id"]: row for row in kafka.ask(kafka.admin.list_groups)}
+def listed(kafka: Client) -> dict[str, Listed]:
+    def attempt() -> dict[str, Listed]:
+        found: dict[str, Listed] = {}
+        for node_id, response in kafka.send_to_all(ListGroupsRequest()).items():
+            check(response.error_code)
+            found |= {entry.group_id: Listed(_listed_group(entry), node_id) for entry in response.groups}
+        return dict(sorted(found.items()))
+
+    return kafka.retry(attempt)
 
 
-def find(kafka: Kafka, names: list[str] | None = None) -> dict[str, Group]:
+def find(kafka: Client, names: list[str] | None = None) -> dict[str, Group]:
     """Returns the existing groups among `names`, or all groups that the user may see if `names` is None."""
-    rows = {name: row for name, row in sorted(listed(kafka).items()) if names is None or name in names}
-    try:
-        return _described(kafka, rows)
-    except errors.GroupAuthorizationFailedError:
-        if names:
-            raise
-    # A user who may describe the cluster gets the names of all groups, but may not be allowed to describe each.
-    groups: dict[str, Group] = {}
-    for name, row in rows.items():
-        try:
-            groups |= _described(kafka, {name: row})
-        except errors.GroupAuthorizationFailedError:
-            groups[name] = _listed_group(name, row)
-    return groups
+
+    def attempt() -> dict[str, Group]:
+        by_coordinator = defaultdict(list)
+        for name, (group, coordinator) in listed(kafka).items():
+            if names is None or name in names:
+                by_coordinator[coordinator].append(group)
+        found = [
+            group
+            for coordinator, groups in by_coordinator.items()
+            for group in (_described if names else _described_if_allowed)(kafka, coordinator, groups)
+        ]
+        return {group.name: group for group in sorted(found, key=lambda group: group.name)}
+
+    return kafka.retry(attempt)
 
 
-def require(kafka: Kafka, names: list[str]) -> list[Group]:
+def require(kafka: Client, names: list[str]) -> list[Group]:
     """Returns the groups. Raises Failure if one does not exist."""
     groups = find(kafka, names)
     for name in names:
@@ -69,35 +81,44 @@ def require(kafka: Kafka, names: list[str]) -> list[Group]:
     return list(groups.values())
 
 
-def _listed_group(name: str, row: dict[str, Any]) -> Group:
-    kind = str(row.get("group_type") or "classic").lower()
-    if kind == "classic" and row["protocol_type"] not in ("", "consumer"):
-        kind = row["protocol_type"]
-    return Group(name, kind, row.get("group_state", ""), [], [], {}, protocol=_NOT_DESCRIBED)
+def _listed_group(entry: Any) -> Group:
+    kind = (entry.group_type or "classic").lower()
+    if kind == "classic" and entry.protocol_type not in ("", "consumer"):
+        kind = entry.protocol_type
+    return Group(entry.group_id, kind, entry.group_state, [], [], {}, protocol=_NOT_DESCRIBED)
 
 
-def _described(kafka: Kafka, rows: dict[str, Any]) -> dict[str, Group]:
-    groups = {name: _listed_group(name, row) for name, row in rows.items()}
-    classic = kafka.ask(kafka.admin.describe_groups, [name for name in rows if groups[name].type == "classic"])
-    commits = kafka.ask(kafka.admin.list_group_offsets, [name for name in rows if groups[name].type != "share"])
-    for name in rows:
-        group = groups[name]._replace(offsets=by_topic({key: at.offset for key, at in commits.get(name, {}).items()}))
-        if group.type == "classic":
-            state = classic[name]["group_state"]
-            if state != "Dead":  # a group may be deleted after it was listed
-                check_text(name, classic[name]["error"])
-            group = _with_members(group._replace(state=state), list(map(_classic_member, classic[name]["members"])))
-        elif group.type in _DESCRIBE:
-            request, version, response = _DESCRIBE[group.type]
-            described = _from_coordinator(kafka, name, OwnRequest(request(group_ids=[name]), version, response))
-            group = _with_members(group, list(map(_member, described.members)))
-        groups[name] = _with_share_offsets(kafka, group) if group.type == "share" else group
-    return groups
+def _described_if_allowed(kafka: Client, coordinator: int, groups: list[Group]) -> list[Group]:
+    """A user who may describe the cluster gets the names of all groups, but may not be allowed to describe each."""
+    try:
+        return _described(kafka, coordinator, groups)
+    except BrokerError as error:
+        if error.code != ErrorCode.GROUP_AUTHORIZATION_FAILED:
+            raise
+    if len(groups) == 1:
+        return groups
+    return [_described_if_allowed(kafka, coordinator, [group])[0] for group in groups]
 
 
-def _from_coordinator(kafka: Kafka, name: str, request: OwnRequest) -> Any:
-    described = kafka.ask(kafka_python_patches.send_to_coordinator, kafka.admin, request, name).groups[0]
-    check(name, described.error_code, described.error_message)
+def _described(kafka: Client, coordinator: int, groups: list[Group]) -> list[Group]:
+    commits = offsets.committed_at(kafka, coordinator, [group.name for group in groups if group.type != "share"])
+    entries: dict[str, Any] = {}
+    for kind, api_key in _DESCRIBE.items():
+        if names := [group.name for group in groups if group.type == kind]:
+            request: Any = request_class(api_key)
+            response = kafka.send_once(request(names), coordinator)
+            entries |= {entry.group_id: entry for entry in response.groups}
+    described = []
+    for listed_group in groups:
+        group = listed_group._replace(offsets=by_topic(commits.get(listed_group.name, {})))
+        if entry := entries.get(group.name):
+            if entry.error_code == ErrorCode.GROUP_ID_NOT_FOUND:  # it was deleted after it was listed
+                described.append(_with_members(group._replace(state="Dead"), []))
+                continue
+            check(entry.error_code, entry.error_message)
+            members = list(map(_classic_member if group.type == "classic" else _member, entry.members))
+            group = _with_members(group._replace(state=entry.group_state), members)
+        described.append(_with_share_offsets(kafka, coordinator, group) if group.type == "share" else group)
     return described
 
 
@@ -106,23 +127,20 @@ def _with_members(group: Group, members: list[Member]) -> Group:
     return group._replace(members=members, subscribed=sorted(subscribed_topics(members)), protocol="consumer")
 
 
-def _with_share_offsets(kafka: Kafka, group: Group) -> Group:
-    request = share_offsets.DescribeShareGroupOffsetsRequest(
-        [share_offsets.DescribeShareGroupOffsetsRequestGroup(group.name, topics=None)]
-    )
-    if not kafka_python_patches.supports(kafka.admin, request, _SHARE_LAG_VERSION):
+def _with_share_offsets(kafka: Client, coordinator: int, group: Group) -> Group:
+    from pykbroker.protocol.messages import describe_share_group_offsets as messages
+
+    if kafka.api_versions(coordinator).get(ApiKey.DESCRIBE_SHARE_GROUP_OFFSETS, (0, -1))[1] < _SHARE_LAG_VERSION:
         return group
-    message = OwnRequest(request, _SHARE_LAG_VERSION, share_offsets.DescribeShareGroupOffsetsResponse)
-    return group.with_share_offsets(_from_coordinator(kafka, group.name, message))
+    wanted = messages.DescribeShareGroupOffsetsRequestGroup(group.name, topics=None)
+    [entry] = kafka.send_once(messages.DescribeShareGroupOffsetsRequest([wanted]), coordinator).groups
+    check(entry.error_code, entry.error_message)
+    return group.with_share_offsets(entry)
 
 
-def _classic_member(row: dict[str, Any]) -> Member:
+def _classic_member(row: Any) -> Member:
     """Converts a classic member, which has neither subscription nor assignment during a rebalance."""
-    subscription, assignment = row["member_metadata"], row["member_assignment"]
-    topics = subscription["topics"] if isinstance(subscription, dict) else []
-    assigned = assignment["assigned_partitions"] if isinstance(assignment, dict) else []
-    partitions = (TopicPartition(topic["topic"], number) for topic in assigned for number in topic["partitions"])
-    return member_of(SimpleNamespace(**row), topics, partitions)
+    return member_of(row, *parse_classic(row.member_metadata, row.member_assignment))
 
 
 def _member(row: Any) -> Member:

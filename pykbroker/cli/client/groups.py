@@ -6,13 +6,14 @@ from argparse import Namespace
 from collections.abc import Collection
 from typing import Any
 
-from kafka import OffsetAndMetadata, TopicPartition, errors
-
 from pykbroker.cli.client import group_facts, records_end, topic_facts
-from pykbroker.cli.client.connection import Kafka, check_text
+from pykbroker.cli.client.connection import Kafka, check
 from pykbroker.cli.client.screen import Failure, confirm, figure, remark, result, table
-from pykbroker.cli.client.topic_facts import END, Offsets
 from pykbroker.cli.output import as_json
+from pykbroker.client.errors import BrokerError
+from pykbroker.client.offsets import END, Offsets, commit, list_offsets
+from pykbroker.ids import TopicPartition
+from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.state.lag import Lag, positions
 from pykbroker.state.model import Group, Member, Topic
 from pykbroker.text import words
@@ -153,7 +154,7 @@ def _reset(kafka: Kafka, options: Namespace) -> None:
         return
     _require_stopped(group)
     confirm(options, f"Move the offsets of {name}?")
-    kafka.ask(_commit, kafka, group.name, targets)
+    _commit(kafka, group.name, targets)
     result(options, f"Moved the offsets of {name}.", name=group.name, changed=True, partitions=moves)
 
 
@@ -169,7 +170,7 @@ def _plan(kafka: Kafka, options: Namespace) -> tuple[Group, Offsets]:
     if not (topics or group.topics):
         raise Failure(f"{words.name(name)} has no offsets. Give a topic: `pykbroker groups reset GROUP TOPIC`")
     partitions = topic_facts.chosen(topic_facts.require(kafka, topics or group.topics), options.partition)
-    return group, topic_facts.offsets_at(kafka, options.to, topic_facts.offsets(kafka, partitions, END))
+    return group, topic_facts.offsets_at(kafka, options.to, list_offsets(kafka, partitions, END))
 
 
 def _move(partition: TopicPartition, old: int | None, new: int) -> list[str]:
@@ -181,12 +182,14 @@ def _move(partition: TopicPartition, old: int | None, new: int) -> list[str]:
 
 
 def _commit(kafka: Kafka, name: str, targets: Offsets) -> None:
-    offsets = {partition: OffsetAndMetadata(offset, "", -1) for partition, offset in targets.items()}
-    for error in kafka.admin.alter_group_offsets(name, offsets).values():
-        if error is errors.UnknownMemberIdError:
-            raise Failure(f"a member has just joined {words.name(name)}: stop it first. Nothing was changed.")
-        if error is not errors.NoError:
-            raise error()
+    try:
+        # A cluster's first commit waits until the topic __consumer_offsets is created.
+        with kafka.clone(kafka.stall_timeout) as client:
+            commit(client, name, targets)
+    except BrokerError as error:
+        if error.code == ErrorCode.UNKNOWN_MEMBER_ID:
+            raise Failure(f"a member has just joined {words.name(name)}: stop it first. Nothing was changed.") from None
+        raise
 
 
 def _require_stopped(group: Group) -> None:
@@ -196,6 +199,8 @@ def _require_stopped(group: Group) -> None:
 
 
 def _delete(kafka: Kafka, options: Namespace) -> None:
+    from pykbroker.protocol.messages.delete_groups import DeleteGroupsRequest
+
     groups = group_facts.require(kafka, options.names)
     for group in groups:
         _require_stopped(group)
@@ -203,5 +208,9 @@ def _delete(kafka: Kafka, options: Namespace) -> None:
         table(map(_summary, _reports(kafka, groups)))
     confirm(options, f"Delete {words.names(options.names)} with all committed offsets?")
     for group in groups:
-        check_text(group.name, kafka.admin.delete_groups([group.name])[group.name])
+        request = DeleteGroupsRequest([group.name])
+        [entry] = kafka.send_to_coordinator(
+            request, group.name, lambda response: response.results[0].error_code
+        ).results
+        check(group.name, entry.error_code, entry.error_message)
         result(options, f"Deleted {words.name(group.name)}.", name=group.name, deleted=True)

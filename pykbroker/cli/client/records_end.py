@@ -3,31 +3,30 @@
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
 
-from kafka import errors
-
-from pykbroker.cli.client import kafka_python_patches
-from pykbroker.cli.client.connection import Kafka
 from pykbroker.cli.client.screen import remark
+from pykbroker.client import Client, ClientError
+from pykbroker.client.offsets import LAST_FETCH_WITH_NAMES
 from pykbroker.ids import TopicPartition
-from pykbroker.protocol.messages.fetch import FetchPartition, FetchRequest, FetchResponse, FetchTopic
 from pykbroker.state.lag import MAX_MARKER_BYTES, EndSearch
 from pykbroker.state.model import Partition
 
-_FETCH_VERSION = 12  # the last version that identifies topics by name
 _FETCH_TIMEOUT = 3.0  # seconds; a quota or an injected fault must not hold up the command
 
 _Searches = dict[TopicPartition, EndSearch]
 
 
-def find(kafka: Kafka, partitions: Mapping[TopicPartition, Partition]) -> dict[TopicPartition, int]:
+def find(kafka: Client, partitions: Mapping[TopicPartition, Partition]) -> dict[TopicPartition, int]:
     """Returns Offsets.records_end of each partition. It is the high watermark if the user may not read the topic."""
     searches = {key: EndSearch(*partition.offsets[:2]) for key, partition in partitions.items() if partition.offsets}
-    if kafka_python_patches.supports(kafka.admin, FetchRequest, _FETCH_VERSION):
+    with kafka.clone(_FETCH_TIMEOUT) as client:
+        # The broker's diagnostics identify consumers by client id. The suffix keeps these fetches from counting as a
+        # consumer's.
+        client.client_id += "-lag"
         try:
             while pending := {key: search for key, search in searches.items() if not search.is_done}:
                 for leader, part in _requests(pending, partitions):
-                    _fetch(kafka, leader, part)
-        except errors.KafkaError as error:
+                    _fetch(client, leader, part)
+        except ClientError as error:
             remark(f"Could not fetch the last records ({error}), so the lag may include transaction markers.")
     return {key: search.end for key, search in searches.items()}
 
@@ -47,16 +46,15 @@ def _requests(pending: _Searches, partitions: Mapping[TopicPartition, Partition]
     yield from by_leader.items()
 
 
-def _fetch(kafka: Kafka, leader: int, searches: _Searches) -> None:
+def _fetch(kafka: Client, leader: int, searches: _Searches) -> None:
+    from pykbroker.protocol.messages.fetch import FetchPartition, FetchRequest, FetchTopic
+
     rows = defaultdict(list)
     for (topic, number), search in searches.items():
         row = FetchPartition(partition=number, fetch_offset=search.end - 1, partition_max_bytes=MAX_MARKER_BYTES)
         rows[topic].append(row)
     request = FetchRequest(topics=[FetchTopic(topic=topic, partitions=own) for topic, own in rows.items()])
-    # The broker's diagnostics identify consumers by client id. The suffix keeps these fetches from counting as a
-    # consumer's.
-    message = kafka_python_patches.OwnRequest(request, _FETCH_VERSION, FetchResponse, client_id_suffix="-lag")
-    response = kafka_python_patches.send(kafka.admin, message, leader, _FETCH_TIMEOUT)
+    response = kafka.send_once(request, leader, max_version=LAST_FETCH_WITH_NAMES)
     batches = {
         (topic.topic, row.partition_index): row.records for topic in response.responses for row in topic.partitions
     }

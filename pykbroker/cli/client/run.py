@@ -4,7 +4,6 @@ from argparse import Namespace
 from collections.abc import Callable
 from importlib import import_module
 
-from pykbroker.cli.client import library
 from pykbroker.cli.client.screen import Failure, remark
 from pykbroker.cli.client.signals import interruptible
 from pykbroker.cli.output import run_quietly
@@ -34,11 +33,8 @@ def run_function(program: str, function: Callable[[], None]) -> int:
 
 
 def _run(command: str, options: Namespace) -> None:
-    if lack := library.lack():
-        raise Failure(lack)
     from pykbroker.cli.client.connection import connected
 
-    library.suppress_close_errors()
     module, _, function = command.partition(":")
     with connected(options) as kafka:
         getattr(import_module(f"pykbroker.cli.client.{module}"), function)(kafka, options)

@@ -9,16 +9,14 @@ from collections.abc import Iterator
 from contextlib import closing, nullcontext
 from functools import partial
 
-from kafka import errors
-
-from pykbroker.cli.client import source, topic_facts, topics
+from pykbroker.cli.client import source, topic_changes, topic_facts
 from pykbroker.cli.client.connection import Kafka
 from pykbroker.cli.client.reader import Reader
 from pykbroker.cli.client.screen import Failure, confirm, remark, result
-from pykbroker.cli.client.topic_facts import END
 from pykbroker.cli.client.writer import Writer, before_writing
 from pykbroker.cli.output import goes_to_file
 from pykbroker.cli.progress import Progress
+from pykbroker.client.offsets import END, list_offsets
 from pykbroker.serde import saved_topic
 from pykbroker.serde.record import NewRecord
 from pykbroker.serde.saved_topic import SavedTopic
@@ -33,7 +31,7 @@ def save(kafka: Kafka, options: Namespace) -> None:
     if path != "-" and os.path.isfile(path) and os.path.getsize(path):
         confirm(options, f"{path} exists. Replace it?")
     topic_facts.remark_on_open_transactions(kafka, partitions)
-    ends = topic_facts.offsets(kafka, partitions, END, "read_committed")
+    ends = list_offsets(kafka, partitions, END, "read_committed")
     starts = topic_facts.offsets_at(kafka, options.offset, ends)
     total = sum(ends.values()) - sum(starts.values())
     with closing(Reader(kafka, ends, "read_committed")) as reader:
@@ -89,8 +87,10 @@ def _read(file: source.File) -> tuple[SavedTopic, Iterator[NewRecord]]:
 def _prepare(kafka: Kafka, name: str, saved: SavedTopic) -> None:
     topic = topic_facts.find(kafka, [name]).get(name)
     if topic is None:
-        configs = saved_topic.accepted_settings(saved.settings, partial(_rejection, kafka, name), remark)
-        topics.create(kafka, name, saved.partitions, configs)
+        configs = saved_topic.accepted_settings(
+            saved.settings, partial(topic_changes.config_rejection, kafka, name), remark
+        )
+        topic_changes.create(kafka, name, saved.partitions, configs)
     elif len(topic.partitions) < saved.partitions:
         raise Failure(
             f"the file has {saved.partitions} partitions, {name} only {len(topic.partitions)}: "
@@ -98,15 +98,6 @@ def _prepare(kafka: Kafka, name: str, saved: SavedTopic) -> None:
         )
     else:
         remark(f"{name} exists: the records are appended, and its configs are not changed.")
-
-
-def _rejection(kafka: Kafka, name: str, configs: dict[str, str]) -> str | None:
-    """Returns the broker's reason for rejecting these configs. Creating the topic reports any other problem."""
-    request = {name: {"num_partitions": 1, "replication_factor": -1, "configs": configs}}
-    [entry] = kafka.admin.create_topics(request, validate_only=True, raise_errors=False)["topics"]
-    if entry["error_code"] != errors.InvalidConfigurationError.errno:
-        return None
-    return str(entry.get("error_message") or "invalid config")
 
 
 def _watching_age(records: Iterator[NewRecord], configs: dict[str, str]) -> Iterator[NewRecord]:

@@ -3,44 +3,37 @@
 from collections.abc import Iterable
 from typing import Any
 
-from kafka import TopicPartition, errors
-from kafka.admin import ConfigResource
-
-from pykbroker.cli.client import kafka_python_patches
-from pykbroker.cli.client.connection import Kafka, check
+from pykbroker.cli.client.connection import check, is_denial
 from pykbroker.cli.client.screen import Failure, missing, remark
+from pykbroker.client import Client, errors
+from pykbroker.client.offsets import END, START, Offsets, by_leader, entries_of, list_offsets
+from pykbroker.ids import TopicPartition
+from pykbroker.protocol.apis import ApiKey
+from pykbroker.protocol.error_codes import RETRIABLE, ErrorCode
 from pykbroker.serde.position import Position
 from pykbroker.state import model
 from pykbroker.state.model import Partition, Topic
 from pykbroker.text import words
 
-START, END = -2, -1  # the ListOffsets timestamps for the earliest and latest offset
-Offsets = dict[TopicPartition, int]
 
-
-def find(kafka: Kafka, names: Iterable[str] | None = None) -> dict[str, Topic]:
+def find(kafka: Client, names: Iterable[str] | None = None) -> dict[str, Topic]:
     """Returns the existing topics among `names`, or all topics if `names` is None. Offsets are not filled in."""
     found = {}
-    for row in kafka.ask(kafka.admin.describe_topics, None if names is None else list(names)):
-        if row["error_code"] == errors.InvalidTopicError.errno:
-            raise Failure(f"{words.name(row['name'])} is not a valid topic name: use up to 249 of a-z A-Z 0-9 . _ -")
-        if row["error_code"] != errors.UnknownTopicOrPartitionError.errno:
-            check(row["name"], row["error_code"])
-            found[row["name"]] = _topic(row)
+    for entry in kafka.metadata(names).topics:
+        name = entry.name or ""
+        if entry.error_code == ErrorCode.INVALID_TOPIC_EXCEPTION:
+            raise Failure(f"{words.name(name)} is not a valid topic name: use up to 249 of a-z A-Z 0-9 . _ -")
+        if entry.error_code not in (ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, ErrorCode.LEADER_NOT_AVAILABLE):
+            check(name, entry.error_code)
+            partitions = {
+                partition.partition_index: Partition(partition.leader_id, partition.replica_nodes, partition.isr_nodes)
+                for partition in entry.partitions
+            }
+            found[name] = Topic(name, entry.is_internal, dict(sorted(partitions.items())))
     return dict(sorted(found.items()))
 
 
-def _topic(row: dict[str, Any]) -> Topic:
-    partitions = {
-        partition["partition_index"]: Partition(
-            partition["leader_id"], partition["replica_nodes"], partition["isr_nodes"]
-        )
-        for partition in row["partitions"]
-    }
-    return Topic(row["name"], row["is_internal"], dict(sorted(partitions.items())))
-
-
-def require(kafka: Kafka, names: list[str]) -> list[Topic]:
+def require(kafka: Client, names: list[str]) -> list[Topic]:
     """Returns the topics. Raises Failure if one does not exist."""
     found = find(kafka, names)
     for name in names:
@@ -68,75 +61,97 @@ def chosen(topics: Iterable[Topic], numbers: list[int] | None = None) -> list[To
     return found
 
 
-def offsets(
-    kafka: Kafka, partitions: Iterable[TopicPartition], time: int, isolation: str = "read_uncommitted"
-) -> Offsets:
-    found = kafka.ask(kafka.admin.list_partition_offsets, dict.fromkeys(partitions, time), isolation)
-    return {partition: one.offset for partition, one in sorted(found.items())}
-
-
-def with_offsets(kafka: Kafka, topics: list[Topic]) -> list[Topic]:
+def with_offsets(kafka: Client, topics: list[Topic]) -> list[Topic]:
     """Adds the offsets of the partitions that have a leader. Their `records_end` is the high watermark."""
     led = with_leader(topics)
-    starts, ends = offsets(kafka, led, START), offsets(kafka, led, END)
+    starts, ends = list_offsets(kafka, led, START), list_offsets(kafka, led, END)
     by_name = {topic.name: topic._replace(partitions=dict(topic.partitions)) for topic in topics}
     for key, end in ends.items():
         by_name[key.topic].set_offsets(key.partition, model.Offsets(starts[key], end, end))
     return list(by_name.values())
 
 
-def offsets_at(kafka: Kafka, position: Position, ends: Offsets) -> Offsets:
+def offsets_at(kafka: Client, position: Position, ends: Offsets) -> Offsets:
     if position.kind == "time":
-        found = offsets(kafka, ends, position.number)
+        found = list_offsets(kafka, ends, position.number)
         return {partition: found[partition] if 0 <= found[partition] < end else end for partition, end in ends.items()}
-    starts = offsets(kafka, ends, START)
+    starts = list_offsets(kafka, ends, START)
     return {partition: position.within(starts[partition], end) for partition, end in ends.items()}
 
 
-def sizes(kafka: Kafka, topics: list[Topic]) -> dict[TopicPartition, int]:
+def sizes(kafka: Client, topics: list[Topic]) -> dict[tuple[str, int], int]:
     """Returns the size in bytes of each partition's largest replica, where the broker reports it to this user."""
-    wanted = {topic.name: list(range(len(topic.partitions))) for topic in topics}
-    try:
-        brokers = kafka.ask(kafka.admin.describe_log_dirs, wanted)
-    except errors.IncompatibleBrokerVersion:
+    from pykbroker.protocol.messages.describe_log_dirs import DescribableLogDirTopic, DescribeLogDirsRequest
+
+    if not topics or ApiKey.DESCRIBE_LOG_DIRS not in kafka.api_versions():
         return {}
-    found: dict[TopicPartition, int] = {}
-    for topic in (topic for broker in brokers for folder in broker["log_dirs"] for topic in folder["topics"]):
-        for row in topic["partitions"]:
-            partition = TopicPartition(topic["name"], row["partition_index"])
-            found[partition] = max(found.get(partition, 0), row["partition_size"])
+    request = DescribeLogDirsRequest([DescribableLogDirTopic(topic.name, list(topic.partitions)) for topic in topics])
+    found: dict[tuple[str, int], int] = {}
+    for response in kafka.send_to_all(request).values():
+        for folder in response.results:
+            for partition, entry in entries_of(folder.topics):
+                found[partition] = max(found.get(partition, 0), entry.partition_size)
     return found
 
 
-def configs(kafka: Kafka, name: str, *, with_defaults: bool = False) -> dict[str, str]:
+def configs(kafka: Client, name: str, *, with_defaults: bool = False) -> dict[str, str]:
     """Returns the topic's config overrides, or all its configs `with_defaults`. Empty if ACLs hide them."""
-    rows = kafka.ask(kafka.admin.describe_configs, [ConfigResource("topic", name)], False, "all")["topic"][name]
+    from pykbroker.protocol.enums import ConfigResourceType, ConfigSource
+
     return {
-        key: row["value"]
-        for key, row in sorted(rows.items())
-        if row["value"] is not None and (with_defaults or row["config_source"] == "DYNAMIC_TOPIC_CONFIG")
+        entry.name: entry.value
+        for entry in sorted(_configs(kafka, ConfigResourceType.TOPIC, name), key=lambda entry: entry.name)
+        if entry.value is not None and (with_defaults or entry.config_source == ConfigSource.TOPIC_CONFIG)
     }
 
 
-def broker_config(kafka: Kafka, name: str) -> str | None:
+def broker_config(kafka: Client, name: str) -> str | None:
     """Returns a config of the broker with the lowest id, or None if ACLs hide it."""
-    broker = str(min(kafka_python_patches.advertised(kafka.admin)))
-    rows = kafka.ask(kafka.admin.describe_configs, [ConfigResource("broker", broker, [name])], False, "all")
-    value: str | None = rows["broker"][broker].get(name, {}).get("value")
-    return value
+    from pykbroker.protocol.enums import ConfigResourceType
+
+    broker = min(broker.node_id for broker in kafka.metadata([]).brokers)
+    entries = _configs(kafka, ConfigResourceType.BROKER, str(broker), [name], broker)
+    return next((entry.value for entry in entries if entry.name == name), None)
 
 
-def producers(kafka: Kafka, topic: Topic) -> dict[int, int] | None:
+def _configs(
+    kafka: Client, kind: int, name: str, keys: list[str] | None = None, node_id: int | None = None
+) -> list[Any]:
+    """Returns the entries of DescribeConfigs. There are none if the broker refuses to describe the resource."""
+    from pykbroker.protocol.messages.describe_configs import DescribeConfigsRequest, DescribeConfigsResource
+
+    def attempt() -> list[Any]:
+        [result] = kafka.send_once(DescribeConfigsRequest([DescribeConfigsResource(kind, name, keys)]), node_id).results
+        if result.error_code in RETRIABLE:
+            errors.check(result.error_code, result.error_message)
+        return list(result.configs)
+
+    return kafka.retry(attempt)
+
+
+def producers(kafka: Client, topic: Topic) -> dict[int, int] | None:
     """Returns the last timestamp of each idempotent producer, by id. None if DescribeProducers is unavailable."""
+    from pykbroker.protocol.messages.describe_producers import DescribeProducersRequest, TopicRequest
+
+    def attempt() -> dict[int, int]:
+        found = []
+        for leader, own in by_leader(kafka, dict.fromkeys(with_leader([topic]))).items():
+            request = DescribeProducersRequest([TopicRequest(topic.name, [number for _, number in own])])
+            for _, entry in entries_of(kafka.send_once(request, leader).topics):
+                errors.check(entry.error_code, entry.error_message)
+                found += [(producer.producer_id, producer.last_timestamp) for producer in entry.active_producers]
+        return dict(sorted(found))
+
     try:
-        found = kafka.ask(kafka.admin.describe_producers, with_leader([topic]))
-    except (errors.IncompatibleBrokerVersion, errors.AuthorizationError):
-        return None
-    return dict(sorted((one.producer_id, one.last_timestamp) for own in found.values() for one in own.active_producers))
+        return kafka.retry(attempt)
+    except errors.BrokerError as error:
+        if error.code == ErrorCode.UNSUPPORTED_VERSION or is_denial(error):
+            return None
+        raise
 
 
-def remark_on_open_transactions(kafka: Kafka, partitions: list[TopicPartition]) -> None:
+def remark_on_open_transactions(kafka: Client, partitions: list[TopicPartition]) -> None:
     """Prints a notice if open transactions hide records from read_committed consumers."""
-    ends, stable = offsets(kafka, partitions, END), offsets(kafka, partitions, END, "read_committed")
+    ends, stable = list_offsets(kafka, partitions, END), list_offsets(kafka, partitions, END, "read_committed")
     if hidden := sum(max(0, ends[partition] - stable[partition]) for partition in partitions):
         remark(f"An open transaction hides the last {words.count(hidden, 'record')} from read_committed consumers.")

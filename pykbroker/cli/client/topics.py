@@ -5,20 +5,15 @@ from argparse import Namespace
 from collections import defaultdict
 from typing import Any
 
-from kafka import errors
-from kafka.admin import AlterConfigOp, ConfigResource, NewPartitions
-
 from pykbroker.cli.client import group_facts, topic_facts
-from pykbroker.cli.client.connection import Kafka, check, check_text
+from pykbroker.cli.client.connection import Kafka
 from pykbroker.cli.client.screen import confirm, figure, remark, result, table
-from pykbroker.cli.client.topic_facts import END
 from pykbroker.cli.output import as_json
 from pykbroker.config.redaction import redact_text
 from pykbroker.state.model import Partition, Topic
 from pykbroker.text import words
 
 Report = dict[str, Any]  # a topic as --json prints it
-_DEFAULT = -1  # selects the broker's default partition count or replication factor
 
 
 def run(kafka: Kafka, options: Namespace) -> None:
@@ -122,63 +117,44 @@ def _writers(producers: dict[int, int] | None) -> str:
     return f"{words.count(len(producers), 'idempotent producer')}; the last record is {age} old"
 
 
-def create(kafka: Kafka, name: str, partitions: int, configs: dict[str, str], replicas: int = _DEFAULT) -> Topic:
-    """Creates the topic and waits until each partition has a leader. Raises Failure."""
-    wish = {"num_partitions": partitions, "replication_factor": replicas, "configs": configs}
-    [row] = kafka.admin.create_topics({name: wish}, raise_errors=False)["topics"]
-    check(name, row["error_code"], row.get("error_message"))
-    return when_ready(kafka, name)
-
-
-def when_ready(kafka: Kafka, name: str, partitions: int = 1) -> Topic:
-    """Waits until the brokers serve the new partitions, which is shortly after the controller has responded."""
-
-    def look() -> Topic:
-        found = topic_facts.find(kafka, [name])
-        if name not in found or len(found[name].partitions) < partitions:
-            raise errors.LeaderNotAvailableError(f"the new partitions of {name} are not ready yet")
-        topic_facts.offsets(kafka, topic_facts.with_leader(found.values()), END)
-        return found[name]
-
-    topic: Topic = kafka.ask(look)
-    return topic
-
-
 def _create(kafka: Kafka, options: Namespace) -> None:
+    from pykbroker.cli.client import topic_changes
+
     configs = dict(options.set or ())
     shown = _redacted(configs)
     for name in options.names:
         if options.if_not_exists and topic_facts.find(kafka, [name]):
             result(options, f"{name} exists already.", name=name, created=False)
             continue
-        topic = create(kafka, name, options.partitions or _DEFAULT, configs, options.replicas or _DEFAULT)
+        default = topic_changes.DEFAULT
+        topic = topic_changes.create(kafka, name, options.partitions or default, configs, options.replicas or default)
         parts = [words.count(len(topic.partitions), "partition"), *(_config(*pair) for pair in shown.items())]
         result(options, f"Created {name}: {', '.join(parts)}.", name=name, created=True)
 
 
 def _alter(kafka: Kafka, options: Namespace) -> None:
+    from pykbroker.cli.client import topic_changes
+
     configs, unset = dict(options.set or ()), options.unset or []
     shown = _redacted(configs)
-    changes = configs | dict.fromkeys(unset, (AlterConfigOp.DELETE, None))
+    changes = configs | dict.fromkeys(unset)
     for name, _, partitions, *_ in topic_facts.require(kafka, options.names):
         count = options.partitions or len(partitions)
         # The first pass only validates, so that an invalid config or partition count changes nothing.
         for is_trial in (True, False):
             if changes:
-                resources = [ConfigResource("topic", name, changes)]
-                answer = kafka.admin.alter_configs(resources, validate_only=is_trial, raise_on_unknown=False)
-                check_text(name, answer["topic"][name])
+                topic_changes.alter_configs(kafka, name, changes, is_trial=is_trial)
             if count != len(partitions):
-                wish = {name: NewPartitions(count)}
-                [row] = kafka.admin.create_partitions(wish, validate_only=is_trial, raise_errors=False).results
-                check(name, row.error_code, row.error_message)
-        when_ready(kafka, name, count)
+                topic_changes.add_partitions(kafka, name, count, is_trial=is_trial)
+        topic_changes.when_ready(kafka, name, count)
         parts = [words.count(count, "partition"), *(_config(*pair) for pair in shown.items())]
         parts += [f"the default {key}" for key in unset]
         result(options, f"{name} now has {', '.join(parts)}.", name=name, partitions=count, set=shown, unset=unset)
 
 
 def _delete(kafka: Kafka, options: Namespace) -> None:
+    from pykbroker.cli.client import topic_changes
+
     names = list(topic_facts.find(kafka, options.names)) if options.if_exists else options.names
     if not names:
         return
@@ -188,6 +164,5 @@ def _delete(kafka: Kafka, options: Namespace) -> None:
     records = {report["name"]: report["records"] for report in reports}
     confirm(options, f"Delete {words.names(records)} with {words.count(sum(records.values()), 'record')}?")
     for name, count in records.items():
-        [row] = kafka.admin.delete_topics([name], raise_errors=False)["topics"]
-        check(name, row["error_code"], row.get("error_message"))
+        topic_changes.delete(kafka, name)
         result(options, f"Deleted {name} with {words.count(count, 'record')}.", name=name, deleted=True, records=count)

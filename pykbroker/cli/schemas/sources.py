@@ -6,14 +6,14 @@ from functools import partial
 from typing import Any
 from urllib.parse import urlencode
 
-from kafka import errors
-
 from pykbroker.cli.client import topic_facts
-from pykbroker.cli.client.connection import Kafka, told
+from pykbroker.cli.client.connection import Kafka, describe
 from pykbroker.cli.client.reader import Reader
 from pykbroker.cli.client.screen import Failure
 from pykbroker.cli.schemas import location
 from pykbroker.cli.schemas.rest import Client
+from pykbroker.client import ClientError
+from pykbroker.client.offsets import END, START, Offsets, list_offsets
 from pykbroker.registry import subjects
 from pykbroker.registry.errors import RegistryError
 from pykbroker.registry.rest import decide, path_of
@@ -31,9 +31,9 @@ class Source:
         self._kafka = kafka
         self._client: Client | None = None
         self._state = State()
-        self._replayed: topic_facts.Offsets = {}
+        self._replayed: Offsets = {}
         with suppress(location.NoRegistry):  # without a registry URL, the topic _schemas is read instead
-            self._client = Client(location.find(options, kafka.settings), options.timeout, response_timeout)
+            self._client = Client(location.find(options, kafka.config), options.timeout, response_timeout)
         self._caches: dict[str, SchemaCache] = {}
 
     def close(self) -> None:
@@ -77,15 +77,15 @@ class Source:
             topics = topic_facts.find(self._kafka, [_TOPIC])
             if not topics:
                 raise Failure("the topic does not exist")
-            self._replay(topic_facts.offsets(self._kafka, topic_facts.chosen(topics.values()), topic_facts.END))
-        except (Failure, errors.KafkaError) as error:
-            raise Failure(f"no schemas can be read from {_TOPIC} ({told(error)}): give --registry URL") from None
+            self._replay(list_offsets(self._kafka, topic_facts.chosen(topics.values()), END))
+        except (Failure, ClientError) as error:
+            raise Failure(f"no schemas can be read from {_TOPIC} ({describe(error)}): give --registry URL") from None
 
-    def _replay(self, ends: topic_facts.Offsets) -> None:
+    def _replay(self, ends: Offsets) -> None:
         if ends == self._replayed:
             return
         with closing(Reader(self._kafka, ends, "read_uncommitted")) as reader:
-            reader.assign(self._replayed or topic_facts.offsets(self._kafka, ends, topic_facts.START))
+            reader.assign(self._replayed or list_offsets(self._kafka, ends, START))
             while not reader.is_done:
                 for record in reader.poll():
                     with suppress(ValueError):  # skip an invalid record, as the registries do

@@ -1,25 +1,28 @@
 """What the daily commands decide before they connect."""
 
+import socket
 import subprocess
 import sys
 from types import SimpleNamespace
 
 import pytest
 
+from pykbroker.admin.rpc import discovery
 from pykbroker.cli.client import arguments, client_config, values
 from pykbroker.cli.client.screen import UsageError
 from pykbroker.cli.client.template import Template
 from pykbroker.cli.main import main
+from pykbroker.client.security import Security
 
 
 @pytest.fixture(autouse=True)
-def old_library(monkeypatch):
-    """Also keeps these tests from connecting anywhere."""
+def no_connections(monkeypatch):
+    monkeypatch.setattr(socket, "create_connection", lambda *_: pytest.fail("the command has tried to connect"))
+
+
+def test_the_demo_names_an_old_kafka_python(capsys, monkeypatch):
     monkeypatch.setitem(sys.modules, "kafka", SimpleNamespace(__version__="2.2.15"))
-
-
-def test_an_old_kafka_python_is_named(capsys):
-    assert main(["topics"]) == 1
+    assert main(["demo"]) == 1
     assert "needs kafka-python 3.0.12, but 2.2.15 is installed: run `pip install" in capsys.readouterr().err
 
 
@@ -78,9 +81,7 @@ def test_a_format():
 
 def test_which_broker(monkeypatch):
     running = []
-    monkeypatch.setattr(
-        client_config.discovery, "running", lambda: [SimpleNamespace(addresses=[one]) for one in running]
-    )
+    monkeypatch.setattr(discovery, "running", lambda: [SimpleNamespace(addresses=[one]) for one in running])
     assert client_config.addresses(None, {}) == ["localhost:9092"]
     running.append("localhost:1")
     assert client_config.addresses(None, {}) == ["localhost:1"]
@@ -99,8 +100,9 @@ def test_which_broker(monkeypatch):
 def test_a_config_from_windows(encoding, tmp_path):
     text = "security.protocol = sasl_plaintext \r\nsasl.username=zoë\r\nsasl.password=a\\u\\b\r\n"
     (tmp_path / "c").write_bytes(text.encode(encoding))
-    found = client_config.security(client_config.read(str(tmp_path / "c")))
-    assert list(found.values()) == ["SASL_PLAINTEXT", "PLAIN", "zoë", "a\\u\\b"]
+    security = Security(client_config.read(str(tmp_path / "c")))
+    assert (security.protocol, security.mechanism) == ("SASL_PLAINTEXT", "PLAIN")
+    assert next(security.steps()) == "\0zoë\0a\\u\\b".encode()
 
 
 @pytest.mark.parametrize(

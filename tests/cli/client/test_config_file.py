@@ -4,6 +4,7 @@ from pathlib import Path
 
 import pytest
 
+from pykbroker.admin.rpc import discovery
 from pykbroker.cli.client import client_config
 from pykbroker.cli.client.screen import UsageError
 
@@ -11,7 +12,7 @@ from pykbroker.cli.client.screen import UsageError
 @pytest.fixture
 def load(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr(client_config.discovery, "running", list)
+    monkeypatch.setattr(discovery, "running", list)
 
     def load_text(text, bootstrap=None):
         Path("c").write_bytes(text.encode())

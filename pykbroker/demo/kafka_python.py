@@ -1,4 +1,4 @@
-"""Checks and prepares kafka-python before the commands and the demo use it."""
+"""Checks and prepares kafka-python before the demo uses it."""
 
 import errno
 import re
@@ -9,7 +9,7 @@ _OLDEST = "3.0.12"
 
 def lack() -> str | None:
     """Returns an error message if kafka-python is missing or too old, otherwise None."""
-    advice = f'run `pip install "kafka-python~={_OLDEST}"`, or give pykbroker a virtual environment of its own'
+    advice = f'run `pip install "kafka-python>={_OLDEST}"`, or give pykbroker a virtual environment of its own'
     try:
         from kafka import __version__ as version
     except ImportError as error:

@@ -1,4 +1,4 @@
-"""The image's stand-in for cp-schema-registry, as a process outside a container."""
+"""The image stands in for cp-schema-registry."""
 
 import json
 import logging
@@ -14,6 +14,8 @@ from http.client import HTTPConnection
 import pytest
 
 from compat_tests.brokers import ROOT, pykbroker
+from compat_tests.cluster.namespaces import Network
+from compat_tests.image.engine import Container
 from pykbroker.config.errors import ConfigError
 from pykbroker.testing import KafkaBroker
 from tools.image.kafka_image.schema_registry import is_wanted
@@ -256,3 +258,27 @@ def test_logins_from_bitnami_variables_and_from_a_jaas_file(tmp_path):
     (jaas := tmp_path / "jaas").write_text('KafkaClient { PlainLoginModule required username="c" password="d"; };')
     settings = read_settings(prefixed(KAFKA_BROKERS="a:1", OPTS=f"-Xmx1g -Djava.security.auth.login.config={jaas}"))
     assert settings.client["sasl.jaas.config"].endswith('username="c" password="d";')
+
+
+@pytest.mark.own_broker
+@pytest.mark.root
+def test_in_containers_the_registry_finds_its_broker_in_zookeeper(image, tmp_path):
+    hosts = ("zookeeper", "kafka", "other")
+    with Network(hosts) as network, ExitStack() as stack:
+        containers = [stack.enter_context(closing(Container(image, tmp_path / host, network, host))) for host in hosts]
+        zookeeper, broker, registry = containers
+        connect = f"{zookeeper.address}:2181"
+        registry.start(**prefixed(KAFKASTORE_CONNECTION_URL=connect, HOST_NAME="registry"))
+        registry.wait_for("Waiting for ZooKeeper")
+        zookeeper.start(ZOOKEEPER_CLIENT_PORT="2181")
+        registry.wait_for("Waiting for a broker")
+        broker.start(
+            KAFKA_ZOOKEEPER_CONNECT=connect,
+            KAFKA_ADVERTISED_LISTENERS=f"PLAINTEXT://{broker.address}:9092",
+            KAFKA_OFFSETS_TOPIC_NUM_PARTITIONS="1",
+            KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR="1",
+            KAFKA_GROUP_INITIAL_REBALANCE_DELAY_MS="0",
+        )
+        registry.wait_for(STARTED)
+        broker.run(f"cub sr-ready {registry.address} 8081 60")
+        assert registry.stop() == 0

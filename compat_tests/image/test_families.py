@@ -1,0 +1,119 @@
+"""The image has the paths, users and variables of Confluent's, Bitnami's and wurstmeister's images."""
+
+from pathlib import Path
+
+import pytest
+
+from compat_tests.image.clients import advertised, consume, metadata, produce
+from compat_tests.image.engine import Container, inside
+
+pytestmark = [pytest.mark.own_broker, pytest.mark.root]
+KRAFT = {
+    "NODE_ID": "0",
+    "PROCESS_ROLES": "controller,broker",
+    "LISTENERS": "PLAINTEXT://:9092,CONTROLLER://:9093",
+    "CONTROLLER_QUORUM_VOTERS": "0@kafka:9093",
+    "CONTROLLER_LISTENER_NAMES": "CONTROLLER",
+}
+CONFLUENT = {f"KAFKA_{name}": value for name, value in KRAFT.items()}
+BITNAMI = {f"KAFKA_CFG_{name}": value for name, value in KRAFT.items()}
+
+
+def test_confluents_volume_keeps_the_data_and_its_health_checks_pass(container: Container, tmp_path: Path) -> None:
+    container.user = "4711:4711"
+    container.mount(tmp_path / "volume", "/var/lib/kafka/data")
+    container.start(**CONFLUENT)
+    container.wait_for()
+    produce("localhost:9092", b"kept")
+    assert (tmp_path / "volume/orders-0").is_dir()
+    assert (
+        container.run(
+            "[[ -d / ]] && </dev/tcp/localhost/9092 && /bin/kafka-topics --bootstrap-server kafka:9092 --list"
+        )
+        == "orders\n"
+    )
+    assert "SupportedKafka" in Path(f"/proc/{container.pid}/cmdline").read_text()
+    assert container.stop() == 0
+
+    container.start("/etc/confluent/docker/run", "KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://localhost:9092", **CONFLUENT)
+    container.wait_for()
+    assert advertised(f"{container.address}:9092") == ["localhost:9092"]
+    assert consume("localhost:9092") == b"kept"
+    assert container.stop() == 0
+
+
+def test_confluent_local_needs_no_protocol_map(container: Container) -> None:
+    container.start(KAFKA_ADVERTISED_LISTENERS="PLAINTEXT://kafka:29092,PLAINTEXT_HOST://localhost:9092")
+    container.wait_for()
+    assert advertised(f"{container.address}:9092") == ["localhost:9092"]
+
+
+def test_bitnamis_scripts_format_and_use_its_volume(container: Container, tmp_path: Path) -> None:
+    container.user = "1001:0"
+    container.mount(tmp_path / "volume", "/bitnami")
+    container.write("/opt/bitnami/kafka/config/server.properties", "num.partitions=2\n")
+    container.write("/docker-entrypoint-initdb.d/mark.sh", "touch /bitnami/initialized\n")
+    scripts = "/opt/bitnami/scripts/kafka"
+    line = (
+        f"{scripts}/setup.sh && /opt/bitnami/kafka/bin/kafka-storage.sh format --cluster-id own-id "
+        f"--config /opt/bitnami/kafka/config/server.properties && exec {scripts}/run.sh"
+    )
+    container.start(f"{scripts}/entrypoint.sh", "sh", "-c", line, **BITNAMI)
+    container.wait_for()
+    produce("localhost:9092", b"kept")
+    assert metadata("localhost:9092").cluster_id == "own-id"
+    assert (tmp_path / "volume/kafka/data/orders-1").stat().st_uid == 1001
+    assert (tmp_path / "volume/initialized").exists()
+    assert container.stop() == 0
+
+
+def test_a_bitnami_broker_without_listeners_is_reachable_from_other_containers(container: Container) -> None:
+    container.start(ALLOW_PLAINTEXT_LISTENER="yes")
+    container.wait_for()
+    assert advertised(f"{container.address}:9092") in ([f"{container.address}:9092"], ["kafka:9092"])
+
+
+def test_wurstmeisters_commands_ports_and_volume(container: Container, tmp_path: Path) -> None:
+    container.user = "root"
+    (tmp_path / "folder").mkdir()
+    container.mount(tmp_path / "folder", "/kafka")
+    container.start(
+        "start-kafka.sh",
+        BROKER_ID_COMMAND="echo kafka-7 | cut -d- -f2",
+        HOSTNAME_COMMAND="echo localhost",
+        KAFKA_ADVERTISED_PORT="32768",
+    )
+    container.wait_for()
+    assert advertised(f"{container.address}:9092") == ["localhost:32768"]
+    assert "node.id=7" in (tmp_path / "folder/kafka-logs-kafka/meta.properties").read_text()
+
+
+def test_a_volume_of_another_user_and_a_failed_host_command_are_reported(container: Container, tmp_path: Path) -> None:
+    (tmp_path / "folder").mkdir()
+    container.mount(tmp_path / "folder", "/kafka")
+    container.start(HOSTNAME_COMMAND="false")
+    container.wait_for()
+    assert "cannot write to the volume at /kafka" in container.log
+    assert 'user: "0"' in container.log
+    assert "HOSTNAME_COMMAND failed" in container.log
+    produce("localhost:9092", b"not on the volume")
+    assert inside(container.root, "/tmp/kafka-logs/orders-0").is_dir()
+
+
+def test_an_anonymous_volume_does_not_move_the_data(container: Container, tmp_path: Path) -> None:
+    (tmp_path / ("5e" * 32)).mkdir()
+    container.mount(tmp_path / ("5e" * 32) / "_data", "/var/lib/kafka/data")
+    container.start()
+    container.wait_for()
+    assert inside(container.root, "/tmp/kraft-combined-logs/meta.properties").exists()
+
+
+def test_kafka_server_start_takes_a_stock_file_and_overrides(container: Container) -> None:
+    start = "./opt/kafka/bin/kafka-server-start.sh"
+    assert "cannot read /missing.properties" in container.run(f"{start} /missing.properties", 2)
+    overrides = "--override broker.id=4 --override advertised.listeners=PLAINTEXT://kafka:9095 --override port=1"
+    line = f"{start} -daemon $KAFKA_HOME/config/kraft/server.properties {overrides} && echo returned && sleep infinity"
+    container.start("sh", "-c", line)
+    container.wait_for("returned")
+    container.wait_for("[KafkaRaftServer nodeId=4] Kafka Server started")
+    assert advertised(f"{container.address}:9095") == ["kafka:9095"]

@@ -257,17 +257,19 @@ def _own_voter(config: "BrokerConfig") -> "DynamicVoter":
 
 
 def format_fresh(config: "BrokerConfig", cluster_id: str) -> None:
-    """Formats unformatted directories with `cluster_id`. A controller of a dynamic quorum becomes its only voter.
+    """Formats unformatted directories with `cluster_id`. The only controller of a dynamic quorum is its voter.
 
     Raises ConfigError, LogDirError or OSError.
     """
     from pykbroker.clock import SystemClock
+    from pykbroker.config.quorum import has_other_voters
     from pykbroker.log.files import Files
     from pykbroker.metadata.initial_features import initial_levels
     from pykbroker.raft.formatting import Formatter
 
-    is_controller = "controller" in config.process_roles
     is_dynamic = bool(config.controller_quorum_bootstrap_servers) and not config.controller_quorum_voters
+    # A node that looks for other controllers writes its bootstrap records later, and only if it becomes the leader.
+    is_controller = "controller" in config.process_roles and not (is_dynamic and has_other_voters(config))
     unstable = config.unstable_feature_versions_enable
     formatter = Formatter(
         node_id=config.node_id,

@@ -3,6 +3,7 @@
 from typing import TYPE_CHECKING
 
 from pykbroker.config.errors import ConfigError
+from pykbroker.config.listeners import WILDCARDS, advertised_endpoints, controller_listeners
 
 if TYPE_CHECKING:
     from pykbroker.config.broker_config import BrokerConfig
@@ -29,6 +30,32 @@ def bootstrap_controllers(config: "BrokerConfig") -> list[tuple[str, int]]:
             raise ConfigError(f"controller.quorum.bootstrap.servers={server}: must be HOST:PORT")
         found.append(where)
     return found
+
+
+def has_other_voters(config: "BrokerConfig") -> bool:
+    """Returns whether this node has the controller role, and its quorum settings name other nodes with that role."""
+    if "controller" not in config.process_roles:
+        return False
+    if config.controller_quorum_voters:
+        return len(quorum_voters(config)) > 1
+    servers = bootstrap_controllers(config)
+    return bool(servers and controller_listeners(config)) and not all(_is_own(config, *each) for each in servers)
+
+
+def _is_own(config: "BrokerConfig", host: str, port: int) -> bool:
+    """Returns whether an address is evidently that of one of this node's controller listeners."""
+    from pykbroker.config.sources.hosts import is_here, is_loopback
+
+    listeners = controller_listeners(config)
+    if any((host, port) == (each.host, each.port) for each in (*listeners, *advertised_endpoints(config))):
+        return True
+    if any(each.port == 0 for each in listeners):
+        return True  # no setting can name such a listener, so the node cannot be one of several voters
+    return any(
+        is_here(host) if each.host in WILDCARDS else is_loopback(each.host) and is_loopback(host)
+        for each in listeners
+        if each.port == port
+    )
 
 
 def _address(text: str) -> tuple[str, int] | None:

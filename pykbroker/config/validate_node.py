@@ -153,9 +153,9 @@ def _check_quorum(config: "BrokerConfig") -> None:
             f"{told}: the controller's own node.id={config.node_id} must be among them",
         )
         require(
-            len(ids) < 2,
-            f"{told}: pykbroker's controller is a quorum of one: list only this node, or start all nodes on this "
-            f"machine with --brokers {len(ids)}",
+            len(ids) < 2 or bool(controller_listeners(config)),
+            f"{told}: one of several voters needs a listener that is in controller.listener.names: add one, list only "
+            f"this node, or start all nodes on this machine with --brokers {len(ids)}",
         )
         return
     require(

@@ -3,6 +3,8 @@
 Kafka: the event queue of QuorumController, SnapshotGenerator.
 """
 
+from collections.abc import Awaitable, Callable
+
 import trio
 
 from pykbroker.controller.controller import Controller
@@ -19,10 +21,18 @@ class ControllerLoop:
     """Commits the writes that request handlers have already appended.
 
     Writes that arrive during an fsync share the next one. Snapshots do not block requests. Unlike Kafka, it writes no
-    NoOpRecord every metadata.max.idle.interval.ms, because there are no other voters.
+    NoOpRecord every metadata.max.idle.interval.ms, because no other voter expects one.
     """
 
-    def __init__(self, controller: Controller, *, waits_for_disk: bool = True) -> None:
+    def __init__(
+        self,
+        controller: Controller,
+        *,
+        waits_for_disk: bool = True,
+        confirm_leadership: Callable[[], Awaitable[None]] | None = None,
+    ) -> None:
+        """Each commit waits for `confirm_leadership`, which returns once no other node can be the leader."""
+        self._confirm_leadership = confirm_leadership
         self._waits_for_disk = waits_for_disk
         self._controller = controller
         self._wake = trio.Event()
@@ -57,7 +67,10 @@ class ControllerLoop:
 
     async def _commit(self) -> None:
         job = self._controller.sync_job()
-        self._controller.commit(await trio.to_thread.run_sync(job) if self._waits_for_disk else job())
+        synced = await trio.to_thread.run_sync(job) if self._waits_for_disk else job()
+        if self._confirm_leadership is not None:
+            await self._confirm_leadership()
+        self._controller.commit(synced)
 
     async def _on_deadline(self) -> None:
         clock = self._controller.clock

@@ -4,6 +4,7 @@ from logging import getLogger
 from typing import TYPE_CHECKING, cast
 
 from pykbroker.config.known_names import CREATE_TOPICS
+from pykbroker.config.quorum import has_other_voters
 from pykbroker.config.sources.first_topics import FirstTopic, parse
 from pykbroker.errors import KafkaError
 from pykbroker.protocol.apis import API_TABLE, ApiKey
@@ -32,9 +33,10 @@ async def create_first_topics(broker: Services) -> None:
     missing = [topic for name, topic in wanted.items() if name not in broker.image.topics]
     if not missing:
         return
-    # If this node is also the controller, other brokers cannot have joined yet. The replication factor is then capped
+    # If this node is the only controller, other brokers cannot have joined yet. The replication factor is then capped
     # at the number of registered brokers.
-    most = len(broker.image.brokers) if "controller" in broker.config.process_roles else None
+    is_alone = "controller" in broker.config.process_roles and not has_other_voters(broker.config)
+    most = len(broker.image.brokers) if is_alone else None
     request = CreateTopicsRequest(
         topics=[_creatable(topic, most) for topic in missing], timeout_ms=broker.config.request_timeout_ms
     )

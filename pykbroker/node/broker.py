@@ -45,8 +45,9 @@ from pykbroker.metadata.topic_names import SHARE_GROUP_STATE_TOPIC, TRANSACTION_
 from pykbroker.network.ip_overrides import by_address
 from pykbroker.network.listener import Address
 from pykbroker.network.socket_server import BoundListener, SocketServer
+from pykbroker.node.controller_server import ControllerServer
 from pykbroker.node.metadata_source import MetadataSource, metadata_source
-from pykbroker.node.shared_server import CANNOT_START, SharedServer, logins, reconfigure_logins
+from pykbroker.node.shared_server import CANNOT_START, SharedServer, as_start_error, logins, reconfigure_logins
 from pykbroker.node.shared_server import BrokerFailure as BrokerFailure
 from pykbroker.node.shared_server import StartError as StartError
 from pykbroker.protocol.error_codes import ErrorCode
@@ -343,18 +344,16 @@ class Broker:
 
     async def run(self, on_ready: Callable[[str, int], None]) -> None:
         """Serves until stop(). Raises StartError, BrokerFailure. Any other exception is a bug."""
-        with ExitStack() as opened:
-            opened.callback(JOURNAL.reset, JOURNAL.set(self.why.journal))
-            try:
-                await self._shared.learn_cluster_id()
-                self._open(opened)
-            except CANNOT_START as error:
-                raise StartError(str(error)) from error
-            try:
-                await self._run(on_ready)
-            except BaseException:
-                self.logs.close_files()  # a test process keeps running, so it must not leak the files
-                raise
+        async with metadata_source(self._shared, self, ControllerServer(self._shared)) as self._source:
+            with ExitStack() as opened:
+                opened.callback(JOURNAL.reset, JOURNAL.set(self.why.journal))
+                with as_start_error():
+                    self._open(opened)
+                try:
+                    await self._run(on_ready)
+                except BaseException:
+                    self.logs.close_files()  # a test process keeps running, so it must not leak the files
+                    raise
         if self._failure is not None:
             raise BrokerFailure(self._failure)
 
@@ -385,7 +384,6 @@ class Broker:
             self._shared.publisher.subscribe(self.authorizer)
         self._shared.publisher.subscribe(self.why)
         self._shared.publisher.subscribe(self.dynamic_config)
-        self._source = metadata_source(self._shared)
         self._source.open(opened)
         self.producer_ids = ProducerIdManager(self.controller)
         self._publishing = PublisherLoop(self._shared.publisher, self.clock)

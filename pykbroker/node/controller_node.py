@@ -7,10 +7,11 @@ from typing import TYPE_CHECKING
 import trio
 
 from pykbroker.clock import Clock, SystemClock
-from pykbroker.config.listeners import WILDCARDS
+from pykbroker.config.listeners import WILDCARDS, controller_listeners
 from pykbroker.log.log_manager import LogManager
 from pykbroker.node.controller_server import ControllerServer
-from pykbroker.node.shared_server import CANNOT_START, BrokerFailure, SharedServer, StartError
+from pykbroker.node.metadata_source import MetadataSource, metadata_source
+from pykbroker.node.shared_server import BrokerFailure, SharedServer, StartError, as_start_error
 
 if TYPE_CHECKING:
     from pykbroker.config.broker_config import BrokerConfig
@@ -55,24 +56,34 @@ class ControllerNode:
 
     async def run(self, on_ready: Callable[[str, int], None]) -> None:
         """Serves until stop(). Raises StartError, BrokerFailure. Any other exception is a bug."""
-        with ExitStack() as opened:
-            try:
-                self._shared.open_directories(opened)
-                self.server.open(opened)
-            except CANNOT_START as error:
-                raise StartError(str(error)) from error
-            async with trio.open_nursery() as system:
-                await self.server.start(system)
-                self.is_serving = True
-                on_ready(*self._first_address())
-                await self._stop.wait()
-                await self.server.stop_serving(SHUTDOWN_TIMEOUT)
-                system.cancel_scope.cancel()
-            self.server.close()
+        async with metadata_source(self._shared, self, self.server) as source:
+            with ExitStack() as opened:
+                with as_start_error():
+                    self._shared.open_directories(opened)
+                    source.open(opened)
+                await self._serve(source, on_ready)
+                source.close()
         if self._failure is not None:
             raise BrokerFailure(self._failure)
 
+    async def _serve(self, source: MetadataSource, on_ready: Callable[[str, int], None]) -> None:
+        refusal: StartError | None = None
+        async with trio.open_nursery() as system:
+            try:
+                await source.start(system)
+            except StartError as error:
+                refusal = error  # raise it outside the nursery, so that it is not wrapped in an ExceptionGroup
+            else:
+                self.is_serving = True
+                on_ready(*self._first_address())
+                await self._stop.wait()
+                if source is self.server:
+                    await self.server.stop_serving(SHUTDOWN_TIMEOUT)
+            system.cancel_scope.cancel()
+        if refusal is not None:
+            raise refusal
+
     def _first_address(self) -> tuple[str, int]:
         """Returns the first listener's address for local clients, with localhost instead of a wildcard."""
-        endpoint = self.server.bound[0].endpoint
+        endpoint = self.server.bound[0].endpoint if self.server.bound else controller_listeners(self._shared.config)[0]
         return endpoint.host if endpoint.host not in WILDCARDS else "localhost", endpoint.port

@@ -1,6 +1,7 @@
 """Runs the controller in this process, with its metadata log and its listeners. Kafka: ControllerServer."""
 
 import socket
+from collections.abc import Awaitable, Callable
 from contextlib import ExitStack
 from typing import TYPE_CHECKING
 
@@ -23,6 +24,7 @@ if TYPE_CHECKING:
     from pykbroker.network.socket_server import SocketServer
     from pykbroker.node.shared_server import SharedServer
     from pykbroker.protocol.embedded.voters import VotersRecord
+    from pykbroker.raft.metadata_log import MetadataLog
 
 # Seconds to wait at shutdown for the other brokers to fetch the latest metadata.
 FINAL_FETCH_TIMEOUT = 3.0
@@ -41,11 +43,17 @@ class ControllerServer:
         self._stopped = trio.Event()
         self._is_folding: bool | None = None
         self.bound: list[BoundListener] = []
+        # If there are other voters, node/voter.py sets these checks: one before leading, and one before each commit.
+        self.check_log: Callable[[MetadataLog], None] | None = None
+        self.confirm_leadership: Callable[[], Awaitable[None]] | None = None
         self.controller: Controller
         self.link: LocalControllerLink
 
     def open(self, opened: ExitStack) -> None:
-        """Binds the listeners, replays the metadata log and becomes leader in a new epoch. Raises CANNOT_START."""
+        """Binds the listeners, replays the metadata log and becomes leader in a new epoch.
+
+        Raises StartError, CANNOT_START.
+        """
         shared = self._shared
         for endpoint in controller_listeners(shared.config):
             self.bound.append(BoundListener(endpoint, shared.config))
@@ -66,6 +74,8 @@ class ControllerServer:
             voters=self._first_voters(directory),
         )
         opened.callback(shared.close_metadata, log.close if shared.waits_for_disk else log.close_files)
+        if self.check_log is not None:
+            self.check_log(log)
         self.controller = Controller(
             node_id=shared.node_id,
             cluster_id=shared.cluster_id,
@@ -119,8 +129,11 @@ class ControllerServer:
             await self._serve(system)
 
     async def _run_controller(self, task_status: trio.TaskStatus[None]) -> None:
+        loop = ControllerLoop(
+            self.controller, waits_for_disk=self._shared.waits_for_disk, confirm_leadership=self.confirm_leadership
+        )
         try:
-            await ControllerLoop(self.controller, waits_for_disk=self._shared.waits_for_disk).run(task_status)
+            await loop.run(task_status)
         except* OSError as errors:
             error: BaseException = errors
             while isinstance(error, BaseExceptionGroup):

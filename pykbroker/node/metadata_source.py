@@ -1,12 +1,17 @@
-"""Selects a broker's source of metadata: the in-process controller or remote controllers. Kafka: SharedServer."""
+"""Selects a node's source of metadata: the in-process controller or remote controllers. Kafka: SharedServer."""
 
-from contextlib import ExitStack
+from collections.abc import AsyncIterator
+from contextlib import ExitStack, asynccontextmanager
 from typing import TYPE_CHECKING, Protocol
 
-if TYPE_CHECKING:
-    import trio
+import trio
 
-    from pykbroker.node.shared_server import SharedServer
+from pykbroker.config.quorum import bootstrap_controllers, has_other_voters, quorum_voters
+from pykbroker.node.controller_server import ControllerServer
+from pykbroker.node.shared_server import BrokerFailure, SharedServer, StartError, as_start_error
+
+if TYPE_CHECKING:
+    from pykbroker.node.voter import Node
     from pykbroker.services import ControllerLink
 
 
@@ -16,7 +21,7 @@ class MetadataSource(Protocol):
     def open(self, opened: ExitStack) -> None:
         """Opens ports and files, and registers their cleanup with `opened`. Raises CANNOT_START."""
 
-    async def start(self, system: "trio.Nursery") -> None:
+    async def start(self, system: trio.Nursery) -> None:
         """Starts the source's tasks in the nursery `system`. Returns once SharedServer.image is up to date.
 
         Raises one of the errors in CANNOT_START.
@@ -32,12 +37,40 @@ class MetadataSource(Protocol):
         """Closes the source after a graceful shutdown, once its tasks have ended."""
 
 
-def metadata_source(shared: "SharedServer") -> MetadataSource:
-    """Returns a ControllerServer if process.roles includes controller, or else an ObserverServer."""
-    if "controller" not in shared.config.process_roles:
-        from pykbroker.node.observer_server import ObserverServer
+@asynccontextmanager
+async def metadata_source(
+    shared: SharedServer, node: "Node", server: ControllerServer
+) -> AsyncIterator[MetadataSource]:
+    """Yields `server` if this node is the controller, or else an ObserverServer. Neither has been opened.
 
-        return ObserverServer(shared)
-    from pykbroker.node.controller_server import ControllerServer
+    If the node has other voters, they are watched until the block ends. Raises StartError, BrokerFailure.
+    """
+    if not has_other_voters(shared.config):
+        yield server if "controller" in shared.config.process_roles else await _observer(shared)
+        return
+    from pykbroker.node.voter import Voter
 
-    return ControllerServer(shared)
+    failure: Exception | None = None
+    with ExitStack() as opened:
+        async with trio.open_nursery() as nursery:
+            voter = Voter(shared, node, nursery)
+            try:
+                with as_start_error():
+                    source = await voter.join(server, opened)
+                yield source
+            except (StartError, BrokerFailure) as error:
+                failure = error  # raise it outside the nursery, so that it is not wrapped in an ExceptionGroup
+            nursery.cancel_scope.cancel()
+    if voter.refusal is not None:
+        raise BrokerFailure(voter.refusal) if node.is_serving else StartError(voter.refusal)
+    if failure is not None:
+        raise failure
+
+
+async def _observer(shared: SharedServer) -> MetadataSource:
+    from pykbroker.node.observer_server import ObserverServer
+
+    voters, bootstrap = quorum_voters(shared.config), bootstrap_controllers(shared.config)
+    with as_start_error():
+        await shared.learn_cluster_id([*bootstrap, *voters.values()], shared.startup_timeout)
+    return ObserverServer(shared, voters, bootstrap, shared.startup_timeout)

@@ -3,18 +3,19 @@
 Kafka: SharedServer's raftManager on a node with process.roles=broker.
 """
 
+from collections.abc import Mapping, Sequence
 from contextlib import ExitStack
 from typing import TYPE_CHECKING
 
 import trio
 
-from pykbroker.config.quorum import bootstrap_controllers, quorum_voters
 from pykbroker.controller_link.remote_loop import RemoteControllerLink
 from pykbroker.log.directory.log_dir import as_log_dir_error
 from pykbroker.node.shared_server import StartError
+from pykbroker.raft.leader_state import Leader
 from pykbroker.raft.metadata_loader import MetadataLoader
-from pykbroker.raft.observer import Observer
-from pykbroker.raft.observer_log import MetadataLost
+from pykbroker.raft.observer import Address, Observer
+from pykbroker.raft.observer_log import MetadataLost, ObserverLog
 from pykbroker.raft.observer_loop import FATAL, ObserverLoop
 from pykbroker.raft.opening import open_observer_log
 from pykbroker.raft.snapshot_generator import SnapshotGenerator
@@ -26,12 +27,31 @@ if TYPE_CHECKING:
 class ObserverServer:
     """Implements metadata_source.MetadataSource."""
 
-    def __init__(self, shared: "SharedServer") -> None:
+    def __init__(
+        self, shared: "SharedServer", voters: Mapping[int, Address], bootstrap: Sequence[Address], timeout: float
+    ) -> None:
+        """`voters` and `bootstrap` are the controllers to contact. start() waits for up to `timeout` seconds."""
         self._shared = shared
+        self._voters = voters
+        self._bootstrap = bootstrap
+        self._timeout = timeout
+        self._log: ObserverLog | None = None
         self._observer: Observer
         self._loop: ObserverLoop
         self._is_started = False
         self.link: RemoteControllerLink
+
+    @property
+    def log_end(self) -> tuple[int, int] | None:
+        """The last epoch and the end offset of the local metadata log, or None before open()."""
+        return None if self._log is None else (self._log.last_epoch, self._log.end_offset)
+
+    @property
+    def leader(self) -> Leader | None:
+        """The active controller, or None until this node has caught up with one."""
+        if not self._is_started or self._observer.leader is None:
+            return None
+        return Leader(self._observer.leader_id, self._observer.epoch, self._observer.leader)
 
     def open(self, opened: ExitStack) -> None:
         """Opens the local metadata log and creates the controller link. Raises StartError, CANNOT_START."""
@@ -45,12 +65,13 @@ class ObserverServer:
         except MetadataLost as error:
             raise StartError(str(error)) from error
         opened.callback(shared.close_metadata, log.close)
+        self._log = log
         self._observer = Observer(
             node_id=shared.node_id,
             cluster_id=shared.cluster_id,
             directory_id=directory.id,
-            voters=quorum_voters(shared.config),
-            bootstrap=bootstrap_controllers(shared.config),
+            voters=self._voters,
+            bootstrap=self._bootstrap,
             log=log,
             config=shared.config,
         )
@@ -76,7 +97,7 @@ class ObserverServer:
 
     async def start(self, system: trio.Nursery) -> None:
         """Starts the observer and waits until it has caught up with the committed metadata. Raises StartError."""
-        timeout = self._shared.config.initial_broker_registration_timeout_ms / 1000
+        timeout = self._timeout
         try:
             with trio.move_on_after(timeout):
                 await system.start(self._observe, name="metadata observer")

@@ -1,7 +1,7 @@
 """What the roles of one node share: its directories, its cluster id, the newest metadata image. Kafka: SharedServer."""
 
 import logging
-from contextlib import ExitStack
+from contextlib import ExitStack, contextmanager
 from functools import partial
 from typing import TYPE_CHECKING
 from weakref import WeakSet
@@ -24,7 +24,7 @@ from pykbroker.raft.quorum_state import QuorumStateError
 from pykbroker.raft.single_voter import NotTheOnlyVoter
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Mapping
+    from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 
     from pykbroker.channel import Connect, NodeChannel
     from pykbroker.config.broker_config import BrokerConfig
@@ -58,6 +58,15 @@ class StartError(Exception):
 
 class BrokerFailure(Exception):
     """The node had to stop itself. The message is a single line for the user."""
+
+
+@contextmanager
+def as_start_error() -> "Iterator[None]":
+    """Converts the errors in CANNOT_START to StartError."""
+    try:
+        yield
+    except CANNOT_START as error:
+        raise StartError(str(error)) from error
 
 
 def logins(
@@ -108,7 +117,7 @@ class SharedServer:
         self._authorizer: StandardAuthorizer | None = None
         self._known_quotas: Mapping[QuotaEntity, Mapping[str, float]] | None = None
         self._quotas: QuotaManagers | None = None
-        self._told_cluster_id = ""
+        self.told_cluster_id = ""  # the id that other nodes have reported, for unformatted directories
         self.publisher = MetadataPublisher("")
         self.metadata_directory: LogDirectory
 
@@ -169,19 +178,17 @@ class SharedServer:
         if self._security is not None:
             self._security.update(config)
 
-    async def learn_cluster_id(self) -> None:
-        """Fetches the cluster id from the controllers, if this is an unformatted broker-only node.
+    @property
+    def startup_timeout(self) -> float:
+        """The seconds for which a starting broker waits for a controller."""
+        return self.config.initial_broker_registration_timeout_ms / 1000
 
-        Raises CANNOT_START.
-        """
-        if "controller" in self.config.process_roles or self.logs.known_cluster_id() is not None:
-            return
-        from pykbroker.config.quorum import bootstrap_controllers, quorum_voters
-        from pykbroker.controller_link.cluster_id_loop import cluster_id_of
+    async def learn_cluster_id(self, controllers: "Sequence[tuple[str, int]]", timeout: float) -> None:
+        """Fetches the cluster id from `controllers`, if this node is unformatted. Raises CANNOT_START."""
+        if self.logs.known_cluster_id() is None:
+            from pykbroker.controller_link.cluster_id_loop import cluster_id_of
 
-        controllers = [*bootstrap_controllers(self.config), *quorum_voters(self.config).values()]
-        timeout = self.config.initial_broker_registration_timeout_ms / 1000
-        self._told_cluster_id = await cluster_id_of(controllers, self.connect, str(self.node_id), timeout)
+            self.told_cluster_id = await cluster_id_of(controllers, self.connect, str(self.node_id), timeout)
 
     def metadata_failed(self, error: OSError) -> None:
         """Stops the node because the metadata log cannot be written."""
@@ -203,7 +210,7 @@ class SharedServer:
             managers.append(LogManager([folder], clock=self.clock))
         known = [found for manager in managers if (found := manager.known_cluster_id()) is not None]
         self.is_new = not known
-        self.cluster_id = known[0] if known else self._told_cluster_id or str(Uuid.random())
+        self.cluster_id = known[0] if known else self.told_cluster_id or str(Uuid.random())
         for manager in managers:
             opened.callback(manager.release)
             manager.open(node_id=self.node_id, cluster_id=self.cluster_id, new_cluster_id=lambda: self.cluster_id)

@@ -6,6 +6,7 @@ quorum_state        the quorum-state file                                       
 single_voter        becomes the leader of a single-voter quorum                  (KafkaRaftClient)
 leader_state        progress of observers, and fetches that wait for a commit    (LeaderState)
 metadata_fetch, snapshot_fetch  serve Fetch and FetchSnapshot                    (KafkaRaftClient)
+voter_report        the status that pykbroker's voters exchange instead of votes
 other_voters        validates requests that only other voters would send
 observer            state machine that follows a remote quorum without voting
 observer_log        the observer's copy of the log

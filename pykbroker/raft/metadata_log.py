@@ -73,6 +73,12 @@ class MetadataLog:
         return self._log.log_end_offset
 
     @property
+    def last_epoch(self) -> int:
+        """Returns the epoch of the last batch, else that of the newest snapshot, else 0."""
+        latest = self._log.leader_epochs.latest_epoch()
+        return (self.latest_snapshot() or snapshot.BOOTSTRAP_ID).epoch if latest is None else latest
+
+    @property
     def last_timestamp(self) -> int:
         """Returns the timestamp of the last batch in ms, for use in a snapshot header."""
         return self._last_timestamp

@@ -45,13 +45,10 @@ class ObserverLog(MetadataLog):
         super().__init__(log, clock)
         self.applied = 0
         self.committed_end = UNKNOWN_END
-        self._snapshot_epoch = 0
         snapshot.remove_leftovers(self.directory, self.files)
         newest = self.latest_snapshot()
-        if newest is not None:
-            self._snapshot_epoch = newest.epoch
-            if newest.end_offset > self.end_offset:
-                self._log.truncate_fully_and_start_at(newest.end_offset)
+        if newest is not None and newest.end_offset > self.end_offset:
+            self._log.truncate_fully_and_start_at(newest.end_offset)
         self.high_watermark = newest.end_offset if newest is not None else 0
         if self.start_offset > self.high_watermark:
             raise MetadataLost(
@@ -59,12 +56,6 @@ class ObserverLog(MetadataLog):
                 "earlier offsets. Delete "
                 "it: it is only a copy of the controllers' log."
             )
-
-    @property
-    def last_epoch(self) -> int:
-        """Returns the epoch of the last batch, else that of the newest snapshot, else 0."""
-        latest = self._log.leader_epochs.latest_epoch()
-        return self._snapshot_epoch if latest is None else latest
 
     # Data from the leader
 
@@ -126,7 +117,6 @@ class ObserverLog(MetadataLog):
 
     def install(self, snapshot_id: SnapshotId) -> None:
         """Empties the log and restarts it at the end offset of a downloaded snapshot. Raises OSError."""
-        self._snapshot_epoch = snapshot_id.epoch
         self.snapshot_written(snapshot_id)
         self._log.truncate_fully_and_start_at(snapshot_id.end_offset)
         self._raise_high_watermark(snapshot_id.end_offset)

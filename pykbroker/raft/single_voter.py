@@ -89,9 +89,9 @@ def check_voters(log: MetadataLog, node_id: int, state: QuorumState | None) -> N
     if voters and voters != [node_id]:
         names = ", ".join(map(str, voters))
         raise NotTheOnlyVoter(
-            f"{log.directory} belongs to the controllers {names}; this node has id {node_id} and is "
-            "configured as the only controller. "
-            f"Set node.id to the controller's id, or start it with its quorum."
+            f"{log.directory} belongs to the controllers {names}, so node {node_id} cannot lead with it alone: "
+            "another controller may have newer metadata. Start it with the node.id and the quorum that wrote it, or "
+            "use an empty directory. Only Apache Kafka can run a quorum that elects its leader."
         )
 
 

@@ -46,7 +46,7 @@ CONTROLLER = {"process.roles": "controller", "listeners": "CONTROLLER://:9093"}
         ({"controller.quorum.voters": "2@h:1"}, "controller.quorum.voters=2@h:1: the controller's own node.id=1"),
         (
             {"controller.quorum.voters": "1@h:1,2@h:2"},
-            "controller.quorum.voters=1@h:1,2@h:2: pykbroker's controller is",
+            "controller.quorum.voters=1@h:1,2@h:2: one of several voters needs a listener",
         ),
         ({"controller.quorum.voters": "h:1"}, "controller.quorum.voters=h:1: must be ID@HOST:PORT"),
         (

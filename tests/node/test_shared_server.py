@@ -10,6 +10,7 @@ from pykbroker.config.broker_config import BrokerConfig
 from pykbroker.log.directory.log_dir import LogDirError, read_meta_properties
 from pykbroker.log.files import Files
 from pykbroker.log.log_manager import LogManager
+from pykbroker.node.controller_node import ControllerNode
 from pykbroker.node.controller_server import ControllerServer
 from pykbroker.node.metadata_source import metadata_source
 from pykbroker.node.observer_server import ObserverServer
@@ -56,10 +57,9 @@ def test_a_directory_of_another_cluster_is_refused(tmp_path: Path) -> None:
         opened(mixed)
 
 
-def test_the_metadata_come_from_where_the_roles_say(tmp_path: Path) -> None:
-    assert isinstance(metadata_source(shared(tmp_path)), ControllerServer)
-    assert isinstance(metadata_source(shared(tmp_path, process_roles="controller")), ControllerServer)
-    node = SharedServer(
-        BrokerConfig({**BROKER, "log.dirs": str(tmp_path)}), ManualClock(), LogManager([], clock=ManualClock())
-    )
-    assert isinstance(metadata_source(node), ObserverServer)
+async def test_the_metadata_come_from_where_the_roles_say(tmp_path: Path) -> None:
+    opened(shared(tmp_path))  # a formatted broker does not ask a controller for the cluster id
+    for settings, expected in (({}, ControllerServer), (BROKER, ObserverServer)):
+        node = shared(tmp_path, **settings)
+        async with metadata_source(node, ControllerNode(node.config), ControllerServer(node)) as source:
+            assert isinstance(source, expected)

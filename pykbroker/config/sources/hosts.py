@@ -36,6 +36,10 @@ def is_known(host: str) -> bool:
     return bool(_addresses(host)) and ("." in host or is_number(host) or is_here(host))
 
 
+def resolves(host: str) -> bool:
+    return bool(_addresses(host))
+
+
 @cache
 def is_here(host: str) -> bool:
     """Returns whether `host` is, or resolves to, an address of this machine."""

@@ -18,6 +18,9 @@ _COPIES = (
 
 def adapt_to_single_node(settings: dict[str, Setting]) -> list[str]:
     """Lowers the settings that a single broker cannot satisfy, and returns warnings."""
+    voters = settings.get("controller.quorum.voters")
+    if voters is not None and voters.value.count("@") > 1:
+        return []  # the node does not start without the others
     return list(_lower_replication(settings))
 
 

@@ -6,6 +6,7 @@ from typing import Any
 
 from pykbroker.admin.local_broker import LocalBroker
 from pykbroker.admin.operation import broker_call
+from pykbroker.controller_link.local import LocalControllerLink
 from pykbroker.metadata.image import MetadataImage
 from pykbroker.metadata.topics import NO_LEADER, PartitionImage
 from pykbroker.pending import pause_after
@@ -49,7 +50,7 @@ async def cluster_rows(local: LocalBroker, own: list[int], has_console: bool) ->
         return (partition.replicas[0] if partition.leader == NO_LEADER else partition.leader) in own
 
     image, brokers = local.broker.image, list(_brokers(local))
-    has_controller = has_console or "controller" in local.broker.config.process_roles
+    has_controller = has_console or isinstance(local.broker.controller, LocalControllerLink)
     partitions = image.topics.partitions()
     rows: dict[Table[Any], Iterable[Row]] = {
         CONTROLLER: [CONTROLLER.row(await _count(image))] if has_controller else [],

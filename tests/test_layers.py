@@ -46,7 +46,7 @@ LAYERS: list[set[str]] = [
     {"cli", "demo", "__main__", "__init__"},
 ]
 LAYER_OF = {package: layer for layer, packages in enumerate(LAYERS) for package in packages}
-KIT_ROUTES = {"web/kit_routes.py", "web/fresh_kits.py"}
+KIT_USERS = {"web/kit_routes.py", "web/fresh_kits.py", "cli/run/once.py"}
 # Packages in which some modules import each other. Do not add to this list.
 HAVE_CYCLES = {"cli", "coordinator", "share"}
 # A broker call gets a LocalBroker, whose annotations name the cluster that runs the call.
@@ -145,8 +145,8 @@ def test_there_is_no_cycle_between_packages() -> None:
 
 
 @pytest.mark.slow
-def test_only_the_routes_that_serve_kits_import_the_test_kit() -> None:
-    assert {name for name, _, imported in package_imports() if imported == "testing"} <= KIT_ROUTES
+def test_only_the_modules_that_serve_kits_import_the_test_kit() -> None:
+    assert {name for name, _, imported in package_imports() if imported == "testing"} <= KIT_USERS
 
 
 @pytest.mark.slow

@@ -50,7 +50,7 @@ def test_commands_and_their_options_exist(page: Path) -> None:
         name = (*told.partition(" #")[0].split(), "")[1]
         command = name if re.match("[a-z]", name) else "serve"
         assert command in COMMANDS, told
-        for option in re.findall(r"(?<!\S)--[a-z-]+", told):
+        for option in re.findall(r"(?<!\S)--[a-z-]+", told.partition(" -- ")[0]):
             assert option in ("--help", "--version") or option in help_of(command), told
 
 

@@ -27,7 +27,7 @@ _COMMANDS = {
     _CONSUME: "consumer subscribe read listen tail kafka-console-consumer console-consumer",
     _GROUPS: "group consumer-groups kafka-consumer-groups lag",
     _SCHEMAS: "schema subject subjects registry schema-registry schema-registry-start",
-    _START: "start run server broker up launch node daemon kafka-server-start kafka-run-class",
+    _START: "start server broker up launch node daemon kafka-server-start kafka-run-class",
     _STOP: "stop down kill quit shutdown restart kafka-server-stop",
     _STATUS: "status ps ls list show describe metadata",
     _BROKERS: "brokers nodes",

@@ -68,7 +68,7 @@ def main(arguments: list[str]) -> int:
     options = own.parse_args(arguments)
     command = options.command[1:] if options.command[:1] == ["--"] else options.command
     if not command:
-        own.error("the command is missing: write it after --, as in `pykbroker run -- mvn test`")
+        own.error("the command is missing: write `pykbroker run -- COMMAND`, or `pykbroker serve` for only a broker")
     from pykbroker.system.foreground import find_program
 
     try:

@@ -24,7 +24,7 @@ def test_the_life_of_a_topic(container: Container) -> None:
     assert "\tPartitionCount: 3\tReplicationFactor: 1\t" in head
     assert "retention.ms=60000" in head
     assert rows[2:] == ["\tTopic: orders\tPartition: 2\tLeader: 1\tReplicas: 1\tIsr: 1\tElr: \tLastKnownElr: "]
-    assert container.run(f"{TOPICS} --delete", 1) == "kafka-topics.sh: --topic is missing\n"
+    assert container.run(f"{TOPICS} --delete", 1) == 'kafka-topics.sh: Missing required argument "[topic]"\n'
     container.run(f"{TOPICS} --delete --topic orders")
     assert "does not exist" in container.run(f"{TOPICS} --describe --topic orders", 1)
     assert list(metadata("localhost:9092").topics) == ["returns"]
@@ -41,17 +41,27 @@ def test_a_script_waits_for_its_broker(container: Container, other: Container) -
 
 def test_a_health_check_fails_without_a_broker(container: Container) -> None:
     container.write("/tmp/hasty", "default.api.timeout.ms=200")
-    assert "no broker answers at localhost:9092" in container.run(f"{TOPICS} --list --command-config /tmp/hasty", 1)
+    assert "no broker responded at localhost:9092" in container.run(f"{TOPICS} --list --command-config /tmp/hasty", 1)
 
 
 def test_a_formatted_directory_keeps_its_cluster_id(container: Container) -> None:
     settings = "/mnt/shared/config/server.properties"
     container.write(settings, "node.id=1\nlog.dirs=/var/lib/kafka/data\ncontroller.quorum.voters=1@localhost:9093")
-    container.start("sh", "-c", f"kafka-storage.sh format -t shop -c {settings} && exec /etc/kafka/docker/run")
+    container.start(
+        "sh",
+        "-c",
+        f"kafka-storage.sh format -t shop -c {settings} && exec /etc/kafka/docker/run",
+        KAFKA_LISTENERS="PLAINTEXT://:9092,CONTROLLER://:9093",
+    )
     container.wait_for()
     assert container.run(f"kafka-cluster.sh cluster-id {SERVER}") == "Cluster ID: shop\n"
+    status = container.run("kafka-metadata-quorum.sh --bootstrap-controller localhost:9093 describe --status")
+    assert status.split()[:4] == ["ClusterId:", "shop", "LeaderId:", "1"]
 
 
-def test_the_rest_is_refused(container: Container) -> None:
-    assert "use `pykbroker consume`" in container.run(f"kafka-console-consumer.sh {SERVER} --topic orders", 1)
-    assert "--unavailable-partitions" in container.run(f"{TOPICS} --describe --unavailable-partitions", 2)
+def test_the_storage_is_formatted_as_testcontainers_do_it(container: Container) -> None:
+    scram = "--add-scram 'SCRAM-SHA-512=[name=alice,password=secret]'"
+    line = 'kafka-storage format --ignore-formatted -t "$(kafka-storage random-uuid)" -c /etc/kafka/kafka.properties'
+    container.start("sh", "-c", f"{line} {scram} && exec /etc/kafka/docker/run")
+    container.run("cub kafka-ready -b localhost:9092 1 60")
+    assert "'alice' are SCRAM-SHA-512" in container.run(f"kafka-configs {SERVER} --describe --entity-type users")

@@ -1,15 +1,68 @@
-"""Replacements for the Kafka scripts that health checks and init steps call."""
+"""Replacements for the scripts that health checks and init steps call, with Kafka's options, output and exit codes.
 
-NAMES = (
-    *(
-        f"kafka-{name}"
-        for name in ["acls", "broker-api-versions", "cluster", "configs", "console-consumer", "console-producer", "consumer-groups", "consumer-perf-test", "delete-records", "dump-log", "features", "get-offsets", "leader-election", "log-dirs", "metadata-quorum", "producer-perf-test", "reassign-partitions", "run-class", "share-groups", "storage", "topics", "transactions"]
-    ),
-    *("cub", "dub", "ub", "zookeeper-shell", "zkServer", "zkCli"),
-)
+topics, configs, acls               kafka-topics, kafka-configs (quotas and SCRAM are in users), kafka-acls
+console_producer, console_consumer  kafka-console-producer, kafka-console-consumer
+consumer_groups, reset_offsets      kafka-consumer-groups
+get_offsets                         kafka-get-offsets
+cluster                             kafka-cluster, kafka-broker-api-versions, kafka-metadata-quorum
+storage                             kafka-storage
+readiness                           Confluent's cub, dub and ub
+command                             what they share: the parser, the connection and the reporting of errors
+
+This module imports little, because the image's layout is made from NAMES before pykbroker is installed.
+"""
+
+import sys
+from importlib import import_module
+
+# Maps a script to its module and function.
+_REPLACED = {
+    "kafka-acls": ("acls", "main"),
+    "kafka-broker-api-versions": ("cluster", "api_versions_main"),
+    "kafka-cluster": ("cluster", "cluster_main"),
+    "kafka-configs": ("configs", "main"),
+    "kafka-console-consumer": ("console_consumer", "main"),
+    "kafka-console-producer": ("console_producer", "main"),
+    "kafka-consumer-groups": ("consumer_groups", "main"),
+    "kafka-get-offsets": ("get_offsets", "main"),
+    "kafka-metadata-quorum": ("cluster", "quorum_main"),
+    "kafka-run-class": ("get_offsets", "run_class_main"),
+    "kafka-storage": ("storage", "main"),
+    "kafka-topics": ("topics", "main"),
+    "cub": ("readiness", "main"),
+    "dub": ("readiness", "main"),
+    "ub": ("readiness", "main"),
+}
+_ZOOKEEPER = ("zookeeper-shell", "zkServer", "zkCli")
+_REAL_SCRIPT = "the script in an apache/kafka container"
+# Maps a script that has no replacement to the alternative.
+_MISSING = {
+    "kafka-consumer-perf-test": _REAL_SCRIPT,
+    "kafka-delete-records": _REAL_SCRIPT,
+    "kafka-dump-log": "`pykbroker dump-log`",
+    "kafka-features": _REAL_SCRIPT,
+    "kafka-leader-election": _REAL_SCRIPT,
+    "kafka-log-dirs": _REAL_SCRIPT,
+    "kafka-producer-perf-test": _REAL_SCRIPT,
+    "kafka-reassign-partitions": _REAL_SCRIPT,
+    "kafka-share-groups": _REAL_SCRIPT,
+    "kafka-transactions": _REAL_SCRIPT,
+}
+NAMES = (*_REPLACED, *_ZOOKEEPER, *_MISSING)
 
 
 def main(script: str, arguments: list[str]) -> int:
-    from . import legacy
+    """Runs a script, named with or without `.sh`, and returns its exit code."""
+    name = script.removesuffix(".sh")
+    if name in _ZOOKEEPER or (name in ("cub", "ub") and arguments[:1] == ["zk-ready"]):
+        from ..zookeeper import tools  # noqa: TID252 (the package has another name in the image)
 
-    return legacy.main(script.removesuffix(".sh") + ".sh", arguments)
+        return tools.main("cub" if name == "ub" else name, arguments)
+    if name not in _REPLACED:
+        instead = _MISSING.get(name, _REAL_SCRIPT)
+        print(f"{script}: this is pykbroker's image, which has no Java: use {instead}", file=sys.stderr)
+        return 1
+    from .command import run
+
+    module, function = _REPLACED[name]
+    return run(script, arguments, getattr(import_module(f".{module}", __name__), function))

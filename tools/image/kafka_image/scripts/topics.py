@@ -1,122 +1,153 @@
-"""kafka-topics.sh: the options and the output of Kafka's TopicCommand, as far as scripts rely on them."""
+"""kafka-topics. Kafka: TopicCommand."""
 
 import re
-from argparse import ArgumentParser, ArgumentTypeError, Namespace
-from collections.abc import Iterator
-from typing import Any
-
-from kafka.admin import ConfigResource, KafkaAdminClient
-from kafka.errors import TopicAlreadyExistsError, for_code
+from argparse import ArgumentTypeError, Namespace
 
 from pykbroker.cli.client.screen import Failure
-from pykbroker.ids import Uuid
+from pykbroker.client import Client
+from pykbroker.client.errors import BrokerError
+from pykbroker.protocol.enums import ConfigResourceType, ConfigSource
+from pykbroker.protocol.error_codes import ErrorCode
+from pykbroker.protocol.messages import create_partitions, create_topics, delete_topics
+from pykbroker.protocol.messages import describe_topic_partitions as describe
+
+from .command import Script, check_all, connect, number, pair, topic_pattern
+from .configs import describe_configs
+
+_FILTERS = ("under-replicated", "unavailable", "under-min-isr", "at-min-isr")
+_TIMEOUT_MS = 30_000
+_COLLISION_WARNING = (
+    "WARNING: Due to limitations in metric names, topics with a period ('.') or underscore ('_') could collide. "
+    "To avoid issues it is best to use either, but not both."
+)
 
 
-def add_options(parser: ArgumentParser) -> None:
-    actions = parser.add_mutually_exclusive_group(required=True)
-    for action in ("list", "create", "describe", "alter", "delete"):
-        actions.add_argument(f"--{action}", action="store_true")
-    parser.add_argument("--topic", help="a name; except with --create also a regular expression")
-    parser.add_argument("--partitions", type=lambda text: _count(text, 2**31 - 1))
-    parser.add_argument("--replication-factor", type=lambda text: _count(text, 2**15 - 1))
-    parser.add_argument("--config", type=_config, action="append", default=[], metavar="NAME=VALUE")
-    for flag in ("--if-not-exists", "--if-exists", "--exclude-internal"):
-        parser.add_argument(flag, action="store_true")
-
-
-def _count(text: str, most: int) -> int:
-    if not (text.strip().isdecimal() and 1 <= int(text) <= most):
-        raise ArgumentTypeError(f"{text!r} is not a number from 1 to {most}")
-    return int(text)
-
-
-def _config(text: str) -> tuple[str, str]:
-    name, equals, value = text.partition("=")
-    if not equals:
-        raise ArgumentTypeError(f"{text!r} is not NAME=VALUE")
-    return name.strip(), value.strip()
-
-
-def run(admin: KafkaAdminClient, options: Namespace) -> Iterator[str]:
-    """Runs the command and yields its output lines. Raises Failure, KafkaError."""
+def main(script: Script) -> None:
+    script.add_connection(servers=["-b"], zookeeper=True)
+    script.add_actions("--list", "--create", "--describe", "--alter", "--delete")
+    script.add_argument("--topic", help="select a topic; except with --create, this is a regular expression")
+    script.add_argument("--partitions", type=number(1))
+    script.add_argument("--replication-factor", type=number(1, 2**15 - 1))
+    script.add_argument("--replica-assignment", type=_assignment, metavar="1:2,2:3")
+    script.add_list("--config", type=pair, metavar="NAME=VALUE")
+    script.add_flags("--if-not-exists", "--if-exists", "--exclude-internal", "--topics-with-overrides", "--force")
+    for name in _FILTERS:
+        script.add_argument(f"--{name}-partitions", dest="filters", action="append_const", const=name, default=[])
+    options = script.parse()
     _check_options(options)
+    with connect(options) as client:
+        try:
+            _run(client, options)
+        except (BrokerError, Failure) as error:
+            print(f"Error while executing topic command : {getattr(error, 'detail', None) or error}")
+            raise
+
+
+def _assignment(text: str) -> list[list[int]]:
+    if not re.fullmatch(r"[0-9]{1,9}([:,][0-9]{1,9})*", text.replace(" ", "")):
+        raise ArgumentTypeError(f"{text!r} is not a list of broker ids for each partition, such as 1:2,2:3")
+    return [list(map(int, replicas.split(":"))) for replicas in text.split(",")]
+
+
+def _check_options(options: Namespace) -> None:
+    if not (options.topic or options.list or options.describe):
+        raise Failure('Missing required argument "[topic]"')
+    if options.config and not options.create:
+        raise Failure("--config can only be used with --create. To change a topic's config, use kafka-configs")
+    if options.replication_factor and not options.create:
+        raise Failure("--replication-factor can only be used with --create")
+    if (options.partitions or options.replica_assignment) and not (options.create or options.alter):
+        raise Failure("--partitions and --replica-assignment can only be used with --create or --alter")
+    if options.create and options.replica_assignment and (options.partitions or options.replication_factor):
+        raise Failure("--replica-assignment cannot be used with --partitions or --replication-factor")
+    if (options.filters or options.topics_with_overrides) and not options.describe:
+        raise Failure("--topics-with-overrides and the filters for partitions can only be used with --describe")
+    if options.alter and not options.partitions:
+        raise Failure('Missing required argument "[partitions]"')
+
+
+def _run(client: Client, options: Namespace) -> None:
     if options.create:
-        yield from _create(admin, options)
+        _create(client, options)
         return
-    names = _matching(admin, options)
+    pattern = topic_pattern(options.topic or ".*")
+    sizes = {
+        topic.name: len(topic.partitions)
+        for topic in client.metadata().topics
+        if topic.name and pattern.fullmatch(topic.name) and not (options.exclude_internal and topic.is_internal)
+    }
+    names = sorted(sizes)
     if options.list:
-        yield "\n".join(names)
+        print("\n".join(names))
     elif not names:
         if options.topic and not options.if_exists:
             raise Failure(f"Topic '{options.topic}' does not exist as expected")
     elif options.describe:
         for name in names:
-            yield from _describe(admin, name)
+            _describe(client, name, options)
     elif options.alter:
-        answer = admin.create_partitions(dict.fromkeys(names, options.partitions), raise_errors=False)
-        _check(*answer.to_dict()["results"])
+        _add_partitions(client, sizes, options)
     else:
-        _check(*admin.delete_topics(names, raise_errors=False)["topics"])
+        states = [delete_topics.DeleteTopicState(name) for name in names]
+        check_all(client.send(delete_topics.DeleteTopicsRequest(states, names, _TIMEOUT_MS)).responses)
 
 
-def _check_options(options: Namespace) -> None:
-    if not (options.topic or options.list or options.describe):
-        raise Failure("--topic is missing")
-    if not options.create and (options.config or options.replication_factor):
-        raise Failure("--config and --replication-factor go with --create only")
-    if options.alter and not options.partitions:
-        raise Failure("--alter needs --partitions")
+def _create(client: Client, options: Namespace) -> None:
+    if "." in options.topic or "_" in options.topic:
+        print(_COLLISION_WARNING)
+    topic = create_topics.CreatableTopic(
+        options.topic,
+        options.partitions or -1,
+        options.replication_factor or -1,
+        [create_topics.CreatableReplicaAssignment(*entry) for entry in enumerate(options.replica_assignment or ())],
+        [create_topics.CreatableTopicConfig(name, value.strip()) for name, value in dict(options.config).items()],
+    )
+    [result] = client.send(create_topics.CreateTopicsRequest([topic], _TIMEOUT_MS)).topics
+    if not (options.if_not_exists and result.error_code == ErrorCode.TOPIC_ALREADY_EXISTS):
+        check_all([result])
+        print(f"Created topic {options.topic}.")
 
 
-def _check(*results: dict[str, Any]) -> None:
-    for result in results:
-        if result["error_code"]:
-            raise Failure(result.get("error_message") or f"{result['name']}: {for_code(result['error_code']).message}")
+def _add_partitions(client: Client, sizes: dict[str, int], options: Namespace) -> None:
+    assignments = list(map(create_partitions.CreatePartitionsAssignment, options.replica_assignment or ()))
+    topics = [
+        create_partitions.CreatePartitionsTopic(name, options.partitions, assignments[size:] or None)
+        for name, size in sizes.items()
+    ]
+    check_all(client.send(create_partitions.CreatePartitionsRequest(topics, _TIMEOUT_MS)).results)
 
 
-def _create(admin: KafkaAdminClient, options: Namespace) -> Iterator[str]:
-    wanted = {
-        "num_partitions": options.partitions or -1,
-        "replication_factor": options.replication_factor or -1,
-        "configs": dict(options.config),
-    }
-    (result,) = admin.create_topics({options.topic: wanted}, raise_errors=False)["topics"]
-    if not (options.if_not_exists and result["error_code"] == TopicAlreadyExistsError.errno):
-        _check(result)
-        yield f"Created topic {options.topic}."
-
-
-def _matching(admin: KafkaAdminClient, options: Namespace) -> list[str]:
-    try:
-        pattern = re.compile((options.topic or ".*").replace(",", "|").replace(" ", "").strip("\"'"))
-    except re.error as error:
-        raise Failure(f"--topic {options.topic} is no regular expression: {error}") from None
-    topics = [one for one in admin.describe_topics() if not (options.exclude_internal and one["is_internal"])]
-    return sorted(one["name"] for one in topics if pattern.fullmatch(one["name"]))
-
-
-def _describe(admin: KafkaAdminClient, name: str) -> Iterator[str]:
+def _describe(client: Client, name: str, options: Namespace) -> None:
     partitions, cursor = [], None
     while True:
-        page = admin.describe_topic_partitions([name], cursor=cursor)
-        (topic,) = page["topics"]
-        _check(topic)
-        partitions += topic["partitions"]
-        if (cursor := page["next_cursor"]) is None:
+        page = client.send(describe.DescribeTopicPartitionsRequest([describe.TopicRequest(name)], cursor=cursor))
+        check_all(page.topics)
+        partitions += page.topics[0].partitions
+        if (cursor := page.next_cursor) is None:
             break
-    configs = admin.describe_configs([ConfigResource("TOPIC", name)], config_filter="all")["topic"][name]
-    changed = [f"{key}={one['value']}" for key, one in configs.items() if one["config_source"] != "DEFAULT_CONFIG"]
-    yield (
-        f"Topic: {name}\tTopicId: {Uuid(topic['topic_id'].bytes)}\tPartitionCount: {len(partitions)}"
-        f"\tReplicationFactor: {len(partitions[0]['replica_nodes'])}\tConfigs: {','.join(changed)}"
-    )
-    for one in partitions:
-        leader = one["leader_id"] if one["leader_id"] >= 0 else "none"
-        yield (
-            f"\tTopic: {name}\tPartition: {one['partition_index']}\tLeader: {leader}"
-            f"\tReplicas: {_ids(one['replica_nodes'])}\tIsr: {_ids(one['isr_nodes'])}"
-            f"\tElr: {_ids(one['eligible_leader_replicas'])}\tLastKnownElr: {_ids(one['last_known_elr'])}"
+    configs = describe_configs(client, ConfigResourceType.TOPIC, name)
+    changed = [f"{entry.name}={entry.value}" for entry in configs if entry.config_source != ConfigSource.DEFAULT_CONFIG]
+    if not options.filters and (changed or not options.topics_with_overrides):
+        print(
+            f"Topic: {name}\tTopicId: {page.topics[0].topic_id}\tPartitionCount: {len(partitions)}"
+            f"\tReplicationFactor: {len(partitions[0].replica_nodes)}\tConfigs: {','.join(changed)}"
         )
+    min_isr = next(int(entry.value or 1) for entry in configs if entry.name == "min.insync.replicas")
+    for partition in () if options.topics_with_overrides else partitions:
+        in_sync, has_leader = len(partition.isr_nodes), partition.leader_id in client.brokers
+        matches = {
+            "under-replicated": in_sync < len(partition.replica_nodes),
+            "unavailable": not has_leader,
+            "under-min-isr": not has_leader or in_sync < min_isr,
+            "at-min-isr": in_sync == min_isr,
+        }
+        if not options.filters or any(map(matches.get, options.filters)):
+            print(
+                f"\tTopic: {name}\tPartition: {partition.partition_index}"
+                f"\tLeader: {partition.leader_id if has_leader else 'none'}"
+                f"\tReplicas: {_ids(partition.replica_nodes)}\tIsr: {_ids(partition.isr_nodes)}"
+                f"\tElr: {_ids(partition.eligible_leader_replicas)}\tLastKnownElr: {_ids(partition.last_known_elr)}"
+            )
 
 
 def _ids(brokers: list[int] | None) -> str:

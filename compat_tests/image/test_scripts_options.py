@@ -1,0 +1,131 @@
+"""What cannot be compared with Kafka 4's scripts: old option names, our error messages, and Confluent's checks."""
+
+import signal
+import socket
+import subprocess
+import sys
+from collections.abc import Callable, Iterator
+from pathlib import Path
+
+import pytest
+
+from compat_tests.brokers import ROOT, pykbroker
+from pykbroker.testing import KafkaBroker
+from tools.image.kafka_image import scripts
+
+pytestmark = pytest.mark.own_broker
+Run = Callable[..., str]
+
+
+@pytest.fixture(scope="module")
+def broker() -> Iterator[KafkaBroker]:
+    with KafkaBroker() as running:
+        yield running
+
+
+@pytest.fixture
+def run(broker: KafkaBroker, capfd: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Run:
+    def call(line: str, expect: int = 0, stdin: bytes = b"") -> str:
+        """Returns standard output, or standard error if the script is expected to fail."""
+        script, *words = line.replace("SERVER", broker.bootstrap_servers).split()
+        Path("stdin").write_bytes(stdin)
+        with Path("stdin").open() as stream:
+            monkeypatch.setattr(sys, "stdin", stream)
+            code = scripts.main(script, words)
+        output = capfd.readouterr()
+        assert code == expect, output
+        return output.err if expect else output.out
+
+    monkeypatch.chdir(tmp_path)
+    return call
+
+
+def test_old_option_names(run: Run, topic: str) -> None:
+    Path("client").write_text("client.id=old\n")
+    assert run(f"kafka-topics.sh -create -topic {topic} --partition=1 --bootstrap SERVER stray").startswith("Created")
+    produce = f"kafka-console-producer.sh --broker-list SERVER --topic {topic} --producer.config client"
+    run(f"{produce} --producer-property acks=1 --property parse.key=true --property key.separator==", stdin=b"k=v")
+    consume = (
+        f"kafka-console-consumer --bootstrap-server PLAINTEXT://SERVER --consumer.config client --whitelist {topic}"
+    )
+    assert run(f"{consume} --from-beginning --max-messages 1 --property print.key=true") == "k\tv\n"
+    assert run(f"kafka-run-class kafka.tools.GetOffsetShell --broker-list SERVER --topic {topic}") == f"{topic}:0:1\n"
+
+
+@pytest.mark.parametrize(
+    ("line", "message"),
+    [
+        ("kafka-topics --list", "--bootstrap-server must be specified"),
+        ("kafka-topics --describe --topic-id=x", "--topic-id is not supported"),
+        ("kafka-topics --create --topic a --topic b", "--topic is given more than once"),
+        ("kafka-topics --bootstrap-server SERVER --list --command-config absent", "absent"),
+        ("kafka-console-producer --topic a --line-reader Mine", "--line-reader is not supported"),
+        ("kafka-console-consumer --topic a --formatter Mine", "--formatter: invalid choice"),
+        ("kafka-console-consumer --bootstrap-server SERVER --topic a --key-deserializer Mine", "Mine is not supported"),
+        ("kafka-consumer-groups --group a --reset-offsets --from-file f", "--from-file is not supported"),
+        ("kafka-configs --alter --topic a --add-config cleanup.policy=compact,delete", "in [brackets]"),
+        ("kafka-configs --alter --entity-type topics --add-config retention.ms=1", "needs --entity-name"),
+        ("kafka-acls --bootstrap-server SERVER --remove --topic a", "add --force"),
+        ("kafka-acls --remove --force --producer --allow-principal User:a --topic a --group g", "no ACLs on GROUP"),
+        ("kafka-storage version-mapping", "version-mapping"),
+        ("kafka-dump-log.sh", "use `pykbroker dump-log`"),
+        ("kafka-run-class kafka.tools.JmxTool", "cannot run kafka.tools.JmxTool"),
+        ("dub template a b", "'template'"),
+        ("cub kafka-ready -b SERVER 2 0", "Expected 2 brokers but found only 1"),
+        ("dub ensure NO_SUCH_VARIABLE", "NO_SUCH_VARIABLE is required"),
+        ("ub path absent writable", "absent is missing"),
+        ("dub path-wait absent 0", "absent does not exist"),
+    ],
+)
+def test_a_failure_names_its_cause(run: Run, line: str, message: str) -> None:
+    assert message in run(line, 1)
+
+
+def test_a_rejected_record_is_an_error_with_sync(run: Run, topic: str) -> None:
+    run(f"kafka-topics --bootstrap-server SERVER --create --topic {topic} --config max.message.bytes=100")
+    produce = f"kafka-console-producer --bootstrap-server SERVER --topic {topic}"
+    run(produce, stdin=bytes(200))
+    assert "MESSAGE_TOO_LARGE" in run(f"{produce} --sync", 1, stdin=bytes(200))
+
+
+def test_the_checks_pass_only_while_a_service_listens(run: Run, broker: KafkaBroker) -> None:
+    registry = broker.schema_registry_url
+    checks = ("cub sr-ready {0} {1} 0", "dub wait {0} {1} 0", "ub http-ready http://{0}:{1}/subjects 0")
+    run("cub kafka-ready 1 60 -b SERVER")
+    for check in checks:
+        run(check.replace(" 0", " 60").format(*registry.removeprefix("http://").split(":")))
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        for check in (*checks, "cub kafka-ready -b {0}:{1} 1 0"):
+            assert "refused" in run(check.format(*closed.getsockname()), 1)
+
+
+def test_a_terminated_consumer_commits_and_leaves(run: Run, broker: KafkaBroker, topic: str, group: str) -> None:
+    run(f"kafka-console-producer --bootstrap-server SERVER --topic {topic}", stdin=b"\xff\r\n")
+    words = f"kafka-console-consumer --topic {topic} --group {group} --from-beginning"
+    command = [sys.executable, "-m", scripts.__name__, *words.split(), "--bootstrap-server", broker.bootstrap_servers]
+    with subprocess.Popen(command, cwd=ROOT, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as consumer:
+        try:
+            assert consumer.stdout.readline() == b"\xff\n"
+        finally:
+            consumer.terminate()
+        assert consumer.communicate()[1] == b"Processed a total of 1 messages\n"
+    assert consumer.returncode == -signal.SIGTERM
+    row = run(f"kafka-consumer-groups --bootstrap-server SERVER --describe --group {group}").splitlines()[-1]
+    assert row.split() == [group, topic, "0", "1", "1", "0", "-", "-", "-"]
+
+
+def test_the_credentials_come_from_the_jaas_file(run: Run, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+    module = "org.apache.kafka.common.security.plain.PlainLoginModule required"
+    settings = (
+        "listener.security.protocol.map=PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT",
+        "sasl.enabled.mechanisms=PLAIN",
+        "sasl.mechanism.inter.broker.protocol=PLAIN",
+        f'listener.name.plaintext.plain.sasl.jaas.config={module} username="a" password="b" user_a="b";',
+    )
+    Path("client").write_text("security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN")
+    with pykbroker(tmp_path / "data", *settings) as secured:
+        monkeypatch.setenv("KAFKA_OPTS", "-Djava.security.auth.login.config=jaas")
+        for password, code in (("b", 0), ("wrong", 1)):
+            Path("jaas").write_text(f'KafkaClient {{ {module} username="a" password="{password}"; }};')
+            run(f"cub kafka-ready -b {secured.bootstrap} -c client 1 60", code)

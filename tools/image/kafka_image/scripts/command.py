@@ -1,0 +1,199 @@
+"""What all scripts share: parsing as Kafka's tools do, connecting, and reporting errors."""
+
+import re
+import sys
+from argparse import Action, ArgumentParser, ArgumentTypeError, Namespace
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from typing import Any, NoReturn
+
+from pykbroker import __version__
+from pykbroker.cli.client import client_config
+from pykbroker.cli.client.screen import Failure, remark
+from pykbroker.cli.output import run_quietly
+from pykbroker.cli.parser import Parser
+from pykbroker.client import Client, ClientError
+from pykbroker.client.errors import BrokerError, ConnectionFailed, check
+from pykbroker.config.errors import ConfigError
+from pykbroker.config.properties import parse_properties
+from pykbroker.config.sources.text_file import read_text
+from pykbroker.protocol.error_codes import ErrorCode
+from pykbroker.protocol.feature_levels import LATEST_PRODUCTION_METADATA_VERSION, METADATA_VERSIONS
+
+_ZOOKEEPER_TIMEOUT_SECONDS = 60
+# Init steps search the output for these names, to ignore an error that they expect.
+_EXCEPTIONS = {
+    ErrorCode.CLUSTER_AUTHORIZATION_FAILED: "ClusterAuthorization",
+    ErrorCode.GROUP_AUTHORIZATION_FAILED: "GroupAuthorization",
+    ErrorCode.GROUP_ID_NOT_FOUND: "GroupIdNotFound",
+    ErrorCode.GROUP_SUBSCRIBED_TO_TOPIC: "GroupSubscribedToTopic",
+    ErrorCode.INVALID_CONFIG: "InvalidConfiguration",
+    ErrorCode.INVALID_PARTITIONS: "InvalidPartitions",
+    ErrorCode.INVALID_REPLICATION_FACTOR: "InvalidReplicationFactor",
+    ErrorCode.NON_EMPTY_GROUP: "GroupNotEmpty",
+    ErrorCode.SECURITY_DISABLED: "SecurityDisabled",
+    ErrorCode.TOPIC_ALREADY_EXISTS: "TopicExists",
+    ErrorCode.TOPIC_AUTHORIZATION_FAILED: "TopicAuthorization",
+    ErrorCode.UNKNOWN_TOPIC_OR_PARTITION: "UnknownTopicOrPartition",
+}
+
+
+class _Once(Action):
+    """Stores a value. Rejects a second one, which would otherwise replace the first without notice."""
+
+    def __call__(self, parser: ArgumentParser, options: Namespace, value: Any, flag: str | None = None) -> None:
+        given = vars(options).setdefault("given", set())
+        if self.dest in given:
+            parser.error(f"{flag} is given more than once")
+        given.add(self.dest)
+        setattr(options, self.dest, value)
+
+
+class Script(Parser):
+    """The command line of one script. Like Kafka's tools, it exits with 1 if the arguments are invalid."""
+
+    def __init__(self, name: str, arguments: list[str]) -> None:
+        super().__init__(name, "pykbroker's replacement for this script. It supports only these options.")
+        self.arguments = arguments
+        self.register("action", None, _Once)
+        release = METADATA_VERSIONS[LATEST_PRODUCTION_METADATA_VERSION].short
+        self.add_argument("--version", action="version", version=f"{release}.0 (pykbroker {__version__})")
+
+    def add_flags(self, *flags: str) -> None:
+        for flag in flags:
+            self.add_argument(flag, action="store_true")
+
+    def add_actions(self, *flags: str) -> None:
+        """Adds flags of which exactly one must be given."""
+        actions = self.add_mutually_exclusive_group(required=True)
+        for flag in flags:
+            actions.add_argument(flag, action="store_true")
+
+    def add_list(self, *flags: str, **details: Any) -> None:
+        self.add_argument(*flags, action="append", default=[], **details)
+
+    def add_connection(
+        self, *, servers: Sequence[str] = (), files: Sequence[str] = (), zookeeper: bool = False
+    ) -> None:
+        """Adds the options for connect(). `servers` and `files` are further names of the two usual options."""
+        self.add_argument("--bootstrap-server", *servers, metavar="HOST:PORT")
+        self.add_argument("--command-config", *files, metavar="FILE", help="read client settings, such as TLS and SASL")
+        if zookeeper:
+            self.add_argument("--zookeeper", metavar="HOST:PORT", help="find the brokers through the image's ZooKeeper")
+
+    def parse(self) -> Namespace:
+        """Parses the arguments. As in Kafka, `-topic` means `--topic`, and stray words are ignored."""
+        flags = {flag for action in self._actions for flag in action.option_strings if flag.startswith("--")}
+        words = [f"-{word}" if f"-{word.partition('=')[0]}" in flags else word for word in self.arguments]
+        options, rest = self.parse_known_args(words)
+        if unknown := [word.partition("=")[0] for word in rest if word.startswith("-") and word != "--"]:
+            self.error(f"{unknown[0]} is not supported by pykbroker's replacement for this script")
+        if rest:
+            remark(f"Warning: {self.prog} ignores these arguments: {' '.join(map(repr, rest))}")
+        return options
+
+    def error(self, message: str) -> NoReturn:
+        raise Failure(f"{message} ({self.prog} --help lists the supported options)")
+
+
+def run(name: str, arguments: list[str], main: Callable[[Script], int | None]) -> int:
+    try:
+        return run_quietly(lambda: main(Script(name, arguments)) or 0)
+    except ConnectionFailed as error:
+        advice = "Check the address. For TLS or SASL, give the client's settings with --command-config"
+        remark(f"{name}: no broker responded at {error}. {advice}")
+    except ClientError as error:
+        remark(f"{name}: {describe_error(error)}")
+    except (Failure, ConfigError, OSError) as error:
+        remark(f"{name}: {error}")
+    return 1
+
+
+def describe_error(error: ClientError) -> str:
+    """Returns the message, after the name of Java's exception if that is a well-known one."""
+    if isinstance(error, BrokerError) and error.code in _EXCEPTIONS:
+        return f"org.apache.kafka.common.errors.{_EXCEPTIONS[error.code]}Exception: {error.detail or error}"
+    return str(error)
+
+
+def check_all(results: Iterable[Any]) -> None:
+    """Raises BrokerError for the first entry of a response that has an error."""
+    for result in results:
+        check(result.error_code, getattr(result, "error_message", None))
+
+
+def number(lowest: int, highest: int = 2**31 - 1) -> Callable[[str], int]:
+    def convert(text: str) -> int:
+        if not (re.fullmatch(r"[+-]?[0-9]{1,19}", text.strip()) and lowest <= int(text) <= highest):
+            raise ArgumentTypeError(f"{text!r} is not a number from {lowest} to {highest}")
+        return int(text)
+
+    return convert
+
+
+def pair(text: str) -> tuple[str, str]:
+    name, equals, value = text.partition("=")
+    if not equals:
+        raise ArgumentTypeError(f"{text!r} is not NAME=VALUE")
+    return name.strip(), value
+
+
+def topic_pattern(text: str) -> re.Pattern[str]:
+    """Compiles a regular expression for topic names, in which a comma separates alternatives."""
+    try:
+        return re.compile(text.strip().replace(",", "|").replace(" ", "").strip("\"'"))
+    except re.error as error:
+        raise Failure(f"{text} is an invalid regular expression: {error}") from None
+
+
+def is_true(properties: Mapping[str, str], name: str) -> bool:
+    return properties[name].strip().lower() == "true"
+
+
+def read_properties(path: str | None) -> dict[str, str]:
+    try:
+        return {entry.name: entry.value for entry in parse_properties(read_text(path))} if path else {}
+    except ValueError as error:
+        raise Failure(f"{path}: {error}") from None
+
+
+def read_settings(options: Namespace) -> dict[str, str]:
+    """Returns the client's settings from --command-config and, if the script has it, --command-property."""
+    return client_config.read(options.command_config) | dict(getattr(options, "command_property", ()))
+
+
+def connect(options: Namespace, settings: Mapping[str, str] | None = None) -> Client:
+    """Returns a client that retries for a minute, as Kafka's do, because an init step may start before its broker."""
+    settings = dict(read_settings(options) if settings is None else settings)
+    if options.bootstrap_server is not None:
+        servers = client_config.addresses(options.bootstrap_server, settings)
+    elif getattr(options, "zookeeper", None):
+        from ..zookeeper.tools import brokers  # noqa: TID252 (the package has another name in the image)
+
+        servers = brokers(options.zookeeper, getattr(options, "zookeeper_timeout", _ZOOKEEPER_TIMEOUT_SECONDS))
+    elif "bootstrap.servers" in settings:
+        servers = client_config.addresses(None, settings)
+    else:
+        raise Failure("--bootstrap-server must be specified")
+    if "SASL" in settings.get("security.protocol", "").upper() and "sasl.jaas.config" not in settings:
+        settings = _jaas_credentials() | settings
+    return Client(servers, settings)
+
+
+def _jaas_credentials() -> dict[str, str]:
+    """Returns the user of the section KafkaClient in the JAAS file that KAFKA_OPTS names, if there is one."""
+    from pykbroker.config.sources import java_options
+    from pykbroker.security.sasl.jaas import parse_jaas_file
+
+    path = java_options.location(java_options.system_properties(), java_options.JAAS_FILE)
+    try:
+        modules = parse_jaas_file(read_text(path)).get("KafkaClient") if path else None
+    except ValueError as error:
+        raise Failure(f"{path}: {error}") from None
+    return {f"sasl.{name}": value for name, value in modules[0].options.items()} if modules else {}
+
+
+def print_table(rows: Sequence[Sequence[object]], widths: Sequence[int]) -> None:
+    """Prints columns that are at least `widths` wide. None is printed as a dash."""
+    cells = [["-" if cell is None else str(cell) for cell in row] for row in rows]
+    widths = [width and max(width, *(len(row[index]) for row in cells)) for index, width in enumerate(widths)]
+    sys.stdout.writelines(" ".join(map(str.ljust, row, widths)) + "\n" for row in cells)

@@ -1,0 +1,262 @@
+"""kafka-console-consumer. Kafka: ConsoleConsumer, DefaultMessageFormatter."""
+
+import random
+import struct
+import sys
+import time
+from argparse import Namespace
+from collections.abc import Callable, Mapping
+from contextlib import closing
+from functools import cache
+
+from pykbroker.cli.client.screen import Failure, remark
+from pykbroker.cli.client.signals import interruptible
+from pykbroker.client import Client, offsets
+from pykbroker.client.errors import BrokerError, check
+from pykbroker.client.group_member import GroupMember
+from pykbroker.client.reader import Reader
+from pykbroker.config.types import java_double
+from pykbroker.ids import TopicPartition
+from pykbroker.protocol.enums import ConfigResourceType
+from pykbroker.protocol.error_codes import RETRIABLE
+from pykbroker.serde.record import Record, name_bytes
+
+from .command import (
+    Script,
+    connect,
+    describe_error,
+    is_true,
+    number,
+    pair,
+    read_properties,
+    read_settings,
+    topic_pattern,
+)
+
+_FORMATTERS = ("kafka.tools.DefaultMessageFormatter", "org.apache.kafka.tools.consumer.DefaultMessageFormatter")
+_SERIALIZATION = "org.apache.kafka.common.serialization."
+# Maps a deserializer to the struct format of its number, or to None if the bytes are printed as they are.
+_DESERIALIZERS = {
+    "StringDeserializer": None,
+    "ShortDeserializer": ">h",
+    "IntegerDeserializer": ">i",
+    "LongDeserializer": ">q",
+    "DoubleDeserializer": ">d",
+}
+_FORMAT_DEFAULTS = {
+    **dict.fromkeys(("print.timestamp", "print.partition", "print.offset", "print.headers", "print.key"), "false"),
+    "print.value": "true",
+    "key.separator": "\t",
+    "line.separator": "\n",
+    "headers.separator": ",",
+    "null.literal": "null",
+    **dict.fromkeys(("key.deserializer", "value.deserializer", "headers.deserializer"), "StringDeserializer"),
+}
+_POLL_SECONDS = 0.2
+_MAX_POLL_RECORDS = 2000
+_REFRESH_SECONDS = 5  # how often offsets are committed, and new topics are matched against --include
+
+
+def main(script: Script) -> None:
+    script.add_connection(files=["--consumer.config"], zookeeper=True)
+    topics = script.add_mutually_exclusive_group(required=True)
+    topics.add_argument("--topic")
+    topics.add_argument("--include", "--whitelist", type=topic_pattern, metavar="PATTERN")
+    script.add_argument("--group")
+    script.add_argument("--partition", type=number(0))
+    script.add_argument("--offset", help="start --partition at this offset, or at earliest or latest")
+    script.add_argument("--max-messages", type=number(-1), default=-1)
+    script.add_argument("--timeout-ms", type=number(-1, 2**63 - 1), default=-1)
+    script.add_argument("--isolation-level", choices=offsets.ISOLATION_LEVELS)
+    script.add_list("--command-property", "--consumer-property", type=pair, metavar="NAME=VALUE")
+    script.add_list("--formatter-property", "--property", type=pair, help=f"set {', '.join(_FORMAT_DEFAULTS)}")
+    script.add_argument("--formatter-config", metavar="FILE")
+    script.add_argument("--formatter", choices=_FORMATTERS, metavar=_FORMATTERS[1])
+    for part in ("key", "value"):
+        script.add_argument(f"--{part}-deserializer", dest=f"{part}.deserializer", metavar="CLASS")
+    script.add_flags("--from-beginning", "--skip-message-on-error", "--new-consumer")
+    options = script.parse()
+    given = {name: value for name in _FORMAT_DEFAULTS if (value := getattr(options, name, None))}
+    properties = read_properties(options.formatter_config) | dict(options.formatter_property) | given
+    with interruptible(), connect(options, _settings(options)) as client:
+        consumer = _Consumer(client, options, Formatter(properties, cache(lambda name: _timestamp_type(client, name))))
+        try:
+            consumer.run()
+        finally:
+            remark(f"Processed a total of {consumer.count} messages")
+
+
+def _settings(options: Namespace) -> dict[str, str]:
+    settings = {"client.id": "console-consumer", "allow.auto.create.topics": "true"} | read_settings(options)
+    if options.group is not None and settings.setdefault("group.id", options.group) != options.group:
+        raise Failure(f"--group {options.group} and group.id={settings['group.id']} must match")
+    if options.partition is None and options.offset is not None:
+        raise Failure("The partition is required when offset is specified.")
+    if options.partition is not None and (options.topic is None or "group.id" in settings):
+        raise Failure("--partition needs --topic, and cannot be used with a group")
+    if options.from_beginning and options.offset is not None:
+        raise Failure("Options from-beginning and offset cannot be specified together.")
+    start = "earliest" if options.from_beginning else "latest"
+    if settings.setdefault("auto.offset.reset", start) != "earliest" and options.from_beginning:
+        raise Failure(f"--from-beginning cannot be used with auto.offset.reset={settings['auto.offset.reset']}")
+    if options.offset in ("earliest", "latest"):
+        settings["auto.offset.reset"], options.offset = options.offset, None
+    elif not (options.offset is None or (options.offset.isdecimal() and int(options.offset) < 2**63)):
+        raise Failure(f"--offset {options.offset} is neither earliest, latest nor a number that is not negative")
+    if options.isolation_level:
+        settings["isolation.level"] = options.isolation_level
+    if settings.setdefault("isolation.level", offsets.ISOLATION_LEVELS[0]) not in offsets.ISOLATION_LEVELS:
+        raise Failure(f"isolation.level must be {' or '.join(offsets.ISOLATION_LEVELS)}")
+    settings.setdefault("enable.auto.commit", str("group.id" in settings))
+    settings.setdefault("group.id", f"console-consumer-{random.randrange(100_000)}")
+    return settings
+
+
+def _timestamp_type(client: Client, topic: str) -> str:
+    from .configs import describe_configs
+
+    try:
+        configs = describe_configs(client, ConfigResourceType.TOPIC, topic)
+    except BrokerError as error:
+        remark(f"Warning: assuming that {topic} has message.timestamp.type=CreateTime: {describe_error(error)}")
+        return "CreateTime"
+    return next(str(entry.value) for entry in configs if entry.name == "message.timestamp.type")
+
+
+class Formatter:
+    def __init__(self, properties: Mapping[str, str], timestamp_type: Callable[[str], str]) -> None:
+        for name in properties.keys() - _FORMAT_DEFAULTS.keys():
+            remark(f"Warning: --property {name} is not supported, and is ignored")
+        properties = _FORMAT_DEFAULTS | dict(properties)
+        self._bytes = {name: text.encode(errors="surrogateescape") for name, text in properties.items()}
+        self._numbers = {}
+        for part in ("key", "value", "headers"):
+            name = properties[f"{part}.deserializer"].removeprefix(_SERIALIZATION)
+            if name not in _DESERIALIZERS:
+                raise Failure(f"the deserializer {name} is not supported: use one of {', '.join(_DESERIALIZERS)}")
+            self._numbers[part] = _DESERIALIZERS[name]
+        fields: dict[str, Callable[[Record], bytes]] = {
+            "timestamp": lambda record: f"{timestamp_type(record.topic)}:{record.timestamp}".encode(),
+            "partition": lambda record: b"Partition:%d" % record.partition,
+            "offset": lambda record: b"Offset:%d" % record.offset,
+            "headers": self._headers,
+            "key": lambda record: self._text("key", record.key),
+            "value": lambda record: self._text("value", record.value),
+        }
+        self._fields = [field for name, field in fields.items() if is_true(properties, f"print.{name}")]
+
+    def format(self, record: Record) -> bytes:
+        """Raises Failure if a deserializer does not fit the data."""
+        line = self._bytes["key.separator"].join([field(record) for field in self._fields])
+        return line + self._bytes["line.separator"] if self._fields else b""
+
+    def _headers(self, record: Record) -> bytes:
+        headers = [name_bytes(name) + b":" + self._text("headers", value) for name, value in record.headers]
+        return self._bytes["headers.separator"].join(headers) or b"NO_HEADERS"
+
+    def _text(self, part: str, data: bytes | None) -> bytes:
+        if data is None:
+            return self._bytes["null.literal"]
+        if (layout := self._numbers[part]) is None:
+            return bytes(data)
+        if len(data) != struct.calcsize(layout):
+            raise Failure(f"the {part} has {len(data)} bytes, but its deserializer needs {struct.calcsize(layout)}")
+        [value] = struct.unpack(layout, data)
+        return (java_double(value) if isinstance(value, float) else str(value)).encode()
+
+
+class _Consumer:
+    def __init__(self, client: Client, options: Namespace, formatter: Formatter) -> None:
+        self.count = 0
+        self._client, self._options, self._formatter = client, options, formatter
+        self._reader = Reader(
+            client, isolation=client.settings["isolation.level"], reset=client.settings["auto.offset.reset"]
+        )
+        self._commits = is_true(client.settings, "enable.auto.commit")
+        self._member: GroupMember | None = None
+        self._topics: list[str] = []
+        self._is_assigned = False
+        self._printed: offsets.Offsets = {}  # the positions after the records that have been printed
+
+    def run(self) -> None:
+        options = self._options
+        with closing(self._reader):
+            if options.topic is not None:
+                auto_create = is_true(self._client.settings, "allow.auto.create.topics")
+                [topic] = self._client.metadata([options.topic], auto_create=auto_create).topics
+                if topic.error_code not in RETRIABLE:
+                    check(topic.error_code)
+            if options.partition is not None:
+                start = options.offset and int(options.offset)
+                self._reader.assign({TopicPartition(options.topic, options.partition): start})
+            try:
+                self._consume()
+            finally:
+                self._leave()
+
+    def _consume(self) -> None:
+        maximum, timeout = self._options.max_messages, self._options.timeout_ms / 1000
+        refresh_at = active_at = time.monotonic()
+        while self.count != maximum:
+            if self._options.partition is None and time.monotonic() >= refresh_at:
+                self._commit()
+                self._subscribe()
+                refresh_at = time.monotonic() + _REFRESH_SECONDS
+            if self._member and self._member.needs_join:
+                self._join(self._member)
+                active_at = time.monotonic()
+            limit = _MAX_POLL_RECORDS if maximum < 0 else min(_MAX_POLL_RECORDS, maximum - self.count)
+            records = self._reader.poll(_POLL_SECONDS, limit)
+            self._print(records)
+            if records:
+                active_at = time.monotonic()
+            elif 0 <= timeout <= time.monotonic() - active_at:
+                remark("ERROR Error processing message, terminating consumer process:")
+                remark("org.apache.kafka.common.errors.TimeoutException")
+                return
+
+    def _print(self, records: list[Record]) -> None:
+        for record in records:
+            self.count += 1
+            try:
+                sys.stdout.buffer.write(self._formatter.format(record))
+            except Failure as error:
+                problem = f"offset {record.offset} of {record.topic}-{record.partition}: {error}"
+                if not self._options.skip_message_on_error:
+                    raise Failure(problem) from None
+                remark(f"ERROR Error processing message, skipping this message: {problem}")
+        # A signal may follow the flush immediately, so the positions are noted before it.
+        before, self._printed = self._printed, dict(self._reader.positions)
+        try:
+            sys.stdout.buffer.flush()
+        except OSError:
+            self._printed = before
+            raise
+
+    def _subscribe(self) -> None:
+        topics = [self._options.topic]
+        if pattern := self._options.include:
+            includes_internal = self._client.settings.get("exclude.internal.topics", "").lower() == "false"
+            visible = [topic for topic in self._client.metadata().topics if includes_internal or not topic.is_internal]
+            topics = sorted(filter(pattern.fullmatch, (topic.name or "" for topic in visible)))
+        if topics != self._topics:
+            self._leave()
+            self._topics, self._is_assigned = topics, False
+            self._member = GroupMember(self._client, self._client.settings["group.id"], topics)
+
+    def _join(self, member: GroupMember) -> None:
+        self._commit()
+        self._is_assigned = False
+        starts = member.join()
+        # Without commits, a rebalance would otherwise repeat or skip records.
+        self._reader.assign({key: self._printed.get(key) if start is None else start for key, start in starts.items()})
+        self._printed, self._is_assigned = dict(self._reader.positions), True
+
+    def _commit(self) -> None:
+        if self._member and self._is_assigned and self._commits:
+            self._member.commit(self._printed)
+
+    def _leave(self) -> None:
+        if self._member:
+            with closing(self._member):
+                self._commit()

@@ -1,0 +1,74 @@
+"""kafka-get-offsets, which older scripts call as `kafka-run-class kafka.tools.GetOffsetShell`."""
+
+import re
+from argparse import ArgumentTypeError, Namespace
+from collections.abc import Container
+
+from pykbroker.cli.client import topic_facts
+from pykbroker.cli.client.screen import Failure, remark
+from pykbroker.client import offsets
+from pykbroker.ids import TopicPartition
+
+from .command import Script, connect, number, topic_pattern
+
+_TIMES = {"latest": -1, "earliest": -2, "max-timestamp": -3, "earliest-local": -4, "latest-tiered": -5}
+_CLASSES = ("kafka.tools.GetOffsetShell", "org.apache.kafka.tools.GetOffsetShell")
+_NO_LIMIT = 2**31
+
+
+def run_class_main(script: Script) -> None:
+    name = next(iter(script.arguments), "a class")
+    if name not in _CLASSES:
+        raise Failure(f"cannot run {name}: this is pykbroker's image, which has no Java. Only {_CLASSES[0]} works")
+    script.arguments = script.arguments[1:]
+    main(script)
+
+
+def main(script: Script) -> None:
+    script.add_connection(servers=["--broker-list"])
+    script.add_argument("--topic", metavar="PATTERN")
+    script.add_argument("--partitions", type=lambda text: set(map(number(0), text.split(","))), metavar="0,1")
+    script.add_argument("--topic-partitions", metavar="PATTERN:0-2,PATTERN:5")
+    script.add_argument("--time", type=_time, default=offsets.END, help=f"give milliseconds or {', '.join(_TIMES)}")
+    script.add_flags("--exclude-internal-topics")
+    options = script.parse()
+    rules = _rules(options)
+    with connect(options) as client:
+        leaders = {
+            TopicPartition(name, index): partition.leader
+            for name, topic in topic_facts.find(client).items()
+            for index, partition in topic.partitions.items()
+            if any(pattern.fullmatch(name) and index in indexes for pattern, indexes in rules)
+            and not (options.exclude_internal_topics and topic.is_internal)
+        }
+        if not leaders:
+            raise Failure("Could not match any topic-partitions with the specified filters")
+        for partition in [partition for partition, leader in leaders.items() if leader < 0]:
+            remark(f"Skip getting offsets for topic-partition {partition}, because it has no leader")
+            del leaders[partition]
+        for (name, index), offset in offsets.list_offsets(client, leaders, options.time).items():
+            if offset >= 0:
+                print(f"{name}:{index}:{offset}")
+
+
+def _time(text: str) -> int:
+    try:
+        return _TIMES.get(text) or number(min(_TIMES.values()), 2**63 - 1)(text)
+    except ArgumentTypeError:
+        raise ArgumentTypeError(f"{text!r} is neither milliseconds since 1970 nor {', '.join(_TIMES)}") from None
+
+
+def _rules(options: Namespace) -> list[tuple[re.Pattern[str], Container[int]]]:
+    if options.topic_partitions is None:
+        return [(topic_pattern(options.topic or ".*"), options.partitions or range(_NO_LIMIT))]
+    if options.topic or options.partitions:
+        raise Failure("--topic-partitions cannot be used with --topic or --partitions")
+    rules: list[tuple[re.Pattern[str], Container[int]]] = []
+    for rule in options.topic_partitions.split(","):
+        match = re.fullmatch(r"([^:]*)(?::([0-9]{0,9})(-?)([0-9]{0,9}))?", rule)
+        if match is None:
+            raise Failure(f"Invalid rule specification: {rule}")
+        topic, first, dash, end = match.groups()
+        stop = int(first) + 1 if first and not dash else int(end or _NO_LIMIT)  # the end of a range is exclusive
+        rules.append((topic_pattern(topic or ".*"), range(int(first or 0), stop)))
+    return rules

@@ -1,0 +1,110 @@
+"""kafka-consumer-groups --reset-offsets."""
+
+import csv
+import re
+import sys
+import time
+from argparse import ArgumentTypeError, Namespace
+from datetime import UTC, datetime
+
+from pykbroker.cli.client import group_facts, topic_facts
+from pykbroker.cli.client.screen import Failure, remark
+from pykbroker.client import Client, offsets
+from pykbroker.ids import TopicPartition
+from pykbroker.serde.position import Position, milliseconds
+
+from .command import Script, number, print_table
+
+_MAX_OFFSET = 2**63 - 1
+
+
+def add_options(script: Script) -> None:
+    script.add_flags("--all-topics", "--execute", "--dry-run", "--export")
+    targets = script.add_mutually_exclusive_group()
+    targets.add_argument("--to-earliest", dest="position", action="store_const", const=Position("start"))
+    targets.add_argument("--to-latest", dest="position", action="store_const", const=Position("end"))
+    targets.add_argument("--to-offset", dest="position", type=_offset, metavar="OFFSET")
+    targets.add_argument("--to-datetime", dest="position", type=_datetime, metavar="YYYY-MM-DDTHH:mm:SS.sss")
+    targets.add_argument("--by-duration", dest="position", type=_duration, metavar="PnDTnHnMnS")
+    targets.add_argument("--to-current", action="store_true")
+    targets.add_argument("--shift-by", type=number(-_MAX_OFFSET, _MAX_OFFSET), metavar="COUNT")
+
+
+def _offset(text: str) -> Position:
+    return Position("offset", number(-_MAX_OFFSET, _MAX_OFFSET)(text))
+
+
+def _datetime(text: str) -> Position:
+    try:
+        moment = datetime.fromisoformat(text)
+    except ValueError:
+        raise ArgumentTypeError(f"{text!r} is not a time such as 2026-03-01T14:00:00.000") from None
+    return Position("time", max(0, round(moment.replace(tzinfo=moment.tzinfo or UTC).timestamp() * 1000)))
+
+
+def _duration(text: str) -> Position:
+    match = re.fullmatch(r"P([0-9]+D)?(?:T((?:[0-9.]+[HMS])+))?", text.upper())
+    if (age := milliseconds("".join(match.groups(""))) if match else None) is None:
+        raise ArgumentTypeError(f"{text!r} is not a duration such as PT1H30M or P2D")
+    return Position("time", max(0, time.time_ns() // 1_000_000 - age))
+
+
+def check_options(options: Namespace) -> None:
+    has_target = options.position is not None or options.to_current or options.shift_by is not None
+    if options.reset_offsets != has_target:
+        raise Failure("--reset-offsets and a target, such as --to-earliest or --shift-by, must be given together")
+    if options.reset_offsets and bool(options.topic) == options.all_topics:
+        raise Failure("--reset-offsets needs either --topic or --all-topics")
+    if options.execute and options.dry_run:
+        raise Failure("--reset-offsets accepts only one of --execute and --dry-run")
+
+
+def partitions_of(client: Client, topics: list[str]) -> list[TopicPartition]:
+    """Resolves arguments such as `orders` and `orders:0,1`. Raises Failure if a partition is missing or offline."""
+    partitions = []
+    for text in topics:
+        name, colon, indexes = text.partition(":")
+        try:
+            wanted = list(map(number(0), indexes.split(","))) if colon else None
+        except ArgumentTypeError as error:
+            raise Failure(f"--topic {text}: {error}") from None
+        partitions += topic_facts.chosen(topic_facts.require(client, [name]), wanted)
+    return partitions
+
+
+def run(client: Client, names: list[str], options: Namespace) -> None:
+    if not (options.execute or options.dry_run):
+        remark("WARN: No action will be performed as the --execute option is missing.")
+    groups, rows = group_facts.find(client, names), []
+    for name in names:
+        if name in groups and group_facts.is_active(groups[name]):
+            problem = f"the group '{name}' is inactive, but the current state is {groups[name].state}"
+            print(f"\nError: Assignments can only be reset if {problem}.")
+            continue
+        targets = _targets(client, offsets.committed(client, name), options)
+        if options.execute and targets:
+            offsets.commit(client, name, targets)
+        rows += [(name, *partition, offset) for partition, offset in sorted(targets.items())]
+    if options.export:
+        csv.writer(sys.stdout, lineterminator="\n").writerows(
+            row[1:] if len(options.group) == 1 else row for row in rows
+        )
+        print()
+    else:
+        print()
+        print_table([("GROUP", "TOPIC", "PARTITION", "NEW-OFFSET"), *rows], (15, 15, 10, 0))
+
+
+def _targets(client: Client, committed: offsets.Offsets, options: Namespace) -> offsets.Offsets:
+    partitions = list(committed) if options.all_topics else partitions_of(client, options.topic)
+    ends = offsets.list_offsets(client, partitions, offsets.END)
+    if options.position is not None:
+        return topic_facts.offsets_at(client, options.position, ends)
+    if options.to_current:
+        return {partition: committed.get(partition, end) for partition, end in ends.items()}
+    if missing := ends.keys() - committed.keys():
+        raise Failure(f"Cannot shift offset for partition {min(missing)} since there is no current committed offset")
+    return {
+        partition: Position("offset", committed[partition] + options.shift_by).within(start, ends[partition])
+        for partition, start in offsets.list_offsets(client, partitions, offsets.START).items()
+    }

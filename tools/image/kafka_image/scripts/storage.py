@@ -1,0 +1,23 @@
+"""kafka-storage, which runs `pykbroker format`, `info` and `random-uuid` with the image's default settings."""
+
+import os
+
+from pykbroker.cli import main as cli
+
+from ..settings import add_defaults  # noqa: TID252 (the package has another name in the image)
+from .command import Script
+
+_COMMANDS = ("format", "info", "random-uuid")
+
+
+def main(script: Script) -> int:
+    if next(iter(script.arguments), "") not in _COMMANDS:
+        script.add_argument("command", choices=_COMMANDS)
+        script.parse()  # prints the help or fails, unless an option precedes the command
+        script.error("the command must come first")
+    if {"-h", "--help"}.isdisjoint(script.arguments):
+        script.add_argument("--config", "-c")
+        options, rest = script.parse_known_args(script.arguments)
+        if options.config is not None:
+            return cli.main([*rest, "--config", add_defaults(os.environ, options.config) or os.devnull])
+    return cli.main(script.arguments)

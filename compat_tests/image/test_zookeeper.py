@@ -199,3 +199,13 @@ def test_data_that_would_be_lost_is_never_joined(create: Create, tmp_path: Path)
     start_zookeeper(restored)
     assert start_broker(member).wait() == 2
     assert "it has metadata that the ZooKeeper stand-in lacks" in member.log
+
+
+def test_a_recreated_broker_without_a_volume_continues_with_empty_topics(create: Create) -> None:
+    start_zookeeper(create("zookeeper"))
+    for value in (b"lost with the container", b"new"):
+        broker = start_broker(create("kafka"), KAFKA_LOG_DIRS="/tmp/kafka-logs")
+        broker.wait_for("[KafkaServer id=1001] started")
+        produce(bootstrap(broker), value)
+        assert consume(bootstrap(broker)) == value
+        assert broker.stop() == 0

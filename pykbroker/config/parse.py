@@ -245,7 +245,8 @@ def _texts(merged: Mapping[str, Setting]) -> dict[str, str]:
 def _tell_what_has_no_effect(config: BrokerConfig, merged: Mapping[str, Setting], alone_reason: str | None) -> None:
     names = sorted(name for name in merged if name in config.texts and _has_no_effect(config, name))
     old = [name for name in names if is_of_zookeeper(name)]
-    if config.texts.get("zookeeper.connect", "").strip() and "process.roles" not in merged:
+    is_kraft = "process.roles" in merged or len(config.controller_quorum_voters) > 1
+    if config.texts.get("zookeeper.connect", "").strip() and not is_kraft:
         LOG.warning("This broker runs alone, because %s", alone_reason or _WITHOUT_ZOOKEEPER % ", ".join(old))
     elif old and alone_reason is None:
         LOG.info("ignoring ZooKeeper settings, because ZooKeeper is not needed: %s", ", ".join(old))

@@ -198,7 +198,8 @@ class Cluster:
         self._id = newest.request["cluster_id"]
         LOG.info("Restored the metadata of cluster %s from the copy of broker %d", self._id, newest.broker_id)
         if missing:
-            LOG.warning("Brokers %s did not connect in time. They can join unless they have newer metadata", missing)
+            late = sorted(missing)
+            LOG.warning("Brokers %s did not connect in time. They can join unless they have newer metadata", late)
 
     def _check_data(self, member: Member) -> None:
         """Raises Rejected if joining would discard the broker's topics or records."""

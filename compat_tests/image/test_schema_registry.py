@@ -141,6 +141,9 @@ def test_one_registry_writes_and_the_others_read(start):
             kafka.register_schema("built-in", fixed(2))
         assert json.loads(reader.call("GET", "/schemas/ids/2")[1]["schema"]) == ORDER
         assert reader.register("second", "long")[1]["error_code"] == 42205
+        kafka.events()  # a sweep, after which the reader's connection is sampled again
+        assert reader.call("GET", "/mode") == (200, {"mode": "READONLY"})
+        assert any("another schema registry is its member" in event.text for event in kafka.events())
 
         kafka.delete_topic("_schemas")
         assert writer.register("again", "long")[1]["id"] == 1

@@ -46,6 +46,8 @@ def _cause(request: "JoinGroupRequest", group: "Group") -> str | None:
     common = set.intersection(*(set(dict(offer)) for offer in offers)) if offers else set()
     if not own or not common or own & common:
         return None
+    if kind == "sr":
+        return "another schema registry is its member. Stop one, or give each its own topic and its own group id."
     return (
         f"it offers {words.names(own)}, the members use {words.names(common)}. "
         "Give all of them the same partition.assignment.strategy."

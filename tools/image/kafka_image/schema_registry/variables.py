@@ -191,7 +191,9 @@ def _client_settings(variables: _Variables) -> dict[str, str]:
     for name in filter(re.compile(_CLIENT_SETTING).fullmatch, variables.all):
         variables.unread.discard(name)
         setting = Setting(setting_of(name.removeprefix("KAFKASTORE_")), variables.all[name], PREFIX + name)
-        setting, warning = read_escapes(setting._replace(value=_unquoted(setting.value)))
+        if not setting.name.endswith(".password"):  # quotes may be a part of a password
+            setting = setting._replace(value=_unquoted(setting.value))
+        setting, warning = read_escapes(setting)
         if warning:
             LOG.warning("%s", warning)
         if setting.value or setting.name == "ssl.endpoint.identification.algorithm":  # empty turns the check off

@@ -8,6 +8,7 @@ only copies of the files in the compose file's folder.
 import argparse
 import os
 import shutil
+import signal
 import subprocess
 import sys
 import tempfile
@@ -35,6 +36,7 @@ def main() -> int:
         sys.exit("This command creates namespaces and mounts: run it as root on Linux")
     if absent := [package for program, package in build.PROGRAMS.items() if not shutil.which(program)]:
         sys.exit(f"Programs are missing: run `apt-get install {' '.join(absent)}`")
+    signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))  # this also unmounts the image
     try:
         with build.built_image(rebuild=not arguments.no_build) as image:
             working = sum(_check(path, image, arguments.timeout) for path in paths)
@@ -45,11 +47,12 @@ def main() -> int:
 
 
 def _check(path: Path, image: Image, timeout: float) -> bool:
+    name = path.relative_to(ROOT) if path.is_relative_to(ROOT) else path
     scratch = Path(tempfile.mkdtemp(prefix="pykbroker-compose-"))
     try:
-        print(f"ok      {os.path.relpath(path)}: {project.check(path, image, scratch, timeout)}", flush=True)
+        print(f"ok      {name}: {project.check(path, image, scratch, timeout)}", flush=True)
     except (project.Failure, ComposeError) as error:
-        print(f"FAILED  {os.path.relpath(path)}: {error}\n    The logs are in {scratch}", flush=True)
+        print(f"FAILED  {name}: {error}\n    The logs are in {scratch}", flush=True)
         return False
     shutil.rmtree(scratch)
     return True

@@ -18,6 +18,7 @@ _KINDS = {
     "zookeeper": r"confluentinc/cp-zookeeper|((bitnami(legacy)?|wurstmeister|library)/)?zookeeper",
     "registry": r"confluentinc/cp-schema-registry",
 }
+_IMAGE_USERS = {r"bitnami": 1001, r"wurstmeister/|(^|/)zookeeper|confluentinc/.*:[3-5]\.": 0}
 _UNSUPPORTED = ("extends", "volumes_from", "secrets", "configs", "scale")
 # Compose reads `yes` and `22:22` as text, and so must we.
 _IMPLICIT_TAGS = ("tag:yaml.org,2002:null", "tag:yaml.org,2002:merge")
@@ -39,6 +40,7 @@ class Volume(NamedTuple):
 class Service:
     name: str
     kind: str  # a key of _KINDS
+    image_user: int  # the user id of the image that the file names
     environment: dict[str, str]
     entrypoint: list[str] | None
     command: list[str] | None
@@ -129,6 +131,9 @@ def _service(name: str, kind: str, entry: dict[str, Any], folder: Path, variable
         unsupported.append("network_mode")
     if unsupported:
         raise ComposeError(f"{name} uses {', '.join(unsupported)}, which this tool does not support")
+    scripts = re.findall(r"\w+-server-start|docker/run", f"{entry.get('entrypoint')} {entry.get('command')}")
+    if scripts == ["zookeeper-server-start"]:  # Kafka's images include ZooKeeper
+        kind = "zookeeper"
     environment: dict[str, str] = {}
     for file in _list(entry.get("env_file")):
         long = file if isinstance(file, dict) else {"path": file}
@@ -143,6 +148,7 @@ def _service(name: str, kind: str, entry: dict[str, Any], folder: Path, variable
     return Service(
         name=name,
         kind=kind,
+        image_user=next((uid for pattern, uid in _IMAGE_USERS.items() if re.search(pattern, entry["image"])), 1000),
         environment=environment,
         entrypoint=_words(entry.get("entrypoint")),
         command=_words(entry.get("command")),

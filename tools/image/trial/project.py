@@ -32,6 +32,7 @@ _CHECKOUT_OWNER = 1000
 _POLL_SECONDS = 0.1
 _HEALTH_INTERVAL_SECONDS = 1
 _WEB_PORT = 9080
+_STARTED = "Kafka Server started"
 _IDLE = re.compile(r"tail -[fF] /dev/null|sleep (infinity|inf\b|\d{4,})")
 
 
@@ -69,8 +70,8 @@ class _Engine:
         folder.chmod(0o755)
         return folder
 
-    def mount(self, project: Path, volume: Volume) -> Mount:
-        """Copies a source in the project's folder. Any other source is an empty directory that root owns."""
+    def mount(self, project: Path, volume: Volume, owner: int) -> Mount:
+        """Copies a source in the project's folder. For any other host path, mounts an empty directory of `owner`."""
         key = f"{volume.kind} {os.path.normpath(volume.source or uuid.uuid4().hex)}"
         if key not in self._sources:
             self._sources[key] = folder = self.new_folder(key)
@@ -82,6 +83,8 @@ class _Engine:
                     shutil.copy(original, copy)
                 for path in folder.rglob("*"):
                     os.lchown(path, _CHECKOUT_OWNER, _CHECKOUT_OWNER)
+            elif volume.kind == "bind":
+                os.chown(folder, owner, 0)
         return Mount(str(self._sources[key]), volume.target, volume.read_only, volume.kind == "volume")
 
     def add_names(self, node: str, names: Sequence[str]) -> None:
@@ -133,7 +136,11 @@ class _Started:
 
     def is_ready(self) -> bool:
         """Returns whether it is a healthy server, a completed init step, or an idle container for `docker exec`."""
-        return self.has_completed() or (self.is_healthy and (self._stays_idle or bool(self.ports())))
+        if self.has_completed() or not self.is_healthy:
+            return self.has_completed()
+        if self.service.kind == "kafka" and self.ports():  # a node opens its ports one by one
+            return _STARTED in self.container.output()
+        return self._stays_idle or bool(self.ports())
 
     def poll(self) -> None:
         """Raises Failure if the container has failed. Otherwise, continues its health check."""
@@ -250,7 +257,7 @@ class _Project:
             node,
             command,
             hosts,
-            [engine.mount(self._folder, volume) for volume in service.volumes],
+            [engine.mount(self._folder, volume, service.image_user) for volume in service.volumes],
             hostname=hostname,
             environment=service.environment,
             user=service.user,

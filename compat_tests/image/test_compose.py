@@ -1,0 +1,84 @@
+"""Each pattern of compose file in compose/ works with only its image names changed, and the runner notices faults.
+
+`tools/dev.py image` runs the same files on the real image.
+"""
+
+from pathlib import Path
+
+import pytest
+
+from compat_tests.image import engine
+from tools.image.trial import project
+from tools.image.trial.container import Image
+
+pytestmark = [pytest.mark.own_broker, pytest.mark.root]
+
+PATTERNS = sorted(Path(__file__).with_name("compose").glob("*.yaml"))
+
+
+@pytest.fixture
+def unpacked(image: engine.Image) -> Image:
+    return Image(image.root, image.user, image.environment, [], image.command, "/", engine.BORROWED)
+
+
+def failure(image: Image, folder: Path, services: str) -> str:
+    for name in ("project", "scratch"):
+        (folder / name).mkdir(exist_ok=True)
+    (folder / "project" / "compose.yaml").write_text(f"services:\n{services}")
+    with pytest.raises(project.Failure) as raised:
+        project.check(folder / "project" / "compose.yaml", image, folder / "scratch")
+    return str(raised.value)
+
+
+@pytest.mark.parametrize("path", PATTERNS, ids=lambda path: path.stem)
+def test_a_pattern_works(path: Path, unpacked: Image, tmp_path: Path) -> None:
+    assert "a record from" in project.check(path, unpacked, tmp_path)
+
+
+def test_a_broker_that_the_host_cannot_reach_fails(unpacked: Image, tmp_path: Path) -> None:
+    services = """
+    kafka:
+      image: apache/kafka
+      ports: ["9092:9999"]
+      environment:
+        KAFKA_ADVERTISED_LISTENERS: PLAINTEXT://kafka:29092,HOST://localhost:9092
+        KAFKA_LISTENER_SECURITY_PROTOCOL_MAP: PLAINTEXT:PLAINTEXT,HOST:PLAINTEXT
+    """
+    assert failure(unpacked, tmp_path, services).startswith("a client on the host failed")
+
+
+def test_a_step_that_depends_on_a_health_check_waits_for_it(unpacked: Image, tmp_path: Path) -> None:
+    services = """
+    first:
+      image: apache/kafka
+      command: sleep infinity
+      volumes: ["shared:/var/lib/kafka/data"]
+      healthcheck:
+        test: cd /var/lib/kafka/data; echo check >> checks; test $$(wc -l < checks) = 2
+    second:
+      image: apache/kafka
+      depends_on: {first: {condition: service_healthy}}
+      volumes: ["shared:/shared"]
+      command: sh -c 'wc -l < /shared/checks; exit 7'
+    """
+    assert failure(unpacked, tmp_path, services).split("\n    ") == ["second exited with code 7", "2"]
+
+
+def test_a_container_gets_only_copies_from_the_files_folder(unpacked: Image, tmp_path: Path) -> None:
+    outside, inside = tmp_path / "outside", tmp_path / "project" / "inside"
+    for folder in (outside, inside):
+        folder.mkdir(parents=True)
+        (folder / "file").write_text("original")
+    (inside.parent / "link").symlink_to(outside)
+    services = f"""
+    step:
+      image: apache/kafka
+      user: root
+      volumes: ["{outside}:/v/absolute", "../outside:/v/parent", "./link:/v/link", "./inside:/v/inside"]
+      command: sh -c 'echo changed > /v/inside/file; find /v -type f; ls /dev | xargs; exit 1'
+    """
+    assert failure(unpacked, tmp_path, services).split("\n    ")[1:] == [
+        "/v/inside/file",
+        "fd null random shm stderr stdin stdout urandom zero",
+    ]
+    assert (inside / "file").read_text() == "original"

@@ -168,7 +168,6 @@ def test_a_stop_during_the_start_is_heard(container: Container) -> None:
             "KAFKA_LISTENERS=SSL://:9092 KAFKA_SSL_KEY_CREDENTIALS=hunter2",
             "KAFKA_SSL_KEY_CREDENTIALS must name a file in /etc/kafka/secrets",
         ),
-        ("KAFKA_PROCESS_ROLES=controller KAFKA_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS=kafka:1,other:1", "QUORUM_VOTERS"),
     ],
 )
 def test_a_start_that_fails_names_the_cause(container: Container, variables: str, cause: str) -> None:

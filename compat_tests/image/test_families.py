@@ -1,11 +1,13 @@
 """The image has the paths, users and variables of Confluent's, Bitnami's and wurstmeister's images."""
 
+import socket
 from pathlib import Path
 
 import pytest
 
 from compat_tests.image.clients import advertised, consume, metadata, produce
 from compat_tests.image.engine import Container, inside
+from tests.security.tls.authority import authority, server
 
 pytestmark = [pytest.mark.own_broker, pytest.mark.root]
 KRAFT = {
@@ -67,10 +69,35 @@ def test_bitnamis_scripts_format_and_use_its_volume(container: Container, tmp_pa
     assert container.stop() == 0
 
 
+def test_bitnamis_certificates_and_jaas_file_are_read_from_a_mounted_folder(container: Container) -> None:
+    plain = "org.apache.kafka.common.security.plain.PlainLoginModule required"
+    for name, content in {
+        "certs/kafka.keystore.pem": server().pem,
+        "certs/kafka.keystore.key": server().key_pem,
+        "kafka_jaas.conf": f'KafkaServer {{ {plain} user_alice="wonderland"; }};',
+    }.items():
+        container.write(f"/bitnami/kafka/config/{name}", content)
+    container.start(
+        KAFKA_CFG_ADVERTISED_LISTENERS="PLAINTEXT://kafka:9092,SASL_SSL://localhost:9094",
+        KAFKA_CFG_LISTENER_SECURITY_PROTOCOL_MAP="PLAINTEXT:PLAINTEXT,SASL_SSL:SASL_SSL,CONTROLLER:PLAINTEXT",
+        KAFKA_CFG_SASL_ENABLED_MECHANISMS="PLAIN",
+        KAFKA_TLS_TYPE="PEM",
+    )
+    container.wait_for()
+    login = {"sasl.mechanism": "PLAIN", "sasl.username": "alice", "sasl.password": "wonderland"}
+    produce("localhost:9094", b"sealed", {"security.protocol": "SASL_SSL", "ssl.ca.pem": authority().pem, **login})
+
+
 def test_a_bitnami_broker_without_listeners_is_reachable_from_other_containers(container: Container) -> None:
     container.start(ALLOW_PLAINTEXT_LISTENER="yes")
     container.wait_for()
     assert advertised(f"{container.address}:9092") in ([f"{container.address}:9092"], ["kafka:9092"])
+
+
+def test_a_bitnami_controller_without_listeners_has_the_stock_one(container: Container) -> None:
+    container.start(**{name: value for name, value in BITNAMI.items() if name != "KAFKA_CFG_LISTENERS"})
+    container.wait_for()
+    socket.create_connection((container.address, 9093)).close()
 
 
 def test_wurstmeisters_commands_ports_and_volume(container: Container, tmp_path: Path) -> None:
@@ -82,6 +109,7 @@ def test_wurstmeisters_commands_ports_and_volume(container: Container, tmp_path:
         BROKER_ID_COMMAND="echo kafka-7 | cut -d- -f2",
         HOSTNAME_COMMAND="echo localhost",
         KAFKA_ADVERTISED_PORT="32768",
+        KAFKA_LOG_DIRS="",
     )
     container.wait_for()
     assert advertised(f"{container.address}:9092") == ["localhost:32768"]
@@ -91,9 +119,10 @@ def test_wurstmeisters_commands_ports_and_volume(container: Container, tmp_path:
 def test_a_volume_of_another_user_and_a_failed_host_command_are_reported(container: Container, tmp_path: Path) -> None:
     (tmp_path / "folder").mkdir()
     container.mount(tmp_path / "folder", "/kafka")
+    assert 'user: "0"' in container.run("start-kafka.sh", 2, KAFKA_LOG_DIRS="/kafka/named")
     container.start(HOSTNAME_COMMAND="false")
     container.wait_for()
-    assert "cannot write to the volume at /kafka" in container.log
+    assert "cannot write to /kafka, so the data is stored in /tmp/kafka-logs" in container.log
     assert 'user: "0"' in container.log
     assert "HOSTNAME_COMMAND failed" in container.log
     produce("localhost:9092", b"not on the volume")

@@ -30,16 +30,22 @@ def choose(default: str) -> str:
     if default in mounted:
         return default
     for directory in mounted:
-        existing = next(path for path in (Path(directory), *Path(directory).parents) if os.path.exists(path))
-        if os.access(existing, os.W_OK | os.X_OK):
+        if check(directory, f", so the data is stored in {default} and is lost with the container"):
             return directory
-        print(
-            f"pykbroker: warning: this user cannot write to the volume at {existing}, so the data is stored in "
-            f"{default} and is lost with the container. To use the volume, run the container as its owner: "
-            f'user: "{existing.stat().st_uid}"',
-            file=sys.stderr,
-        )
     return default
+
+
+def check(directory: str, consequence: str = "") -> bool:
+    """Returns whether this user can write to `directory` or create it. If not, prints which user to run as."""
+    existing = next(path for path in (Path(directory), *Path(directory).parents) if os.path.exists(path))
+    if not directory.startswith("/") or os.access(existing, os.W_OK | os.X_OK):
+        return True
+    print(
+        f"pykbroker: warning: this user cannot write to {existing}{consequence}. Make that directory writable, or run "
+        f'the container as its owner with user: "{existing.stat().st_uid}"',
+        file=sys.stderr,
+    )
+    return False
 
 
 def _user_mounts() -> list[PurePosixPath]:

@@ -3,12 +3,13 @@
 import os
 import re
 from collections.abc import Mapping, MutableMapping, Sequence
-from pathlib import Path
 from typing import NamedTuple
 
 from pykbroker.config.environment import OTHER_CLUSTER_IDS, SETTINGS_REPORTED_VARIABLE
 from pykbroker.config.errors import ConfigError
 from pykbroker.config.parse import given
+from pykbroker.config.sources.image_security import BITNAMI_CONFIG, BITNAMI_MOUNTED
+from pykbroker.config.sources.java_options import JAAS_FILE, system_properties
 
 from . import data_directory, wurstmeister
 from .log_levels import level_of
@@ -16,7 +17,7 @@ from .log_levels import level_of
 # The first of these files that exists is read.
 _MOUNTED = tuple(
     f"{folder}/server.properties"
-    for folder in ("/mnt/shared/config", "/bitnami/kafka/config", "/opt/bitnami/kafka/config", "/opt/kafka/config")
+    for folder in ("/mnt/shared/config", BITNAMI_MOUNTED, BITNAMI_CONFIG, "/opt/kafka/config")
 )
 _STOCK_FILES = r"(/etc/kafka|/opt(/bitnami)?/kafka/config)(/kraft)?/(server|kafka|zookeeper)\.properties"
 _CONFLUENT_LOCAL_PROTOCOLS = "CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,PLAINTEXT_HOST:PLAINTEXT"
@@ -49,7 +50,9 @@ def prepare(environ: MutableMapping[str, str], file: str | None = None, override
     """
     wurstmeister.run_commands(environ)
     _override(environ, overrides)
-    has_settings = bool(_written(_chosen(file), environ))
+    own = _written(_chosen(file), environ)
+    for directory in (own.get("log.dirs") or own.get("log.dir", "")).split(","):
+        data_directory.check(directory.strip())
     file = add_defaults(environ, file)
     written = _written(file, environ)
     if has_zookeeper := bool(written.get("zookeeper.connect")):
@@ -57,7 +60,6 @@ def prepare(environ: MutableMapping[str, str], file: str | None = None, override
 
         zookeeper_cluster.join(environ, written)
         written = _written(file, environ)
-    _refuse_fresh_dynamic_quorum(written)
     is_broker = "broker" in written.get("process.roles", "broker")
     options = [] if file is None else ["--config", file]
     advertised = written.get("advertised.listeners")
@@ -69,13 +71,14 @@ def prepare(environ: MutableMapping[str, str], file: str | None = None, override
     if level := level_of(environ.get("KAFKA_LOG4J_ROOT_LOGLEVEL", "")):
         options += ["--log-level", level]
     node_id = written.get("node.id") or written.get("broker.id", "1")
-    return Node(node_id, is_broker, has_zookeeper, has_settings, options)
+    return Node(node_id, is_broker, has_zookeeper, bool(own), options)
 
 
 def add_defaults(environ: MutableMapping[str, str], file: str | None) -> str | None:
     """Adds the image's defaults to `environ`, and returns the properties file to read, if any. Raises ConfigError."""
     file = _chosen(file)
     _tidy(environ)
+    _add_bitnami_jaas_file(environ)
     wurstmeister.convert_addresses(environ, _written(file, environ))
     environ.update(_defaults(_written(file, environ), environ))
     if not any(map(environ.get, OTHER_CLUSTER_IDS)):
@@ -117,6 +120,13 @@ def _tidy(environ: MutableMapping[str, str]) -> None:
             environ[name] = value
 
 
+def _add_bitnami_jaas_file(environ: MutableMapping[str, str]) -> None:
+    paths = (f"{folder}/kafka_jaas.conf" for folder in (BITNAMI_MOUNTED, BITNAMI_CONFIG))
+    path = next(filter(os.path.isfile, paths), None)
+    if path and JAAS_FILE not in system_properties(environ):
+        environ["KAFKA_OPTS"] = f"{environ.get('KAFKA_OPTS', '')} -D{JAAS_FILE}={path}".lstrip()
+
+
 def _defaults(written: Mapping[str, str], environ: Mapping[str, str]) -> dict[str, str]:
     # Without advertised listeners, the broker advertises an address that other containers can reach.
     is_in_network = "ALLOW_PLAINTEXT_LISTENER" in environ or "zookeeper.connect" in written
@@ -132,27 +142,11 @@ def _defaults(written: Mapping[str, str], environ: Mapping[str, str]) -> dict[st
             added["KAFKA_ADVERTISED_LISTENERS"] = "PLAINTEXT://localhost:9092"
     elif advertised and "listeners" not in written:
         added["KAFKA_LISTENERS"] = re.sub(r"://[^,]*:", "://:", advertised)
-    listeners = added.get("KAFKA_LISTENERS", "")
-    if listeners and ":9093" not in listeners and ":9093" in environ.get("KAFKA_CFG_CONTROLLER_QUORUM_VOTERS", ""):
-        # Bitnami's stock file has this listener.
-        roles = written.get("process.roles", "")
-        if "controller" in roles:
-            added["KAFKA_LISTENERS"] = (f"{listeners}," if "broker" in roles else "") + "CONTROLLER://:9093"
+    # Bitnami's stock file has a controller listener on port 9093.
+    listeners, roles = added.get("KAFKA_LISTENERS", ""), written.get("process.roles", "")
+    is_voter = "controller" in roles and ":9093" in environ.get("KAFKA_CFG_CONTROLLER_QUORUM_VOTERS", "")
+    if is_voter and listeners and ":9093" not in listeners:
+        added["KAFKA_LISTENERS"] = (f"{listeners}," if "broker" in roles else "") + "CONTROLLER://:9093"
     if "PLAINTEXT_HOST://" in advertised and "listener.security.protocol.map" not in written:
         added["KAFKA_LISTENER_SECURITY_PROTOCOL_MAP"] = _CONFLUENT_LOCAL_PROTOCOLS
     return added
-
-
-def _refuse_fresh_dynamic_quorum(written: Mapping[str, str]) -> None:
-    """Raises ConfigError for an unformatted controller of a dynamic quorum that has several controllers.
-
-    Each controller would otherwise format itself as the only voter and lead a separate cluster.
-    """
-    if "controller" not in written.get("process.roles", "") or written.get("controller.quorum.voters"):
-        return
-    directories = written.get("metadata.log.dir") or written.get("log.dirs") or written.get("log.dir", "")
-    is_formatted = Path(directories.split(",")[0].strip(), "meta.properties").exists()
-    if "," in written.get("controller.quorum.bootstrap.servers", "") and not is_formatted:
-        raise ConfigError(
-            "several controllers need KAFKA_CONTROLLER_QUORUM_VOTERS, or directories that `pykbroker format` has made"
-        )

@@ -183,6 +183,17 @@ def test_a_failed_start_is_one_line(tmp_path, arguments, code, message):
     assert (process.returncode, line.startswith(f"pykbroker run: {message}")) == (code, True)
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("option", ["--port", "--http-port"])
+def test_a_taken_port_is_reported_with_its_option(tmp_path, option):
+    with (
+        socket.create_server(("127.0.0.1", 0)) as taken,
+        started(tmp_path, option, str(taken.getsockname()[1]), "true") as process,
+    ):
+        assert process.stderr.read().endswith(f"; choose another {option}\n")
+    assert process.returncode == 2
+
+
 @pytest.mark.parametrize(
     ("arguments", "code", "message"),
     [

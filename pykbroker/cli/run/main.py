@@ -139,7 +139,8 @@ def _advice(program: str) -> str:
 
 
 def _with_option_names(message: str) -> str:
-    """Replaces the names of the test kit's arguments in an error message with those of the options."""
+    """Replaces the names of the test kit's arguments, and options that only `serve` has, in an error message."""
+    message = re.sub(r"( is in use by .*); .* --port .*", r"\1; choose another --port", message)
     options = {"KafkaBroker settings": "--set", "KafkaBroker topics": "--topic", "topics": "--topic"}
     source, _, rest = message.partition(": ")
     return f"{options[source]}: {rest}" if source in options else re.sub("^(brokers|port)=", r"--\1 ", message)

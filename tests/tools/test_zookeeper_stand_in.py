@@ -19,6 +19,8 @@ from tools.image.kafka_image.zookeeper.metadata_copy import History
     [
         ("3f2a", {"ZOOKEEPER_CLIENT_PORT": "2181", "KAFKA_OPTS": "-Dzookeeper.4lw.commands.whitelist=*"}, True),
         ("3f2a", {"ZOO_MY_ID": "1"}, True),
+        ("3f2a", {"ZOO_MY_ID": "1", "KAFKA_ADVERTISED_LISTENERS": "PLAINTEXT://kafka:9092"}, True),
+        ("3f2a", {"ALLOW_ANONYMOUS_LOGIN": "yes", "ALLOW_PLAINTEXT_LISTENER": "yes"}, False),
         ("zoo1", {}, True),
         ("3f2a", {}, False),
         ("kafka-without-zookeeper", {}, False),

@@ -19,16 +19,19 @@ from collections.abc import Mapping
 from pykbroker.config.environment import settings as broker_settings
 
 # Kubernetes sets ZOOKEEPER_PORT and ZOOKEEPER_SERVICE_* in every pod, so not every ZOOKEEPER_* variable counts.
-_VARIABLE = r"ZOO_.+|ALLOW_ANONYMOUS_LOGIN|ZOOKEEPER_((SECURE_)?CLIENT_PORT|SERVER_ID|SERVERS|TICK_TIME|\w+_LIMIT)"
+_VARIABLE = r"ZOO_.+|ZOOKEEPER_((SECURE_)?CLIENT_PORT|SERVER_ID|SERVERS|TICK_TIME|\w+_LIMIT)"
 _HOST_NAME = r"(zookeeper|zoo|zk)[-_]?\d*"
-_ONLY_FOR_BROKERS = {"zookeeper.connect", "process.roles", "listeners", "advertised.listeners"}
+# Kafka needs one of these settings. Other broker settings are sometimes given to ZooKeeper by mistake.
+_ONLY_FOR_BROKERS = {"zookeeper.connect", "process.roles"}
 
 
 def is_wanted(environ: Mapping[str, str]) -> bool:
     """Returns whether the variables or the host name show that this container replaces ZooKeeper."""
     names = {name for _, name, _ in broker_settings(environ)}
     is_named = re.fullmatch(_HOST_NAME, socket.gethostname().partition(".")[0].lower()) is not None
-    if any(re.fullmatch(_VARIABLE, variable) for variable in environ):
+    # Some files give both of Bitnami's ALLOW_* variables to both services.
+    is_bitnami = "ALLOW_ANONYMOUS_LOGIN" in environ and "ALLOW_PLAINTEXT_LISTENER" not in environ
+    if is_bitnami or any(re.fullmatch(_VARIABLE, variable) for variable in environ):
         return is_named or names.isdisjoint(_ONLY_FOR_BROKERS)
     return is_named and names.isdisjoint(_ONLY_FOR_BROKERS)
 

@@ -49,6 +49,7 @@ def run(read_settings: Callable[[], Settings]) -> int:
     else:
         LOG.info("This ZooKeeper stand-in stands by. The controller runs on %s and never moves", settings.leader[0])
     for port in settings.client_ports:
+        LOG.warning("Port %d has no authentication or encryption: anyone who can connect can control the cluster", port)
         print(f"binding to port 0.0.0.0/0.0.0.0:{port}", flush=True)  # tools wait for this line of ZooKeeper's
     stop.wait()
     server.stop()

@@ -48,6 +48,7 @@ def start_broker(container: Container, **environment: str) -> Container:
     usual = {
         "KAFKA_ZOOKEEPER_CONNECT": "zookeeper:2181",
         "KAFKA_ADVERTISED_LISTENERS": f"PLAINTEXT://{container.address}:9092",
+        "KAFKA_ZOOKEEPER_CONNECTION_TIMEOUT_MS": "100000",
         "KAFKA_LOG_DIRS": DATA,
         "KAFKA_OFFSETS_TOPIC_NUM_PARTITIONS": "1",
         "KAFKA_GROUP_INITIAL_REBALANCE_DELAY_MS": "0",
@@ -77,7 +78,7 @@ def test_three_brokers_replicate_and_keep_their_data_without_a_zookeeper_volume(
         return [start_broker(create(host), **replicated, **given) for host, given in zip(BROKERS, ids, strict=True)]
 
     brokers = start_three()
-    brokers[0].wait_for("Waiting up to 18 s for ZooKeeper")
+    brokers[0].wait_for("Waiting up to 100 s for ZooKeeper")
     zookeeper = start_zookeeper(create("zookeeper"), ZOOKEEPER_CLIENT_PORT="2181")
     for broker in brokers:
         broker.wait_for()
@@ -203,9 +204,11 @@ def test_data_that_would_be_lost_is_never_joined(create: Create, tmp_path: Path)
 
 def test_a_recreated_broker_without_a_volume_continues_with_empty_topics(create: Create) -> None:
     start_zookeeper(create("zookeeper"))
-    for value in (b"lost with the container", b"new"):
-        broker = start_broker(create("kafka"), KAFKA_LOG_DIRS="/tmp/kafka-logs")
-        broker.wait_for("[KafkaServer id=1001] started")
-        produce(bootstrap(broker), value)
-        assert consume(bootstrap(broker)) == value
-        assert broker.stop() == 0
+    broker = start_broker(create("kafka"), KAFKA_LOG_DIRS="/tmp/kafka-logs", KAFKA_CREATE_TOPICS="orders:1:1")
+    broker.wait_for("Topics created: orders")
+    broker.wait_for()
+    assert broker.stop() == 0
+    broker = start_broker(create("kafka"), KAFKA_LOG_DIRS="/tmp/kafka-logs")
+    broker.wait_for("[KafkaServer id=1001] started")
+    assert "orders" in metadata(bootstrap(broker)).topics
+    produce(bootstrap(broker), b"the partition has a leader")

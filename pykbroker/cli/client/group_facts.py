@@ -117,7 +117,8 @@ def _described(kafka: Client, coordinator: int, groups: list[Group]) -> list[Gro
                 continue
             check(entry.error_code, entry.error_message)
             members = list(map(_classic_member if group.type == "classic" else _member, entry.members))
-            group = _with_members(group._replace(state=entry.group_state), members)
+            assignor = entry.protocol_data if group.type == "classic" else entry.assignor_name
+            group = _with_members(group._replace(state=entry.group_state, assignor=assignor), members)
         described.append(_with_share_offsets(kafka, coordinator, group) if group.type == "share" else group)
     return described
 

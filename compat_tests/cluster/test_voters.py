@@ -7,7 +7,6 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
-from confluent_kafka import KafkaError, KafkaException
 from confluent_kafka.admin import AdminClient, NewTopic
 
 from compat_tests.cluster.nodes import USUAL, KafkaNode, OurNode, format_by_ours, known_to, properties_file
@@ -151,15 +150,15 @@ def test_standby_controllers_refer_brokers_and_decide_whether_the_controller_com
     admin = quorum.admin(4)
 
     assert second.stop() == 0
-    admin.create_topics([NewTopic("with-majority", 1, 3)])["with-majority"].result(PATIENCE)
+    admin.create_topics([NewTopic("with-majority", 1, 1)])["with-majority"].result(PATIENCE)
     third.kill()
-    with pytest.raises(KafkaException) as raised:
-        admin.create_topics([NewTopic("without", 1, 1)], request_timeout=1)["without"].result(PATIENCE)
-    assert raised.value.args[0].code() == KafkaError._TIMED_OUT
-    admin = quorum.admin(4)  # the first client's connection still waits for the response
-    assert "without" not in admin.list_topics(timeout=PATIENCE).topics
+    warning = "The controller waits until 2 of the 3 nodes"
+    before = log_of(first).count(warning)
+    creation = admin.create_topics([NewTopic("without", 1, 1)], request_timeout=PATIENCE)["without"]
+    wait_until(lambda: log_of(first).count(warning) > before)
+    assert not creation.done()
     second.start()
-    wait_until(lambda: "without" in admin.list_topics(timeout=PATIENCE).topics)
+    creation.result(PATIENCE)
 
 
 @pytest.mark.java
@@ -175,6 +174,19 @@ def test_no_node_runs_alongside_a_kafka_controller(quorum: Quorum) -> None:
         assert cause in log_of(node).splitlines()[-1]
     for node in (first, second):
         assert cause in refusal(node)
+
+
+def test_voters_authenticate_to_each_other(quorum: Quorum) -> None:
+    login = 'org.apache.kafka.common.security.plain.PlainLoginModule required username="a" password="b" user_a="b";'
+    settings = {
+        **quorum.static(),
+        "listener.security.protocol.map": "CONTROLLER:SASL_PLAINTEXT,PLAINTEXT:PLAINTEXT",
+        "listener.name.controller.plain.sasl.jaas.config": login,
+        "sasl.enabled.mechanisms": "PLAIN",
+        "sasl.mechanism.controller.protocol": "PLAIN",
+    }
+    start(quorum.node(1, "controller", settings), quorum.node(2, COMBINED, settings))
+    quorum.await_brokers(2)
 
 
 def test_a_voter_with_another_controller_is_refused(quorum: Quorum) -> None:

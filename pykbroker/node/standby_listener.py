@@ -59,7 +59,7 @@ class StandbyListener:
             opened.callback(bound[-1].close)
         # The dispatcher uses only the node's clock, because _StandbyApi replaces the handlers.
         dispatcher = Dispatcher(cast("Services", shared), {})
-        own = {
+        own: dict[ApiKey, Callable[..., object]] = {
             ApiKey.API_VERSIONS: self._api_versions,
             ApiKey.FETCH: self._fetch,
             ApiKey.DESCRIBE_CLUSTER: self._describe_cluster,

@@ -2,7 +2,7 @@ import pytest
 
 from pykbroker.config.broker_config import BrokerConfig
 from pykbroker.config.errors import ConfigError
-from pykbroker.config.quorum import bootstrap_controllers, quorum_voters
+from pykbroker.config.quorum import bootstrap_controllers, has_other_voters, quorum_voters
 from pykbroker.config.validate_node import check_node
 
 
@@ -44,3 +44,19 @@ def test_a_broker_does_not_start_with_them(name: str) -> None:
     texts = {"process.roles": "broker", "node.id": "2", "controller.listener.names": "CONTROLLER", name: "1@localhost"}
     with pytest.raises(ConfigError, match="must be"):
         check_node(BrokerConfig(texts))
+
+
+@pytest.mark.parametrize(
+    ("listener", "servers", "expected"),
+    [
+        (":9093", "localhost:9093", False),
+        ("localhost:9093", "127.0.0.1:9093", False),
+        ("kafka:9093", "kafka:9093", False),
+        ("localhost:9093", "localhost:9093,localhost:9094", True),
+        ("127.0.0.1:9093", "127.0.0.1:9093,127.0.0.2:9093", True),
+        (":9093", "localhost:9094", True),
+    ],
+)
+def test_a_controller_looks_for_others_unless_only_it_is_listed(listener: str, servers: str, expected: bool) -> None:
+    texts = {"listeners": f"CONTROLLER://{listener}", "controller.quorum.bootstrap.servers": servers}
+    assert has_other_voters(BrokerConfig(texts)) is expected

@@ -21,7 +21,11 @@ def adapt_to_single_node(settings: dict[str, Setting]) -> list[str]:
     voters = settings.get("controller.quorum.voters")
     if voters is not None and voters.value.count("@") > 1:
         return []  # the node does not start without the others
-    return list(_lower_replication(settings))
+    warnings = list(_lower_replication(settings))
+    servers = settings.get("controller.quorum.bootstrap.servers")
+    if servers is not None and "," in servers.value and not _is_open_to_others(settings):
+        warnings.append(f"{servers}: this node runs alone, because it has no listener in controller.listener.names")
+    return warnings
 
 
 def _lower_replication(settings: dict[str, Setting]) -> Iterator[str]:

@@ -42,3 +42,14 @@ def test_what_was_typed_counts(caplog) -> None:
 def test_the_authorizer_of_zookeeper_has_a_successor(caplog) -> None:
     config, told = remarks(caplog, {"KAFKA_AUTHORIZER_CLASS_NAME": "kafka.security.authorizer.AclAuthorizer"})
     assert (config.authorizer_class_name, told) == ("kafka.security.authorizer.AclAuthorizer", [])
+
+
+def test_one_of_several_voters_keeps_its_replication_without_a_warning(caplog) -> None:
+    node = {"KAFKA_LISTENERS": "PLAINTEXT://:9092,CONTROLLER://:9093", "KAFKA_CONTROLLER_QUORUM_VOTERS": "1@a:1,2@b:1"}
+    config, told = remarks(caplog, {**THREE, **node})
+    assert (config.default_replication_factor, told) == (3, [])
+
+
+def test_a_node_that_other_controllers_cannot_reach_warns_that_it_runs_alone(caplog) -> None:
+    _, (warning,) = remarks(caplog, {"KAFKA_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS": "a:1,b:1"})
+    assert "runs alone, because it has no listener in controller.listener.names" in warning

@@ -39,7 +39,8 @@ def test_short_and_long_forms(tmp_path: Path) -> None:
         tmp_path,
         "ports: ['22:22', '127.0.0.1:1-2:3-4', 9092, '5:5/udp', {target: 7, published: 6}],"
         "volumes: ['data:/a', './x:/b:ro,z', /c, {type: bind, source: y, target: /d}],"
-        "command: \"sh -c 'echo a b'\", depends_on: [zookeeper, database], healthcheck: {test: 'true'}",
+        "command: \"sh -c 'echo a b'\", depends_on: [zookeeper, database], "
+        "healthcheck: {test: 'true', timeout: 1m2s500ms}",
         "zookeeper: {image: zookeeper}\n  database: {image: postgres}",
     )
     assert service.ports == {22: 22, 1: 3, 2: 4, 6: 7}
@@ -52,6 +53,7 @@ def test_short_and_long_forms(tmp_path: Path) -> None:
     assert service.command == ["sh", "-c", "echo a b"]
     assert service.depends_on == {"zookeeper": "service_started"}
     assert service.health_check == ["/bin/sh", "-c", "true"]
+    assert service.health_timeout == 62.5
 
 
 @pytest.mark.parametrize(

@@ -55,6 +55,7 @@ class Service:
     volumes: list[Volume]
     depends_on: dict[str, str]  # the condition for each service
     health_check: list[str] | None
+    health_timeout: float  # in seconds
 
     def setting(self, name: str) -> str:
         """Returns a Kafka setting from the environment, in Bitnami's spelling or the usual one."""
@@ -163,6 +164,7 @@ def _service(name: str, kind: str, entry: dict[str, Any], folder: Path, variable
         volumes=[_volume(volume) for volume in _list(entry.get("volumes"))],
         depends_on={other: conditions.get(other, "service_started") for other in depends_on},
         health_check=_health_check(entry.get("healthcheck") or {}),
+        health_timeout=_seconds((entry.get("healthcheck") or {}).get("timeout", "")) or 30,
     )
 
 
@@ -219,6 +221,11 @@ def _volume(volume: str | dict[str, str]) -> Volume:
     source, target, options = parts.groups()
     kind = "volume" if re.fullmatch(r"\w[\w.-]*", source) else "bind"
     return Volume(kind, source, target, "ro" in options.split(","))
+
+
+def _seconds(duration: str) -> float:
+    units = {"us": 1e-6, "ms": 1e-3, "s": 1, "m": 60, "h": 3600}
+    return sum(float(number) * units[unit] for number, unit in re.findall(r"(\d*\.?\d+)(us|ms|s|m|h)", duration))
 
 
 def _health_check(entry: dict[str, Any]) -> list[str] | None:

@@ -4,7 +4,7 @@ Each service has its own network namespace. Another namespace stands in for the 
 ports. There is no route out. The containers mount only copies, which are kept in a scratch folder.
 
 Unlike Docker Compose, this puts all services on one network, restarts no container, and repeats a health check until
-it passes, whatever its interval, timeout and retries are.
+it passes, whatever its interval and retries are.
 """
 
 import ipaddress
@@ -125,7 +125,7 @@ class _Started:
         self._has_own_command = bool(words)
         self._stays_idle = bool(_IDLE.search(words))
         self._check: Process | None = None
-        self._next_check = 0.0
+        self._next_check = self._check_deadline = 0.0
         self._check_output = ""
 
     def ports(self) -> list[int]:
@@ -138,9 +138,9 @@ class _Started:
         """Returns whether it is a healthy server, a completed init step, or an idle container for `docker exec`."""
         if self.has_completed() or not self.is_healthy:
             return self.has_completed()
-        if self.service.kind == "kafka" and self.ports():  # a node opens its ports one by one
-            return _STARTED in self.container.output()
-        return self._stays_idle or bool(self.ports())
+        if not self.ports():
+            return self._stays_idle
+        return self.service.kind != "kafka" or _STARTED in self.container.output()  # a node opens its ports one by one
 
     def poll(self) -> None:
         """Raises Failure if the container has failed. Otherwise, continues its health check."""
@@ -152,10 +152,13 @@ class _Started:
         if self._check is None:
             if time.monotonic() >= self._next_check and (self._has_own_command or self.ports()):
                 self._check = self.container.exec(self.service.health_check, self.container.log.with_name("health"))
+                self._check_deadline = time.monotonic() + self.service.health_timeout
         elif (result := self._check.exit_code()) is not None:
             self.is_healthy = result == 0
             self._check_output = f"{self._check.output()}\nThe health check exited with code {result}"
             self._check, self._next_check = None, time.monotonic() + _HEALTH_INTERVAL_SECONDS
+        elif time.monotonic() > self._check_deadline:
+            self._check.kill()
 
     def timed_out(self) -> Failure:
         if self._check_output and not self.is_healthy:

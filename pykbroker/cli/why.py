@@ -13,11 +13,11 @@ from pykbroker.cli.http_port import read_token
 from pykbroker.cli.output import as_json, run_quietly
 from pykbroker.cli.parser import Parser
 from pykbroker.config.errors import ConfigError
-from pykbroker.observability.log_setup import one_line
 from pykbroker.system.browser import open_browser
 from pykbroker.system.exit_codes import MISUSED
 from pykbroker.system.runtime import VARIABLE
 from pykbroker.text import words
+from pykbroker.text.escaping import one_line
 
 WELL, WRONG = 0, 1
 _USUAL_PORT = 9092

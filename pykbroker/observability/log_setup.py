@@ -9,7 +9,7 @@ from pykbroker.clock import SystemClock
 from pykbroker.config.redaction import redact_text
 from pykbroker.observability.line_writer import say
 from pykbroker.observability.repeats import Repeats
-from pykbroker.text.escaping import escape_json, escape_text
+from pykbroker.text.escaping import escape_json, escape_text, one_line
 
 LEVELS = ("debug", "info", "warning", "error")
 
@@ -42,15 +42,6 @@ class JsonFormatter(logging.Formatter):
         if record.exc_info:
             entry["exception"] = redact_text(self.formatException(record.exc_info))
         return escape_json(json.dumps(entry, ensure_ascii=False))
-
-
-def one_line(text: str) -> str:
-    """Escapes control characters, so that text from a client cannot forge a log line."""
-    return (
-        text
-        if text.isprintable()
-        else "".join(c if c.isprintable() else c.encode("unicode_escape").decode() for c in text)
-    )
 
 
 class _Handler(logging.StreamHandler[TextIO]):

@@ -126,12 +126,18 @@ def append_record(out: bytearray, record: RecordLike, offset_delta: int, timesta
     """Appends one record, preceded by its length (DefaultRecord.writeTo). Its headers may be encoded already."""
     key, value, headers, _ = record
     # The first byte is the record's attributes, which are unused.
-    start = _NO_DELTA if timestamp_delta == 0 else b"\0" + _varlong(wrap_int64(timestamp_delta))
-    if headers or key is None or value is None:
+    if 0 <= timestamp_delta < _READY:
+        start = b"\0" + _VARINTS[timestamp_delta]
+    else:
+        start = b"\0" + _varlong(wrap_int64(timestamp_delta))
+    if headers or value is None:
         body = b"".join((start, _varint(offset_delta), *_content(key), *_content(value), encode_headers(headers)))
     else:
-        size = len(key)
-        key_size = _VARINTS[size] if size < _READY else _varint(size)
+        if key is None:
+            key, key_size = b"", _NULL
+        else:
+            size = len(key)
+            key_size = _VARINTS[size] if size < _READY else bytes(_varint(size))
         size = len(value)
         value_size = _VARINTS[size] if size < _READY else _varint(size)
         if size > _LARGE:
@@ -168,7 +174,6 @@ _READY = 256
 _VARINTS = [bytes((n << 1,)) if n < 64 else bytes((n << 1 & 127 | 128, n >> 6)) for n in range(_READY)]
 _NULL = b"\1"  # the varint for length -1 (null)
 _NO_HEADERS = _VARINTS[0]
-_NO_DELTA = bytes(2)
 _LARGE = 1 << 16  # values above this many bytes are appended directly, which avoids one copy
 
 
@@ -176,15 +181,13 @@ def _varint(value: int) -> bytes | bytearray:
     if 0 <= value < _READY:
         return _VARINTS[value]
     if 0 <= value < 8192:
-        return bytes((value << 1 & 127 | 128, value >> 6))
+        return (value << 9 & 0x7F00 | 0x8000 | value >> 6).to_bytes(2)
     out = bytearray()
     write_varint(out, value)
     return out
 
 
 def _varlong(value: int) -> bytes | bytearray:
-    if 0 <= value < 64:
-        return _VARINTS[value]
     out = bytearray()
     write_varlong(out, value)
     return out

@@ -15,8 +15,10 @@ _MAX_GAIN_OF_LEVEL = 2
 
 def size_of(record: NewRecord) -> int:
     """Returns an upper bound for the size of a batch with only this record."""
-    headers = sum(_OVERHEAD + len(name_bytes(name)) + len(value or b"") for name, value in record.headers or ())
-    return _OVERHEAD + len(record.key or b"") + len(record.value or b"") + headers
+    size = _OVERHEAD + len(record.key or b"") + len(record.value or b"")
+    for name, value in record.headers or ():
+        size += _OVERHEAD + len(name_bytes(name)) + len(value or b"")
+    return size
 
 
 def batch_of(records: Sequence[NewRecord], now: int, codec: int = Codec.NONE, level: int | None = None) -> bytes:

@@ -5,6 +5,7 @@ Python's csv module does not say whether a cell was quoted, and its limit for a 
 
 import re
 from collections.abc import Iterable, Iterator
+from itertools import repeat
 from typing import NamedTuple
 
 from pykbroker.serde.text import MAX_PIECE, is_fence
@@ -28,6 +29,7 @@ def split_rows(lines: Iterable[str], delimiter: str, first_line: int = 1) -> Ite
     A quoted cell is kept exactly. Spaces and tabs around a cell are padding, and are removed."""
     padding = " \t".replace(delimiter, "")
     opening = re.compile(f'[{padding}]*"')
+    paddings = repeat(padding)
     numbered = enumerate(lines, first_line)
     follows_blank = False
     for number, line in numbered:
@@ -35,7 +37,7 @@ def split_rows(lines: Iterable[str], delimiter: str, first_line: int = 1) -> Ite
         if '"' in line:
             cells, problem = _split_quoted(line, numbered, delimiter, padding, opening)
         else:
-            cells = [cell.strip(padding) for cell in line.rstrip("\r\n").split(delimiter)]
+            cells = list(map(str.strip, line.rstrip("\r\n").split(delimiter), paddings))
         is_empty_value = delimiter == NO_DELIMITER and '"' in line
         # MS-DOS programs end a file with Ctrl-Z.
         if (any(cells) or problem or is_empty_value) and not line.isspace() and line != "\x1a":

@@ -1,11 +1,11 @@
 """Reads CSV as spreadsheets and data tools save it. Each row becomes an object of strings, named by the header."""
 
-import json
 import re
 import sys
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from itertools import chain, islice
+from json.encoder import encode_basestring
 
 from pykbroker.serde.csv_cells import NO_DELIMITER, Cells, split_rows
 from pykbroker.serde.csv_layout import Layout, describe, extent, guess_layout
@@ -15,7 +15,6 @@ from pykbroker.serde.text import is_fence, report_fence
 
 _SAMPLE_LINES, _SAMPLE_CHARACTERS = 1000, 1_000_000
 _SEP_LINE = re.compile(r'"?sep=([^"\r\n])"?[\r\n]+')  # Excel's optional first line, such as sep=;
-_encode = json.JSONEncoder(ensure_ascii=False, separators=(",", ":")).encode
 
 
 def csv_rows(lines: Iterator[str], suffix: str, key: str | None, options: ReadOptions) -> Iterator[Row]:
@@ -38,12 +37,21 @@ def csv_rows(lines: Iterator[str], suffix: str, key: str | None, options: ReadOp
             report_fence(number, options)
     rows = split_rows(chain(head[header_line - first_line :], lines), layout.delimiter, header_line)
     table = _Table(next(rows), layout, options)
+    template = ""  # all rows have the same names, and filling in the values is much faster than json.dumps
     for row in rows:
         if row.is_fence:
             report_fence(row.line, options)
         else:
             fields = table.fields(row)
-            yield Row(row.line, fields, _encode(fields).encode(), is_text=True)
+            template = template or _template(fields)
+            yield Row(
+                row.line, fields, (template % tuple(map(encode_basestring, fields.values()))).encode(), None, True
+            )
+
+
+def _template(names: Iterable[str]) -> str:
+    """Returns a JSON object with these names, and %s in place of each value."""
+    return "{" + ",".join(encode_basestring(name).replace("%", "%%") + ":%s" for name in names) + "}"
 
 
 def _sample(lines: Iterator[str]) -> list[str]:
@@ -71,8 +79,10 @@ class _Table:
         self._unnamed = [column for column, name in enumerate(names) if not name and (column or not has_index)]
 
     def fields(self, row: Cells) -> dict[str, str]:
-        self._check_syntax(row)
         cells, names, options = row.cells, self._names, self._options
+        if len(cells) == len(names) and not (row.problem or self._unnamed or cells == self._header.cells):
+            return dict(zip(names, cells))  # noqa: B905 (the lengths are equal, and a keyword makes zip slow)
+        self._check_syntax(row)
         if (missing := len(names) - len(cells)) > 0:
             counts = f"{len(cells)} of the header's {len(names)} cells"
             options.warn("short row", f"line {row.line} has only {counts}; missing cells are written as empty strings")

@@ -82,6 +82,7 @@ def json_line(fields: dict[str, Any]) -> str:
 
 
 _encode = json.JSONEncoder(ensure_ascii=False, default=bytes_to_json).encode
+_decode = json.JSONDecoder().decode
 
 
 # Reading
@@ -142,18 +143,23 @@ def _incomplete(sign: str) -> ValueError:
 def _json(line: str) -> Any:
     """Parses a line as JSON. Returns None if it is not JSON."""
     try:
-        return json.loads(line)
+        return _decode(line)
     except (ValueError, RecursionError):
         return None
 
 
 def _record(fields: Any, line: int) -> NewRecord:
     try:
-        value, key, headers, partition, timestamp, _ = NewRecord(**fields, line=line)
-        pairs = [(_name(name), _bytes(text)) for name, text in headers or ()]
-        return NewRecord(_bytes(value), _bytes(key), pairs, _number(partition), _number(timestamp), line)
+        return _new_record(line, **fields)
     except (TypeError, ValueError):
         raise ValueError(f"line {line} is not a valid record") from None
+
+
+def _new_record(
+    line: int, /, value: Any = None, key: Any = None, headers: Any = None, partition: Any = None, timestamp: Any = None
+) -> NewRecord:
+    pairs = [(_name(name), _bytes(text)) for name, text in headers] if headers else []
+    return NewRecord(_bytes(value), _bytes(key), pairs, _number(partition), _number(timestamp), line)
 
 
 def _number(value: Any) -> int | None:
@@ -168,6 +174,8 @@ def _name(text: Any) -> str | bytes:
 
 
 def _bytes(text: Any) -> bytes | None:
+    if isinstance(text, str):
+        return text.encode()
     return None if text is None else bytes_from_json(text)
 
 

@@ -14,3 +14,12 @@ def escape_json(text: str) -> str:
 def escape_text(text: str) -> str:
     """Returns text that is safe to print. Tabs and line feeds are kept."""
     return re.sub(_INTERPRETED, lambda match: ascii(match[0])[1:-1], text)
+
+
+def one_line(text: str) -> str:
+    """Escapes control characters, so that text from a client cannot forge a log line."""
+    return (
+        text
+        if text.isprintable()
+        else "".join(c if c.isprintable() else c.encode("unicode_escape").decode() for c in text)
+    )

@@ -8,7 +8,8 @@ from collections.abc import Iterator
 
 import pytest
 
-from pykbroker.observability.log_setup import HumanFormatter, JsonFormatter, configure, one_line
+from pykbroker.observability.log_setup import HumanFormatter, JsonFormatter, configure
+from pykbroker.text.escaping import one_line
 
 
 def record(text: str, *arguments: object, level: int = logging.INFO, error: bool = False) -> logging.LogRecord:

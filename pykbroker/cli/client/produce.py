@@ -42,16 +42,19 @@ def run(kafka: Kafka, options: Namespace) -> None:
             raise UsageError(str(error)) from None
     if source.can_be_read_twice(options.file):
         with before_writing(), source.opened(options.file) as file:
-            deque(_read(file, options, reading, schemas), maxlen=0)
+            deque(_read(file, options, reading, schemas, is_check=True), maxlen=0)
     with source.opened(options.file) as file, closing(Writer(kafka, options.topic, options.compression)) as writer:
         if options.partition is not None:
             topic_facts.chosen([writer.topic], [options.partition])
         if options.file == "-" and sys.stdin.isatty():
             remark("Each line that you type is a record. Ctrl-C ends it.")
-        writer.write(
-            NewRecord(value, common_key if key is None else key, options.header, options.partition, line=line)
-            for value, key, _, _, _, line in _read(file, options, reading, schemas)
-        )
+        records = _read(file, options, reading, schemas)
+        if common_key is not None or options.header or options.partition is not None:
+            records = (
+                NewRecord(value, common_key if key is None else key, options.header, options.partition, None, line)
+                for value, key, _, _, _, line in records
+            )
+        writer.write(records)
     writer.report(options)
     if options.key and options.file.lower().endswith(file_records.SUFFIXES):
         remark(f"All records have the key {os.fsdecode(options.key)!r}; use --key FIELD to take each key from a field.")
@@ -67,8 +70,10 @@ def _read_options(options: Namespace) -> ReadOptions:
         raise UsageError(str(error)) from None
 
 
-def _read(file: source.File, options: Namespace, reading: ReadOptions, schemas: _Schemas) -> Iterator[NewRecord]:
-    """Yields the values and keys of the file. Raises ValueError."""
+def _read(
+    file: source.File, options: Namespace, reading: ReadOptions, schemas: _Schemas, *, is_check: bool = False
+) -> Iterator[NewRecord]:
+    """Yields the values and keys of the file. With `is_check`, it may skip valid records. Raises ValueError."""
     head = file.peek(1)
     if not options.input and head.startswith(f'{{"format": "{saved_topic.FORMAT}"'.encode()):
         raise ValueError("it is a saved topic, which you can restore with `pykbroker load`")
@@ -83,8 +88,11 @@ def _read(file: source.File, options: Namespace, reading: ReadOptions, schemas: 
         # Assume JSON lines, because detecting the format would hold back a pipe's first line until the second arrives.
         suffix = ".jsonl"
     row = None
-    for row in file_records.rows_of(file, suffix, options.field, reading):
+    rows = file_records.rows_of(file, suffix, options.field, reading)
+    for row in rows:
         yield _record(row, options.field, reading, schemas)
+        if is_check and row.is_text and not any(schemas):
+            deque(rows, maxlen=0)  # all CSV rows have the fields of the first, so only their syntax can be wrong
     if row is None and suffix not in file_records.SUFFIXES and head.strip():
         if options.field:
             raise ValueError(
@@ -101,19 +109,21 @@ def _record(row: Row, field: str | None, reading: ReadOptions, schemas: _Schemas
     if field is not None:
         name = file_records.key_field(row, field, reading)
         key = schemas.key.of_field(row, name) if schemas.key else bytes_of(row.value[name], row)
-    return NewRecord(schemas.value.of_row(row) if schemas.value else row.raw, key, line=row.line)
+    return NewRecord(schemas.value.of_row(row) if schemas.value else row.raw, key, None, None, None, row.line)
 
 
 def _lines(file: source.File, options: Namespace, reading: ReadOptions, schemas: _Schemas) -> Iterator[NewRecord]:
     def encoded(encoder: "Encoder | None", data: bytes, place: str, number: int) -> bytes | None:
         return encoder.of_text(data, f"{place} {number}") if encoder else data
 
+    separator = options.separator
     for number, line in plain_lines(file, reading, keeps_bytes=True, is_literal=options.input == "lines"):
-        if options.separator:
-            key, found, value = line.partition(options.separator)
+        if separator:
+            key, found, value = line.partition(separator)
             if not found:
-                raise ValueError(f"line {number} has no {os.fsdecode(options.separator)!r} between key and value")
+                raise ValueError(f"line {number} has no {os.fsdecode(separator)!r} between key and value")
             data = None if options.tombstones and not value else encoded(schemas.value, value, "line", number)
             yield NewRecord(data, encoded(schemas.key, key, "the key of line", number), line=number)
         else:
-            yield NewRecord(encoded(schemas.value, line, "line", number), line=number)
+            data = encoded(schemas.value, line, "line", number) if schemas.value else line
+            yield NewRecord(data, None, None, None, None, number)

@@ -5,14 +5,13 @@ import sys
 from argparse import Namespace
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
-from difflib import get_close_matches
 from typing import Any
 
 from pykbroker.cli.output import as_json
 from pykbroker.config.redaction import redact_text
-from pykbroker.observability.log_setup import one_line
 from pykbroker.system import terminal
 from pykbroker.text import words
+from pykbroker.text.escaping import one_line
 from pykbroker.text.table import align
 
 
@@ -28,6 +27,8 @@ class UsageError(Failure):
 
 def missing(kind: str, name: str, known: Iterable[str]) -> Failure:
     """Returns the error for an unknown name, with a suggestion. `kind` is "topic", "group" or "subject"."""
+    from difflib import get_close_matches
+
     folded = {one.lower(): one for one in known}
     near = get_close_matches(name.lower(), folded, n=1)
     command = "schemas" if kind == "subject" else f"{kind}s"

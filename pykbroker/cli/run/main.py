@@ -111,7 +111,7 @@ def _setup(options: Namespace) -> "Setup":
 
 def _report(program: str, outcome: "Outcome") -> int:
     """Prints what the broker knows about a failure, and returns the exit code."""
-    from pykbroker.observability.log_setup import one_line
+    from pykbroker.text.escaping import one_line
 
     if outcome.broker_failure is not None:
         _say(outcome.broker_failure)
@@ -125,7 +125,7 @@ def _report(program: str, outcome: "Outcome") -> int:
 
 
 def _say(message: str) -> None:
-    from pykbroker.observability.log_setup import one_line
+    from pykbroker.text.escaping import one_line
 
     print(f"pykbroker run: {one_line(message)}", file=sys.stderr)
 

@@ -11,8 +11,8 @@ import trio
 from pykbroker.admin.registry import built_in
 from pykbroker.cli.schemas import files, registration
 from pykbroker.node.shared_server import StartError
-from pykbroker.observability.log_setup import one_line
 from pykbroker.text import words
+from pykbroker.text.escaping import one_line
 
 if TYPE_CHECKING:
     from pykbroker.admin.cluster import Cluster

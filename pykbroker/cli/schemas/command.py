@@ -13,12 +13,11 @@ from pykbroker.cli.output import as_json, is_coloured
 from pykbroker.cli.schemas import checking, files, location, registration
 from pykbroker.cli.schemas.responses import Version, expect, expect_list, sentences
 from pykbroker.cli.schemas.rest import Client
-from pykbroker.observability.log_setup import one_line
 from pykbroker.registry.errors import Code, RegistryError
 from pykbroker.registry.rest import path_of
 from pykbroker.schemas.difference import ADDED, REMOVED, SAME, difference, lines_of
 from pykbroker.text import words
-from pykbroker.text.escaping import escape_text
+from pykbroker.text.escaping import escape_text, one_line
 
 _COLOURS = {ADDED: "\x1b[32m", REMOVED: "\x1b[31m"}
 

@@ -35,8 +35,7 @@ WORKERS = {
 }
 # The value of these pytest options may look like the path of a test.
 OPTIONS_WITH_VALUE = ("-k", "-m", "--ignore", "--ignore-glob", "--deselect")
-# The tests that `newest` runs. The client commands are included because they use private names of kafka-python. The
-# other tests exercise sockets, codecs and Avro.
+# The tests that `newest` runs. They exercise sockets, TLS, codecs and Avro.
 DEPENDENCY_TESTS = {
     "tests": ["tests/record", "tests/network", "tests/serde/test_avro.py"],
     "compat_tests": [

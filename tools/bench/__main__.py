@@ -171,7 +171,7 @@ def commands_table(rounds: int, only: str | None) -> str:
                     noted.note(name, number, commands.measure(broker.bootstrap, with_java=name == "kafka"))
         finally:
             broker.stop()
-    return report.table(noted.results, {})
+    return report.table(noted.results, commands.TARGETS)
 
 
 def flood_table(rounds: int, is_full: bool) -> str:

@@ -1,5 +1,6 @@
 """Compares the total run time of each pykbroker client command with that of Kafka's equivalent tool."""
 
+import os
 import subprocess
 import sys
 import tempfile
@@ -12,6 +13,16 @@ from tools.oracle.jars import jars
 NAME = "commands"
 Figures = dict[str, float]
 _GROUPS = "consumer.group.ConsumerGroupCommand"
+_MANY = 300_000
+_CPU = "CPU per record, µs"
+TARGETS = {
+    "list topics, s": "≤ 0.12",
+    "list groups, s": "≤ 0.12",
+    f"produce {_MANY:,} records, s": "≤ 0.4",
+    f"produce CSV, {_CPU}": "≤ 20 µs",
+    f"produce CSV with --key, {_CPU}": "≤ 20 µs",
+    f"load, {_CPU}": "≤ 20 µs",
+}
 
 
 def _steps(name: str, many: int) -> list[tuple[str, int, str, str | None]]:
@@ -27,6 +38,7 @@ def _steps(name: str, many: int) -> list[tuple[str, int, str, str | None]]:
         (f"produce {many:,} records", many, f"produce {name}", write),
         (f"consume {many:,} records", 0, f"consume {name} -o start -n {many}", f"{read} --max-messages {many}"),
         ("reset a group", 0, f"groups reset {name} {name} --to start --yes", reset),
+        ("list groups", 0, "groups", f"{_GROUPS} --list"),
         ("describe a group", 0, f"groups {name}", f"{_GROUPS} --describe --group {name}"),
         (f"save {many:,} records", 0, f"save {name}", None),
         (f"load {many:,} records", 0, f"load {name}.kafka", None),
@@ -34,11 +46,12 @@ def _steps(name: str, many: int) -> list[tuple[str, int, str, str | None]]:
     ]
 
 
-def measure(bootstrap: str, *, with_java: bool, many: int = 100_000) -> Figures:
+def measure(bootstrap: str, *, with_java: bool, many: int = _MANY) -> Figures:
     """Returns the seconds that each of pykbroker's commands (or Kafka's tools) takes, with 100-byte records."""
     figures = {}
     with tempfile.TemporaryDirectory() as folder:
-        for title, lines, ours, theirs in _steps(f"bench-{uuid.uuid4().hex[:8]}", many):
+        name = f"bench-{uuid.uuid4().hex[:8]}"
+        for title, lines, ours, theirs in _steps(name, many):
             if not with_java:
                 command = [sys.executable, "-m", "pykbroker", *ours.split()]
             elif theirs:
@@ -46,6 +59,29 @@ def measure(bootstrap: str, *, with_java: bool, many: int = 100_000) -> Figures:
             else:
                 continue
             figures[f"{title}, s"] = _seconds([*command, "--bootstrap-server", bootstrap], lines, Path(folder))
+        if not with_java:
+            figures |= _cpu_per_record(bootstrap, name, many, Path(folder))
+    return figures
+
+
+def _cpu_per_record(bootstrap: str, name: str, many: int, folder: Path) -> Figures:
+    """Returns the CPU time of the commands that read files, start-up included. _steps() has saved the topic."""
+    rows = (
+        f"{n},customer-{n % 977},product-{n % 89},{n % 9},{n % 500}.99,a note of a few words\n" for n in range(many)
+    )
+    (folder / "orders.csv").write_text("id,customer,product,quantity,price,note\n" + "".join(rows))
+    program, figures = [sys.executable, "-m", "pykbroker"], {}
+    for title, line in (
+        ("load", f"load {name}.kafka"),
+        ("produce CSV", f"produce {name} orders.csv"),
+        ("produce CSV with --key", f"produce {name} orders.csv --key id"),
+    ):
+        before = os.times()
+        _seconds([*program, *line.split(), "--bootstrap-server", bootstrap], 0, folder)
+        after = os.times()
+        seconds = after.children_user + after.children_system - before.children_user - before.children_system
+        figures[f"{title}, {_CPU}"] = seconds / many * 1e6
+    _seconds([*program, "topics", "delete", name, "--yes", "--bootstrap-server", bootstrap], 0, folder)
     return figures
 
 

@@ -1,0 +1,58 @@
+"""Versions, sessions and settings of the client."""
+
+import subprocess
+import sys
+
+import pytest
+
+from pykbroker.client import Client, connection, offsets
+from pykbroker.client.errors import InvalidSettings
+from pykbroker.ids import TopicPartition
+from pykbroker.testing import KafkaBroker
+
+
+@pytest.mark.slow
+def test_offsets_on_a_broker_without_batched_offset_fetch():
+    with KafkaBroker(version="2.8", topics=["t"]) as kit, Client([kit.bootstrap_servers], {}) as client:
+        offsets.commit(client, "g", {TopicPartition("t", 0): 3})
+        assert offsets.committed(client, "g") == {("t", 0): 3}
+
+
+@pytest.mark.slow
+def test_a_connection_is_replaced_before_its_sasl_session_ends(monkeypatch):
+    settings = {"security.protocol": "SASL_PLAINTEXT", "sasl.username": "ann", "sasl.password": "secret"}
+    with (
+        KafkaBroker(users={"ann": "secret"}, settings={"connections.max.reauth.ms": 3_600_000}) as kit,
+        Client([kit.bootstrap_servers], settings) as client,
+    ):
+        assert client.connection(1) is client.connection(1)
+        client.close()
+        monkeypatch.setattr(connection, "_SESSION_SHARE", -1)
+        first = client.connection(1)
+        assert (client.connection(1) is first, first.is_closed) == (False, True)
+
+
+@pytest.mark.parametrize(
+    ("bootstrap", "settings", "problem"),
+    [
+        ([], {}, "bootstrap.servers is empty"),
+        (["localhost"], {}, "'localhost' is not a broker's address"),
+        (["localhost:1"], {"request.timeout.ms": "5s"}, "request.timeout.ms=5s is not valid"),
+        (["localhost:1"], {"security.protocol": "TLS"}, "use one of PLAINTEXT, SSL"),
+    ],
+)
+def test_an_invalid_setting_is_named(bootstrap, settings, problem):
+    with pytest.raises(InvalidSettings, match=problem):
+        Client(bootstrap, settings)
+
+
+@pytest.mark.slow
+def test_the_small_commands_import_no_large_library():
+    script = (
+        "import sys; from pykbroker.cli.main import main;"
+        "[main([command, '-b', sys.argv[1]]) for command in ('topics', 'groups')]; print(*sys.modules)"
+    )
+    with KafkaBroker(topics=["t"]) as kit:
+        loaded = subprocess.check_output([sys.executable, "-c", script, kit.bootstrap_servers], text=True).split()
+    assert "pykbroker.client.cluster" in loaded
+    assert not {"kafka", "trio", "ssl", "logging", "cryptography", "dataclasses"}.intersection(loaded)

@@ -1,0 +1,100 @@
+"""The reader and the group member."""
+
+from contextlib import closing
+
+import pytest
+from confluent_kafka import Consumer
+
+from pykbroker.client import Client
+from pykbroker.client.group_member import GroupMember, assign_ranges, assign_round_robin
+from pykbroker.client.reader import Reader
+from pykbroker.ids import TopicPartition
+from pykbroker.testing import KafkaBroker
+
+
+@pytest.fixture(scope="module")
+def kit():
+    with KafkaBroker(brokers=2) as cluster:
+        yield cluster
+
+
+@pytest.fixture
+def client(kit):
+    settings = {"heartbeat.interval.ms": "20", "fetch.max.wait.ms": "20"}
+    with Client(kit.bootstrap_servers.split(","), settings) as connected:
+        yield connected
+
+
+def take(reader, count):
+    values = []
+    while len(values) < count:
+        values += [record.text for record in reader.poll(1, count - len(values))]
+    return values
+
+
+@pytest.mark.slow
+def test_the_reader_follows_the_leader_and_repeats_a_lost_fetch(kit, client):
+    topic = kit.create_topic(replicas=2)
+    with closing(Reader(client)) as reader:
+        reader.assign({TopicPartition(topic, 0): None})
+        kit.produce(topic, "a")
+        assert take(reader, 1) == ["a"]
+        kit.move_leader(topic)
+        kit.produce(topic, "b")
+        with kit.lose_answer("Fetch", client_id=client.client_id, times=1):
+            assert take(reader, 1) == ["b"]
+
+
+@pytest.mark.slow
+def test_the_position_is_that_of_the_returned_records_and_stops_at_the_end(kit, client):
+    partition = TopicPartition(kit.create_topic(), 0)
+    for value in "abcd":
+        kit.produce(partition.topic, value)
+    with closing(Reader(client, ends={partition: 3})) as reader:
+        reader.assign({partition: 0})
+        assert (take(reader, 1), reader.positions) == (["a"], {partition: 1})
+        assert [record.text for record in reader.poll(1)] == ["b", "c"]
+        assert (reader.positions, reader.unfinished) == ({partition: 3}, [])
+
+
+@pytest.mark.slow
+def test_an_offset_out_of_range_is_reset(kit, client):
+    partition = TopicPartition(kit.create_topic(), 0)
+    kit.produce(partition.topic, "a")
+    with closing(Reader(client)) as reader:
+        reader.assign({partition: 100})
+        assert take(reader, 1) == ["a"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("assignor", ["range", "roundrobin"])
+def test_a_member_shares_a_group_with_librdkafka(kit, client, assignor):
+    topic = kit.create_topic(partitions=2)
+    first, second = TopicPartition(topic, 0), TopicPartition(topic, 1)
+    settings = {"group.id": topic, "partition.assignment.strategy": assignor, "enable.auto.commit": False}
+    with closing(GroupMember(client, topic, [topic])) as member:
+        assert member.join() == {first: None, second: None}
+        assert member.commit({first: 5, second: 7})
+        with closing(Consumer(kit.client_config() | settings)) as other:
+            other.subscribe([topic])
+            own = {}
+            while len(own) != 1 or len(other.assignment()) != 1:
+                other.poll(0.01)
+                own = member.join() if member.needs_join else own
+            assert own == [{second: 7}, {first: 5}][other.assignment()[0].partition]
+
+
+@pytest.mark.slow
+def test_a_commit_follows_the_coordinator(kit, client):
+    topic = kit.create_topic()
+    with closing(GroupMember(client, topic, [topic])) as member:
+        member.join()
+        kit.move_coordinator(topic)
+        assert member.commit({TopicPartition(topic, 0): 5})
+    assert kit.committed(topic, topic) == {0: 5}
+
+
+def test_the_assignors_respect_each_subscription():
+    subscriptions, sizes = {"b": ["t", "u"], "a": ["t"]}, {"t": 3, "u": 1}
+    assert assign_ranges(subscriptions, sizes) == {"a": [("t", 0), ("t", 1)], "b": [("t", 2), ("u", 0)]}
+    assert assign_round_robin(subscriptions, sizes) == {"a": [("t", 0), ("t", 2)], "b": [("t", 1), ("u", 0)]}

@@ -134,6 +134,12 @@ def test_three_combined_voters_lose_nothing_when_each_is_killed(quorum: Quorum) 
     first.kill()
     shutil.rmtree(quorum.folder / "node-1")
     assert "lacks metadata that node" in refusal(first)
+    # A majority with empty directories starts a new cluster, which must not erase the last copy.
+    second.kill()
+    third.kill()
+    shutil.rmtree(quorum.folder / "node-2")
+    start(first, second)
+    assert "has metadata that the controller, node 1, lacks" in refusal(third)
 
 
 @pytest.mark.java

@@ -3,7 +3,7 @@
 Kafka: SharedServer's raftManager on a node with process.roles=broker.
 """
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import ExitStack
 from typing import TYPE_CHECKING
 
@@ -39,6 +39,8 @@ class ObserverServer:
         self._observer: Observer
         self._loop: ObserverLoop
         self._is_started = False
+        # If this node is a voter, node/voter.py sets this check, which runs before the first fetch.
+        self.check_log: Callable[[ObserverLog], None] | None = None
         self.link: RemoteControllerLink
 
     @property
@@ -65,6 +67,8 @@ class ObserverServer:
         except MetadataLost as error:
             raise StartError(str(error)) from error
         opened.callback(shared.close_metadata, log.close)
+        if self.check_log is not None:
+            self.check_log(log)
         self._log = log
         self._observer = Observer(
             node_id=shared.node_id,

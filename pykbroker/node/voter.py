@@ -148,7 +148,20 @@ class Voter:
         timeout = self._shared.startup_timeout if is_broker else float("inf")
         await self._shared.learn_cluster_id([*voters.values(), *bootstrap], timeout)
         self._follower = ObserverServer(self._shared, voters, bootstrap, timeout)
+        self._follower.check_log = self._check_copy
         return self._follower
+
+    def _check_copy(self, log: "MetadataLog") -> None:
+        """Raises StartError if this node has metadata that the running controller lacks.
+
+        A controller that is not leading yet reports no log, and makes the same comparison before it leads.
+        """
+        for report in self._reports(self._peers.latest):
+            if report.node_id == self._controller_id and EMPTY < report.log_end < (log.last_epoch, log.end_offset):
+                raise StartError(
+                    f"{log.directory} has metadata that the controller, node {report.node_id}, lacks. Following it "
+                    "would delete this node's partitions. Restore the controller's directory, or empty this node's"
+                )
 
     def _report(self) -> VoterReport:
         log_end = None if self._follower is None else self._follower.log_end

@@ -62,6 +62,9 @@ class TopicCreation(Protocol):
         Returns the names that collide with the name of another topic.
         """
 
+    def is_creating(self, name: str) -> bool:
+        """Returns whether a call of `create` for the topic has not returned yet."""
+
 
 class StreamsTopics(Protocol):
     """Creates the internal topics of streams groups in the background (AutoTopicCreationManager)."""

@@ -60,6 +60,9 @@ class AutoTopicCreation:
             invalid += await pending.wait()
         return invalid
 
+    def is_creating(self, name: str) -> bool:
+        return name in self._in_flight
+
     async def _create(self, ctx: RequestContext, names: list[str]) -> Collection[str]:
         pending: Pending[Collection[str]] = Pending()
         invalid: Collection[str] = ()

@@ -12,6 +12,7 @@ import trio.testing
 
 from pykbroker.config.broker_config import BrokerConfig
 from pykbroker.errors import KafkaError
+from pykbroker.handlers.broker import find_coordinator
 from pykbroker.ids import DIRECTORY_UNASSIGNED, Uuid
 from pykbroker.log.files import Files
 from pykbroker.log.housekeeping_loop import Housekeeping
@@ -20,6 +21,7 @@ from pykbroker.metadata.delta import MetadataDelta
 from pykbroker.metadata.features import supported_features
 from pykbroker.node.broker import Broker, StartError
 from pykbroker.node.loop_clock import LoopClock
+from pykbroker.pending import eventually
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.enums import AlterConfigOp, ConfigResourceType
 from pykbroker.protocol.error_codes import ErrorCode
@@ -373,6 +375,21 @@ async def test_the_group_coordinator_is_found_and_its_topic_made(
         assert sorted(broker.groups.runtime.partitions()) == [0, 1, 2]
         # Who had to ask again would pause first: a tenth of a second with most clients.
         assert all(broker.groups.runtime.is_active(partition) for partition in range(3))
+
+
+async def test_a_second_client_finds_the_coordinator_only_after_it_has_started(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(publisher_loop, "TIME_SLICE_SECONDS", 0.0)  # other tasks run between all steps
+    request = FindCoordinatorRequest(key_type=0, coordinator_keys=["group"])
+    async with running(tmp_path, offsets_topic_num_partitions="3") as (broker, client), trio.open_nursery() as nursery:
+        nursery.start_soon(client.ask, request, 4)
+        while "__consumer_offsets" not in broker.image.topics:
+            await trio.lowlevel.checkpoint()
+        assert broker.groups.runtime.partitions() == []
+        response = await eventually(find_coordinator.handle(broker, RequestContext(10, 4), request))
+        assert sorted(broker.groups.runtime.partitions()) == [0, 1, 2]
+        assert len(response.coordinators) == 1
 
 
 async def test_topics_are_made_on_demand(tmp_path: Path) -> None:

@@ -41,7 +41,7 @@ MESSAGES: Final[dict[int, str]] = {
     ErrorCode.INVALID_REQUEST: MALFORMED,
 }
 
-
+_VALID_KEY: Final = (ErrorCode.NONE, ErrorCode.COORDINATOR_NOT_AVAILABLE)
 _RESOURCES: Final[dict[int, ResourceType]] = {
     CoordinatorType.GROUP: ResourceType.GROUP,
     CoordinatorType.TRANSACTION: ResourceType.TRANSACTIONAL_ID,
@@ -59,9 +59,14 @@ def handle(
 ) -> NowOrLater[FindCoordinatorResponse]:
     """Raises KafkaError."""
     keys = request.coordinator_keys if ctx.api_version >= MANY_KEYS_FROM else [request.key]
-    if TOPICS.get(request.key_type, "") not in broker.image.topics or len(keys) >= SLICE:
+    if not _is_ready(broker, TOPICS.get(request.key_type, "")) or len(keys) >= SLICE:
         return _find_all(broker, ctx, request.key_type, keys)
     return _answer(ctx, keys, [find(broker, ctx, request.key_type, key) for key in keys])
+
+
+def _is_ready(broker: Services, topic: str) -> bool:
+    """Returns whether the coordinator's topic exists. A new topic is in the image before its coordinators start."""
+    return topic in broker.image.topics and not broker.topic_creation.is_creating(topic)
 
 
 async def _find_all(
@@ -73,7 +78,7 @@ async def _find_all(
     all_found = []
     for key in keys:
         found = find(broker, ctx, key_type, key)
-        if found.error == ErrorCode.COORDINATOR_NOT_AVAILABLE and TOPICS[key_type] not in broker.image.topics:
+        if found.error in _VALID_KEY and not _is_ready(broker, TOPICS[key_type]):
             await InternalTopic(TOPICS[key_type], broker).create()
             found = find(broker, ctx, key_type, key)
         all_found.append(found)

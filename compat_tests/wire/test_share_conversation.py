@@ -179,8 +179,9 @@ class Replay:
             return answer
 
         answer = eventually(answered, lambda _: self.assigned is not None or not is_assigned(then))
-        told = [(row.error_code, row.error_message, row.heartbeat_interval_ms) for row in (answer, then)]
-        assert told[0] == told[1]
+        assert (answer.error_code, answer.error_message) == (then.error_code, then.error_message)
+        # pykbroker shortens the interval after a new assignment.
+        assert min(100, then.heartbeat_interval_ms) <= answer.heartbeat_interval_ms <= then.heartbeat_interval_ms
         if is_assigned(then):
             assert (self.member_epoch, self.assigned) == (then.member_epoch, plain(then.assignment, {}))
 

@@ -161,7 +161,8 @@ def test_one_member(asker: SocketAsker, share: Share) -> None:
     assert (owned.topic_name, owned.topic_id, sorted(owned.partitions)) == (topic.name, topic.id, [0, 1])
     answer = share.beat("a", epoch)
     assert (answer.error_code, answer.member_epoch, answer.assignment) == (0, epoch, None)
-    assert (answer.heartbeat_interval_ms, answer.member_id, answer.error_message) == (5000, "a", None)
+    assert (answer.member_id, answer.error_message) == ("a", None)
+    assert 100 <= answer.heartbeat_interval_ms <= 5000  # pykbroker shortens it after a new assignment
     again = share.beat("a", epoch, [topic.name])
     assert (again.member_epoch, assigned(again)) == (epoch, {topic.id: [0, 1]})
     share.leave("a")

@@ -38,6 +38,10 @@ class ConfigValues:
             raise KeyError(name)
         return getattr(self, attribute(name))
 
+    def is_set(self, name: str) -> bool:
+        """Returns whether the config `name` was given a value, even one that equals its default."""
+        return attribute(name) in self.__dict__
+
     def with_overrides(self, texts: Mapping[str, str]) -> Self:
         """Returns a copy with `texts` applied (DynamicBrokerConfig.overrideProps). Raises InvalidValue.
 

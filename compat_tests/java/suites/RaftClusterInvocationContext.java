@@ -245,6 +245,11 @@ public class RaftClusterInvocationContext implements TestTemplateInvocationConte
             for (Node node : nodes()) {
                 node.settings.put("unstable.feature.versions.enable", "true");
                 node.settings.put("unstable.api.versions.enable", "true");
+                // The suites expect fixed waits, and pykbroker adapts these unless they are set.
+                node.settings.put("group.initial.rebalance.delay.ms", "0");
+                for (String type : List.of("consumer", "share", "streams")) {
+                    node.settings.put("group." + type + ".heartbeat.interval.ms", "5000");
+                }
                 node.settings.putAll(config.serverProperties());
                 node.settings.putAll(config.perServerOverrideProperties().getOrDefault(node.id, Map.of()));
                 node.start();

@@ -1,20 +1,28 @@
 """Group settings: broker defaults, overridden by each group's configs (GroupConfigManager)."""
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, ClassVar, Final
+
+from pykbroker.clock import age_ms
 
 if TYPE_CHECKING:
     from pykbroker.config.broker_config import BrokerConfig
+    from pykbroker.coordinator.group.modern.delayed_assignments import ModernGroup
     from pykbroker.metadata.image import MetadataImage
+
+MIN_HEARTBEAT_INTERVAL_MS: Final = 100
+_MS_PER_MEMBER: Final = 2  # limits a large group to 500 heartbeats a second
 
 
 class GroupSettings:
     """Base class of group settings.
 
-    The assignment intervals are the only broker defaults that can change at runtime (KIP-1263).
+    The assignment intervals are the only broker defaults that can change at runtime (KIP-1263). `PROTOCOL` is the
+    group type as it appears in config names.
     """
 
     __slots__ = ("_config", "_current", "_image")
+    PROTOCOL: ClassVar[str]
 
     def __init__(
         self,
@@ -26,6 +34,31 @@ class GroupSettings:
         self._config = config
         self._image = image
         self._current = current or (lambda: config)
+
+    def heartbeat_interval_ms(self, group_id: str) -> int:
+        """Returns the configured heartbeat interval."""
+        name = f"{self.PROTOCOL}.heartbeat.interval.ms"
+        return self._of(group_id, name, self._config.get(f"group.{name}"))
+
+    def next_heartbeat_ms(self, group: "ModernGroup", now_ms: int, *, is_converging: bool) -> int:
+        """Returns the heartbeat interval for a response. `is_converging` is true if the member's state is changing.
+
+        Members learn of a new assignment only from a heartbeat. So unlike in Kafka, the default interval is short while
+        a member converges. It then grows with the age of the assignment, because further members often follow soon.
+        An interval that the user has set is never shortened.
+        """
+        group_id = group.group_id
+        quiet_ms = 0 if is_converging else age_ms(group.epochs.assigned_at, now_ms)
+        configured = self.heartbeat_interval_ms(group_id)
+        shortened = max(quiet_ms / 2, MIN_HEARTBEAT_INTERVAL_MS, len(group.members) * _MS_PER_MEMBER)
+        if shortened >= configured or self._has_heartbeat_interval(group_id):
+            return configured
+        minimum = f"group.{self.PROTOCOL}.min.heartbeat.interval.ms"
+        return max(int(shortened), self._config.get(minimum) if self._config.is_set(minimum) else 0)
+
+    def _has_heartbeat_interval(self, group_id: str) -> bool:
+        name = f"{self.PROTOCOL}.heartbeat.interval.ms"
+        return self._config.is_set(f"group.{name}") or name in self._image().configs.group(group_id)
 
     def _of(self, group_id: str, name: str, default: int) -> int:
         value = self._image().configs.group(group_id).get(name)

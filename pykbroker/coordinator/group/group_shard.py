@@ -102,11 +102,13 @@ class GroupShard:
         self._check_interval = config.offsets_retention_check_interval_ms / 1000
         self.groups = Groups(self.timeline)
         self.offsets = GroupOffsetTable(self.timeline)
+        has_fixed_delay = config.is_set("group.initial.rebalance.delay.ms")
         self.classic = ClassicGroups(
             clock,
             self._timers,
             self.groups,
-            initial_delay_ms=config.group_initial_rebalance_delay_ms,
+            image,
+            initial_delay_ms=config.group_initial_rebalance_delay_ms if has_fixed_delay else None,
             max_size=config.group_max_size,
             new_id=new_id,
             tombstones=group_tombstones,

@@ -45,9 +45,7 @@ async def handle(
             await require_topics(broker, ctx, names)
     result = await broker.groups.streams_group_heartbeat(ctx, request)
     if result.to_create and await _may_create(broker, ctx, result.to_create, result.response):
-        # A failed creation is reported for two heartbeat intervals and then retried.
-        remember_ms = 2 * result.response.heartbeat_interval_ms
-        broker.streams_topics.create(ctx, result.to_create, remember_ms)
+        broker.streams_topics.create(ctx, result.to_create, result.retry_ms)
         _tell_errors(broker, result.to_create, result.response)
     return result.response
 

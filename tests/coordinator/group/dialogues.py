@@ -44,6 +44,9 @@ SETTINGS = {
     "group.streams.max.size": "3",
     "group.streams.initial.rebalance.delay.ms": "0",
     "group.streams.assignment.interval.ms": "0",
+    # Kafka's defaults. pykbroker shortens these intervals unless they are set.
+    "group.consumer.heartbeat.interval.ms": "5000",
+    "group.streams.heartbeat.interval.ms": "5000",
 }
 TOPICS = {"t": 2, "u": 1}
 UNKNOWN_TOPIC = Uuid(range(16))

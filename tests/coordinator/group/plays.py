@@ -101,7 +101,8 @@ class GroupPlay(Playbook):
         super().__init__()
         self.config = BrokerConfig()
         for name, value in {"group_initial_rebalance_delay_ms": 3000, **overrides}.items():
-            setattr(self.config, name, value)
+            if value is not None:  # None leaves the setting unset
+                setattr(self.config, name, value)
         self.log = MemoryLog()
         self.image = MetadataImage.empty()
         self.ids: dict[str, str] = {}

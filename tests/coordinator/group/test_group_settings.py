@@ -4,8 +4,10 @@ import pytest
 
 from pykbroker.config.broker_config import BrokerConfig
 from pykbroker.coordinator.group.consumer.settings import ConsumerSettings
+from pykbroker.coordinator.group.modern.group import Epochs, ModernGroup
 from pykbroker.coordinator.group.share.settings import ShareSettings
 from pykbroker.coordinator.group.streams.settings import StreamsSettings
+from pykbroker.coordinator.timeline import Timeline
 from pykbroker.metadata.image import GROUP_RESOURCE, ConfigsImage, MetadataImage
 
 KINDS = {"consumer": ConsumerSettings, "share": ShareSettings, "streams": StreamsSettings}
@@ -49,3 +51,28 @@ def test_what_streams_groups_have_of_their_own() -> None:
 def test_without_dynamic_configs(kind: str) -> None:
     config = BrokerConfig({f"group.{kind}.assignment.interval.ms": "5"})
     assert KINDS[kind](config, MetadataImage.empty).assignment_interval_ms("g") == 5
+
+
+def next_heartbeats(kind: str, broker: dict[str, str], own: dict[str, str], members: int = 1) -> list[int]:
+    """Returns the intervals for a converging member, and for a stable one 0, 1 and 20 s after the last assignment."""
+    image = MetadataImage.empty()._replace(configs=ConfigsImage({(GROUP_RESOURCE, "g"): own}))
+    settings = KINDS[kind](BrokerConfig(broker), lambda: image)
+    group = ModernGroup("g", Timeline())
+    group.epochs = Epochs(assigned_at=1000)
+    for number in range(members):
+        group.members[str(number)] = object()
+    cases = (21_000, True), (1000, False), (2000, False), (21_000, False)
+    return [settings.next_heartbeat_ms(group, now_ms, is_converging=converging) for now_ms, converging in cases]
+
+
+@pytest.mark.parametrize("kind", KINDS)
+def test_the_default_heartbeat_interval_is_short_while_a_group_converges(kind: str) -> None:
+    assert next_heartbeats(kind, {}, {}) == [100, 100, 500, 5000]
+    assert next_heartbeats(kind, {}, {}, members=200) == [400, 400, 500, 5000]
+    assert next_heartbeats(kind, {f"group.{kind}.min.heartbeat.interval.ms": "300"}, {}) == [300, 300, 500, 5000]
+
+
+@pytest.mark.parametrize("kind", KINDS)
+def test_a_heartbeat_interval_that_the_user_sets_is_never_shortened(kind: str) -> None:
+    assert next_heartbeats(kind, {f"group.{kind}.heartbeat.interval.ms": "5000"}, {}) == [5000] * 4
+    assert next_heartbeats(kind, {}, {f"{kind}.heartbeat.interval.ms": "5000"}) == [5000] * 4

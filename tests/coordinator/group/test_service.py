@@ -241,7 +241,7 @@ async def test_heartbeats_of_consumers() -> None:
     service = make()
     request = ConsumerGroupHeartbeatRequest(**HEARTBEAT, subscribed_topic_names=["t"])
     answer = await service.consumer_group_heartbeat(RequestContext(68, 1), request)
-    assert (answer.member_id, answer.member_epoch, answer.heartbeat_interval_ms) == ("m", 2, 5000)
+    assert (answer.member_id, answer.member_epoch, answer.heartbeat_interval_ms) == ("m", 2, 100)
     (row, none, nothing) = await service.describe_consumer_groups(["g", "x", ""])
     assert (row.group_state, len(row.members)) == ("Stable", 1)
     assert (none.error_code, none.error_message) == (E.GROUP_ID_NOT_FOUND, "Group x not found.")

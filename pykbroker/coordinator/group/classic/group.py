@@ -1,7 +1,7 @@
 """The in-memory state of a classic group: state machine, members and protocol selection (ClassicGroup)."""
 
 from collections.abc import Collection, Mapping
-from typing import Final, Literal
+from typing import TYPE_CHECKING, Final, Literal
 
 from pykbroker.coordinator.group.classic.member import ClassicMember, Protocols
 from pykbroker.coordinator.group.classic.subscription import CONSUMER, subscribed_topics
@@ -10,6 +10,9 @@ from pykbroker.diagnostics.events.journal import note
 from pykbroker.errors import KafkaError
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.verify import check
+
+if TYPE_CHECKING:
+    from pykbroker.coordinator.group.classic.adaptive_delay import AdaptiveDelay
 
 EMPTY: Final = "Empty"
 PREPARING_REBALANCE: Final = "PreparingRebalance"
@@ -32,6 +35,7 @@ class ClassicGroup:
     """A classic group. `protocol_type` and `protocol_name` are None if unset. `state_timestamp` is wall-clock ms."""
 
     __slots__ = (
+        "adaptive_delay",
         "generation_id",
         "group_id",
         "initial_delay_ms",
@@ -72,6 +76,7 @@ class ClassicGroup:
         self.new_member_added = False
         self.initial_delay_ms = 0
         self.initial_remaining_ms = 0
+        self.adaptive_delay: AdaptiveDelay | None = None  # set from the first join until the first assignment
 
     # -- queries
 
@@ -82,6 +87,10 @@ class ClassicGroup:
     @property
     def can_rebalance(self) -> bool:
         return PREPARING_REBALANCE in TRANSITIONS[self.state]
+
+    @property
+    def is_in_initial_delay(self) -> bool:
+        return self.state == PREPARING_REBALANCE and self.previous_state == EMPTY
 
     @property
     def uses_consumer_protocol(self) -> bool:

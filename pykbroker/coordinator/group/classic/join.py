@@ -155,6 +155,7 @@ class Joiner:
         group.pending_join[member_id] = None
         deadline = self._clock.monotonic() + session_timeout_ms / 1000
         self._timers.schedule(heartbeat_timer(group.group_id, member_id), deadline)
+        self._rebalancer.member_arrived(group)
 
     def _join_pending(self, group: ClassicGroup, join: Join, out: Outcome[Any]) -> None:
         if join.request.group_instance_id is not None:
@@ -175,9 +176,10 @@ class Joiner:
         )
         member.is_new = True
         member.awaiting_join = join.reply
-        if group.state == PREPARING_REBALANCE and group.previous_state == EMPTY:
+        if group.is_in_initial_delay:
             group.new_member_added = True
         group.add(member, request.protocol_type)
+        self._rebalancer.member_arrived(group)
         interval = join.rebalance_timeout_ms / 1000
         note(MemberJoined(group.group_id, member_id, join.client_id, join.address, interval, join.protocols[0][1]))
         self._rebalancer.restart_session(member, NEW_MEMBER_JOIN_TIMEOUT_MS)

@@ -41,6 +41,7 @@ if TYPE_CHECKING:
     from pykbroker.coordinator.group.consumer.classic_members import ClassicSide
     from pykbroker.coordinator.group.groups import Group, Groups
     from pykbroker.coordinator.timers import Timers
+    from pykbroker.metadata.image import MetadataImage
     from pykbroker.protocol.messages.join_group import JoinGroupRequest, JoinGroupResponse
     from pykbroker.protocol.persisted.group.group_metadata import GroupMetadataValue
     from pykbroker.request import RequestContext
@@ -59,8 +60,9 @@ class ClassicGroups:
         clock: "Clock",
         timers: "Timers",
         groups: "Groups",
+        image: "Callable[[], MetadataImage]",
         *,
-        initial_delay_ms: int,
+        initial_delay_ms: int | None,
         max_size: int,
         new_id: Callable[[], str],
         tombstones: "Callable[[Group], list[CoordinatorRecord]]",
@@ -70,7 +72,7 @@ class ClassicGroups:
         self._groups = groups
         self._max_size = max_size
         self._tombstones = tombstones
-        self.rebalancer = Rebalancer(clock, timers, initial_delay_ms)
+        self.rebalancer = Rebalancer(clock, timers, initial_delay_ms, image)
         self._joiner = Joiner(clock, timers, self.rebalancer, max_size, new_id)
         self.consumer_side: ClassicSide
 
@@ -181,6 +183,8 @@ class ClassicGroups:
     def _store_assignment(self, group: ClassicGroup, request: SyncGroupRequest, out: Outcome[None]) -> None:
         given = {row.member_id: bytes(row.assignment) for row in request.assignments}
         assignments = {member_id: given.get(member_id, b"") for member_id in group.members}
+        if self.rebalancer.postpones_assignment(group, assignments.values()):
+            return
         out.records.append(classic_group_record(group, assignments))
         out.replay = False
 

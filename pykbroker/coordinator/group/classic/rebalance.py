@@ -4,8 +4,10 @@ Deadlines are stored in `timers` under the keys below. `out` collects records an
 """
 
 import logging
+from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Any, Final
 
+from pykbroker.coordinator.group.classic.adaptive_delay import METADATA_REFRESH_MS, AdaptiveDelay
 from pykbroker.coordinator.group.classic.group import (
     COMPLETING_REBALANCE,
     EMPTY,
@@ -25,6 +27,7 @@ from pykbroker.protocol.messages.sync_group import SyncGroupResponse
 if TYPE_CHECKING:
     from pykbroker.clock import Clock
     from pykbroker.coordinator.timers import Timers
+    from pykbroker.metadata.image import MetadataImage
 
 logger = logging.getLogger(__name__)
 
@@ -72,11 +75,17 @@ def _member_list(group: ClassicGroup) -> list[JoinGroupResponseMember]:
 
 
 class Rebalancer:
-    """Moves classic groups through their states. There is one per shard, and its only state is the timers."""
+    """Moves classic groups through their states. There is one per shard, and its only state is the timers.
 
-    __slots__ = ("_clock", "_initial_delay_ms", "_timers")
+    If `initial_delay_ms` is None, the initial rebalance delay is adaptive.
+    """
 
-    def __init__(self, clock: "Clock", timers: "Timers", initial_delay_ms: int) -> None:
+    __slots__ = ("_clock", "_image", "_initial_delay_ms", "_timers")
+
+    def __init__(
+        self, clock: "Clock", timers: "Timers", initial_delay_ms: int | None, image: "Callable[[], MetadataImage]"
+    ) -> None:
+        self._image = image
         self._clock = clock
         self._timers = timers
         self._initial_delay_ms = initial_delay_ms
@@ -149,27 +158,62 @@ class Rebalancer:
             self.reset_assignment(group, ErrorCode.REBALANCE_IN_PROGRESS, out)
         group.pending_sync.clear()
         self._timers.cancel(sync_timer(group.group_id))
+        self._timers.cancel(initial_join_timer(group.group_id))
         initial = group.state == EMPTY
         group.transition(PREPARING_REBALANCE, self._clock.wall_ms())
         logger.info("Preparing to rebalance group %s, generation %d: %s", group.group_id, group.generation_id, reason)
         if initial:
-            group.initial_remaining_ms = max(group.rebalance_timeout_ms - self._initial_delay_ms, 0)
-            self._delay_initial(group, self._initial_delay_ms)
+            self._start_initial_delay(group)
         elif group.all_joined:
             self.complete(group, out)
         else:
             self._schedule(join_timer(group.group_id), group.rebalance_timeout_ms)
 
-    def on_initial_delay(self, group: ClassicGroup, out: Outcome[Any]) -> None:
-        """Handles the end of the initial rebalance delay.
+    # -- the initial rebalance delay
 
-        If new members have joined, extends the delay, up to the rebalance timeout. Otherwise ends the join phase.
+    def _start_initial_delay(self, group: ClassicGroup) -> None:
+        if self._initial_delay_ms is None:
+            group.adaptive_delay = AdaptiveDelay(group, self._image, self._clock.monotonic())
+            self.member_arrived(group)
+        else:
+            group.initial_remaining_ms = max(group.rebalance_timeout_ms - self._initial_delay_ms, 0)
+            self._delay_initial(group, self._initial_delay_ms)
+
+    def member_arrived(self, group: ClassicGroup) -> None:
+        """Restarts an adaptive delay, because the group has a new member or pending member."""
+        if group.adaptive_delay is not None and group.is_in_initial_delay:
+            self._delay_initial(group, group.adaptive_delay.after_arrival_ms(self._clock.monotonic()))
+
+    def postpones_assignment(self, group: ClassicGroup, assignments: Iterable[bytes]) -> bool:
+        """Returns whether the leader's first assignment is based on outdated metadata, and must not be stored.
+
+        In that case the members must rejoin after a short wait.
         """
+        if group.adaptive_delay is not None and group.adaptive_delay.rejects(assignments, self._clock.monotonic()):
+            self._delay_initial(group, METADATA_REFRESH_MS)
+            return True
+        group.adaptive_delay = None
+        self._timers.cancel(initial_join_timer(group.group_id))
+        return False
+
+    def on_initial_delay(self, group: ClassicGroup, out: Outcome[Any]) -> None:
+        """Handles the end of the initial rebalance delay, or of the wait that `postpones_assignment` has started."""
+        if self._initial_delay_ms is not None:
+            self._on_fixed_delay(group, self._initial_delay_ms, out)
+        elif group.state == PREPARING_REBALANCE:
+            self.complete(group, out)
+        elif group.adaptive_delay and (delay_ms := group.adaptive_delay.for_topics_ms(self._clock.monotonic())):
+            self._delay_initial(group, delay_ms)
+        else:
+            self.prepare(group, "the leader has not assigned a subscribed topic", out)
+
+    def _on_fixed_delay(self, group: ClassicGroup, configured_ms: int, out: Outcome[Any]) -> None:
+        """Extends the delay, up to the rebalance timeout, if new members have joined. Otherwise ends the join phase."""
         if not group.new_member_added or not group.initial_remaining_ms:
             self.complete(group, out)
             return
         group.new_member_added = False
-        delay_ms = min(self._initial_delay_ms, group.initial_remaining_ms)
+        delay_ms = min(configured_ms, group.initial_remaining_ms)
         group.initial_remaining_ms = max(group.initial_remaining_ms - group.initial_delay_ms, 0)
         self._delay_initial(group, delay_ms)
 

@@ -103,14 +103,16 @@ class ConsumerGroups:
         updated, changed, target_epoch, target = self.subscribe(ctx, group, member, updated, out)
         updated = self.step(group, updated, target_epoch, target, reported, changed=changed, out=out)
         self.timers.restart_session(group.group_id, updated.member_id, self.settings.session_timeout_ms(group.group_id))
-        out.response = self._response(group.group_id, request, member, updated)
+        is_converging = bool(out.records) or not updated.is_reconciled_to(target_epoch)
+        interval_ms = self.settings.next_heartbeat_ms(group, self.clock.wall_ms(), is_converging=is_converging)
+        out.response = self._response(request, member, updated, interval_ms)
         if request.member_epoch == 0:
             address, interval = (ctx.client_host, ctx.client_port), updated.rebalance_timeout_ms / 1000
             note(MemberJoined(group.group_id, updated.member_id, updated.client_id, address, interval, updated.topics))
         return out
 
     def _response(
-        self, group_id: str, request: "ConsumerGroupHeartbeatRequest", old: ConsumerMember, new: ConsumerMember
+        self, request: "ConsumerGroupHeartbeatRequest", old: ConsumerMember, new: ConsumerMember, interval_ms: int
     ) -> "ConsumerGroupHeartbeatResponse":
         """Builds the response.
 
@@ -124,9 +126,7 @@ class ConsumerGroups:
         )
 
         response = ConsumerGroupHeartbeatResponse(
-            member_id=new.member_id,
-            member_epoch=new.epoch,
-            heartbeat_interval_ms=self.settings.heartbeat_interval_ms(group_id),
+            member_id=new.member_id, member_epoch=new.epoch, heartbeat_interval_ms=interval_ms
         )
         if request.member_epoch == 0 or _is_full(request) or old.owned != new.owned:
             rows = [TopicPartitions(topic_id=key, partitions=sorted(owned)) for key, owned in new.owned.items()]

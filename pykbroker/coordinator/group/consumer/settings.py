@@ -29,6 +29,7 @@ class ConsumerSettings(GroupSettings):
     """Consumer group settings. `assignors` is keyed by name, and the first is the default."""
 
     __slots__ = ("assignors",)
+    PROTOCOL = "consumer"
 
     def __init__(
         self,
@@ -73,9 +74,6 @@ class ConsumerSettings(GroupSettings):
 
     def session_timeout_ms(self, group_id: str) -> int:
         return self._of(group_id, "consumer.session.timeout.ms", self._config.group_consumer_session_timeout_ms)
-
-    def heartbeat_interval_ms(self, group_id: str) -> int:
-        return self._of(group_id, "consumer.heartbeat.interval.ms", self._config.group_consumer_heartbeat_interval_ms)
 
     def assignment_interval_ms(self, group_id: str) -> int:
         """Returns the minimum time between two target assignments (KIP-1263)."""

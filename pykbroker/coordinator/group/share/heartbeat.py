@@ -110,11 +110,12 @@ class ShareGroups:
         updated = self._step(group, updated, target_epoch, target, changed=changed, out=out)
         self._restart_session(group.group_id, updated.member_id)
         initialize = self.initialization.begin(group, epoch, group.topics_with(updated), out)
-        out.response = ShareHeartbeat(self._response(group.group_id, request, member, updated), initialize)
+        interval_ms = self.settings.next_heartbeat_ms(group, self._clock.wall_ms(), is_converging=bool(out.records))
+        out.response = ShareHeartbeat(self._response(request, member, updated, interval_ms), initialize)
         return out
 
     def _response(
-        self, group_id: str, request: "ShareGroupHeartbeatRequest", old: ShareMember, new: ShareMember
+        self, request: "ShareGroupHeartbeatRequest", old: ShareMember, new: ShareMember, interval_ms: int
     ) -> "ShareGroupHeartbeatResponse":
         """Builds the response. Includes the assignment if it changed, or if the request has a subscription."""
         from pykbroker.protocol.messages.share_group_heartbeat import (
@@ -124,9 +125,7 @@ class ShareGroups:
         )
 
         response = ShareGroupHeartbeatResponse(
-            member_id=new.member_id,
-            member_epoch=new.epoch,
-            heartbeat_interval_ms=self.settings.heartbeat_interval_ms(group_id),
+            member_id=new.member_id, member_epoch=new.epoch, heartbeat_interval_ms=interval_ms
         )
         if request.subscribed_topic_names is not None or old.assigned != new.assigned:
             rows = [TopicPartitions(topic_id=key, partitions=sorted(rows)) for key, rows in new.assigned.items()]

@@ -18,6 +18,7 @@ SIMPLE: Final = "simple"
 
 class ShareSettings(GroupSettings):
     __slots__ = ()
+    PROTOCOL = "share"
 
     def __init__(
         self,
@@ -41,9 +42,6 @@ class ShareSettings(GroupSettings):
 
     def session_timeout_ms(self, group_id: str) -> int:
         return self._of(group_id, "share.session.timeout.ms", self._config.group_share_session_timeout_ms)
-
-    def heartbeat_interval_ms(self, group_id: str) -> int:
-        return self._of(group_id, "share.heartbeat.interval.ms", self._config.group_share_heartbeat_interval_ms)
 
     def assignment_interval_ms(self, group_id: str) -> int:
         """Returns the minimum time between two target assignments (KIP-1263)."""

@@ -68,10 +68,14 @@ logger = logging.getLogger(__name__)
 
 
 class HeartbeatResult(NamedTuple):
-    """The response, and the internal topics that the broker should create (StreamsGroupHeartbeatResult)."""
+    """The response, and the internal topics that the broker should create (StreamsGroupHeartbeatResult).
+
+    A failed creation is reported for `retry_ms`, which is two configured heartbeat intervals, and then retried.
+    """
 
     response: "StreamsGroupHeartbeatResponse"
     to_create: Mapping[str, ConfiguredInternalTopic]
+    retry_ms: int = 0
 
 
 class StreamsGroups:
@@ -143,11 +147,16 @@ class StreamsGroups:
         if request.shutdown_application:
             _request_shutdown(group, updated.member_id)
         response = heartbeat_answer(group, request, member, updated, configured, self.settings)
+        is_converging = bool(out.records) or not updated.is_reconciled_to(target_epoch)
+        response.heartbeat_interval_ms = self.settings.next_heartbeat_ms(
+            group, self._clock.wall_ms(), is_converging=is_converging
+        )
         if group.group_id in self._groups:
             response.endpoint_information_epoch = group.endpoints_epoch
         tags = self.settings.rack_aware_tags(group.group_id)
         response.status = status_rows(statuses, group, configured.result, updated, tags, ctx.api_version)
-        out.response = HeartbeatResult(response, configured.result.to_create)
+        retry_ms = 2 * self.settings.heartbeat_interval_ms(group.group_id)
+        out.response = HeartbeatResult(response, configured.result.to_create, retry_ms)
         return out
 
     def _group(self, request: "StreamsGroupHeartbeatRequest", out: Outcome[Any]) -> StreamsGroup:

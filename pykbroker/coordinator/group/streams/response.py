@@ -42,7 +42,6 @@ def heartbeat_answer(
     response = StreamsGroupHeartbeatResponse(
         member_id=new.member_id,
         member_epoch=new.epoch,
-        heartbeat_interval_ms=settings.heartbeat_interval_ms(group_id),
         acceptable_recovery_lag=settings.acceptable_recovery_lag(group_id),
         task_offset_interval_ms=settings.task_offset_interval_ms(group_id),
     )

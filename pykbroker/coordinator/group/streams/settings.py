@@ -19,6 +19,7 @@ _TAGS: Final = "streams.rack.aware.assignment.tags"
 
 class StreamsSettings(GroupSettings):
     __slots__ = ("_assignors",)
+    PROTOCOL = "streams"
 
     def __init__(
         self,
@@ -38,9 +39,6 @@ class StreamsSettings(GroupSettings):
 
     def session_timeout_ms(self, group_id: str) -> int:
         return self._of(group_id, "streams.session.timeout.ms", self._config.group_streams_session_timeout_ms)
-
-    def heartbeat_interval_ms(self, group_id: str) -> int:
-        return self._of(group_id, "streams.heartbeat.interval.ms", self._config.group_streams_heartbeat_interval_ms)
 
     def assignment_interval_ms(self, group_id: str) -> int:
         """Returns the minimum time between two target assignments (KIP-1263)."""

@@ -27,7 +27,7 @@ def test_a_deleted_group_leaves_no_timers() -> None:
 def test_nobody_waits_for_an_answer() -> None:
     play = GroupPlay()
     play << stable("a")
-    rebalancer = Rebalancer(play.clock, Timers(), 0)
+    rebalancer = Rebalancer(play.clock, Timers(), 0, lambda: play.image)
     out: Outcome[None] = Outcome()
     member = play.group.members[play.ids["a"]]
     assert not rebalancer.reply_join(play.group, member, joined(play.group, "a", with_members=False), out)

@@ -121,7 +121,7 @@ class Run(GroupRun):
     def __init__(self, seed: int) -> None:
         super().__init__(seed)
         self.play = GroupPlay(
-            group_initial_rebalance_delay_ms=self.random.choice([0, 3000]),
+            group_initial_rebalance_delay_ms=self.random.choice([0, 3000, None]),
             group_max_size=self.random.choice([2, 4, 2**31 - 1]),
         )
         self.play.forgives_unwritten_empty = True

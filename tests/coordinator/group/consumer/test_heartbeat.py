@@ -7,7 +7,7 @@ from pykbroker.errors import KafkaError
 from pykbroker.protocol.error_codes import ErrorCode as E
 from tests.coordinator.group.consumer.plays import ConsumerPlay, beat, hears, joins, refused
 from tests.coordinator.group.plays import in_state, members, reload
-from tests.playbook import after, clock_set
+from tests.playbook import after, answered, clock_set
 
 
 def pair() -> ConsumerPlay:
@@ -225,3 +225,10 @@ def test_members_without_an_id_get_one() -> None:
     assert len(answer.member_id) == 22
     play.ids["a"] = answer.member_id
     play >> members("a")
+
+
+def test_a_member_that_waits_for_partitions_keeps_the_short_heartbeat_interval() -> None:
+    play = ConsumerPlay() << joins("a") >> answered("a", heartbeat_interval_ms=100)
+    play << after(20) << beat("a", 2) >> answered("a", heartbeat_interval_ms=5000)
+    play << joins("b") >> answered("b", heartbeat_interval_ms=100)
+    play << after(4) << beat("b", 3) >> answered("b", heartbeat_interval_ms=100)

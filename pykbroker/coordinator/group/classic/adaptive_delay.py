@@ -1,0 +1,85 @@
+"""The first rebalance of a classic group if group.initial.rebalance.delay.ms is not set. Kafka has no counterpart.
+
+Kafka's fixed delay of 3 s has two effects. This module achieves both, and waits only as long as each needs:
+
+- Members that start together get into one generation. Otherwise the first member forms a generation alone, and the
+  others wait for its next heartbeat.
+- The leader has the metadata of its topics before it assigns them. Otherwise it assigns nothing and rejoins when the
+  metadata arrives. If a poll() times out during that rejoin, kafka-python 3.0 never applies the new assignment.
+  A fixed delay cannot rule that out, because kafka-python sometimes requests its topics only when it first assigns.
+  So the coordinator holds back a first assignment that omits a subscribed topic, until the topic exists and the leader
+  has had time to refresh its metadata. It then responds with REBALANCE_IN_PROGRESS, and the members rejoin.
+"""
+
+from collections.abc import Callable, Iterable
+from typing import TYPE_CHECKING, Final
+
+from pykbroker.coordinator.group.classic.subscription import parse_assignment
+from pykbroker.errors import KafkaError, MalformedFrame
+
+if TYPE_CHECKING:
+    from pykbroker.coordinator.group.classic.group import ClassicGroup
+    from pykbroker.metadata.image import MetadataImage
+
+LONE_MEMBER_MS: Final = 50  # wait for a second member
+NEXT_MEMBER_MS: Final = 120  # wait after each further member
+MAX_DELAY_MS: Final = 3000  # Kafka's default
+TOPIC_CHECK_MS: Final = 20  # time between two checks for a missing topic
+MAX_TOPIC_WAIT_MS: Final = 1000
+METADATA_REFRESH_MS: Final = 100  # the default retry.backoff.ms, the least time between a client's Metadata requests
+MAX_REASSIGNMENTS: Final = 3  # limited, because a custom assignor may leave out a topic on purpose
+
+
+class AdaptiveDelay:
+    """Decides how long one group's first rebalance waits. `now` and `started` are monotonic seconds."""
+
+    __slots__ = ("_group", "_image", "_limit_ms", "_omitted", "_reassignments", "_started")
+
+    def __init__(self, group: "ClassicGroup", image: "Callable[[], MetadataImage]", started: float) -> None:
+        self._group = group
+        self._image = image
+        self._started = started
+        self._limit_ms = min(MAX_DELAY_MS, group.rebalance_timeout_ms)
+        self._reassignments = 0
+        self._omitted: set[str] = set()  # the topics that the leader's last assignment has left out
+
+    def after_arrival_ms(self, now: float) -> int:
+        """Returns how long to wait for further members, after a new member has sent JoinGroup."""
+        is_alone = len(self._group.members) + len(self._group.pending_join) == 1
+        return self._within(self._limit_ms, LONE_MEMBER_MS if is_alone else NEXT_MEMBER_MS, now)
+
+    def rejects(self, assignments: Iterable[bytes], now: float) -> bool:
+        """Returns whether the leader must assign again, because it has left out a subscribed topic."""
+        if self._reassignments == MAX_REASSIGNMENTS:
+            return False
+        self._omitted = _omitted(self._group.subscribed_topics or (), assignments)
+        topics = self._image().topics
+        if not any(name in topics for name in self._omitted) and not self.for_topics_ms(now):
+            return False
+        self._reassignments += 1
+        return True
+
+    def for_topics_ms(self, now: float) -> int:
+        """Returns when to check again for an omitted topic that is missing, or 0 if there is nothing to wait for."""
+        topics = self._image().topics
+        if all(name in topics for name in self._omitted):
+            return 0
+        return self._within(min(self._limit_ms, MAX_TOPIC_WAIT_MS), TOPIC_CHECK_MS, now)
+
+    def _within(self, limit_ms: int, delay_ms: int, now: float) -> int:
+        """Returns `delay_ms`, shortened so that it ends at most `limit_ms` after the start of the rebalance."""
+        return max(min(delay_ms, limit_ms - round((now - self._started) * 1000)), 0)
+
+
+def _omitted(subscribed: Iterable[str], assignments: Iterable[bytes]) -> set[str]:
+    """Returns the subscribed topics of which no partition is assigned."""
+    omitted = set(subscribed)
+    for assignment in assignments:
+        if not omitted:
+            break
+        try:
+            rows = parse_assignment(assignment).assigned_partitions
+        except (MalformedFrame, KafkaError):
+            return set()  # Kafka accepts any bytes as an assignment
+        omitted.difference_update(row.topic for row in rows if row.partitions)
+    return omitted

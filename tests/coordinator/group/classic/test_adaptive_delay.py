@@ -1,0 +1,121 @@
+"""The first rebalance of a classic group if group.initial.rebalance.delay.ms is not set."""
+
+import pytest
+
+from pykbroker.config.parse import load
+from pykbroker.coordinator.group.classic.subscription import encode_assignment
+from pykbroker.protocol.embedded.consumer_protocol import ConsumerProtocolSubscription
+from pykbroker.protocol.error_codes import ErrorCode
+from tests.coordinator.group.consumer.plays import topic_id, topics_image
+from tests.coordinator.group.plays import GroupPlay, in_state, join, leave, members, registered, sync
+from tests.playbook import after, answered, nothing
+
+DELAY = "group.initial.rebalance.delay.ms"
+REJOIN = ErrorCode.REBALANCE_IN_PROGRESS
+TOPICS = topics_image({"t": 1, "u": 1})
+
+
+def subscription(*topics: str) -> bytes:
+    return b"\0\0" + bytes(ConsumerProtocolSubscription(topics=list(topics)).encode(0))
+
+
+def assignment(*topics: str) -> bytes:
+    return encode_assignment({topic_id(name): [0] for name in topics}, TOPICS.topics, subscription())
+
+
+def arrives(name: str, *topics: str, **options):
+    """Returns the event of a JoinGroup whose version needs no member id."""
+    return join(name, version=3, protocols={"range": subscription(*topics or ("t",))}, **options)
+
+
+def new_play(variables: dict[str, str] | None = None, *settings: str) -> GroupPlay:
+    play = GroupPlay()
+    play.config, play.image = load(None, variables or {}, settings), TOPICS
+    play.reload()
+    return play
+
+
+def test_a_lone_member_waits_50_ms() -> None:
+    play = new_play()
+    registered(play, "a")
+    play << join("a") << after(0.049) >> nothing << after(0.002) >> answered("a", generation_id=1)
+
+
+def test_members_that_keep_arriving_share_the_first_generation() -> None:
+    play = new_play() << arrives("a") << after(0.04)
+    for name in "bcdef":
+        play << arrives(name) << after(0.11) >> nothing
+    play << after(0.02)
+    assert [play.take(name).generation_id for name in "abcdef"] == [1] * 6
+
+
+def test_a_member_that_has_only_requested_its_id_extends_the_delay_once() -> None:
+    play = new_play() << arrives("a") << after(0.04)
+    registered(play, "b")
+    play << after(0.11) >> nothing << after(0.02) >> answered("a", generation_id=1) >> members("a")
+
+
+@pytest.mark.parametrize(("rebalance_ms", "arrivals"), [(60_000, 30), (1000, 10)])
+def test_the_delay_ends_after_3_s_or_the_rebalance_timeout(rebalance_ms: int, arrivals: int) -> None:
+    play = new_play() << arrives("first", rebalance=rebalance_ms) << after(0.001)
+    for number in range(arrivals):
+        play >> nothing << arrives(str(number), rebalance=rebalance_ms) << after(0.1)
+    play >> in_state("CompletingRebalance")
+
+
+def test_an_assignment_is_held_back_until_a_missing_topic_is_created() -> None:
+    play = new_play() << arrives("a", "t", "new") << after(0.06) >> answered("a", generation_id=1)
+    play << sync("a", {"a": assignment("t")}) << after(0.5) >> nothing
+    play.image = topics_image({"t": 1, "new": 1})
+    play << after(0.021) >> answered("a", error_code=REJOIN)
+
+
+def test_a_topic_that_stays_missing_costs_one_second() -> None:
+    play = new_play() << arrives("a", "t", "new") << after(0.06) >> answered("a")
+    play << sync("a", {"a": assignment("t")}) << after(0.93) >> nothing << after(0.02)
+    play >> answered("a", error_code=REJOIN) << arrives("a", "t", "new") >> answered("a", generation_id=2)
+    play << sync("a", {"a": assignment("t")}) >> answered("a", error_code=0)
+
+
+def test_the_metadata_of_other_protocols_names_no_topics() -> None:
+    play = new_play() << arrives("a", protocol_type="connect") << after(0.06) >> answered("a")
+    play << sync("a", {"a": assignment()}) >> answered("a", error_code=0)
+
+
+def test_a_leader_that_omits_a_topic_assigns_again_after_its_metadata_refresh() -> None:
+    play = new_play() << arrives("a") << arrives("b", "u") << after(0.2) >> answered("a") >> answered("b")
+    play << sync("b") << sync("a", {"a": assignment("t"), "b": assignment()}) << after(0.099) >> nothing
+    play << after(0.002) >> answered("a", error_code=REJOIN) >> answered("b", error_code=REJOIN)
+    play << arrives("a") << arrives("b", "u") >> answered("a", generation_id=2) >> answered("b", generation_id=2)
+    play << sync("a", {"a": assignment("t"), "b": assignment("u")}) >> answered("a", assignment=assignment("t"))
+
+
+def test_a_leader_that_omits_a_topic_on_purpose_succeeds_at_the_fourth_attempt() -> None:
+    play = new_play()
+    for code in (REJOIN, REJOIN, REJOIN, 0):
+        play << arrives("a") << after(0.06) >> answered("a")
+        play << sync("a", {"a": assignment()}) << after(0.11) >> answered("a", error_code=code)
+
+
+def test_a_rebalance_ends_the_wait_for_the_leaders_metadata() -> None:
+    play = new_play() << arrives("a") << after(0.06) >> answered("a") << sync("a", {"a": assignment()})
+    play << arrives("b") >> answered("a", error_code=REJOIN) << after(1) >> nothing >> in_state("PreparingRebalance")
+
+
+def test_only_the_first_assignment_of_a_group_is_checked() -> None:
+    play = new_play() << arrives("a") << after(0.06) >> answered("a")
+    play << sync("a", {"a": assignment("t")}) >> answered("a", error_code=0)
+    play << arrives("a") >> answered("a") << sync("a", {"a": assignment()}) >> answered("a", error_code=0)
+    play << leave("a") >> answered("a") << arrives("b") << after(0.06) >> answered("b")
+    play << sync("b", {"b": assignment()}) >> nothing
+
+
+def test_an_assignment_in_another_format_is_accepted() -> None:
+    play = new_play() << arrives("a") << after(0.06) >> answered("a")
+    play << sync("a", {"a": b"x"}) >> answered("a", assignment=b"x")
+
+
+@pytest.mark.parametrize("source", [({}, f"{DELAY}=0"), ({"KAFKA_GROUP_INITIAL_REBALANCE_DELAY_MS": "0"},)])
+def test_a_delay_of_0_that_the_user_sets_waits_for_nothing(source: tuple) -> None:
+    play = new_play(*source) << arrives("a", "t", "new") << after(0) >> answered("a", generation_id=1)
+    play << sync("a", {"a": assignment()}) >> answered("a", error_code=0)

@@ -121,7 +121,7 @@ group.consumer.assignor.offload.enable boolean = true cluster-wide internal iner
 group.consumer.assignors list = [uniform, range] nonempty
   Server-side assignors of consumer groups, the first is the default.
 group.consumer.heartbeat.interval.ms int = 5000 1..
-  Heartbeat interval told to members of consumer groups.
+  Heartbeat interval told to members of consumer groups (pykbroker: shorter during a rebalance unless set).
 group.consumer.max.assignment.interval.ms int = 15000 0..
   Largest consumer.assignment.interval.ms a group may ask for.
 group.consumer.max.heartbeat.interval.ms int = 15000 1..
@@ -153,7 +153,7 @@ group.coordinator.rebalance.protocols list = [classic, consumer, streams] {consu
 group.coordinator.threads int = 4 1.. high inert (one event loop, no pools of threads)
   Threads of the group coordinator.
 group.initial.rebalance.delay.ms int = 3000 ours 0
-  Wait for further members before the first rebalance of an empty classic group.
+  Wait for further members before the first rebalance of an empty classic group (pykbroker: adaptive unless set).
 group.max.session.timeout.ms int = 1800000
   Largest session timeout of a classic group member.
 group.max.size int = max 1..
@@ -171,7 +171,7 @@ group.share.delivery.count.limit int = 5 2..10
 group.share.dlq.manager.class.name string = org.apache.kafka.server.share.dlq.DefaultShareGroupDLQManager internal inert (no Java classes here)
   Class that writes to dead-letter topics.
 group.share.heartbeat.interval.ms int = 5000 1..
-  Heartbeat interval told to members of share groups.
+  Heartbeat interval told to members of share groups (pykbroker: shorter during a rebalance unless set).
 group.share.initialize.retry.interval.ms int = 30000 1.. low internal
   Wait before share state that failed to initialize is tried again.
 group.share.max.assignment.interval.ms int = 15000 0..
@@ -219,7 +219,7 @@ group.streams.assignor.offload.enable boolean = true cluster-wide internal inert
 group.streams.assignors list = [sticky] nonempty
   Assignors of streams groups, the first is the default.
 group.streams.heartbeat.interval.ms int = 5000 1..
-  Heartbeat interval told to members of streams groups.
+  Heartbeat interval told to members of streams groups (pykbroker: shorter during a rebalance unless set).
 group.streams.initial.rebalance.delay.ms int = 3000 0.. ours 0
   Wait for further members before the first assignment of a streams group.
 group.streams.max.assignment.interval.ms int = 15000 0..

@@ -47,6 +47,10 @@ _CONSEQUENCE: Final = (
     "pykbroker elects no other controller, so while that node is down, metadata cannot change and partitions get no "
     "new leaders; no acknowledged record is lost"
 )
+_LOST: Final = (
+    "this node has metadata that the controller, node {}, lacks. Following it would delete this node's partitions. "
+    "Restore the controller's directory, or empty this node's"
+)
 
 
 class Node(Protocol):
@@ -80,6 +84,7 @@ class Voter:
         self._listener = StandbyListener(shared, self._report, self._leader)
         self._follower: ObserverServer | None = None
         self._cluster_id = ""
+        self._log_end_at_start = EMPTY
         self._has_warned_of_rival = False
 
     async def join(self, server: ControllerServer, opened: ExitStack) -> ControllerServer | ObserverServer:
@@ -103,10 +108,12 @@ class Voter:
         while True:
             if self._voters:
                 await self._await_majority()
-            reports = [each for each in self._reports(await self._peers.refresh()) if each.node_id != self._id]
+            polls = await self._peers.refresh()
+            reports = [each for each in self._reports(polls) if each.node_id != self._id]
             followers = [each for each in reports if each.controller_id == self._id]
             # Wait for a voter that is opening its log, because that log may be ahead of ours.
-            if all(each.log_end != NOT_LOADED for each in followers):
+            is_loading = any(each.log_end == NOT_LOADED for each in followers)
+            if not is_loading and (not self._voters or self._is_majority(polls)):
                 break
             await trio.sleep(RETRY_PAUSE)
         self._shared.told_cluster_id = next((each.cluster_id for each in reports if each.cluster_id), "")
@@ -152,16 +159,14 @@ class Voter:
         return self._follower
 
     def _check_copy(self, log: "MetadataLog") -> None:
-        """Raises StartError if this node has metadata that the running controller lacks.
+        """Raises StartError if this node's log, which has just been opened, has metadata that the controller lacks."""
+        self._log_end_at_start = log.last_epoch, log.end_offset
+        if any(map(self._has_lost_metadata, self._reports(self._peers.latest))):
+            raise StartError(_LOST.format(self._controller_id))
 
-        A controller that is not leading yet reports no log, and makes the same comparison before it leads.
-        """
-        for report in self._reports(self._peers.latest):
-            if report.node_id == self._controller_id and EMPTY < report.log_end < (log.last_epoch, log.end_offset):
-                raise StartError(
-                    f"{log.directory} has metadata that the controller, node {report.node_id}, lacks. Following it "
-                    "would delete this node's partitions. Restore the controller's directory, or empty this node's"
-                )
+    def _has_lost_metadata(self, report: VoterReport) -> bool:
+        # A controller that is not leading yet reports no log, and makes the same comparison before it leads.
+        return report.node_id == self._controller_id and EMPTY < report.log_end < self._log_end_at_start
 
     def _report(self) -> VoterReport:
         log_end = None if self._follower is None else self._follower.log_end
@@ -225,6 +230,8 @@ class Voter:
             )
         elif poll.report is None:
             self._on_unreachable(address)
+        elif self._has_lost_metadata(poll.report):
+            self._refuse(_LOST.format(self._controller_id))
         elif self._voters:
             self._check_static(address, poll.report)
         else:

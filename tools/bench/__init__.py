@@ -11,6 +11,7 @@ page        the cost of an open dashboard to a saturated broker
 flood       a client's latency during another client's large requests
 commands    pykbroker's client commands compared with Kafka's tools
 loads       load generators: raw sockets for the broker's CPU, confluent-kafka for throughput
+consumers   real consumers that start together
 members     lightweight group members
 wire        pre-encoded requests, and the few response fields that are checked
 floor       a minimal Python server, as a lower bound

@@ -26,7 +26,7 @@ from tools.bench import (
 )
 from tools.bench.processes import Broker, Kafka, Pykbroker, compile_pykbroker
 
-Makers = dict[str, Callable[[], Broker]]
+Makers = dict[str, Callable[..., Broker]]  # each starts a new broker, optionally with `settings=`
 Starters = dict[str, Callable[[Path], Broker]]  # each starts a broker on a new or existing folder
 ALONE = (kit.NAME, page.NAME, commands.NAME, flood.NAME, registry.NAME)  # suites that print their own table
 ALL = (*suites.NAMES, compaction.NAME, restarts.NAME, partitions.NAME, cluster.NAME, secured.NAME, *ALONE)
@@ -69,8 +69,8 @@ def alternate(makers: Makers, chosen: list[str], rounds: int) -> Rounds:
     return noted
 
 
-def on_fresh(start: Callable[[Path], Broker], folders: Iterator[Path]) -> Broker:
-    return start(next(folders))
+def on_fresh(start: Callable[..., Broker], folders: Iterator[Path], **options: object) -> Broker:
+    return start(next(folders), **options)
 
 
 def restart_all(noted: Rounds, starters: Starters, folder: Path, rounds: int, partitions: int, megabytes: int) -> None:

@@ -6,7 +6,7 @@ import signal
 import subprocess
 import sys
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any
@@ -103,10 +103,10 @@ class Broker:
 
 
 class Pykbroker(Broker):
-    def __init__(self, folder: Path, *options: str) -> None:
+    def __init__(self, folder: Path, *options: str, settings: Mapping[str, str] = SETTINGS) -> None:
         command = [sys.executable, "-m", "pykbroker", "serve", "--host", "127.0.0.1", "--port", "0"]
         command += ["--data-dir", str(folder / "data"), "--log-level", "warning", *options]
-        for name, value in SETTINGS.items():
+        for name, value in settings.items():
             command += ["--set", f"{name}={value}"]
         started = time.monotonic()
         self.process = launch(command)
@@ -132,8 +132,8 @@ def end(process: subprocess.Popen[Any], number: signal.Signals = signal.SIGTERM)
 
 
 class Kafka(Broker):
-    def __init__(self, folder: Path) -> None:
-        self.cluster = cluster.up(folder, settings=SETTINGS, patience=PROCESS_TIMEOUT)
+    def __init__(self, folder: Path, settings: Mapping[str, str] = SETTINGS) -> None:
+        self.cluster = cluster.up(folder, settings=settings, patience=PROCESS_TIMEOUT)
         super().__init__(self.cluster.nodes[0].pid, self.cluster.bootstrap, self.cluster.ready_seconds)
 
     def stop(self) -> None:

@@ -3,7 +3,7 @@
 import time
 from collections.abc import Callable
 
-from tools.bench import groups, loads, neighbours, small
+from tools.bench import consumers, groups, loads, neighbours, small
 from tools.bench.processes import Broker
 from tools.bench.wire import batch_of, produce_frame
 
@@ -20,6 +20,7 @@ TARGETS = {
     "confluent-kafka produces, MB/s": "≥ 1.0",
     "confluent-kafka consumes, MB/s": "≥ 1.0",
     "tiny: requests/s": "≥ 0.7",
+    **consumers.TARGETS,
     **small.TARGETS,
     **neighbours.TARGETS,
     **groups.TARGETS,
@@ -28,8 +29,9 @@ MEGABYTES = 400
 SETTLE = 1.0  # seconds to wait before measuring idle memory
 
 
-def start(make: Callable[[], Broker]) -> Figures:
-    """Measures a new broker: startup time, first record, idle memory and first group (of 10 and of 50 members)."""
+def start(make: Callable[..., Broker]) -> Figures:
+    """Measures a new broker: startup time, first record, idle memory, first group and real consumers."""
+    real_consumers = consumers.measure(make)
     large = make()
     try:
         large_group = groups.first_group(large, 50)
@@ -48,6 +50,7 @@ def start(make: Callable[[], Broker]) -> Figures:
             "start: idle memory, MB": idle,
             "start: first group of 10 stable, s": groups.first_group(broker, 10),
             "start: first group of 50 stable, s": large_group,
+            **real_consumers,
         }
     finally:
         broker.stop()

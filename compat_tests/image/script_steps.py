@@ -1,6 +1,7 @@
 """Command lines that Kafka's scripts and the image's replacements must treat alike.
 
 NAME is replaced with a unique name, and the text after `<<<` is standard input. A line that starts with `!` must fail.
+Producers use --sync, because Kafka's sends its last records in a shutdown hook, which does not run in the shared JVM.
 """
 
 # ruff: noqa: E501 (each step is one line)
@@ -41,20 +42,20 @@ console-consumer --topic NAME --partition 1 --offset earliest --max-messages 2 -
 console-consumer --topic NAME --partition 1 --offset 1 --max-messages 1 --command-property fetch.max.wait.ms=10
 topics --create --topic NAME-b
 console-producer --topic NAME-b --sync --timeout 0 --compression-codec gzip --request-required-acks 1 <<< one\n\ntwo\n
-console-producer --topic NAME-b --property parse.key=true --property parse.headers=true --property null.marker=- <<< h:1,i:-\tk\t-\n-\t-\tv
-! console-producer --topic NAME-b --reader-property parse.key=true <<< k\tbefore\nno key
-console-producer --topic NAME-b --reader-property parse.key=true --reader-property ignore.error=true <<< no key
+console-producer --topic NAME-b --sync --timeout 0 --property parse.key=true --property parse.headers=true --property null.marker=- <<< h:1,i:-\tk\t-\n-\t-\tv
+! console-producer --topic NAME-b --sync --timeout 0 --reader-property parse.key=true <<< k\tbefore\nno key
+console-producer --topic NAME-b --sync --timeout 0 --reader-property parse.key=true --reader-property ignore.error=true <<< no key
 console-consumer --topic NAME-b --from-beginning --max-messages 7 --command-property fetch.max.wait.ms=10
 console-consumer --include NAME-[b] --from-beginning --max-messages 7 --property print.key=true --property print.headers=true --property print.offset=true --property print.partition=true --property print.timestamp=true --property key.separator=| --property null.literal=NIL --command-property fetch.max.wait.ms=10
 console-consumer --topic NAME-b --partition 0 --timeout-ms 100 --command-property fetch.max.wait.ms=10
 topics --create --topic NAME-c
-console-producer --topic NAME-c <<< 12345678
+console-producer --topic NAME-c --sync --timeout 0 <<< 12345678
 console-consumer --topic NAME-c --partition 0 --from-beginning --max-messages 1 --value-deserializer org.apache.kafka.common.serialization.LongDeserializer --command-property fetch.max.wait.ms=10
 """
 
 GROUPS = r"""
 topics --create --topic NAME
-console-producer --topic NAME <<< 1\n2\n3\n4\n5
+console-producer --topic NAME --sync --timeout 0 <<< 1\n2\n3\n4\n5
 console-consumer --topic NAME --group NAME --from-beginning --max-messages 2 --command-property fetch.max.wait.ms=10
 consumer-groups --list
 consumer-groups --list --state

@@ -1,4 +1,4 @@
-"""/opt/kafka/bin, as health checks and init steps use it."""
+"""The scripts in a container, as health checks and init steps use it."""
 
 import socket
 
@@ -65,3 +65,13 @@ def test_the_storage_is_formatted_as_testcontainers_do_it(container: Container) 
     container.start("sh", "-c", f"{line} {scram} && exec /etc/kafka/docker/run")
     container.run("cub kafka-ready -b localhost:9092 1 60")
     assert "'alice' are SCRAM-SHA-512" in container.run(f"kafka-configs {SERVER} --describe --entity-type users")
+
+
+def test_old_scripts_find_the_broker_through_zookeeper(container: Container, other: Container) -> None:
+    other.start(ZOOKEEPER_CLIENT_PORT="2181")
+    # In the other container, the advertised address leads nowhere.
+    container.start(KAFKA_ZOOKEEPER_CONNECT="other:2181", KAFKA_ADVERTISED_LISTENERS="PLAINTEXT://localhost:9092")
+    other.run("cub zk-ready other:2181 60 && cub kafka-ready -z other:2181 1 60")
+    assert other.run("kafka-topics --zookeeper other:2181 --create --topic orders") == "Created topic orders.\n"
+    alter = "kafka-configs --zookeeper other:2181 --alter --topic orders --add-config retention.ms=60000"
+    assert other.run(alter) == "Completed updating config for topic orders.\n"

@@ -5,6 +5,7 @@ import sys
 from collections.abc import Callable, Iterator
 from contextlib import closing
 from difflib import unified_diff
+from itertools import count
 from pathlib import Path
 
 import pytest
@@ -13,7 +14,9 @@ from confluent_kafka import Consumer
 from compat_tests.brokers import oracle, pykbroker
 from compat_tests.image import script_steps
 from compat_tests.java import tools
+from pykbroker.client import Client
 from tools.image.kafka_image import scripts
+from tools.image.kafka_image.scripts import users
 
 pytestmark = [pytest.mark.java, pytest.mark.since_4_4, pytest.mark.timeout(300)]
 CLASSES = {
@@ -40,6 +43,8 @@ VARYING = re.compile(
     r"(?<=TopicId: )\S+|\b[0-9]{13}\b|(?<=HighWatermark:).*|(?<=AAAA\t)[0-9 ]+"  # ids, times, the metadata log's end
     r"|(?<=Exception: )(?!Group \S+ not found).*"  # Java's default text for an error code
 )
+CHANGES = {"--create", "--alter", "--delete", "--add", "--remove"}
+MARKERS = count(1)
 Run = Callable[[str, list[str], str], tuple[int, str]]
 
 
@@ -71,6 +76,17 @@ def ours(capfd: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch, tmp
     return run
 
 
+def await_metadata(address: str) -> None:
+    """Returns when the broker has applied all earlier changes, which the controller acknowledges before that."""
+    entity = {"clients": "marker"}
+    with Client([address], {}) as client:
+        for _ in range(2):  # the first marker may be visible while other parts of its batch are still being applied
+            marker = next(MARKERS)
+            users.alter(client, entity, {"producer_byte_rate": str(marker)})
+            while [entry.values[0].value for entry in users.find_quotas(client, entity)] != [marker]:
+                pass
+
+
 def transcript(run: Run, address: str, steps: str, name: str) -> list[str]:
     """Runs the steps, and returns each step followed by what it printed."""
     lines = []
@@ -81,6 +97,8 @@ def transcript(run: Run, address: str, steps: str, name: str) -> list[str]:
         stdin = text.replace(r"\n", "\n").replace(r"\r", "\r").replace(r"\t", "\t")
         code, output = run(script, [*words, *server] if script == "cluster" else [*server, *words], stdin)
         assert code == step.startswith("!"), f"{step}\n{output[:500]}"
+        if not CHANGES.isdisjoint(words):
+            await_metadata(address)
         printed = [VARYING.sub("", line) for line in output.split("\n") if not NOISE.match(line)]
         if code:  # the wording of errors is ours, except for the line that kafka-topics prints on standard output
             printed = [line for line in printed if line.startswith("Error while executing topic")]
@@ -114,7 +132,8 @@ def test_an_active_group_is_described_and_left_alone(protocol: str, ours: Run, t
     settings = {"bootstrap.servers": address, "group.id": name, "group.protocol": protocol, "enable.auto.commit": False}
     with closing(Consumer(settings)) as consumer:
         consumer.subscribe([name])
-        while len(consumer.assignment()) < 2:
+        state = "consumer-groups --describe --group NAME --state"
+        while len(consumer.assignment()) < 2 or " Stable " not in "".join(transcript(ours, address, state, name)):
             consumer.poll(0.05)
         steps = script_steps.ACTIVE_GROUP
         assert_same(transcript(ours, address, steps, name), transcript(theirs, address, steps, name))

@@ -53,7 +53,7 @@ def _credential(user: str, name: str, text: str) -> scram.ScramCredentialUpserti
 
 def _alter_quotas(client: Client, entity: Entity, changes: dict[str, str | None]) -> None:
     if deleted := {name for name, text in changes.items() if text is None}:
-        existing = {value.key for entry in _quotas(client, entity) for value in entry.values}
+        existing = {value.key for entry in find_quotas(client, entity) for value in entry.values}
         if unset := deleted - existing:
             raise Failure(f"Invalid config(s): {','.join(sorted(unset))}")
     operations = []
@@ -66,7 +66,7 @@ def _alter_quotas(client: Client, entity: Entity, changes: dict[str, str | None]
     check_all(client.send(quotas.AlterClientQuotasRequest([quotas.EntryData(parts, operations)])).entries)
 
 
-def _quotas(client: Client, entity: Entity) -> list[EntryData]:
+def find_quotas(client: Client, entity: Entity) -> list[EntryData]:
     components = [
         ComponentData(
             _WIRE_TYPES[kind], {None: _MATCH_ANY, DEFAULT: _MATCH_DEFAULT}.get(name, _MATCH_NAME), name or None
@@ -79,7 +79,7 @@ def _quotas(client: Client, entity: Entity) -> list[EntryData]:
 
 
 def describe(client: Client, entity: Entity) -> None:
-    for entry in _quotas(client, entity):
+    for entry in find_quotas(client, entity):
         names = {part.entity_type: part.entity_name for part in entry.entity}
         owner = ", ".join(
             f"the default {label}" if names[kind] is None else f"{label} '{names[kind]}'"

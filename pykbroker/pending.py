@@ -5,6 +5,7 @@ Code that uses them does not have to import Trio.
 
 from collections.abc import Callable, Coroutine, Iterable
 from itertools import islice
+from math import inf
 from types import CoroutineType
 from typing import Any, Final, Generic, TypeAlias, TypeVar, cast
 
@@ -168,11 +169,12 @@ class Turn:
     """
 
     SECONDS = 0.004
-    __slots__ = ("_ends", "_monotonic")
+    __slots__ = ("_ends", "_monotonic", "_seconds")
 
-    def __init__(self, monotonic: Callable[[], float]) -> None:
+    def __init__(self, monotonic: Callable[[], float], max_seconds: float = inf) -> None:
         self._monotonic = monotonic
-        self._ends = monotonic() + self.SECONDS
+        self._seconds = min(self.SECONDS, max_seconds)
+        self._ends = monotonic() + self._seconds
 
     @property
     def is_over(self) -> bool:
@@ -181,7 +183,7 @@ class Turn:
     async def pass_on(self) -> None:
         """Yields to the event loop and starts a new time slice. Shared state may change during the call."""
         await give_way()
-        self._ends = self._monotonic() + self.SECONDS
+        self._ends = self._monotonic() + self._seconds
 
 
 async def in_thread(function: Callable[[], T]) -> T:

@@ -6,12 +6,13 @@ most common batch.
 """
 
 from collections.abc import Iterable, Iterator
+from collections.abc import Generator
 from typing import TYPE_CHECKING, NamedTuple
 
 from pykbroker.errors import KafkaError, drop_traceback
 from pykbroker.ids import TopicPartition
 from pykbroker.log.log_config import LogConfig
-from pykbroker.log.records.walk import Walked, walk_records
+from pykbroker.log.records.walk import STEP_RECORDS, Walked, walk_in_steps
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.record.batch import (
     HEADER_SIZE,
@@ -34,6 +35,8 @@ if TYPE_CHECKING:
 
 NO_TIMESTAMP = -1
 INT64_MAX = 0x7FFFFFFFFFFFFFFF
+# A batch with more records than this is validated in steps, between which the event loop serves other clients.
+AT_ONCE_RECORDS = 4 * STEP_RECORDS
 # A batch is validated on the event loop only within the next three limits, so that it takes at most about 10 ms. They
 # limit the ordinary records, the records that are unusual or need recompression, and the decompressed bytes. Larger
 # batches are validated in a thread.
@@ -73,15 +76,21 @@ class Checked(NamedTuple):
     log_append_time: int
 
 
+# A validation that yields between steps of about 0.2 ms. It raises as check() does.
+Steps = Generator[None, None, Checked]
+
+
 class NeedsThread(Exception):
     """The batch would block the event loop, so the caller must run check() in a thread.
 
-    If `checked` is set, the batch is already validated and only the disk is slow.
+    If `checked` is set, the batch is already validated and only the disk is slow. If `steps` is set, the caller may
+    run those remaining steps on the event loop instead, and serve other clients between them.
     """
 
-    def __init__(self, checked: Checked | None = None) -> None:
+    def __init__(self, checked: Checked | None = None, steps: Steps | None = None) -> None:
         super().__init__()
         self.checked = checked
+        self.steps = steps
 
 
 def validate_and_stamp(
@@ -123,6 +132,26 @@ def check(
     Raises RecordValidationError or KafkaError: CORRUPT_MESSAGE, MESSAGE_TOO_LARGE, INVALID_RECORD, UNKNOWN_SERVER_ERROR
     (decompression failed). If `is_hurried`, raises NeedsThread for an expensive batch, before changing anything.
     """
+    steps = _check_in_steps(records, topic_partition, config, now_ms, is_hurried, max_decompressed)
+    walked = 0
+    while not (is_hurried and walked >= AT_ONCE_RECORDS):
+        try:
+            next(steps)
+        except StopIteration as stop:
+            checked: Checked = stop.value
+            return checked
+        walked += STEP_RECORDS
+    raise NeedsThread(steps=steps)
+
+
+def _check_in_steps(
+    records: WritableBuffer,
+    topic_partition: TopicPartition,
+    config: LogConfig,
+    now_ms: int,
+    is_hurried: bool,
+    max_decompressed: int,
+) -> Steps:
     header = check_batch(records, topic_partition, config)
     if len(records) != header.size_in_bytes:
         records = memoryview(records)[: header.size_in_bytes]
@@ -139,7 +168,9 @@ def check(
         if limit < max_decompressed:
             raise NeedsThread from None
         raise
-    looked = validate_records(header, data, failure, stays, topic_partition, config, now_ms, is_hurried=is_hurried)
+    looked = yield from validate_records(
+        header, data, failure, stays, topic_partition, config, now_ms, is_hurried=is_hurried
+    )
     is_append_time = config.message_timestamp_type == LOG_APPEND_TIME
     log_append_time = now_ms if is_append_time else NO_TIMESTAMP
     if not stays:
@@ -181,7 +212,7 @@ def validate_records(
     now_ms: int,
     *,
     is_hurried: bool = False,
-) -> RecordSummary:
+) -> Generator[None, None, RecordSummary]:
     """Validates each record with the fast parser, falling back to Kafka's exact checks for anything unusual.
 
     Raises RecordValidationError, InvalidRecord, UNKNOWN_SERVER_ERROR, NeedsThread.
@@ -189,7 +220,7 @@ def validate_records(
     count = header.record_count
     if header.codec:
         check_sizes(data, count, config.max_decompressed_message_bytes)
-    walked = None if failure else walk_records(data, count)
+    walked = None if failure else (yield from walk_in_steps(data, count))
     if walked and is_plain(header, walked, config, now_ms):
         return RecordSummary(header.base_timestamp + walked[0], is_consecutive=True)
     if is_hurried and count > QUICK_REBUILT:

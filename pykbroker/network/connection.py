@@ -30,7 +30,7 @@ from pykbroker.network.receive_buffer import ReceiveBuffer
 from pykbroker.network.response_writer import ResponseWriter
 from pykbroker.network.transport import Part, Transport
 from pykbroker.network.turn_loop import IDLE, MORE, WAITS, ConnectionSlot, TurnLoop
-from pykbroker.network.turns import SLICE
+from pykbroker.network.turns import TURN
 from pykbroker.network.unread_responses import UnreadResponses
 from pykbroker.observability.metrics import NetworkMetrics
 from pykbroker.observability.repeats import once
@@ -296,7 +296,7 @@ class Connection:
         self.last_active = now
         self.state = HANDLING
         buffer, writer, begin, monotonic = self._buffer, self._writer, self._session.begin, self._shared.clock.monotonic
-        ends = now + SLICE
+        ends = now + TURN
         is_drained = False
         # Hot path: the conditions below avoid buffer method calls that a small request does not need.
         while True:

@@ -12,7 +12,7 @@ import outcome
 import trio
 
 from pykbroker.clock import Clock
-from pykbroker.network.turns import Account, Turns
+from pykbroker.network.turns import TURN, Account, Turns
 from pykbroker.system import ARRIVALS, ENDS, open_epoll
 
 if TYPE_CHECKING:
@@ -41,7 +41,8 @@ class Client(Protocol):
     def send_answers(self) -> bool:
         """Sends the buffered responses. Returns False if that would block."""
 
-    def held_the_loop(self, seconds: float) -> None: ...
+    def held_the_loop(self, seconds: float) -> None:
+        """Is called after a turn that overran its time slice."""
 
 
 class ConnectionSlot(Account):
@@ -144,15 +145,16 @@ class TurnLoop:
 
     def _look(self) -> None:
         """Polls for input and EOF, and queues those connections for a turn."""
-        seats = self._seats
+        seats, ask = self._seats, self._turns.ask
         for fd, events in self._epoll.poll(0, _MAX_EVENTS):
             seat = seats[fd]
             if events & ENDS:
                 seat.client.peer_has_ended = True
             if seat.task is None:
                 seat.was_called = True
-            else:
-                self._ask(seat)
+            elif not seat.has_asked:
+                seat.has_asked = True
+                ask(seat)
 
     def _give_turns(self) -> int:
         """Runs one pass. Returns the number of connections served, or 0 if a connection's task was woken."""
@@ -174,8 +176,10 @@ class TurnLoop:
                 has_woken = True
                 continue
             now = monotonic()
-            turns.took(seat, now - began, now, state == WAITS)
-            seat.client.held_the_loop(now - began)
+            seconds = now - began
+            turns.took(seat, seconds, now, state == WAITS)
+            if seconds > TURN:
+                seat.client.held_the_loop(seconds)
             if state == WAITS:
                 seat.wake(outcome.Value(None))
                 has_woken = True

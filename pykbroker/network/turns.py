@@ -1,16 +1,19 @@
 """Fair scheduling of connections: the one that used the least time recently is served next. Sans-I/O.
 
-A turn serves one connection, and a pass is a series of turns. Each ends when SLICE seconds are over and the current
-request is done. After a pass, the responses are sent and other tasks run. A client therefore waits for at most one pass
-and one other request, under any load. Kafka uses threads and leaves scheduling to the OS.
+A turn serves one connection, and a pass is a series of turns. A turn ends when TURN seconds are over and the current
+request is done, and a pass when SLICE seconds are over. A connection that needs its whole turn gets a pass of its own.
+After a pass, the responses are sent and other tasks run. A client therefore waits for at most one pass and one other
+request, under any load. Kafka uses threads and leaves scheduling to the OS.
 """
 
 from math import log2
 from operator import attrgetter
 from typing import Final, Generic, TypeVar
 
-# The time slice in seconds. A pass has about 50 µs of overhead, and a client waits for at most two passes.
+# The time slices of a pass and of a turn, in seconds. A pass has about 50 µs of overhead, and a client waits for at
+# most two passes.
 SLICE: Final = 0.003
+TURN: Final = 0.0005
 HALF_LIFE: Final = 0.5  # half-life, in seconds, of a connection's recorded usage
 # Each connection is assumed to have used at least this many seconds, so that new connections do not overtake those that
 # have waited for a long time.
@@ -25,14 +28,16 @@ class Account:
 
     `last_turn` and `last_step` are the durations of its latest turn and of the latest step of its task. `rank` is
     log2(usage) + now / HALF_LIFE. That sum stays constant as the usage decays, so the queue never needs reordering.
+    `uncharged` is the time of the latest short turns, which is not part of `rank` yet.
     """
 
-    __slots__ = ("last_step", "last_turn", "rank")
+    __slots__ = ("last_step", "last_turn", "rank", "uncharged")
 
     def __init__(self, now: float) -> None:
         self.rank = log2(_MIN_SECONDS) + now / HALF_LIFE
         self.last_turn = 0.0  # seconds
         self.last_step = _FIRST_STEP
+        self.uncharged = 0.0
 
     def charge(self, seconds: float, now: float) -> None:
         half_lives = now / HALF_LIFE
@@ -79,12 +84,16 @@ class Turns(Generic[T]):
     def next(self, now: float) -> T | None:
         """Returns the next connection to serve, or None if the pass is over.
 
-        A connection that would overrun the pass, judging by its last turn, waits for the next pass.
+        A connection whose last turn was long waits for the next pass, so that it does not delay this pass's responses.
         """
-        if not self._waiting or (now + self._waiting[-1].last_turn > self._pass_ends and not self._pass_is_fresh):
+        waiting = self._waiting
+        if not waiting:
             return None
-        self._pass_is_fresh = False
-        return self._waiting.pop()
+        if self._pass_is_fresh:
+            self._pass_is_fresh = False
+        elif now >= self._pass_ends or waiting[-1].last_turn > TURN:
+            return None
+        return waiting.pop()
 
     def took(self, who: T, seconds: float, now: float, goes_on: bool = False) -> None:
         """Records a finished turn.
@@ -92,7 +101,12 @@ class Turns(Generic[T]):
         `goes_on` means that the connection's own task continues the work. This pass is then shortened by the time that
         the task is expected to take.
         """
-        if goes_on:
+        if seconds > TURN:
+            self._pass_ends = now
+        elif goes_on:
             self._pass_ends -= who.last_step
         who.last_turn = seconds
-        who.charge(seconds, now)
+        who.uncharged += seconds
+        if who.uncharged > _MIN_SECONDS:  # Short turns are charged together, because charge() is slow.
+            who.charge(who.uncharged, now)
+            who.uncharged = 0.0

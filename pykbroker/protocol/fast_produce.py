@@ -5,8 +5,10 @@ the two on golden vectors and random messages.
 """
 
 from collections.abc import Sequence
+from functools import lru_cache
 from struct import Struct, error
 
+from pykbroker.errors import MalformedFrame
 from pykbroker.ids import Uuid
 from pykbroker.protocol.arrays import read_tags
 from pykbroker.protocol.damage import MAX_ELEMENTS, bad_count, bad_length, damaged
@@ -41,6 +43,10 @@ _ROW_V3 = Struct(">ihqq")
 _ROW_V5 = Struct(">ihqqq")
 _ROW_V8 = Struct(">ihqqqih")  # no record errors, no message
 _PACK_ROW_V9 = Struct(">ihqqqBBB").pack  # no record errors, no message, no tags
+# The end of a successful response for one partition, from the base offset on. It has no tags or throttle time.
+_PACK_SINGLE_END = Struct(">qqqB8x").pack
+_ONE = 2  # the encoded count of an array with one entry
+_NO_RECORDS = b"\0\0\0\0"  # null records, and no tags for the partition, the topic and the request
 
 
 class ProduceQuery:
@@ -53,6 +59,59 @@ class ProduceQuery:
         self.acks = acks
         self.timeout_ms = timeout_ms
         self.topics = topics
+
+
+class Destination:
+    """What a request with one batch says besides that batch. A producer repeats it, so it is decoded only once."""
+
+    __slots__ = ("_response_start", "acks", "index", "timeout_ms", "topic")
+
+    def __init__(self, version: int, acks: int, timeout_ms: int, topic: TopicKey, index: int) -> None:
+        self.acks = acks
+        self.timeout_ms = timeout_ms
+        self.topic = topic
+        self.index = index
+        response = encode_produce_response(version, [(topic, [(index, 0, 0, 0, 0)])])
+        self._response_start = response_frame(version, response[: -len(_PACK_SINGLE_END(0, 0, 0, 1))])
+
+    def success(self, base_offset: int, append_time: int, log_start: int) -> bytearray:
+        """Returns the response frame for an appended batch. The caller fills in its first 8 bytes."""
+        return self._response_start + _PACK_SINGLE_END(base_offset, append_time, log_start, 1)
+
+
+def read_single_batch(buf: memoryview, version: int, pos: int) -> tuple[Destination, memoryview] | None:
+    """Reads a flexible request with one partition, less than 16 kB of records, and no transactional id or tags.
+
+    Returns None for any other request, also for a malformed one.
+    """
+    if version < FLEXIBLE_FROM:
+        return None
+    try:
+        # The topic is surrounded by 8 bytes (transactional id, acks, timeout, count) and 5 bytes (count, index).
+        length_at = pos + 13 + (16 if version >= TOPIC_IDS_FROM else buf[pos + 8])
+        length, start = buf[length_at], length_at + 1
+        if length > 127:
+            length += (buf[start] - 1) << 7
+            start += 1
+    except IndexError:
+        return None
+    if not 0 < length < 1 << 14 or buf[start + length - 1 :] != b"\0\0\0":
+        return None
+    destination = _destination(version, buf[pos:length_at].tobytes())
+    return None if destination is None else (destination, buf[start:-3])
+
+
+@lru_cache(maxsize=4096)
+def _destination(version: int, start: bytes) -> Destination | None:
+    """Decodes the bytes that precede the length of the records. Returns None unless they name one partition."""
+    if start[0] or not start[7] == start[-5] == _ONE or (version < TOPIC_IDS_FROM and start[8] > 127):
+        return None
+    try:
+        request, _ = decode_produce_request(memoryview(start + _NO_RECORDS), version)
+    except MalformedFrame:
+        return None
+    ((topic, ((index, _),)),) = request.topics
+    return Destination(version, request.acks, request.timeout_ms, topic, index)
 
 
 def decode_produce_request(
@@ -172,6 +231,11 @@ def _read_fixed_rows(buf: memoryview, pos: int, most: int) -> tuple[list[tuple[i
         rows.append((index, buf[pos:end]))
         pos = end
     return rows, pos
+
+
+def response_frame(version: int, body: bytes | bytearray) -> bytearray:
+    """Returns the frame of a response. The caller fills in its first 8 bytes: the length and the correlation id."""
+    return bytearray(9 if version >= FLEXIBLE_FROM else 8) + body
 
 
 def encode_produce_response(version: int, topics: Sequence[tuple[TopicKey, Sequence[ResponseRow]]]) -> bytearray:

@@ -25,6 +25,7 @@ from pykbroker.record.damage import InvalidRecord
 ZSTD_FROM_VERSION = 7
 _BATCH_LENGTH = Struct(">i")
 _BATCH_LENGTH_OFFSET = 8
+_UNPACK_START = Struct(">8xi4xb4xh").unpack_from  # length, magic, attributes
 _LAST_ATTRIBUTES_BYTE = ATTRIBUTES_OFFSET + 1
 
 
@@ -38,12 +39,21 @@ def check_first_batches(request: ProduceQuery, version: int) -> bool:
     are_plain = version >= ZSTD_FROM_VERSION
     for _, rows in request.topics:
         for _, records in rows:
-            if records and is_one_batch(records) and not records[_LAST_ATTRIBUTES_BYTE] & TRANSACTIONAL_BIT:
+            if records and is_plain_batch(records):
                 continue
             are_plain = False
             if records and is_transactional(records) and request.transactional_id is None:
                 raise KafkaError(ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED)
     return are_plain
+
+
+def is_plain_batch(records: memoryview) -> bool:
+    """Returns whether `records` is exactly one batch of magic 2 that is not transactional."""
+    size = len(records)
+    if size < HEADER_SIZE:
+        return False
+    length, magic, attributes = _UNPACK_START(records)
+    return bool(length == size - LOG_OVERHEAD and magic == CURRENT_MAGIC and not attributes & TRANSACTIONAL_BIT)
 
 
 def is_transactional(records: memoryview) -> bool:

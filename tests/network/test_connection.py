@@ -332,7 +332,7 @@ async def test_who_is_refused_hears_of_it_late(autojump_clock: trio.testing.Mock
 
 async def test_who_is_refused_and_does_not_read_is_closed(monkeypatch: pytest.MonkeyPatch) -> None:
     """What it asked before may be much."""
-    monkeypatch.setattr("pykbroker.network.connection.SLICE", 60)  # both requests in one turn, on a busy machine too
+    monkeypatch.setattr("pykbroker.network.connection.TURN", 60)  # both requests in one turn, on a busy machine too
 
     def narrow(client: socket.socket) -> PlainTransport:
         client.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 4096)

@@ -65,7 +65,7 @@ def send(stand: Stand, topic: str, records: bytearray) -> PartitionProduceRespon
         response = produce.error_response(request, error, VERSION)
     else:
         assert answer is not None
-        response, _ = ProduceResponse.decode(bytes(answer.parts[0]), VERSION)
+        response, _ = ProduceResponse.decode(answer, VERSION, 8)
     return response.responses[0].partition_responses[0]
 
 

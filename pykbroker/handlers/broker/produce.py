@@ -3,7 +3,6 @@
 With one replica, every acks level is satisfied once the batch is appended, or flushed if flush.messages requires it.
 """
 
-from collections.abc import Coroutine
 from functools import partial
 from typing import Any
 
@@ -15,11 +14,12 @@ from pykbroker.handlers.large_messages import GC_TUNING, empty
 from pykbroker.ids import Uuid
 from pykbroker.log.flush_loop import flush_appended
 from pykbroker.log.unified_log import CLIENT, LogAppendInfo
-from pykbroker.log.validator import Checked, NeedsThread, RecordValidationError
-from pykbroker.pending import MANY, Pending, Turn, compute, in_thread, in_turns
+from pykbroker.log.validator import Checked, NeedsThread, RecordValidationError, Steps
+from pykbroker.pending import MANY, NowOrLater, Pending, Turn, compute, in_thread, in_turns
 from pykbroker.protocol.enums import AclOperation, ResourceType
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.fast_produce import (
+    Destination,
     ProduceQuery,
     Records,
     ResponseRow,
@@ -27,6 +27,8 @@ from pykbroker.protocol.fast_produce import (
     Topics,
     decode_produce_request,
     encode_produce_response,
+    read_single_batch,
+    response_frame,
 )
 from pykbroker.protocol.messages.produce import (
     BatchIndexAndErrorMessage,
@@ -40,9 +42,16 @@ from pykbroker.protocol.messages.produce import (
 from pykbroker.record.batch import HEADER_SIZE, unpack_header
 from pykbroker.replica.delayed_produce import DelayedProduce
 from pykbroker.replica.partition import ACKS_ALL, Partition
-from pykbroker.replica.produce_checks import check_first_batches, check_one_batch, is_transactional, without_duplicates
+from pykbroker.replica.produce_checks import (
+    check_first_batches,
+    check_one_batch,
+    is_plain_batch,
+    is_transactional,
+    without_duplicates,
+)
+from pykbroker.replica.topic_stats import Flows
 from pykbroker.replica.transaction.produce import NotAdmitted, TransactionalProduce
-from pykbroker.request import RawResponse, RequestContext
+from pykbroker.request import RequestContext
 from pykbroker.services import Services
 
 FAST = True
@@ -63,6 +72,8 @@ WITHOUT_LOG_START = frozenset(
     )
 )
 LARGE = 128 * 1024  # bytes; smaller requests are handled without yielding to other tasks
+# Large requests yield this often. It is short because a producer at full speed sends one such request after another.
+TURN_SECONDS = 0.0004
 # These enum members are cached, because looking them up is slow.
 _WRITE, _TOPIC = AclOperation.WRITE, ResourceType.TOPIC
 Where = tuple[int, int]  # position in the response: (topic entry, partition entry)
@@ -70,11 +81,53 @@ Where = tuple[int, int]  # position in the response: (topic entry, partition ent
 
 def handle_frame(
     broker: Services, ctx: RequestContext, frame: memoryview, position: int
-) -> RawResponse | Coroutine[Any, Any, RawResponse | None] | None:
+) -> NowOrLater[bytearray | None]:
     """Handles a Produce request. Returns None for acks=0. Raises KafkaError for a top-level error.
 
     Raises MalformedFrame if an acks=0 request fails, because closing the connection is the only way to report it.
     """
+    single = read_single_batch(frame, ctx.api_version, position) if broker.authorizer is None else None
+    if single is None:
+        return _produce(broker, ctx, frame, position)
+    # The rest is a shortcut for one small batch. It needs a Produce object only if the batch fails or has to wait.
+    to, records = single
+    replicas, acks = broker.replicas, to.acks
+    name = to.topic if isinstance(to.topic, str) else replicas.name_of(to.topic) or ""
+    partition = replicas.find(name, to.index)
+    if partition is None or name in INTERNAL_TOPICS or acks not in VALID_ACKS or not is_plain_batch(records):
+        return _produce(broker, ctx, frame, position)
+    try:
+        info = partition.append(records, acks, broker.clock.wall_ms())
+    except (KafkaError, NeedsThread) as problem:
+        return _conclude_single(broker, ctx, to, partition, records, problem)
+    if info.flush_due or (acks == ACKS_ALL and partition.log.high_watermark <= info.last_offset):
+        return _conclude_single(broker, ctx, to, partition, records, info)
+    if replicas.stats.writers is not None:
+        _count_writer(replicas.stats.writers, ctx, name, info)
+    return to.success(info.first_offset, info.log_append_time, info.log_start_offset) if acks else None
+
+
+def _conclude_single(
+    broker: Services,
+    ctx: RequestContext,
+    to: Destination,
+    partition: Partition,
+    records: memoryview,
+    result: LogAppendInfo | KafkaError | NeedsThread,
+) -> NowOrLater[bytearray | None]:
+    """Continues on the general path, after the shortcut has tried to append the batch. Raises MalformedFrame."""
+    request = ProduceQuery(None, to.acks, to.timeout_ms, [(to.topic, [(to.index, records)])])
+    produce = Produce(broker, ctx, request, True)
+    _, answers = produce.begin_topic(to.topic)
+    if isinstance(result, LogAppendInfo):
+        answers.append(produce.appended(partition, records, result))
+    else:
+        answers.append(produce.not_appended(partition, records, result))
+    return produce.conclude()
+
+
+def _produce(broker: Services, ctx: RequestContext, frame: memoryview, position: int) -> NowOrLater[bytearray | None]:
+    """Handles any Produce request. Raises KafkaError, MalformedFrame."""
     if len(frame) > LARGE:
         try:
             request, _ = decode_produce_request(frame, ctx.api_version, position, MANY)
@@ -93,17 +146,10 @@ def handle_frame(
         name, answers = produce.begin_topic(topic)
         for index, records in rows:
             answers.append(produce.append(name, index, records))
-    if produce.later or produce.unflushed:
-        return produce.finish()
-    if request.acks == 0:
-        produce.refuse_silently()
-        return None
-    if produce.required:
-        return produce.wait_for_replicas()
-    return produce.answer()
+    return produce.conclude()
 
 
-async def _produce_many(broker: Services, ctx: RequestContext, frame: memoryview, position: int) -> RawResponse | None:
+async def _produce_many(broker: Services, ctx: RequestContext, frame: memoryview, position: int) -> bytearray | None:
     """Decodes a request with thousands of partitions in a thread. Raises KafkaError, MalformedFrame."""
 
     def read() -> tuple[ProduceQuery, bool, Topics]:
@@ -127,17 +173,17 @@ def _let_go(*many: list[tuple[TopicKey, list[Any]]]) -> None:
             empty(topics.pop()[1])
 
 
-async def _produce_transactional(produce: "Produce", topics: Topics) -> RawResponse | None:
+async def _produce_transactional(produce: "Produce", topics: Topics) -> bytearray | None:
     """Verifies the partitions with the transaction coordinator, then appends. Raises KafkaError, MalformedFrame."""
     admissible = topics if produce.broker.authorizer is None else await produce.admissible(topics)
     produce.transaction = await TransactionalProduce.admitted(produce.broker, produce.ctx, produce.request, admissible)
     return await _produce_in_turns(produce, topics)
 
 
-async def _produce_in_turns(produce: "Produce", topics: Topics) -> RawResponse | None:
+async def _produce_in_turns(produce: "Produce", topics: Topics) -> bytearray | None:
     """Appends to many partitions, periodically yielding to other tasks. Raises MalformedFrame."""
     # Yield after a time slice rather than after a number of partitions, because the cost per partition varies widely.
-    turn = Turn(produce.broker.clock.monotonic)
+    turn = Turn(produce.broker.clock.monotonic, TURN_SECONDS)
     for topic, rows in topics:
         name, answers = produce.begin_topic(topic)
         for index, records in rows:
@@ -145,6 +191,11 @@ async def _produce_in_turns(produce: "Produce", topics: Topics) -> RawResponse |
             if turn.is_over:
                 await turn.pass_on()
     return await produce.finish()
+
+
+def _count_writer(writers: Flows, ctx: RequestContext, name: str, info: LogAppendInfo) -> None:
+    if not info.duplicate:
+        writers.count(ctx, name, info.last_offset - info.first_offset + 1, info.num_bytes)
 
 
 def _count_refusal(partition: Partition, code: int, size: int) -> None:
@@ -163,7 +214,8 @@ class Produce:
     """One Produce request in progress.
 
     `details`: response entries with record errors, a message or a leader. `required`: high watermarks to wait for.
-    `unflushed`: appends waiting for an fsync. `later`: batches to validate or write in a thread.
+    `unflushed`: appends waiting for an fsync. `later`: batches to validate in steps or in a thread, or to write in
+    a thread.
     `refusal`: the error code to use when begin_topic() returns no name.
     """
 
@@ -195,7 +247,7 @@ class Produce:
         self.required: dict[Partition, tuple[Where, int]] = {}
         self.transaction: TransactionalProduce | None = None
         self.unflushed: list[tuple[Partition, Where, LogAppendInfo]] | None = None
-        self.later: list[tuple[str, Partition, memoryview, Where, Checked | None]] | None = None
+        self.later: list[tuple[str, Partition, memoryview, Where, Checked | Steps | None]] | None = None
 
     def begin_topic(self, topic: TopicKey) -> tuple[str | None, list[ResponseRow]]:
         """Starts the topic's response entry. Returns (topic name, list for its partition entries).
@@ -240,30 +292,43 @@ class Produce:
         """
         if name is None:
             return index, self.refusal, -1, -1, -1
-        replicas = self.broker.replicas
-        partition = replicas.find(name, index)
+        partition = self.broker.replicas.find(name, index)
         if partition is None or not self.is_sound or name in INTERNAL_TOPICS:
             code = self._refuse(name, index, records, partition, where or self._where())
             if code:
                 return index, code, -1, -1, -1
         assert partition is not None
         assert records is not None
-        acks = self.request.acks
         try:
-            info = partition.append(records, acks, self.now_ms, CLIENT, checked)
-        except KafkaError as error:
-            self._note(error, partition, records)
-            return self._failed(name, index, error, partition, where or self._where())
-        except NeedsThread as late:
-            self.later = [*(self.later or ()), (name, partition, records, where or self._where(), late.checked)]
+            info = partition.append(records, self.request.acks, self.now_ms, CLIENT, checked)
+        except (KafkaError, NeedsThread) as problem:
+            return self.not_appended(partition, records, problem, where)
+        return self.appended(partition, records, info, where)
+
+    def not_appended(
+        self, partition: Partition, records: memoryview, problem: KafkaError | NeedsThread, where: Where | None = None
+    ) -> ResponseRow:
+        """Returns the response entry for a batch that was rejected, or that finish() must append."""
+        name, index = partition.topic_partition
+        if isinstance(problem, NeedsThread):
+            entry = name, partition, records, where or self._where(), problem.checked or problem.steps
+            self.later = [*(self.later or ()), entry]
             return index, 0, -1, -1, -1
-        if replicas.stats.writers is not None and not info.duplicate:
-            replicas.stats.writers.count(self.ctx, name, info.last_offset - info.first_offset + 1, info.num_bytes)
+        self._note(problem, partition, records)
+        return self._failed(name, index, problem, partition, where or self._where())
+
+    def appended(
+        self, partition: Partition, records: memoryview, info: LogAppendInfo, where: Where | None = None
+    ) -> ResponseRow:
+        """Returns the response entry for an appended batch, and notes what the response must wait for."""
+        name, index = partition.topic_partition
+        if (writers := self.broker.replicas.stats.writers) is not None:
+            _count_writer(writers, self.ctx, name, info)
         if self.transaction is not None and not info.duplicate:
             self.transaction.on_append(partition, records)
         if info.flush_due:
             self.unflushed = [*(self.unflushed or ()), (partition, where or self._where(), info)]
-        elif acks == ACKS_ALL and partition.log.high_watermark <= info.last_offset:
+        elif self.request.acks == ACKS_ALL and partition.log.high_watermark <= info.last_offset:
             self.required[partition] = (where or self._where(), info.last_offset + 1)
         return index, 0, info.first_offset, info.log_append_time, info.log_start_offset
 
@@ -331,13 +396,22 @@ class Produce:
         """Returns the position of the next response entry."""
         return len(self.topics) - 1, len(self.topics[-1][1])
 
-    async def finish(self) -> RawResponse | None:
+    def conclude(self) -> NowOrLater[bytearray | None]:
+        """Returns the response after all appends, or a coroutine if it must wait. Raises as finish() does."""
+        if self.later or self.unflushed:
+            return self.finish()
+        if self.request.acks == 0:
+            self.refuse_silently()
+            return None
+        return self.wait_for_replicas() if self.required else self.answer()
+
+    async def finish(self) -> bytearray | None:
         """Waits for deferred appends, fsyncs and replicas, and returns the response.
 
         For acks=0, returns None, or raises MalformedFrame if a partition failed.
         """
-        for name, partition, records, where, checked in self.later or ():
-            await self._append_later(name, partition, records, where, checked)
+        for name, partition, records, where, progress in self.later or ():
+            await self._append_later(name, partition, records, where, progress)
         if self.unflushed:
             await self._wait_for_disk(self.unflushed)
         if self.request.acks == 0:
@@ -346,9 +420,9 @@ class Produce:
         return await (self.wait_for_replicas() if self.required else self._answer_late())
 
     async def _append_later(
-        self, name: str, partition: Partition, records: memoryview, where: Where, checked: Checked | None
+        self, name: str, partition: Partition, records: memoryview, where: Where, progress: Checked | Steps | None
     ) -> None:
-        """Validates a batch in a thread and then appends it, checking again that this broker leads the partition.
+        """Finishes validating a batch and then appends it, checking again that this broker leads the partition.
 
         Order is preserved because the connection's next request waits for this response.
         """
@@ -357,12 +431,27 @@ class Produce:
         rows, place = self.topics[where[0]][1], where[1]
         index = rows[place][0]
         try:
+            checked = progress if progress is None or isinstance(progress, Checked) else await self._run(progress)
             checked = checked or await in_thread(partial(partition.log.check, records, self.now_ms))
             append = partial(self.append, name, index, records, where, checked)
             rows[place] = await append_when_written(partition, checked, self.now_ms, append)
         except KafkaError as error:
             self._note(error, partition, records)
             rows[place] = self._failed(name, index, error, partition, where)
+
+    async def _run(self, steps: Steps) -> Checked | None:
+        """Runs the remaining steps of a validation. Returns None if it needs a thread after all. Raises KafkaError."""
+        turn = Turn(self.broker.clock.monotonic, TURN_SECONDS)
+        while True:
+            try:
+                next(steps)
+            except StopIteration as stop:
+                checked: Checked = stop.value
+                return checked
+            except NeedsThread:
+                return None
+            if turn.is_over:
+                await turn.pass_on()
 
     async def _wait_for_disk(self, unflushed: list[tuple[Partition, Where, LogAppendInfo]]) -> None:
         """Waits for the fsyncs that flush.messages requires, one at a time as in Kafka (UnifiedLog.append)."""
@@ -382,7 +471,7 @@ class Produce:
         rows = self.topics[topic][1]
         rows[row] = (rows[row][0], code, -1, -1, -1)
 
-    async def wait_for_replicas(self) -> RawResponse:
+    async def wait_for_replicas(self) -> bytearray:
         """Waits until the high watermarks pass the appended batches or the request times out."""
         pending: Pending[None] = Pending()
         required = {partition: offset for partition, (_, offset) in self.required.items()}
@@ -399,13 +488,13 @@ class Produce:
             rows[row] = (index, waiting.errors[partition], base_offset, append_time, log_start)
         return await self._answer_late()
 
-    async def _answer_late(self) -> RawResponse:
+    async def _answer_late(self) -> bytearray:
         return await compute(self.answer, sum(len(rows) for _, rows in self.topics))
 
-    def answer(self) -> RawResponse:
+    def answer(self) -> bytearray:
         version = self.ctx.api_version
         out = self._detailed().encode(version) if self.details else encode_produce_response(version, self.topics)
-        return RawResponse([out], len(out))
+        return response_frame(version, out)
 
     def _detailed(self) -> ProduceResponse:
         response = ProduceResponse()

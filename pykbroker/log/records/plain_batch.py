@@ -8,7 +8,7 @@ from struct import Struct
 
 from pykbroker.log.log_config import LogConfig
 from pykbroker.log.records.walk import walk_records
-from pykbroker.log.validator import QUICK_RECORDS
+from pykbroker.log.validator import AT_ONCE_RECORDS
 from pykbroker.record.batch import ATTRIBUTES_OFFSET, CURRENT_MAGIC, HEADER_SIZE, LOG_OVERHEAD, WritableBuffer
 from pykbroker.record.crc32c import crc32c
 
@@ -39,7 +39,7 @@ def stamp_plain(
         or magic != CURRENT_MAGIC
         or base
         or length != size - LOG_OVERHEAD
-        or not 0 < count <= QUICK_RECORDS
+        or not 0 < count <= AT_ONCE_RECORDS
         or last_delta != count - 1
         or (producer_id >= 0 and sequence < 0)
         or crc32c(records[ATTRIBUTES_OFFSET:]) != crc

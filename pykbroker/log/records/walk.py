@@ -4,27 +4,50 @@ It handles records as producers normally write them. For anything unusual it ret
 `scan`. Varints of up to two bytes are decoded inline, and offset deltas are compared in zigzag form.
 """
 
+from collections.abc import Generator
+from typing import Final
+
 from pykbroker.errors import MalformedFrame
 from pykbroker.protocol.primitives import read_varint, read_varlong
 
 # (largest timestamp delta, smallest timestamp delta, whether any record has no key). Deltas are in milliseconds.
 Walked = tuple[int, int, bool]
+_NOTHING: Final[Walked] = (-(1 << 63), 1 << 63, False)
+STEP_RECORDS: Final = 250  # parsing this many records takes about 0.2 ms
 
 
 def walk_records(data: bytes, count: int) -> Walked | None:
     """Parses the `count` > 0 records in `data`. Returns None if they are invalid, non-consecutive or unusual."""
     try:
-        return _walk(data, count)
+        walked, end = _walk(data, 0, 0, count, _NOTHING)
     except (IndexError, MalformedFrame):
         return None
+    return walked if end == len(data) else None
 
 
-def _walk(data: bytes, count: int) -> Walked | None:
-    pos = 0
+def walk_in_steps(data: bytes, count: int) -> Generator[None, None, Walked | None]:
+    """Works like walk_records(), but yields between steps of STEP_RECORDS records."""
+    walked, pos = _NOTHING, 0
+    for first in range(0, count, STEP_RECORDS):
+        if first:
+            yield
+        try:
+            walked, pos = _walk(data, pos, first, min(first + STEP_RECORDS, count), walked)
+        except (IndexError, MalformedFrame):
+            return None
+        if pos < 0:
+            return None
+    return walked if pos == len(data) else None
+
+
+def _walk(data: bytes, pos: int, first: int, stop: int, before: Walked) -> tuple[Walked, int]:
+    """Parses the records from index `first` at `pos` up to index `stop`, and adds them to the result `before`.
+
+    Also returns the position after them, or -1 if a record is invalid or unusual.
+    """
     last_delta = -1
-    largest, smallest = -(1 << 63), 1 << 63
-    is_keyless = False
-    for expected in range(0, 2 * count, 2):
+    largest, smallest, is_keyless = before
+    for expected in range(2 * first, 2 * stop, 2):
         size = data[pos]
         if size < 128:
             end = pos + 1 + (size >> 1)
@@ -64,7 +87,7 @@ def _walk(data: bytes, count: int) -> Walked | None:
             offset, pos = read_varint(data, pos)
             offset <<= 1
         if offset != expected:
-            return None
+            return before, -1
         key = data[pos]
         if key == 1:
             is_keyless = True
@@ -90,8 +113,8 @@ def _walk(data: bytes, count: int) -> Walked | None:
             value = -(value < 0)
         pos = _skip_headers(data, pos, end) if data[pos] else pos + 1
         if pos != end or (size | key | value) & 1:  # an odd zigzag value is a negative length
-            return None
-    return (largest, smallest, is_keyless) if pos == len(data) else None
+            return before, -1
+    return (largest, smallest, is_keyless), pos
 
 
 def _skip_headers(data: bytes, pos: int, end: int) -> int:

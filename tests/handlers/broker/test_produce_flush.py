@@ -13,7 +13,6 @@ from pykbroker.handlers.broker import produce
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages.produce import ProduceResponse
-from pykbroker.request import RawResponse
 from tests.handlers.broker.asker import Topic, batch, for_version, produce_request
 from tests.replica.stand import Stand, context
 
@@ -79,8 +78,8 @@ async def send(stand: Stand, topic: Topic, answers: list[tuple[int, int]], index
     if acks == 0:
         assert raw is None
         return
-    assert isinstance(raw, RawResponse)
-    response, _ = ProduceResponse.decode(b"".join(raw.parts), VERSION)
+    assert isinstance(raw, bytearray)
+    response, _ = ProduceResponse.decode(raw, VERSION, 9)
     row = response.responses[0].partition_responses[0]
     answers.append((row.error_code, row.base_offset))
 

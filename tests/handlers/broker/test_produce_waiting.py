@@ -12,7 +12,6 @@ from pykbroker.handlers.broker import produce
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages.produce import ProduceResponse
-from pykbroker.request import RawResponse
 from tests.handlers.broker.asker import Topic, batch, for_version, produce_request
 from tests.replica.stand import NODE_ID, Stand, context, partition_image
 
@@ -41,8 +40,8 @@ async def send(stand: Stand, topic: Topic, answer: Answer, acks: int = -1, recor
     start = ctx.received_at = trio.current_time()
     found = produce.handle_frame(stand, ctx, memoryview(request.encode(VERSION)), 0)
     raw = await found if isinstance(found, Awaitable) else found
-    assert isinstance(raw, RawResponse)
-    response, _ = ProduceResponse.decode(b"".join(raw.parts), VERSION)
+    assert isinstance(raw, bytearray)
+    response, _ = ProduceResponse.decode(raw, VERSION, 9)
     answer.at = trio.current_time() - start
     answer.rows = {row.index: row for row in response.responses[0].partition_responses}
     answer.nodes = [(node.node_id, node.rack) for node in response.node_endpoints]

@@ -57,13 +57,9 @@ def test_enums() -> None:
     assert enums.ResourceType.TOPIC.value == 2
     assert enums.ConfigResourceType.BROKER.value == 4
     assert enums.CoordinatorType.TRANSACTION.value == 1
-    assert enums.GroupState("PreparingRebalance") is enums.GroupState.PREPARING_REBALANCE
     assert enums.TransactionState.PREPARE_EPOCH_FENCE.value == 7
-    assert enums.ListOffsetsTimestamp.EARLIEST_PENDING_UPLOAD_TIMESTAMP == -6
-    assert enums.TopicConstants.GROUP_METADATA_TOPIC_NAME == "__consumer_offsets"
     assert enums.ACL_SUPPORTED_OPERATIONS[enums.ResourceType.DELEGATION_TOKEN] == {enums.AclOperation.DESCRIBE}
-    assert enums.COMPRESSION_TYPE_MIN_LEVEL[enums.CompressionType.zstd] == -131072
-    assert enums.STREAMS_GROUP_STATUS_MESSAGE[enums.StreamsGroupStatus.STALE_TOPOLOGY].endswith("this streams group.")
+    assert enums.SCRAM_MECHANISM_MECHANISM_NAME[enums.ScramMechanism.SCRAM_SHA_512] == "SCRAM-SHA-512"
 
 
 def test_record_types_are_those_of_the_schemas() -> None:

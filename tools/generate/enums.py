@@ -1,4 +1,4 @@
-"""Generates protocol/enums.py from enums.spec: enums, the attributes of their members, sets and constants."""
+"""Generates protocol/enums.py from enums.spec: enums, the attributes of their members, and sets."""
 
 import json
 import re
@@ -16,6 +16,15 @@ SILENT = frozenset(
     (
         "isUnknown", "controlRecordKeySize", "toLowerCaseString", "rate", "highestSupportedVersion",
         "lowestSupportedVersion",
+    )
+)  # fmt: skip
+
+# Only the enums that the code uses are generated, because creating the others would delay a broker's first request.
+USED = frozenset(
+    (
+        "AclOperation", "AclPermissionType", "AlterConfigOp", "ConfigResourceType", "ConfigSource", "ConfigType",
+        "CoordinatorType", "ElectionType", "PatternType", "ResourceType", "ScramMechanism", "TransactionState",
+        "UpgradeType",
     )
 )  # fmt: skip
 
@@ -91,13 +100,14 @@ def generate(specs: Path) -> dict[str, str]:
     parsed = parse_enums((specs / "enums.spec").read_text(encoding="utf-8"))
     lines = [
         header("protocol_specs/enums.spec").rstrip(),
-        '"""Kafka\'s enums under Kafka\'s names: an IntEnum where the members have numbers, else a StrEnum."""',
+        '"""Kafka\'s enums under Kafka\'s names. To get another one of the spec, add it to USED in the generator."""',
         "",
-        "from enum import IntEnum, StrEnum",
+        "from enum import IntEnum",
         "from typing import Final",
     ]
     for enum in parsed.enums:
-        lines += emit_enum(enum)
+        if enum.name in USED:
+            lines += emit_enum(enum)
     for table in parsed.sets:
         lines += ["", "", f"{table.name.upper()}: Final = {{"]
         for name, words in table.rows.items():
@@ -105,25 +115,19 @@ def generate(specs: Path) -> dict[str, str]:
             lines += [f"            AclOperation.{word}," for word in words]
             lines += ["        }", "    ),"]
         lines.append("}")
-    for table in parsed.constants:
-        lines += ["", "", f"class {table.name}:", f'    """{doc_of(table)}"""', ""]
-        lines += [f"    {name}: Final = {literal(value)}" for name, (value,) in table.rows.items()]
-    return {"pykbroker/protocol/enums.py": wrap("\n".join(lines) + "\n")}
-
-
-def doc_of(table: Table) -> str:
-    return table.kafka_name.removeprefix("constants/") + " in Kafka."
+    return {"pykbroker/protocol/enums.py": "\n".join(lines) + "\n"}
 
 
 def emit_enum(enum: Enum) -> list[str]:
     number = enum.number
-    lines = ["", "", f"class {enum.name}({'IntEnum' if number else 'StrEnum'}):"]
+    if number is None:
+        raise SpecError(f"enums.spec: {enum.name} cannot be generated, because its members have no numbers")
+    lines = ["", "", f"class {enum.name}(IntEnum):"]
     if enum.kafka_name != enum.name:
         lines += [f'    """{enum.kafka_name} in Kafka."""', ""]
-    text = "string"
-    lines += [f"    {name} = {literal(values[number or text])}" for name, values in enum.members]
+    lines += [f"    {name} = {literal(values[number])}" for name, values in enum.members]
     for column in enum.columns:
-        if column in (number, *SILENT) or (number is None and column == text):
+        if column in (number, *SILENT):
             continue
         rows = [(name, values[column]) for name, values in enum.members if column in values]
         lines += ["", "", f"{constant(enum.name)}_{constant(column)}: Final = {{"]
@@ -138,18 +142,3 @@ def constant(name: str) -> str:
 
 def literal(value: Scalar) -> str:
     return json.dumps(value, ensure_ascii=False) if isinstance(value, str) else repr(value)
-
-
-def wrap(text: str) -> str:
-    """Splits the string literals in lines that are longer than 120 characters."""
-    lines: list[str] = []
-    for line in text.splitlines():
-        if len(line) <= 120:
-            lines.append(line)
-            continue
-        head, quote, value = line.partition('"')
-        value, _, tail = value.rpartition(quote)
-        lines.append(f"{head}(")
-        lines += [f'        "{part}"' for part in re.findall(r".{1,90}(?: |$)", value)]
-        lines.append(f"    ){tail}")
-    return "\n".join(lines) + "\n"

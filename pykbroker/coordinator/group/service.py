@@ -155,6 +155,12 @@ class GroupCoordinatorService:
 
     # -- membership
 
+    def note_lookup(self, ctx: "RequestContext", group_id: str) -> None:
+        """Records that a client has looked up the group's coordinator, if that is this broker."""
+        partition = self.partition_for(group_id)
+        if self.runtime.is_active(partition):
+            self.runtime.shard(partition).classic.rebalancer.note_lookup(group_id, (ctx.client_host, ctx.client_port))
+
     async def join_group(self, ctx: "RequestContext", request: "JoinGroupRequest") -> "JoinGroupResponse":
         from pykbroker.coordinator.group.classic.join import protocols_of
 

@@ -101,6 +101,7 @@ def find(broker: Services, ctx: RequestContext, key_type: int, key: str) -> Foun
         return refused
     if key_type == CoordinatorType.GROUP:
         partition = broker.groups.partition_for(key)
+        broker.groups.note_lookup(ctx, key)
     elif key_type == CoordinatorType.TRANSACTION:
         partition = broker.transactions.partition_for(key)
     elif key_type == CoordinatorType.SHARE:

@@ -19,10 +19,11 @@ from pykbroker.errors import KafkaError, MalformedFrame
 
 if TYPE_CHECKING:
     from pykbroker.coordinator.group.classic.group import ClassicGroup
+    from pykbroker.coordinator.group.classic.lookups import Lookups
     from pykbroker.metadata.image import MetadataImage
 
 LONE_MEMBER_MS: Final = 50  # wait for a second member
-NEXT_MEMBER_MS: Final = 120  # wait after each further member
+NEXT_MEMBER_MS: Final = 120  # wait after each further member's FindCoordinator or JoinGroup
 MAX_DELAY_MS: Final = 3000  # Kafka's default
 TOPIC_CHECK_MS: Final = 20  # time between two checks for a missing topic
 MAX_TOPIC_WAIT_MS: Final = 1000
@@ -47,6 +48,11 @@ class AdaptiveDelay:
         """Returns how long to wait for further members, after a new member has sent JoinGroup."""
         is_alone = len(self._group.members) + len(self._group.pending_join) == 1
         return self._within(self._limit_ms, LONE_MEMBER_MS if is_alone else NEXT_MEMBER_MS, now)
+
+    def for_lookups_ms(self, lookups: "Lookups", now: float) -> int:
+        """Returns how much longer to wait for clients that have found the coordinator, or 0 to end the join phase."""
+        age_ms = (now - lookups.latest_of_others(self._group.group_id, self._started)) * 1000
+        return self._within(self._limit_ms, round(max(NEXT_MEMBER_MS - age_ms, 0)), now)
 
     def rejects(self, assignments: Iterable[bytes], now: float) -> bool:
         """Returns whether the leader must assign again, because it has left out a subscribed topic."""

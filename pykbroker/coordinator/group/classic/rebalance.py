@@ -4,7 +4,7 @@ Deadlines are stored in `timers` under the keys below. `out` collects records an
 """
 
 import logging
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Hashable, Iterable
 from typing import TYPE_CHECKING, Any, Final
 
 from pykbroker.coordinator.group.classic.adaptive_delay import METADATA_REFRESH_MS, AdaptiveDelay
@@ -15,6 +15,7 @@ from pykbroker.coordinator.group.classic.group import (
     STABLE,
     ClassicGroup,
 )
+from pykbroker.coordinator.group.classic.lookups import Lookups
 from pykbroker.coordinator.group.classic.member import ClassicMember, heartbeat_timer
 from pykbroker.coordinator.group.classic.records import classic_group_record
 from pykbroker.coordinator.shard import Outcome
@@ -75,18 +76,19 @@ def _member_list(group: ClassicGroup) -> list[JoinGroupResponseMember]:
 
 
 class Rebalancer:
-    """Moves classic groups through their states. There is one per shard, and its only state is the timers.
+    """Moves classic groups through their states. There is one per shard.
 
     If `initial_delay_ms` is None, the initial rebalance delay is adaptive.
     """
 
-    __slots__ = ("_clock", "_image", "_initial_delay_ms", "_timers")
+    __slots__ = ("_clock", "_image", "_initial_delay_ms", "_lookups", "_timers")
 
     def __init__(
         self, clock: "Clock", timers: "Timers", initial_delay_ms: int | None, image: "Callable[[], MetadataImage]"
     ) -> None:
-        self._image = image
         self._clock = clock
+        self._image = image
+        self._lookups = Lookups()
         self._timers = timers
         self._initial_delay_ms = initial_delay_ms
 
@@ -179,6 +181,11 @@ class Rebalancer:
             group.initial_remaining_ms = max(group.rebalance_timeout_ms - self._initial_delay_ms, 0)
             self._delay_initial(group, self._initial_delay_ms)
 
+    def note_lookup(self, group_id: str, connection: Hashable) -> None:
+        """Records a FindCoordinator request for the group, which can extend an adaptive delay."""
+        if self._initial_delay_ms is None:
+            self._lookups.note(group_id, connection, self._clock.monotonic())
+
     def member_arrived(self, group: ClassicGroup) -> None:
         """Restarts an adaptive delay, because the group has a new member or pending member."""
         if group.adaptive_delay is not None and group.is_in_initial_delay:
@@ -198,12 +205,14 @@ class Rebalancer:
 
     def on_initial_delay(self, group: ClassicGroup, out: Outcome[Any]) -> None:
         """Handles the end of the initial rebalance delay, or of the wait that `postpones_assignment` has started."""
-        if self._initial_delay_ms is not None:
-            self._on_fixed_delay(group, self._initial_delay_ms, out)
-        elif group.state == PREPARING_REBALANCE:
-            self.complete(group, out)
-        elif group.adaptive_delay and (delay_ms := group.adaptive_delay.for_topics_ms(self._clock.monotonic())):
+        adaptive, now = group.adaptive_delay, self._clock.monotonic()
+        is_joining = group.state == PREPARING_REBALANCE
+        if adaptive is None:
+            self._on_fixed_delay(group, self._initial_delay_ms or 0, out)
+        elif delay_ms := adaptive.for_lookups_ms(self._lookups, now) if is_joining else adaptive.for_topics_ms(now):
             self._delay_initial(group, delay_ms)
+        elif is_joining:
+            self.complete(group, out)
         else:
             self.prepare(group, "the leader has not assigned a subscribed topic", out)
 

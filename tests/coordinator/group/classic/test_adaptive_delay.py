@@ -7,7 +7,7 @@ from pykbroker.coordinator.group.classic.subscription import encode_assignment
 from pykbroker.protocol.embedded.consumer_protocol import ConsumerProtocolSubscription
 from pykbroker.protocol.error_codes import ErrorCode
 from tests.coordinator.group.consumer.plays import topic_id, topics_image
-from tests.coordinator.group.plays import GroupPlay, in_state, join, leave, members, registered, sync
+from tests.coordinator.group.plays import GROUP, GroupPlay, in_state, join, leave, members, registered, sync
 from tests.playbook import after, answered, nothing
 
 DELAY = "group.initial.rebalance.delay.ms"
@@ -53,6 +53,21 @@ def test_a_member_that_has_only_requested_its_id_extends_the_delay_once() -> Non
     play = new_play() << arrives("a") << after(0.04)
     registered(play, "b")
     play << after(0.11) >> nothing << after(0.02) >> answered("a", generation_id=1) >> members("a")
+
+
+def looks_up(*ports: int):
+    return lambda play: [play.shard.classic.rebalancer.note_lookup(GROUP, port) for port in ports]
+
+
+def test_the_lookups_of_one_client_do_not_extend_the_delay() -> None:
+    play = new_play() << looks_up(7, 8, 9) << after(1.1) << looks_up(1, 2, 2) << arrives("a") << after(0.04)
+    play << looks_up(2) << after(0.011) >> answered("a", generation_id=1)
+
+
+def test_lookups_of_other_clients_extend_the_delay() -> None:
+    play = new_play() << looks_up(1, 2, 3) << arrives("a") << after(0.11) >> nothing << after(0.02) >> answered("a")
+    play = new_play() << arrives("a") << after(0.04) << looks_up(1) << after(0.11) >> nothing
+    play << after(0.02) >> answered("a")
 
 
 @pytest.mark.parametrize(("rebalance_ms", "arrivals"), [(60_000, 30), (1000, 10)])

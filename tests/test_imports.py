@@ -1,9 +1,13 @@
 """What a freshly started broker has loaded: start-up time and idle memory are the sum of it."""
 
+import json
 import subprocess
 import sys
+from typing import Any
 
 import pytest
+
+from tools.bench.loads import first_record
 
 START = """
 import os, signal, sys
@@ -16,6 +20,48 @@ def announce(config, host, port, **_):
 serve._announce = announce
 sys.exit(serve.main(["--port", "0", "--host", "127.0.0.1", "--ephemeral", "--log-level", "error"]))
 """
+# Reports what is loaded when the broker is ready, and again when standard input ends.
+COSTS = """
+import enum, gc, json, os, signal, sys, threading
+from pykbroker.cli import serve
+
+collections = []
+gc.callbacks.append(lambda *_: "trio" in sys.modules and collections.append(1))
+
+def report(**more):
+    names = [name for name in list(sys.modules) if name.startswith("pykbroker.")]
+    values = [(name, value) for name in names for value in list(vars(sys.modules[name]).values())]
+    classes = [value for name, value in values if isinstance(value, type) and value.__module__ == name]
+    tuples = sum(issubclass(one, tuple) for one in classes)
+    members = sum(len(one) for one in classes if issubclass(one, enum.Enum))
+    print(json.dumps({"names": names, "modules": len(names), "named tuples": tuples, "enum members": members, **more}))
+    sys.stdout.flush()
+
+def report_again():
+    sys.stdin.read()
+    report()
+    os.kill(os.getpid(), signal.SIGTERM)
+
+def announce(config, host, port, **_):
+    report(port=port, collections=len(collections))
+    threading.Thread(target=report_again).start()
+
+async def no_diagnoses(self):
+    pass
+
+def run(options, run=serve._run):
+    # The diagnoses would load their rules a second after the start.
+    from pykbroker.diagnostics.why_loop import Why
+    Why.run = no_diagnoses
+    return run(options)
+
+serve._announce, serve._run = announce, run
+sys.exit(serve.main(["--port", "0", "--host", "127.0.0.1", "--ephemeral", "--log-level", "error"]))
+"""
+# A module takes about 0.3 ms to import, a named tuple 0.15 ms and an enum member 0.02 ms. Before you raise a limit, try
+# to import the new code where it is first used.
+MOST_WHEN_READY = {"modules": 267, "named tuples": 83, "enum members": 260}
+MOST_AFTER_FIRST_RECORD = {"modules": 293, "named tuples": 93, "enum members": 360}
 # trio decides about its own imports.
 TRIO = "import sys, trio; print('\\n'.join(sys.modules))"
 FIRST_GROUP = "import sys, pykbroker.coordinator.group.group_shard; print('\\n'.join(sys.modules))"
@@ -58,6 +104,44 @@ def loaded() -> set[str]:
 def ours(loaded: set[str]) -> set[str]:
     """Whole names of pykbroker's modules."""
     return {name for name in loaded if name.startswith("pykbroker.")}
+
+
+@pytest.fixture(scope="module")
+def costs() -> tuple[dict[str, Any], dict[str, Any]]:
+    """The reports of a broker that is ready, and of the same broker after its first record."""
+    command = [sys.executable, "-c", COSTS]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as process:
+        try:
+            assert process.stdout is not None
+            ready = json.loads(process.stdout.readline())
+            first_record(("127.0.0.1", ready["port"]))
+            return ready, json.loads(process.communicate(timeout=60)[0])
+        finally:
+            process.kill()
+
+
+def above(limits: dict[str, int], report: dict[str, Any]) -> dict[str, int]:
+    return {name: report[name] for name, most in limits.items() if report[name] > most}
+
+
+@pytest.mark.slow
+def test_the_start_stays_within_its_budget(costs: tuple[dict[str, Any], dict[str, Any]]) -> None:
+    assert not above(MOST_WHEN_READY, costs[0])
+
+
+@pytest.mark.slow
+def test_the_first_record_stays_within_its_budget(costs: tuple[dict[str, Any], dict[str, Any]]) -> None:
+    assert not above(MOST_AFTER_FIRST_RECORD, costs[1])
+
+
+@pytest.mark.slow
+def test_no_garbage_is_collected_during_the_start(costs: tuple[dict[str, Any], dict[str, Any]]) -> None:
+    assert costs[0]["collections"] == 0
+
+
+@pytest.mark.slow
+def test_the_first_record_needs_no_coordinator(costs: tuple[dict[str, Any], dict[str, Any]]) -> None:
+    assert below(set(costs[1]["names"]), "pykbroker.coordinator") <= {"transaction.transaction_metadata"}
 
 
 def below(names: set[str], package: str) -> set[str]:
@@ -106,8 +190,13 @@ def test_what_judges_odd_records_is_loaded_with_the_first_of_them(ours: set[str]
     assert {"records.walk", "records.scan"} & below(ours, "pykbroker.log") == {"records.walk"}
 
 
-def test_the_state_of_groups_is_loaded_with_the_first_group(ours: set[str]) -> None:
-    assert below(ours, "pykbroker.coordinator.group") <= {"service"}
+def test_coordinators_are_loaded_with_the_first_question_for_them(ours: set[str]) -> None:
+    assert not below(ours, "pykbroker.coordinator")
+
+
+def test_parts_of_the_broker_are_loaded_with_their_first_use(ours: set[str]) -> None:
+    late = {"controller_link.streams_topics_loop", "replica.fetch_session", "replica.producer_ids"}
+    assert not below(ours, "pykbroker") & late
 
 
 @pytest.mark.slow
@@ -119,7 +208,6 @@ def test_share_and_streams_groups_are_loaded_with_the_first_of_them() -> None:
 
 def test_share_groups_are_loaded_with_the_first_question_for_them(ours: set[str]) -> None:
     assert not below(ours, "pykbroker.share")
-    assert not below(ours, "pykbroker.coordinator.share")
 
 
 def test_tables_for_people_stay_on_disk(ours: set[str]) -> None:

@@ -55,8 +55,6 @@ def run(
     `on_ready(host, port, page=, registry_url=)` is called when a broker accepts clients. A controller passes only
     the address.
     """
-    # Make garbage collections rare, because startup allocates objects for each partition but hardly any cycles.
-    gc.set_threshold(*GC_THRESHOLDS)
     with _storage(config, ephemeral) as stored:
         if cluster_id is not None:
             format_fresh_for(stored, cluster_id)

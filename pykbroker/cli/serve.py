@@ -1,5 +1,6 @@
 """pykbroker serve: one broker in this process, until SIGTERM or Ctrl-C."""
 
+import gc
 import os
 import stat
 import sys
@@ -22,6 +23,8 @@ if TYPE_CHECKING:
     from pykbroker.web.port import Page
 
 DEFAULT_PORT = 9092
+# A start creates some 60,000 objects and hardly any garbage. Collecting meanwhile would take a tenth of its time.
+STARTUP_GC_THRESHOLDS = (100_000, 4, 100)
 
 DESCRIPTION = """Runs a Kafka broker. Without options: localhost:9092, data in the user's data directory."""
 EPILOG = """\
@@ -153,6 +156,7 @@ def add_log_level_option(command: Parser, default: str) -> None:
 def main(arguments: list[str]) -> int:
     """Runs the command and returns the exit code: 0 graceful shutdown, 1 failure, 2 could not start."""
     options = parser().parse_args(arguments)
+    gc.set_threshold(*STARTUP_GC_THRESHOLDS)
     from pykbroker.config.errors import ConfigError
     from pykbroker.node.shared_server import StartError
     from pykbroker.observability.line_writer import say

@@ -1,5 +1,7 @@
 """Replayable state machines on internal topics: decide → records → append → replay → respond once committed.
 
+`services_loop` creates and runs the group coordinator and the transaction coordinator of a broker.
+
 Requests to other brokers wait in a `broker_queue` (batch_queue, transaction/marker_queue, add_partitions_manager,
 share/share_state_queue, group/share/partition_metadata_client). `other_brokers_loop` sends them.
 

@@ -130,6 +130,7 @@ class Why:
 
 
 def _load_rules() -> "Diagnosis":
+    import pykbroker.coordinator.services_loop  # noqa: F401 (the rules read the coordinators, which start on first use)
     from pykbroker.diagnostics.diagnosis import Diagnosis, all_rules
 
     return Diagnosis(all_rules())

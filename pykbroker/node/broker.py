@@ -9,7 +9,7 @@ import logging
 import socket
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import ExitStack
-from functools import partial
+from functools import cached_property, partial
 from typing import TYPE_CHECKING
 
 import trio
@@ -23,11 +23,6 @@ from pykbroker.config.sources.hosts import is_here, is_loopback, is_number
 from pykbroker.config.validate import advertised_listeners, client_listeners
 from pykbroker.controller_link.auto_topic_creation import AutoTopicCreation, InternalTopic
 from pykbroker.controller_link.lifecycle_loop import LifecycleLoop
-from pykbroker.controller_link.streams_topics_loop import StreamsTopicCreation
-from pykbroker.coordinator.elections import Elections
-from pykbroker.coordinator.group.service import OFFSETS_TOPIC, GroupCoordinatorService
-from pykbroker.coordinator.transaction.marker_writer import MarkerWriter
-from pykbroker.coordinator.transaction.service import ClusterAccess, TransactionCoordinatorService
 from pykbroker.diagnostics.events.journal import JOURNAL
 from pykbroker.diagnostics.why_loop import Why
 from pykbroker.dispatch.dispatcher import Dispatcher
@@ -39,34 +34,38 @@ from pykbroker.log.cleaner.cleaner_loop import CleanerLoop
 from pykbroker.log.directory.log_dir import LogDirError
 from pykbroker.log.housekeeping_loop import Housekeeping
 from pykbroker.log.log_manager import LogManager
-from pykbroker.metadata.features import TRANSACTION_VERSION
 from pykbroker.metadata.publisher_loop import PublisherLoop
-from pykbroker.metadata.topic_names import SHARE_GROUP_STATE_TOPIC, TRANSACTION_STATE_TOPIC
+from pykbroker.metadata.topic_names import SHARE_GROUP_STATE_TOPIC
 from pykbroker.network.ip_overrides import by_address
 from pykbroker.network.listener import Address
 from pykbroker.network.socket_server import BoundListener, SocketServer
 from pykbroker.node.controller_server import ControllerServer
+from pykbroker.node.coordinators import Coordinators
 from pykbroker.node.metadata_source import MetadataSource, metadata_source
 from pykbroker.node.shared_server import CANNOT_START, SharedServer, as_start_error, logins, reconfigure_logins
 from pykbroker.node.shared_server import BrokerFailure as BrokerFailure
 from pykbroker.node.shared_server import StartError as StartError
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.replica.directory_loop import DirectoryLoop
-from pykbroker.replica.fetch_session import FetchSessionCache
-from pykbroker.replica.producer_ids import ProducerIdManager
 from pykbroker.replica.replica_manager import ReplicaManager
 from pykbroker.replica.replication_quota import ReplicationQuota
 
 if TYPE_CHECKING:
     from pykbroker.channel import Connect
     from pykbroker.config.broker_config import BrokerConfig
+    from pykbroker.controller_link.streams_topics_loop import StreamsTopicCreation
+    from pykbroker.coordinator.group.service import GroupCoordinatorService
     from pykbroker.coordinator.group.share.service import ShareGroupService
     from pykbroker.coordinator.other_brokers_loop import OtherBrokers
+    from pykbroker.coordinator.services_loop import CoordinatorServices
     from pykbroker.coordinator.share.service import ShareCoordinatorService
+    from pykbroker.coordinator.transaction.service import TransactionCoordinatorService
     from pykbroker.log.files import Files
     from pykbroker.metadata.delta import MetadataDelta
     from pykbroker.metadata.image import BrokerRegistration, MetadataImage
     from pykbroker.metadata.publisher import Steps, Subscriber
+    from pykbroker.replica.fetch_session import FetchSessionCache
+    from pykbroker.replica.producer_ids import ProducerIdManager
     from pykbroker.replica.replication import Replication, ReplicationSettings
     from pykbroker.request import RequestContext
     from pykbroker.security.sasl.listener import SaslSettings
@@ -133,34 +132,13 @@ class Broker:
             windows=config.alter_log_dirs_replication_quota_window_num,
             window_seconds=config.alter_log_dirs_replication_quota_window_size_seconds,
         )
-        self.fetch_sessions = FetchSessionCache(config.max_incremental_fetch_session_cache_slots, self.clock)
-        self.groups = GroupCoordinatorService(
-            config,
-            self.clock,
-            self.replicas,
-            lambda: self._partitions_of(OFFSETS_TOPIC),
-            image=lambda: self.image,
-            current=lambda: self.config,
-            authorizer=self.authorizer,
-        )
-        self.transactions = TransactionCoordinatorService(
-            config,
-            self.clock,
-            self.replicas,
-            MarkerWriter(self.replicas, self.groups),
-            producer_ids=lambda: self.producer_ids,
-            partitions=lambda: self._partitions_of(TRANSACTION_STATE_TOPIC),
-            transaction_version=lambda: self.image.features.finalized.get(TRANSACTION_VERSION, 0),
-            elsewhere=ClusterAccess(self.node_id, self._leader_of, self._other_brokers),
-        )
+        self._coordinators = Coordinators(self._create_coordinators)
         self._shares: ShareServices | None = None
         self._client_metrics: ClientMetricsManager | None = None
         self._others: OtherBrokers | None = None
         self._data: trio.Nursery
-        self.producer_ids: ProducerIdManager
         self.topic_creation: AutoTopicCreation
         self._publishing: PublisherLoop
-        self.streams_topics: StreamsTopicCreation
         self.socket_server: SocketServer
 
     # The interface for request handlers (services.Services)
@@ -199,9 +177,40 @@ class Broker:
             )
         return ctx.local_host if endpoint.host == self._host_name else endpoint.host, endpoint.port
 
-    def _partitions_of(self, name: str) -> int | None:
-        topic = self.image.topics.get(name)
-        return None if topic is None else len(topic.partitions)
+    # Components that are created on first use, so that the broker starts faster
+
+    def _create_coordinators(self) -> "CoordinatorServices":
+        from pykbroker.coordinator.services_loop import CoordinatorServices
+
+        return CoordinatorServices(self, self._static, lambda: self.producer_ids, self._other_brokers)
+
+    @cached_property
+    def groups(self) -> "GroupCoordinatorService":
+        return self._coordinators.services.groups
+
+    @cached_property
+    def transactions(self) -> "TransactionCoordinatorService":
+        return self._coordinators.services.transactions
+
+    @cached_property
+    def fetch_sessions(self) -> "FetchSessionCache":
+        from pykbroker.replica.fetch_session import FetchSessionCache
+
+        return FetchSessionCache(self._static.max_incremental_fetch_session_cache_slots, self.clock)
+
+    @cached_property
+    def producer_ids(self) -> "ProducerIdManager":
+        from pykbroker.replica.producer_ids import ProducerIdManager
+
+        return ProducerIdManager(self.controller)
+
+    @cached_property
+    def streams_topics(self) -> "StreamsTopicCreation":
+        from pykbroker.controller_link.streams_topics_loop import StreamsTopicCreation
+
+        creation = StreamsTopicCreation(self.controller, self.clock, self._static.request_timeout_ms)
+        self._data.start_soon(creation.run, name="internal topics of streams groups")
+        return creation
 
     @property
     def client_metrics(self) -> "ClientMetricsManager":
@@ -257,10 +266,6 @@ class Broker:
             _ = self._share_services
 
     # Other brokers
-
-    def _leader_of(self, tp: TopicPartition) -> int | None:
-        partition = self.image.topics.partition(*tp)
-        return None if partition is None else partition.leader
 
     def _other_brokers(self) -> "OtherBrokers":
         """Returns the sender of coordinator requests to other brokers, creating it on first use."""
@@ -385,11 +390,9 @@ class Broker:
         self._shared.publisher.subscribe(self.why)
         self._shared.publisher.subscribe(self.dynamic_config)
         self._source.open(opened)
-        self.producer_ids = ProducerIdManager(self.controller)
         self._publishing = PublisherLoop(self._shared.publisher, self.clock)
         self.controller.known = self._publishing.known
         self.topic_creation = AutoTopicCreation(self.controller, self._static, self._publishing.settled)
-        self.streams_topics = StreamsTopicCreation(self.controller, self.clock, self._static.request_timeout_ms)
 
     def _correct_ephemeral_port(self, bound: Endpoint) -> None:
         """Replaces an advertised port 0 with the bound port (ListenerInfo.withEphemeralPortsCorrected)."""
@@ -421,10 +424,7 @@ class Broker:
             self._data = data
             # Housekeeping must stop before logs.shutdown(), because both write checkpoint files.
             data.start_soon(Housekeeping(self.logs, self._static).run, name="housekeeping")
-            data.start_soon(self.groups.runtime.run, name="group coordinator")
-            data.start_soon(self.streams_topics.run, name="internal topics of streams groups")
-            data.start_soon(self.transactions.runtime.run, name="transaction coordinator")
-            data.start_soon(self.transactions.markers.run, name="transaction markers")
+            data.start_soon(self._coordinators.run, name="coordinators")
             await data.start(self._publishing.run, name="metadata publisher")
             with self._starting:
                 await self._live(lifecycle.catch_up)
@@ -490,8 +490,7 @@ class Broker:
                     await lifecycle.controlled_shutdown()
                     await self._source.finish_shutdown()
             self._shared.publisher.close()
-            self.groups.runtime.close()
-            self.transactions.runtime.close()
+            self._coordinators.close()
             if self._shares is not None:
                 self._shares.partitions.close()
             self.replicas.shut_down()
@@ -548,8 +547,7 @@ class Broker:
         """
         self._shared.publisher.subscribe(self.replicas)
         self._shared.publisher.subscribe(self.replicas.directories)
-        self._shared.publisher.subscribe(Elections(OFFSETS_TOPIC, self.groups, self.node_id))
-        self._shared.publisher.subscribe(Elections(TRANSACTION_STATE_TOPIC, self.transactions, self.node_id))
+        self._shared.publisher.subscribe(self._coordinators)
         self._shared.publisher.subscribe(self)
 
     def _make_lifecycle(self) -> LifecycleLoop:

@@ -31,6 +31,7 @@ MODULES = (
     "pykbroker.cli.run_broker",
     "pykbroker.cli.serve",
     "pykbroker.config.parse",
+    "pykbroker.coordinator.services_loop",
     "pykbroker.observability.log_setup",
     "pykbroker.node.observer_server",
     "pykbroker.protocol.messages.api_versions",

@@ -23,6 +23,7 @@ from pykbroker.services import Services
 if TYPE_CHECKING:
     from pykbroker.coordinator.share.share_partition_key import SharePartitionKey
 
+NEEDS = ("coordinator.services_loop",)
 MANY_KEYS_FROM: Final = 4
 SHARE_FROM: Final = 6
 TOPICS: Final[dict[int, str]] = {

@@ -8,6 +8,8 @@ from pykbroker.protocol.messages.list_groups import ListGroupsRequest, ListGroup
 from pykbroker.request import RequestContext
 from pykbroker.services import Services
 
+NEEDS = ("coordinator.services_loop",)
+
 
 async def handle(broker: Services, ctx: RequestContext, request: ListGroupsRequest) -> ListGroupsResponse:
     """Lists all groups if the client may describe the cluster, otherwise only the groups that it may describe."""

@@ -19,6 +19,7 @@ from pykbroker.services import Services
 from pykbroker.text.regex.matcher import compile_pattern
 from pykbroker.text.regex.syntax import InvalidPattern
 
+NEEDS = ("coordinator.services_loop",)
 # Valid state filters. Dead and PrepareEpochFence are accepted but never match a transaction.
 KNOWN_STATES: Final = frozenset((*STATE_NAMES.values(), "Dead", "PrepareEpochFence"))
 

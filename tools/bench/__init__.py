@@ -1,6 +1,6 @@
 """Benchmarks that run the same load against pykbroker and Apache Kafka, alternating, and print the ratio.
 
-suites      the default suites and their targets; small, groups and neighbours hold some of them
+suites      the default suites and their targets; small, single, groups and neighbours hold some of them
 restarts    startup, recovery and memory with many partitions
 partitions  a clean restart with 10,000 partitions
 compaction  log compaction throughput
@@ -12,6 +12,7 @@ flood       a client's latency during another client's large requests
 commands    pykbroker's client commands compared with Kafka's tools
 loads       load generators: raw sockets for the broker's CPU, confluent-kafka for throughput
 consumers   real consumers that start together
+raw_client  a load generator in C for the suite `single`, compiled on demand
 members     lightweight group members
 wire        pre-encoded requests, and the few response fields that are checked
 floor       a minimal Python server, as a lower bound

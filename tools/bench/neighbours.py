@@ -19,7 +19,10 @@ LOADERS = (1, 16)
 RECORD = b"x" * 100
 PAUSE = 0.01  # seconds between the records of the measured producer
 SETTLE = 2.0  # seconds until all loaders are at full speed
-TARGETS = {f"neighbour of {count} at full speed: p99, ms": "≤ 50 ms" for count in LOADERS}
+TARGETS = {
+    "neighbour of 1 at full speed: median, ms": "≤ 3.0",
+    **{f"neighbour of {count} at full speed: p99, ms": "≤ 50 ms" for count in LOADERS},
+}
 
 
 def neighbours(broker: Broker) -> dict[str, float]:

@@ -3,7 +3,7 @@
 import time
 from collections.abc import Callable
 
-from tools.bench import consumers, groups, loads, neighbours, small
+from tools.bench import consumers, groups, loads, neighbours, single, small
 from tools.bench.processes import Broker
 from tools.bench.wire import batch_of, produce_frame
 
@@ -21,6 +21,7 @@ TARGETS = {
     "confluent-kafka consumes, MB/s": "≥ 1.0",
     "tiny: requests/s": "≥ 0.7",
     **consumers.TARGETS,
+    **single.TARGETS,
     **small.TARGETS,
     **neighbours.TARGETS,
     **groups.TARGETS,
@@ -98,6 +99,7 @@ LOADS: dict[str, Callable[[Broker], Figures]] = {
     "data": data,
     "clients": clients,
     "tiny": tiny,
+    "single": single.single,
     "small": small.small,
     "latency": small.latency,
     "neighbours": neighbours.neighbours,

@@ -1,0 +1,45 @@
+"""The suite `single`: its C client counts only accepted records, and a broker is measured only when it is warm."""
+
+import shutil
+from pathlib import Path
+
+import pytest
+
+from tools.bench import loads, single
+from tools.bench.processes import Broker, Pykbroker
+from tools.bench.single import WARM_UP_REQUESTS, Run, is_warm
+
+pytestmark = pytest.mark.linux  # the client needs epoll
+
+
+@pytest.mark.slow
+@pytest.mark.program("cc")
+def test_the_client_counts_responses_and_fails_on_an_error(tmp_path: Path) -> None:
+    client, broker = single.build_client("cc", tmp_path), Pykbroker(tmp_path)
+    try:
+        topic = loads.new_topic(broker.address, 2)
+        assert single.produce(client, broker, topic, [0, 1], 0).responses == single.CONNECTIONS
+        with pytest.raises(RuntimeError, match="the broker rejected a request"):
+            single.produce(client, broker, topic, [0, 1, 2], 0)
+    finally:
+        broker.stop()
+
+
+def test_the_suite_is_left_out_without_a_compiler(
+    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.setattr(shutil, "which", lambda _: None)
+    assert single.single(Broker(0, "127.0.0.1:0", 0)) == {}
+    assert "needs a C compiler" in capsys.readouterr().out
+
+
+@pytest.mark.parametrize(
+    ("responses", "cpu", "expected"),
+    [
+        (WARM_UP_REQUESTS, [90, 50, 50, 51], True),
+        (WARM_UP_REQUESTS, [90, 70, 50, 51], False),
+        (WARM_UP_REQUESTS // 10, [90, 50, 50, 51], False),
+    ],
+)
+def test_warm_means_many_requests_and_no_more_progress(responses: int, cpu: list[int], expected: bool) -> None:
+    assert is_warm([Run(responses, 5, 1, seconds) for seconds in cpu]) is expected

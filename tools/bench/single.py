@@ -1,0 +1,91 @@
+"""Measures Produce requests with a single 100-byte record at full speed, sent by the C client in raw_client.c."""
+
+import shutil
+import subprocess
+import tempfile
+from collections.abc import Sequence
+from pathlib import Path
+from typing import NamedTuple
+from weakref import WeakSet
+
+from tools.bench import loads
+from tools.bench.processes import Broker
+from tools.bench.wire import FLEXIBLE_BODY, batch_of, produce_frame
+
+CONNECTIONS, PARTITIONS, RECORD_BYTES = 50, 12, 100
+RATE, CPU = "single: requests/s", "single: CPU us"
+TARGETS = {RATE: "≥ 1.0", CPU: "≤ 0.7"}
+# The JVM compiles a method fully only after many calls, and its compiler competes with the load for the cores. A broker
+# is warm when it has served this many requests, and its CPU time per request has stopped falling: in the last two
+# steps, it was at least STEADY times the best of the earlier steps.
+WARM_UP_REQUESTS = 1_000_000
+WARM_UP_STEP_SECONDS = 5.0
+STEADY = 0.97
+_WARM: WeakSet[Broker] = WeakSet()
+
+
+class Run(NamedTuple):
+    """The result of one run of the client. All times are in seconds."""
+
+    responses: int
+    elapsed: float
+    client_cpu: float
+    broker_cpu: float
+
+    @property
+    def cpu_us(self) -> float:
+        return self.broker_cpu / self.responses * 1e6
+
+
+def single(broker: Broker, seconds: float = 5) -> dict[str, float]:
+    """Measures the rate and the broker's CPU time per request. The first call for a broker warms it up."""
+    compiler = shutil.which("cc")
+    if compiler is None:
+        print("  single: left out, because its client needs a C compiler. Install one as `cc`.", flush=True)
+        return {}
+    topic = loads.new_topic(broker.address, PARTITIONS)
+    with tempfile.TemporaryDirectory(prefix="pykbroker-bench-") as folder:
+        client = build_client(compiler, Path(folder))
+        if broker not in _WARM:
+            _warm_up(client, broker, topic)
+            _WARM.add(broker)
+        run = produce(client, broker, topic, range(PARTITIONS), seconds)
+    return {
+        RATE: run.responses / run.elapsed,
+        CPU: run.cpu_us,
+        "single: load generator busy, %": run.client_cpu / run.elapsed * 100,
+    }
+
+
+def build_client(compiler: str, folder: Path) -> Path:
+    client = folder / "raw_client"
+    subprocess.run([compiler, "-O2", "-o", client, Path(__file__).with_name("raw_client.c")], check=True)
+    return client
+
+
+def produce(client: Path, broker: Broker, topic: str, partitions: Sequence[int], seconds: float) -> Run:
+    """Runs the client for `seconds`. Raises RuntimeError if the broker rejects a record."""
+    batch = batch_of(1, RECORD_BYTES)
+    frames = b"".join(produce_frame(topic, partition, batch) for partition in partitions)
+    # The error code follows the length, the header, the topic count, the name, the partition count and the index.
+    error_at = 4 + FLEXIBLE_BODY + 1 + 1 + len(topic) + 1 + 4
+    command = [str(argument) for argument in (client, *broker.address, CONNECTIONS, seconds, error_at)]
+    cpu = broker.cpu_seconds()
+    done = subprocess.run(command, input=frames, capture_output=True, check=False)
+    if done.returncode:
+        raise RuntimeError(f"the C client failed: {done.stderr.decode().strip()}")
+    responses, elapsed, client_cpu = done.stdout.split()
+    return Run(int(responses), float(elapsed), float(client_cpu), broker.cpu_seconds() - cpu)
+
+
+def _warm_up(client: Path, broker: Broker, topic: str) -> None:
+    runs: list[Run] = []
+    while not is_warm(runs):
+        runs.append(produce(client, broker, topic, range(PARTITIONS), WARM_UP_STEP_SECONDS))
+    print("  CPU us in each step of warming up:", *(f"{run.cpu_us:.0f}" for run in runs), flush=True)
+
+
+def is_warm(runs: Sequence[Run]) -> bool:
+    if len(runs) < 3 or sum(run.responses for run in runs) < WARM_UP_REQUESTS:
+        return False
+    return min(run.cpu_us for run in runs[-2:]) >= STEADY * min(run.cpu_us for run in runs[:-2])

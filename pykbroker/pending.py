@@ -3,7 +3,7 @@
 Code that uses them does not have to import Trio.
 """
 
-from collections.abc import Callable, Coroutine, Iterable
+from collections.abc import Callable, Coroutine, Generator, Iterable
 from itertools import islice
 from math import inf
 from types import CoroutineType
@@ -24,6 +24,8 @@ SLICE: Final = 200
 MANY: Final = 2000
 _WAITING = object()
 _GIVE_WAY: trio.lowlevel.RunVar[trio.StrictFIFOLock] = trio.lowlevel.RunVar("those who give way")
+_IN_STEPS: trio.lowlevel.RunVar[trio.CapacityLimiter] = trio.lowlevel.RunVar("computations in steps")
+_MAX_IN_STEPS: Final = 16  # limits the memory that unfinished computations hold
 
 
 class Pending(Generic[T]):
@@ -184,6 +186,26 @@ class Turn:
         """Yields to the event loop and starts a new time slice. Shared state may change during the call."""
         await give_way()
         self._ends = self._monotonic() + self._seconds
+
+
+async def in_steps(steps: Generator[None, None, T], turn: Turn) -> T:
+    """Runs a computation that yields often, and returns its result. Other tasks run whenever `turn` is over.
+
+    This delays them less than a thread does, which takes the GIL at each of their system calls.
+    """
+    try:
+        limiter = _IN_STEPS.get()
+    except LookupError:
+        limiter = trio.CapacityLimiter(_MAX_IN_STEPS)
+        _IN_STEPS.set(limiter)
+    async with limiter:
+        while True:
+            try:
+                next(steps)
+            except StopIteration as stop:
+                return cast(T, stop.value)
+            if turn.is_over:
+                await turn.pass_on()
 
 
 async def in_thread(function: Callable[[], T]) -> T:

@@ -22,8 +22,9 @@ cluster (cluster_operation.py). Otherwise the handler checks each resource (auth
 Fast path (Produce, Fetch): a module with `FAST = True` gets the bytes, not a decoded request:
 
     def handle_frame(broker: Services, ctx: RequestContext, frame: memoryview, body_position: int)
-        -> RawResponse | None | Awaitable[RawResponse | None]
+        -> bytearray | RawResponse | None, or an awaitable of one
 
+- A bytearray is a whole response frame. The dispatcher fills in its first 8 bytes: the length and the correlation id.
 - `frame` is the whole request frame without its length prefix, writable, a view into the connection's receive buffer;
   the body starts at `body_position` (the header is parsed already). The view and slices of it are valid until the
   response is returned, across awaits too. They must not be kept after that.

@@ -139,7 +139,7 @@ class UnifiedLog(LocalLog):
         For a duplicate from an idempotent producer, returns the original offsets. A coordinator's batches are not
         validated. Raises RecordValidationError or KafkaError (KAFKA_STORAGE_ERROR if the disk fails). Raises
         NeedsThread if a client's batch has very many records, or is large while the disk is slow. The caller must then
-        run check() in a thread, and retry with the result as `checked`.
+        run the exception's steps, or check() in a thread, and retry with the result as `checked`.
         """
         next_offset = self.log_end_offset
         if origin != CLIENT:

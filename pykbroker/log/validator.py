@@ -5,14 +5,13 @@ bytes are copied only if the topic's codec differs from the producer's. records/
 most common batch.
 """
 
-from collections.abc import Iterable, Iterator
-from collections.abc import Generator
+from collections.abc import Generator, Iterable, Iterator
 from typing import TYPE_CHECKING, NamedTuple
 
 from pykbroker.errors import KafkaError, drop_traceback
 from pykbroker.ids import TopicPartition
 from pykbroker.log.log_config import LogConfig
-from pykbroker.log.records.walk import STEP_RECORDS, Walked, walk_in_steps
+from pykbroker.log.records.walk import Walked, walk_in_steps
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.record.batch import (
     HEADER_SIZE,
@@ -23,6 +22,7 @@ from pykbroker.record.batch import (
     parse_header,
     set_max_timestamp,
     stamp,
+    unpack_header,
 )
 from pykbroker.record.builder import RecordLike, build_batch
 from pykbroker.record.compression import CODEC_NAMES, DEFAULT_LIMIT, Codec
@@ -36,7 +36,7 @@ if TYPE_CHECKING:
 NO_TIMESTAMP = -1
 INT64_MAX = 0x7FFFFFFFFFFFFFFF
 # A batch with more records than this is validated in steps, between which the event loop serves other clients.
-AT_ONCE_RECORDS = 4 * STEP_RECORDS
+AT_ONCE_RECORDS = 1000
 # A batch is validated on the event loop only within the next three limits, so that it takes at most about 10 ms. They
 # limit the ordinary records, the records that are unusual or need recompression, and the decompressed bytes. Larger
 # batches are validated in a thread.
@@ -76,7 +76,7 @@ class Checked(NamedTuple):
     log_append_time: int
 
 
-# A validation that yields between steps of about 0.2 ms. It raises as check() does.
+# A validation that yields between steps of about 0.2 ms. It raises as check() does, NeedsThread included.
 Steps = Generator[None, None, Checked]
 
 
@@ -84,7 +84,7 @@ class NeedsThread(Exception):
     """The batch would block the event loop, so the caller must run check() in a thread.
 
     If `checked` is set, the batch is already validated and only the disk is slow. If `steps` is set, the caller may
-    run those remaining steps on the event loop instead, and serve other clients between them.
+    first try those steps on the event loop, and serve other clients between them.
     """
 
     def __init__(self, checked: Checked | None = None, steps: Steps | None = None) -> None:
@@ -133,15 +133,15 @@ def check(
     (decompression failed). If `is_hurried`, raises NeedsThread for an expensive batch, before changing anything.
     """
     steps = _check_in_steps(records, topic_partition, config, now_ms, is_hurried, max_decompressed)
-    walked = 0
-    while not (is_hurried and walked >= AT_ONCE_RECORDS):
+    count = unpack_header(records).record_count if len(records) >= HEADER_SIZE else 0
+    if is_hurried and AT_ONCE_RECORDS < count <= QUICK_RECORDS:
+        raise NeedsThread(steps=steps)
+    while True:
         try:
             next(steps)
         except StopIteration as stop:
             checked: Checked = stop.value
             return checked
-        walked += STEP_RECORDS
-    raise NeedsThread(steps=steps)
 
 
 def _check_in_steps(

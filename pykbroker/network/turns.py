@@ -13,7 +13,7 @@ from typing import Final, Generic, TypeVar
 # The time slices of a pass and of a turn, in seconds. A pass has about 50 µs of overhead, and a client waits for at
 # most two passes.
 SLICE: Final = 0.003
-TURN: Final = 0.0005
+TURN: Final = 0.001
 HALF_LIFE: Final = 0.5  # half-life, in seconds, of a connection's recorded usage
 # Each connection is assumed to have used at least this many seconds, so that new connections do not overtake those that
 # have waited for a long time.

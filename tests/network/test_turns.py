@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from pykbroker.network.turns import HALF_LIFE, SLICE, Account, Turns
+from pykbroker.network.turns import HALF_LIFE, SLICE, TURN, Account, Turns
 
 
 class Play:
@@ -66,6 +66,19 @@ def test_the_answers_to_the_quick_leave_before_a_slow_one_begins() -> None:
     play.turns.ask(quick := play.newcomer("quick", 0.0001))
     assert play.play_pass() == [quick]
     assert [client.name for client in play.play_pass()] == ["loader 0"]
+
+
+def test_a_client_that_needs_its_whole_turn_has_a_pass_of_its_own() -> None:
+    play, _ = loaded(2, seconds=1.01 * TURN)
+    play.turns.ask(quick := play.newcomer("quick", TURN / 100))
+    assert play.play_pass() == [quick]
+    assert [len(play.play_pass()) for _ in range(2)] == [1, 1]
+
+
+def test_short_turns_add_up() -> None:
+    play, (busy,) = loaded(1, seconds=TURN / 10)
+    play.turns.ask(newcomer := play.newcomer("new", TURN / 10))
+    assert play.play_pass() == [newcomer, busy]
 
 
 def test_a_pass_ends_with_its_slice() -> None:

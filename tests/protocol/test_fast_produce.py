@@ -7,7 +7,7 @@ from hypothesis import strategies as st
 from pykbroker.errors import MalformedFrame
 from pykbroker.ids import Uuid
 from pykbroker.protocol.damage import MAX_ELEMENTS
-from pykbroker.protocol.fast_produce import TopicKey, decode_produce_request, encode_produce_response
+from pykbroker.protocol.fast_produce import TopicKey, decode_produce_request, encode_produce_response, read_single_batch
 from pykbroker.protocol.messages.produce import (
     LeaderIdAndEpoch,
     PartitionProduceData,
@@ -182,3 +182,41 @@ def test_more_partitions_than_anybody_produces_to(version: int) -> None:
     request = ProduceRequest(acks=1, timeout_ms=1, topic_data=[TopicProduceData(name="t", partition_data=rows)] * 2)
     with pytest.raises(MalformedFrame, match=f"more than {MAX_ELEMENTS}"):
         decode_produce_request(memoryview(request.encode(version)), version)
+
+
+def single_batch_request(version: int, size: int, name: str = "t") -> bytes:
+    rows = [PartitionProduceData(index=7, records=b"r" * size)]
+    topic = TopicProduceData(name=name) if version < 13 else TopicProduceData(topic_id=Uuid(range(16)))
+    topic.partition_data = rows
+    return bytes(ProduceRequest(acks=-1, timeout_ms=30, topic_data=[topic]).encode(version))
+
+
+def assert_single_batch_is_read_alike(raw: bytes, version: int) -> bool:
+    """Returns whether the shortcut took the request."""
+    single = read_single_batch(memoryview(b"header" + raw), version, 6)
+    if single is None:
+        return False
+    to, records = single
+    query, end = decode_produce_request(memoryview(raw), version)
+    assert (query.transactional_id, query.acks, query.timeout_ms, end) == (None, to.acks, to.timeout_ms, len(raw))
+    assert query.topics == [(to.topic, [(to.index, records)])]
+    assert to.success(1, 2, 3) == bytes(9) + encode_produce_response(version, [(to.topic, [(to.index, 0, 1, 2, 3)])])
+    return True
+
+
+@pytest.mark.parametrize("version", VERSIONS)
+def test_the_shortcut_takes_one_small_batch(version: int) -> None:
+    for size in (0, 1, 126, 127, 128, 16382, 16383, 20000):
+        is_taken = assert_single_batch_is_read_alike(single_batch_request(version, size), version)
+        assert is_taken == (version >= 9 and size < 16383)
+    for length in (0, 126, 127, 249):
+        assert_single_batch_is_read_alike(single_batch_request(version, 100, "n" * length), version)
+
+
+@pytest.mark.parametrize("version", [9, 13])
+def test_the_shortcut_misreads_no_damaged_request(version: int) -> None:
+    raw = single_batch_request(version, 130)
+    for at in range(len(raw)):
+        assert not assert_single_batch_is_read_alike(raw[:at], version)
+        for byte in (0, 1, 2, 3, 127, 128, 255):
+            assert_single_batch_is_read_alike(raw[:at] + bytes([byte]) + raw[at + 1 :], version)

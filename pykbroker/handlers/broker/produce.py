@@ -15,7 +15,7 @@ from pykbroker.ids import Uuid
 from pykbroker.log.flush_loop import flush_appended
 from pykbroker.log.unified_log import CLIENT, LogAppendInfo
 from pykbroker.log.validator import Checked, NeedsThread, RecordValidationError, Steps
-from pykbroker.pending import MANY, NowOrLater, Pending, Turn, compute, in_thread, in_turns
+from pykbroker.pending import MANY, NowOrLater, Pending, Turn, compute, in_steps, in_thread, in_turns
 from pykbroker.protocol.enums import AclOperation, ResourceType
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.fast_produce import (
@@ -422,36 +422,31 @@ class Produce:
     async def _append_later(
         self, name: str, partition: Partition, records: memoryview, where: Where, progress: Checked | Steps | None
     ) -> None:
-        """Finishes validating a batch and then appends it, checking again that this broker leads the partition.
+        """Validates a batch, unless it is validated, and then appends it.
 
-        Order is preserved because the connection's next request waits for this response.
+        The append checks again that this broker leads the partition. Order is preserved because the connection's next
+        request waits for this response.
         """
         from pykbroker.replica.slow_disk_loop import append_when_written
 
         rows, place = self.topics[where[0]][1], where[1]
         index = rows[place][0]
         try:
-            checked = progress if progress is None or isinstance(progress, Checked) else await self._run(progress)
-            checked = checked or await in_thread(partial(partition.log.check, records, self.now_ms))
+            if progress is not None and not isinstance(progress, Checked):
+                progress = await self._check_in_steps(progress)
+            checked = progress or await in_thread(partial(partition.log.check, records, self.now_ms))
             append = partial(self.append, name, index, records, where, checked)
             rows[place] = await append_when_written(partition, checked, self.now_ms, append)
         except KafkaError as error:
             self._note(error, partition, records)
             rows[place] = self._failed(name, index, error, partition, where)
 
-    async def _run(self, steps: Steps) -> Checked | None:
-        """Runs the remaining steps of a validation. Returns None if it needs a thread after all. Raises KafkaError."""
-        turn = Turn(self.broker.clock.monotonic, TURN_SECONDS)
-        while True:
-            try:
-                next(steps)
-            except StopIteration as stop:
-                checked: Checked = stop.value
-                return checked
-            except NeedsThread:
-                return None
-            if turn.is_over:
-                await turn.pass_on()
+    async def _check_in_steps(self, steps: Steps) -> Checked | None:
+        """Validates a batch in steps. Returns None if it needs a thread after all. Raises KafkaError."""
+        try:
+            return await in_steps(steps, Turn(self.broker.clock.monotonic, TURN_SECONDS))
+        except NeedsThread:
+            return None
 
     async def _wait_for_disk(self, unflushed: list[tuple[Partition, Where, LogAppendInfo]]) -> None:
         """Waits for the fsyncs that flush.messages requires, one at a time as in Kafka (UnifiedLog.append)."""

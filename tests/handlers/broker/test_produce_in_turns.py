@@ -15,6 +15,7 @@ from tests.handlers.broker.test_produce_waiting import Answer, send
 from tests.replica.stand import Stand
 
 MANY = validator.QUICK_RECORDS + 1
+SEVERAL_STEPS = validator.AT_ONCE_RECORDS + 1
 
 
 def large(count: int = MANY, codec: int = 0, **fields: int) -> bytearray:
@@ -22,11 +23,12 @@ def large(count: int = MANY, codec: int = 0, **fields: int) -> bytearray:
 
 
 @pytest.mark.parametrize("codec", [0, 4])
-def test_very_many_records(asker: Asker, codec: int) -> None:
+@pytest.mark.parametrize("count", [SEVERAL_STEPS, MANY])
+def test_very_many_records(asker: Asker, codec: int, count: int) -> None:
     topic = asker.create(2)
-    rows = ask(asker, topic, [(0, batch()), (1, large(codec=codec))])
+    rows = ask(asker, topic, [(0, batch()), (1, large(count, codec))])
     assert [(row.index, row.error_code, row.base_offset) for row in rows.values()] == [(0, 0, 0), (1, 0, 0)]
-    assert ask(asker, topic, [(1, batch())])[1].base_offset == MANY
+    assert ask(asker, topic, [(1, batch())])[1].base_offset == count
 
 
 def test_records_that_are_repacked(asker: Asker) -> None:
@@ -37,9 +39,10 @@ def test_records_that_are_repacked(asker: Asker) -> None:
 
 
 @pytest.mark.slow
-def test_each_record_that_is_refused_is_named(asker: Asker) -> None:
+@pytest.mark.parametrize("count", [SEVERAL_STEPS, MANY])
+def test_each_record_that_is_refused_is_named(asker: Asker, count: int) -> None:
     topic = asker.create(cleanup_policy="compact")
-    records = build_batch([(b"k" if number else None, b"v", [], TIMESTAMP) for number in range(MANY)])
+    records = build_batch([(b"k" if number else None, b"v", [], TIMESTAMP) for number in range(count)])
     row = ask(asker, topic, [(0, records)])[0]
     assert (row.error_code, [one.batch_index for one in row.record_errors]) == (ErrorCode.INVALID_RECORD, [0])
 
@@ -89,3 +92,21 @@ async def test_others_append_while_a_batch_is_checked(stand: Stand, monkeypatch:
     monkeypatch.setattr(partition.log, "check", check_slowly)
     await send(stand, topic, slow, records=large())
     assert [answer.rows[0].base_offset for answer in (small, slow)] == [0, 1]
+
+
+@pytest.mark.parametrize("codec", [0, 4])
+async def test_others_append_between_the_steps_of_a_check(
+    stand: Stand, monkeypatch: pytest.MonkeyPatch, codec: int
+) -> None:
+    topic = Topic("t", stand.create("t", 2))
+    small, slow = Answer(), Answer()
+    monkeypatch.setattr(Turn, "SECONDS", -1)  # seconds: over after each step
+    monkeypatch.setattr(Turn, "pass_on", lambda _: send(stand, topic, small))
+    await send(stand, topic, slow, records=large(SEVERAL_STEPS, codec))
+    assert [answer.rows[0].base_offset for answer in (small, slow)] == [3, 4]
+
+
+def test_a_corrupt_batch_of_several_steps_is_rejected(asker: Asker) -> None:
+    topic, records = asker.create(), large(SEVERAL_STEPS)
+    records[-2] ^= 1
+    assert codes(ask(asker, topic, [(0, records)])) == {0: ErrorCode.CORRUPT_MESSAGE}

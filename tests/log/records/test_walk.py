@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 
 from pykbroker.errors import KafkaError
 from pykbroker.log.records.scan import scan_buffer, scan_skipping, scan_stream
-from pykbroker.log.records.walk import walk_records
+from pykbroker.log.records.walk import STEP_RECORDS, Walked, walk_in_steps, walk_records
 from pykbroker.protocol.primitives import write_varint, write_varlong
 from pykbroker.record.builder import build_batch
 
@@ -124,3 +124,25 @@ def test_gives_up_at_gaps_and_at_a_count_beyond_the_bytes() -> None:
     batch = build_batch([(b"k", b"v", [], 1), (b"k", b"v", [], 1)], offsets=[0, 2])
     assert walk_records(bytes(batch[61:]), 2) is None
     assert walk_records(bytes(20), 0x7FFFFFFF) is None
+
+
+def walk_all_steps(data: bytes, count: int) -> tuple[Walked | None, int]:
+    """Returns the result and the number of pauses."""
+    results = []
+
+    def steps() -> Any:
+        results.append((yield from walk_in_steps(data, count)))
+
+    pauses = len(list(steps()))
+    return results[0], pauses
+
+
+@pytest.mark.parametrize("special", [0, STEP_RECORDS - 1, STEP_RECORDS, 2 * STEP_RECORDS])
+def test_steps_find_what_one_walk_finds(special: int) -> None:
+    count = 2 * STEP_RECORDS + 1
+    rows = [(None, b"v", [], TIMESTAMP + 7) if at == special else (b"k", b"v", [], TIMESTAMP) for at in range(count)]
+    data = payload(rows)
+    assert walk_records(data, count) == ((7, 0, True) if special else (0, -7, True))
+    assert walk_all_steps(data, count) == (walk_records(data, count), 2)
+    for damaged in (data[:-1], data + b"\0", b"\2" + data[1:], data[:-1] + b"\1"):
+        assert walk_all_steps(damaged, count)[0] is None

@@ -34,6 +34,8 @@ def test_files(cli, kit, name, content, options):
 def test_a_bad_file_writes_nothing(cli):
     Path("a.jsonl").write_text('{"id":1}\n{"id":\n')
     Path("word").write_text("hello\n")
+    Path("a.csv").write_text("id,100%\n" + "1,a\n" * 2000 + "2,b,c\n")
+    assert "line 2002 has a value in a column" in cli("produce t a.csv --key id", 1)
     assert "a.jsonl: line 2 is not valid JSON" in cli("produce t a.jsonl", 1)
     assert "line 1 has no field 'x'" in cli("produce t a.jsonl --key x", 1)
     assert "use -k for a fixed key" in cli("produce t word --key me", 1)

@@ -12,7 +12,7 @@ reader           Reader: fetches from assigned partitions
 group_member     GroupMember: membership in a classic consumer group
 
 Only Client and ClientError are imported here, because start-up time is import time.
-May import protocol, record, config, security, serde. Kafka: org.apache.kafka.clients.
+May import protocol, record, config, security, serde, coordinator. Kafka: org.apache.kafka.clients.
 """
 
 from pykbroker.client.cluster import Client

@@ -60,8 +60,9 @@ class GroupMember:
             try:
                 partitions, sizes = self._join_once()
                 break
-            except BrokerError as error:
-                if error.code not in (*_MUST_REJOIN, ErrorCode.MEMBER_ID_REQUIRED) or time.monotonic() > deadline:
+            except ClientError as error:
+                may_retry = error.is_retriable or error.code in (*_MUST_REJOIN, ErrorCode.MEMBER_ID_REQUIRED)
+                if not may_retry or time.monotonic() > deadline:
                     raise
                 if error.code == ErrorCode.UNKNOWN_MEMBER_ID:
                     self._member_id = ""

@@ -32,7 +32,6 @@ class Reader:
     """Reads the partitions of assign(), and follows their leaders. All methods raise ClientError.
 
     `positions` has the offset after the last record that poll() has returned, and after any markers that follow it.
-    `last_error` is the latest retriable error since the last successful fetch.
     """
 
     def __init__(
@@ -45,7 +44,6 @@ class Reader:
     ) -> None:
         """`reset` is auto.offset.reset. With `ends`, each partition is read only up to that offset."""
         self.positions: Offsets = {}
-        self.last_error: ClientError | None = None
         self._client = client
         self._fetcher = client.clone()  # a waiting fetch would hold up other requests on its connection
         self._isolation, self._reset, self._ends = isolation, reset, ends
@@ -155,7 +153,6 @@ class Reader:
         except ConnectionFailed as error:
             self._retry_later(error, partitions)
             return
-        self.last_error = None
         if response.error_code:
             self._retry_later(BrokerError(response.error_code), partitions)
         out_of_range = []
@@ -175,7 +172,6 @@ class Reader:
     def _retry_later(self, error: ClientError, partitions: list[TopicPartition]) -> None:
         if not error.is_retriable:
             raise error
-        self.last_error = error
         for partition in partitions:
             self._leaders.pop(partition, None)
 

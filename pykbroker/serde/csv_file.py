@@ -17,8 +17,13 @@ _SAMPLE_LINES, _SAMPLE_CHARACTERS = 1000, 1_000_000
 _SEP_LINE = re.compile(r'"?sep=([^"\r\n])"?[\r\n]+')  # Excel's optional first line, such as sep=;
 
 
-def csv_rows(lines: Iterator[str], suffix: str, key: str | None, options: ReadOptions) -> Iterator[Row]:
-    """Yields the rows below the header. `key` is a column that the header should have. Raises ValueError."""
+def csv_rows(
+    lines: Iterator[str], suffix: str, key: str | None, options: ReadOptions, *, is_check: bool = False
+) -> Iterator[Row]:
+    """Yields the rows below the header. `key` is a column that the header should have. Raises ValueError.
+
+    With `is_check`, it validates all rows but yields only the first.
+    """
     first = next(lines, "")
     declared = _SEP_LINE.fullmatch(first)
     delimiter = options.delimiter or (declared[1] if declared else None)
@@ -41,6 +46,8 @@ def csv_rows(lines: Iterator[str], suffix: str, key: str | None, options: ReadOp
     for row in rows:
         if row.is_fence:
             report_fence(row.line, options)
+        elif is_check and template:
+            table.fields(row)
         else:
             fields = table.fields(row)
             template = template or _template(fields)

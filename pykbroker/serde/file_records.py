@@ -41,8 +41,11 @@ def records_of(
         yield NewRecord(value, key_bytes, line=row.line)
 
 
-def rows_of(file: File, suffix: str, key: str | None, options: ReadOptions) -> Iterator[Row]:
-    """Returns the rows from which records_of() makes its records. Raises OSError, ValueError."""
+def rows_of(file: File, suffix: str, key: str | None, options: ReadOptions, *, is_check: bool = False) -> Iterator[Row]:
+    """Returns the rows from which records_of() makes its records. Raises OSError, ValueError.
+
+    With `is_check`, the CSV rows after the first are only validated, because they all have the same fields.
+    """
     lines = text_lines(file, options)
     if "json" in suffix and options.implies_csv:
         raise ValueError(f"{options.name('delimiter')} and {options.name('header_row')} are for CSV, not for JSON")
@@ -52,7 +55,7 @@ def rows_of(file: File, suffix: str, key: str | None, options: ReadOptions) -> I
     lines = chain(head, lines)
     may_be_json = suffix not in _CSV_SUFFIXES and not options.implies_csv
     if "json" not in suffix and not (may_be_json and "".join(head[-1:]).lstrip().startswith(("{", "["))):
-        return csv_rows(lines, suffix, key, options)
+        return csv_rows(lines, suffix, key, options, is_check=is_check)
     lines = _with_blank_fences(lines, options)
     return json_lines(lines) if suffix in _JSON_LINES_SUFFIXES else json_rows(lines)
 

@@ -88,11 +88,9 @@ def _read(
         # Assume JSON lines, because detecting the format would hold back a pipe's first line until the second arrives.
         suffix = ".jsonl"
     row = None
-    rows = file_records.rows_of(file, suffix, options.field, reading)
-    for row in rows:
+    is_check = is_check and not any(schemas)  # a schema may reject any row
+    for row in file_records.rows_of(file, suffix, options.field, reading, is_check=is_check):
         yield _record(row, options.field, reading, schemas)
-        if is_check and row.is_text and not any(schemas):
-            deque(rows, maxlen=0)  # all CSV rows have the fields of the first, so only their syntax can be wrong
     if row is None and suffix not in file_records.SUFFIXES and head.strip():
         if options.field:
             raise ValueError(

@@ -377,6 +377,13 @@ async def test_the_group_coordinator_is_found_and_its_topic_made(
         assert all(broker.groups.runtime.is_active(partition) for partition in range(3))
 
 
+async def test_a_lookup_of_the_coordinator_counts_as_an_arriving_member(tmp_path: Path) -> None:
+    async with running(tmp_path, offsets_topic_num_partitions="1") as (broker, client):
+        await client.ask(FindCoordinatorRequest(key_type=0, coordinator_keys=["group"]), 4)
+        lookups = broker.groups.runtime.shard(0).classic.rebalancer.lookups
+        assert [lookups.latest_of_others(name, first_join=0) > 0 for name in ("group", "other")] == [True, False]
+
+
 async def test_a_second_client_finds_the_coordinator_only_after_it_has_started(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -112,7 +112,7 @@ def test_records_by_time_offset_and_key(cluster, topic):
 
 
 def has_coordinator(consumer, topic):
-    """Another broker can name the coordinator before that broker has learned of __consumer_offsets."""
+    """As in Kafka, another broker can name the coordinator before that has learned of __consumer_offsets."""
     try:
         consumer.committed([TopicPartition(topic, 1)], 60)
     except KafkaException as error:

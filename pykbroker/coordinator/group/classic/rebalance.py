@@ -81,14 +81,14 @@ class Rebalancer:
     If `initial_delay_ms` is None, the initial rebalance delay is adaptive.
     """
 
-    __slots__ = ("_clock", "_image", "_initial_delay_ms", "_lookups", "_timers")
+    __slots__ = ("_clock", "_image", "_initial_delay_ms", "_timers", "lookups")
 
     def __init__(
         self, clock: "Clock", timers: "Timers", initial_delay_ms: int | None, image: "Callable[[], MetadataImage]"
     ) -> None:
         self._clock = clock
         self._image = image
-        self._lookups = Lookups()
+        self.lookups = Lookups()
         self._timers = timers
         self._initial_delay_ms = initial_delay_ms
 
@@ -184,7 +184,7 @@ class Rebalancer:
     def note_lookup(self, group_id: str, connection: Hashable) -> None:
         """Records a FindCoordinator request for the group, which can extend an adaptive delay."""
         if self._initial_delay_ms is None:
-            self._lookups.note(group_id, connection, self._clock.monotonic())
+            self.lookups.note(group_id, connection, self._clock.monotonic())
 
     def member_arrived(self, group: ClassicGroup) -> None:
         """Restarts an adaptive delay, because the group has a new member or pending member."""
@@ -209,7 +209,7 @@ class Rebalancer:
         is_joining = group.state == PREPARING_REBALANCE
         if adaptive is None:
             self._on_fixed_delay(group, self._initial_delay_ms or 0, out)
-        elif delay_ms := adaptive.for_lookups_ms(self._lookups, now) if is_joining else adaptive.for_topics_ms(now):
+        elif delay_ms := adaptive.for_lookups_ms(self.lookups, now) if is_joining else adaptive.for_topics_ms(now):
             self._delay_initial(group, delay_ms)
         elif is_joining:
             self.complete(group, out)

@@ -8,6 +8,7 @@ import trio
 from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.local_broker import LocalBroker
 from pykbroker.admin.operation import broker_call, operation
+from pykbroker.admin.shaken_waits import extended
 from pykbroker.diagnostics.event import Event
 
 
@@ -61,7 +62,7 @@ async def wait_for_event(cluster: Cluster, rule: str, *, timeout: float = 10.0) 
         return next((event for event in await _all_events(cluster, sweep=False) if event.rule == rule), None)
 
     await events(cluster)
-    return await cluster.wait(find, lambda: f"the rule {rule} has reported no event", timeout)
+    return await cluster.wait(find, lambda: f"the rule {rule} has reported no event", await extended(cluster, timeout))
 
 
 @operation

@@ -6,6 +6,7 @@ from pykbroker.admin.groups import describe_group, describe_groups
 from pykbroker.admin.local_broker import LocalBroker
 from pykbroker.admin.operation import broker_call, operation
 from pykbroker.admin.report import about_members, about_position, shortened
+from pykbroker.admin.shaken_waits import extended, mishap_delay, settle
 from pykbroker.admin.topics import describe_topics, no_such_topic, topic_id
 from pykbroker.metadata.topic_names import GROUP_METADATA_TOPIC
 from pykbroker.node.advanceable_clock import MACHINE
@@ -39,7 +40,8 @@ async def wait_until_consumed(cluster: Cluster, group: str, topic: str | None = 
             )
         return f"group {group}: {', '.join(parts)}"
 
-    await cluster.wait(is_consumed, missing, timeout)
+    await cluster.wait(is_consumed, missing, await extended(cluster, timeout))
+    await settle(cluster)
 
 
 async def _are_fetched(cluster: Cluster, name: str, late: list[Position]) -> bool:
@@ -77,7 +79,7 @@ async def wait_until_assigned(cluster: Cluster, group: str, members: int = 1, ti
     async def missing() -> str:
         return f"group {group}: {', '.join(filter(None, [await obstacle(), *await about_members(cluster, group)]))}"
 
-    await cluster.wait(is_assigned, missing, timeout)
+    await cluster.wait(is_assigned, missing, await extended(cluster, timeout))
 
 
 @operation
@@ -85,6 +87,9 @@ async def wait_until_quiet(cluster: Cluster, seconds: float = 0.2, timeout: floa
     """Waits until nothing was written or committed for `seconds`."""
     if not 0 <= seconds <= timeout:
         raise ValueError(f"the quiet period of {seconds:g} s must be between 0 and the timeout of {timeout:g} s")
+    if await settle(cluster):
+        seconds += mishap_delay(cluster) or 0  # a client that the mishap holds up is quiet, but it has not finished
+        timeout = await extended(cluster, timeout)
     deadline = MACHINE.monotonic() + timeout
     before = await _progress(cluster)
 

@@ -3,6 +3,7 @@
 unix            Linux and macOS: mostly aliases of Python's own functions
 windows         the same functions for Windows
 windows_files   renaming open files, and sparse files, on Windows
+alarm           interrupts the main thread after a time limit
 batch_files     the command line of a .cmd or .bat file
 browser         opens a web page
 epoll           the type of Linux's epoll object

@@ -8,6 +8,7 @@ import subprocess
 import sys
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
+from typing import IO, Any, NamedTuple
 
 if sys.platform == "win32":
     import ctypes
@@ -16,6 +17,7 @@ if sys.platform == "win32":
     from pykbroker.system import batch_files
 
     _SIGNALS = (signal.SIGINT, signal.SIGBREAK)
+    _OTHER_SIGNALS: tuple[int, ...] = ()
     _EXTENDED_LIMITS, _KILL_ON_JOB_CLOSE, _BREAKAWAY_OK = 9, 0x2000, 0x800
     _SET_QUOTA_AND_TERMINATE = 0x101  # the access rights that AssignProcessToJobObject needs
 
@@ -48,15 +50,15 @@ if sys.platform == "win32":
         paths = (os.path.abspath(os.path.join(folder.strip('"'), each)) for folder in folders for each in names)
         return next(filter(os.path.isfile, paths), None)
 
-    def _start(command: Sequence[str], environ: Mapping[str, str]) -> subprocess.Popen[bytes]:
+    def _start(command: Sequence[str], environ: Mapping[str, str], **streams: Any) -> subprocess.Popen[bytes]:
         words = [find_program(command[0]), *command[1:]]
         if not words[0].lower().endswith(batch_files.SUFFIXES):
-            return subprocess.Popen(words, env=environ)
+            return subprocess.Popen(words, env=environ, **streams)
         try:
             line = batch_files.command_line(os.environ.get("COMSPEC") or shutil.which("cmd") or "cmd.exe", words)
         except ValueError as error:
             raise OSError(errno.EINVAL, str(error)) from None
-        return subprocess.Popen(line, env=environ)
+        return subprocess.Popen(line, env=environ, **streams)
 
     def _pass_on(pid: int, number: int) -> None:
         """Does nothing, because the console sends Ctrl-C and Ctrl-Break to the command too."""
@@ -67,7 +69,7 @@ if sys.platform == "win32":
 
     @contextmanager
     def _tied(pid: int) -> Iterator[None]:
-        """Puts a process into a job object, which Windows terminates if this process dies inside the block."""
+        """Puts a process into a job object, which Windows terminates if the block raises or this process dies."""
         with ExitStack() as handles:
             job = _kernel.CreateJobObjectW(None, None)
             handles.callback(_kernel.CloseHandle, job)
@@ -85,21 +87,21 @@ if sys.platform == "win32":
 else:
     from pykbroker.system import process_tree
 
-    _SIGNALS = (signal.SIGINT, signal.SIGQUIT, signal.SIGTERM, signal.SIGHUP, signal.SIGUSR1, signal.SIGUSR2)
+    _OTHER_SIGNALS = (signal.SIGUSR1, signal.SIGUSR2)  # they do not ask the command to stop
+    _SIGNALS = (signal.SIGINT, signal.SIGQUIT, signal.SIGTERM, signal.SIGHUP, *_OTHER_SIGNALS)
 
     def _find(name: str) -> str | None:
         # A path is returned even if it is not executable, so that the start reports the real cause.
         return name if os.sep in name and os.path.exists(name) else shutil.which(name)
 
-    def _start(command: Sequence[str], environ: Mapping[str, str]) -> subprocess.Popen[bytes]:
+    def _start(command: Sequence[str], environ: Mapping[str, str], **streams: Any) -> subprocess.Popen[bytes]:
         # Inherited descriptors stay open, for make's jobserver and <(…). Python's own are not inheritable.
-        return subprocess.Popen(command, executable=find_program(command[0]), env=environ, close_fds=False)
+        return subprocess.Popen(command, executable=find_program(command[0]), env=environ, close_fds=False, **streams)
 
     def _pass_on(pid: int, number: int) -> None:
         if number in (signal.SIGINT, signal.SIGQUIT) and _is_in_foreground():
             return  # the terminal has sent it to the command too, and a second Ctrl-C aborts many programs' cleanup
-        is_stop = number not in (signal.SIGUSR1, signal.SIGUSR2)
-        process_tree.send(process_tree.tree([pid]) if is_stop else [pid], number)
+        process_tree.send([pid] if number in _OTHER_SIGNALS else process_tree.tree([pid]), number)
 
     def _is_in_foreground() -> bool:
         try:
@@ -114,8 +116,23 @@ else:
         yield
 
     def terminate(pid: int) -> None:
-        """Terminates a command and its descendants, after the process that ran it has died."""
+        """Terminates a command and its descendants."""
         process_tree.terminate(pid)
+
+
+class Unattended(NamedTuple):
+    """Runs a command without input, sends its output to a file, and terminates it after `seconds`."""
+
+    output: IO[bytes]
+    seconds: float
+
+
+class Exit(NamedTuple):
+    """`code` is 128 + N if signal N has ended the command. `is_interrupted`: this process has got a signal to stop."""
+
+    code: int
+    is_interrupted: bool
+    has_timed_out: bool
 
 
 def find_program(name: str) -> str:
@@ -125,15 +142,26 @@ def find_program(name: str) -> str:
     return path
 
 
-def run(command: Sequence[str], environ: Mapping[str, str], on_start: Callable[[int], None]) -> int:
-    """Runs a command, and returns its exit code, or 128 + N if signal N has ended it. Call it in the main thread.
+def run(
+    command: Sequence[str],
+    environ: Mapping[str, str],
+    on_start: Callable[[int], None],
+    unattended: Unattended | None = None,
+) -> Exit:
+    """Runs a command until it exits. Call it in the main thread.
 
     `on_start` gets the process id. Raises OSError if the command cannot be started.
     """
     process: subprocess.Popen[bytes] | None = None
     early: list[int] = []
+    is_interrupted = has_timed_out = False
+    streams: dict[str, Any] = {}
+    if unattended:
+        streams = {"stdin": subprocess.DEVNULL, "stdout": unattended.output, "stderr": subprocess.STDOUT}
 
     def on_signal(number: int, _: object) -> None:
+        nonlocal is_interrupted
+        is_interrupted |= number not in _OTHER_SIGNALS
         if process is None:
             early.append(number)
         elif process.returncode is None:
@@ -143,10 +171,16 @@ def run(command: Sequence[str], environ: Mapping[str, str], on_start: Callable[[
         for number in _SIGNALS:
             if signal.getsignal(number) != signal.SIG_IGN:  # the command must inherit what nohup ignores
                 stack.callback(signal.signal, number, signal.signal(number, on_signal))
-        process = _start(command, environ)
-        stack.enter_context(_tied(process.pid))
-        on_start(process.pid)
-        for missed in early:
-            os.kill(process.pid, missed)
-        code = process.wait()
-    return code if code >= 0 else 128 - code
+        process = _start(command, environ, **streams)
+        try:
+            with _tied(process.pid):
+                on_start(process.pid)
+                for missed in early:
+                    os.kill(process.pid, missed)
+                code = process.wait(unattended.seconds if unattended else None)
+        except subprocess.TimeoutExpired:
+            has_timed_out = True
+            terminate(process.pid)
+            process.kill()  # on Windows, a sandbox may have forbidden the job object
+            code = process.wait()
+    return Exit(code if code >= 0 else 128 - code, is_interrupted, has_timed_out)

@@ -10,6 +10,7 @@ containers               Testcontainers' KafkaContainer and RedpandaContainer, c
 first_topics             creates the topics of `topics=`
 registry_url             opens the port of the schema registry
 plugin, own_address      the pytest fixtures, and an address that is known before the broker starts
+shake/                   `pytest --kafka-shake`, whose judge and report `pykbroker run --shake` uses too
 
 Everything is imported on first use, because pytest loads the plugin in every run.
 """

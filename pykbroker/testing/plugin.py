@@ -5,6 +5,8 @@ pytest loads this module in every run, so it imports the rest of pykbroker only 
 
 import sys
 from collections.abc import Callable, Generator, Mapping, Sequence
+from contextlib import nullcontext
+from importlib import import_module
 from importlib.machinery import ModuleSpec, PathFinder
 from types import ModuleType
 from typing import TYPE_CHECKING, Any, Literal
@@ -14,15 +16,20 @@ import pytest
 if TYPE_CHECKING:
     from pykbroker.testing.kafka_broker import KafkaBroker
     from pykbroker.testing.own_address import OwnAddress
+    from pykbroker.testing.shake.pytest_hooks import Shaker
 
 Scope = Literal["session", "package", "module", "class", "function"]
 ENV_OPTION = "pykbroker_env"
 ENV_HELP = "environment variables to set to the address of the `kafka` fixture before the application is imported"
 _ADDRESS: "pytest.StashKey[OwnAddress]" = pytest.StashKey()
 _RUNNING: "pytest.StashKey[dict[KafkaBroker, str]]" = pytest.StashKey()  # broker -> name of its fixture
+_SHAKER: "pytest.StashKey[Shaker]" = pytest.StashKey()
+SHAKE_HELP = "run each passing test that uses the `kafka` fixture again, once for each mishap that Kafka may cause"
+SHAKE_ARGUMENTS = ("shake", "shake_except", "mishap")  # the marker's arguments that KafkaBroker does not get
 MARKER = (
     "kafka(settings=None, users=None, tls=False, topics=None, ...): Passes these arguments to the "
-    "pykbroker.testing.KafkaBroker of the `kafka` fixture. Without arguments, the marker has no effect."
+    "pykbroker.testing.KafkaBroker of the `kafka` fixture. Without arguments, the marker has no effect. "
+    "shake=False and shake_except=[NAME, ...] limit --kafka-shake, and mishap=TEXT replays one mishap."
 )
 
 
@@ -42,6 +49,7 @@ sys.meta_path.insert(0, _NoAssertRewriting)
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addini(ENV_OPTION, ENV_HELP, type="args")
+    parser.getgroup("pykbroker").addoption("--kafka-shake", action="store_true", help=SHAKE_HELP)
 
 
 @pytest.hookimpl(tryfirst=True)
@@ -56,6 +64,22 @@ def pytest_load_initial_conftests(early_config: pytest.Config) -> None:
 
 def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line("markers", MARKER)
+    if config.getoption("kafka_shake"):
+        _load_shaker(config)
+
+
+def pytest_collection_finish(session: pytest.Session) -> None:
+    if any("mishap" in marker.kwargs for item in session.items for marker in item.iter_markers("kafka")):
+        _load_shaker(session.config)
+
+
+def _load_shaker(config: pytest.Config) -> None:
+    if _SHAKER not in config.stash:
+        import_module("pykbroker.testing.monkey_patching").import_trio()
+        from pykbroker.testing.shake.pytest_hooks import Shaker
+
+        config.stash[_SHAKER] = shaker = Shaker(config)
+        config.pluginmanager.register(shaker, "kafka-shake")
 
 
 @pytest.hookimpl(hookwrapper=True)
@@ -111,7 +135,8 @@ def _broker(request: pytest.FixtureRequest, options: Mapping[str, Any]) -> "Gene
     address = request.config.stash.get(_ADDRESS, None)
     if address is not None and request.fixturename == "kafka":
         chosen.setdefault("port", address.port)
-    with KafkaBroker(**chosen) as broker:
+    shaker = request.config.stash.get(_SHAKER, None)
+    with KafkaBroker(**chosen) as broker, shaker.using(broker, request, chosen) if shaker else nullcontext():
         running = request.config.stash.setdefault(_RUNNING, {})
         running[broker] = str(request.fixturename)
         yield broker
@@ -129,7 +154,7 @@ def _marked(request: pytest.FixtureRequest, options: Mapping[str, Any]) -> dict[
     for marker in reversed(list(request.node.iter_markers("kafka"))):
         settings = {**(chosen.get("settings") or {}), **(marker.kwargs.get("settings") or {})}
         topics = as_topics(chosen.get("topics")) | as_topics(marker.kwargs.get("topics"))
-        chosen |= marker.kwargs
+        chosen |= {name: value for name, value in marker.kwargs.items() if name not in SHAKE_ARGUMENTS}
         if settings:
             chosen["settings"] = settings
         if topics:

@@ -14,6 +14,7 @@ from pykbroker.admin.local.cluster import LocalCluster, Part
 from pykbroker.admin.local.node import Node
 from pykbroker.admin.local_broker import LocalBroker
 from pykbroker.admin.operation import broker_call, operation
+from pykbroker.admin.shaken_waits import extended
 from pykbroker.capture.exchange import Arrival
 from pykbroker.capture.tap import Interceptor
 from pykbroker.dispatch.responses import Answer, Later
@@ -212,4 +213,4 @@ async def wait_for_request(
     async def progress() -> str:
         return f"{await arrived()} of {count} {api} requests{which} arrived; {await request_summary(cluster)}"
 
-    return await cluster.wait(find, progress, timeout)
+    return await cluster.wait(find, progress, await extended(cluster, timeout))

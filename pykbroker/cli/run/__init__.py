@@ -2,6 +2,7 @@
 
 main       parses the options, and prints the outcome
 once       runs the command once against a fresh test kit
+shake      --shake and --mishap, which run it under mishaps
 variables  the environment variables that give the command the addresses
 watchdog   a process that cleans up if `pykbroker run` is killed
 """

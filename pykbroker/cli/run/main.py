@@ -21,6 +21,7 @@ examples:
   pykbroker run -- mvn test
   pykbroker run --brokers 3 --topic orders:6 -- go test ./...
   pykbroker run --env KAFKA_BROKERS -- npm test
+  pykbroker run --shake -- go test -count=1 ./billing
 
 The command gets KAFKA_BOOTSTRAP_SERVERS, SCHEMA_REGISTRY_URL and PYKBROKER_HTTP_URL.
 If it fails, the broker's diagnoses are printed. KAFKA_* variables do not configure this broker."""
@@ -58,6 +59,23 @@ def parser() -> Parser:
         ("--registry-port", "serve the schema registry on this port"),
     ):
         add(flag, metavar="PORT", type=serve.parse_port, default=0, help=f"{purpose} (default: a free port)")
+    modes = result.add_mutually_exclusive_group()
+    modes.add_argument(
+        "--shake",
+        action="store_true",
+        help="if the command succeeds, run it again under each mishap that Kafka may cause; see `pykbroker help shake`",
+    )
+    modes.add_argument(
+        "--mishap", metavar="TEXT", type=_mishap, help="run the command once, under a mishap that --shake has reported"
+    )
+    add(
+        "--shake-except",
+        metavar="NAME",
+        action="extend",
+        default=[],
+        type=_mishap_names,
+        help="leave this mishap out of --shake; may be repeated",
+    )
     serve.add_log_level_option(result, "error")
     return result
 
@@ -69,6 +87,8 @@ def main(arguments: list[str]) -> int:
     command = options.command[1:] if options.command[:1] == ["--"] else options.command
     if not command:
         own.error("the command is missing: write `pykbroker run -- COMMAND`, or `pykbroker serve` for only a broker")
+    if options.shake_except and not options.shake and options.mishap is None:
+        own.error("--shake-except has no effect alone: add --shake")
     from pykbroker.system.foreground import find_program
 
     try:
@@ -80,21 +100,35 @@ def main(arguments: list[str]) -> int:
 
 
 def _run(command: list[str], options: Namespace) -> int:
-    from pykbroker.cli.run.once import CommandError, run_once
+    from pykbroker.cli.run.once import CommandError
     from pykbroker.config.errors import ConfigError
     from pykbroker.node.shared_server import StartError
     from pykbroker.observability.log_setup import configure
 
     configure(options.log_level)
     try:
-        outcome = run_once(command, _setup(options))
+        outcome, verdict = _run_in_mode(command, options)
     except (ConfigError, StartError) as error:
         _say(_with_option_names(str(error)))
         return MISUSED
     except CommandError as error:
         _say(f"cannot start {command[0]!r}: {error}; check its permissions and, for a script, its #! line")
         return NOT_FOUND if error.is_missing else NOT_EXECUTABLE
-    return _report(command[0], outcome)
+    return _report(command[0], outcome) or verdict
+
+
+def _run_in_mode(command: list[str], options: Namespace) -> "tuple[Outcome, int]":
+    """Returns the outcome to report, and the exit code to use if the command's own is 0."""
+    from pykbroker.cli.run.once import run_once
+
+    setup = _setup(options)
+    if not options.shake and options.mishap is None:
+        return run_once(command, setup), 0
+    from pykbroker.cli.run import shake
+
+    if options.shake:
+        return shake.shake(command, setup, options.shake_except)
+    return shake.replay(command, setup, options.mishap)
 
 
 def _setup(options: Namespace) -> "Setup":
@@ -116,7 +150,7 @@ def _report(program: str, outcome: "Outcome") -> int:
     if outcome.broker_failure is not None:
         _say(outcome.broker_failure)
         return outcome.exit_code or BROKEN
-    if outcome.exit_code:
+    if outcome.diagnoses is not None:
         verdict = "The broker's diagnoses:" if outcome.diagnoses else "The broker has diagnosed no problem."
         _say(f"{program} exited with code {outcome.exit_code}. {verdict}")
         for line in outcome.diagnoses:
@@ -144,6 +178,28 @@ def _with_option_names(message: str) -> str:
     options = {"KafkaBroker settings": "--set", "KafkaBroker topics": "--topic", "topics": "--topic"}
     source, _, rest = message.partition(": ")
     return f"{options[source]}: {rest}" if source in options else re.sub("^(brokers|port)=", r"--\1 ", message)
+
+
+def _mishap(text: str) -> str:
+    from pykbroker.admin.mishaps.text import parse
+
+    try:
+        parse(text)
+    except ValueError as error:
+        raise ArgumentTypeError(str(error)) from None
+    return text
+
+
+def _mishap_names(text: str) -> list[str]:
+    """Parses the name of a mishap, or several with commas between."""
+    from pykbroker.admin.mishaps.text import check_names
+
+    names = [name.strip() for name in text.split(",")]
+    try:
+        check_names(names)
+    except ValueError as error:
+        raise ArgumentTypeError(str(error)) from None
+    return names
 
 
 def _topics(text: str) -> list[tuple[str, int | None]]:

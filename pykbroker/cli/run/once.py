@@ -3,6 +3,7 @@
 import os
 import socket
 import tempfile
+import time
 from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, closing, contextmanager
 from typing import NamedTuple
@@ -27,7 +28,8 @@ _HOST = "127.0.0.1"
 class Setup(NamedTuple):
     """What a command runs against.
 
-    `variables` has the templates of --env. Each of `preparations` runs on the kit's event loop before the command.
+    `variables` has the templates of --env. Each of `preparations` runs on the kit's event loop before the command,
+    and each of `inspections` after it.
     """
 
     kit: Options
@@ -35,13 +37,17 @@ class Setup(NamedTuple):
     http_port: int = 0
     registry_port: int = 0
     preparations: Sequence[Callable[[LocalCluster], Awaitable[None]]] = ()
+    inspections: Sequence[Callable[[LocalCluster], Awaitable[None]]] = ()
 
 
 class Outcome(NamedTuple):
-    """`diagnoses` is filled only if the command has failed. `broker_failure` describes a crash of a broker."""
+    """`diagnoses` is None unless the command has failed. `broker_failure` describes a crash of a broker."""
 
     exit_code: int
-    diagnoses: Sequence[str] = ()
+    is_interrupted: bool
+    has_timed_out: bool
+    seconds: float
+    diagnoses: Sequence[str] | None = None
     broker_failure: str | None = None
 
 
@@ -53,7 +59,7 @@ class CommandError(Exception):
         self.is_missing = isinstance(cause, FileNotFoundError)
 
 
-def run_once(command: Sequence[str], setup: Setup) -> Outcome:
+def run_once(command: Sequence[str], setup: Setup, unattended: foreground.Unattended | None = None) -> Outcome:
     """Starts the brokers, runs the command, and deletes the brokers. Raises ConfigError, StartError or CommandError."""
     environ = dict(os.environ)
     with ExitStack() as stack:
@@ -67,16 +73,20 @@ def run_once(command: Sequence[str], setup: Setup) -> Outcome:
         for prepare in setup.preparations:
             link.call(prepare)
         addresses = link.call(_serve_http, page, registry)
+        environ |= variables.fill(setup.variables, addresses)
+        started = time.monotonic()
         try:
-            code = foreground.run(command, environ | variables.fill(setup.variables, addresses), report_pid)
+            outcome = Outcome(*foreground.run(command, environ, report_pid, unattended), time.monotonic() - started)
         except OSError as error:
             raise CommandError(error) from error
         report_pid(NO_COMMAND)
         try:
             link.check_brokers()
-            return Outcome(code, link.call(diagnoses) if code else ())
+            for inspect in setup.inspections:
+                link.call(inspect)
+            return outcome._replace(diagnoses=link.call(diagnoses)) if outcome.exit_code else outcome
         except BrokerFailure as failure:
-            return Outcome(code, broker_failure=str(failure))
+            return outcome._replace(broker_failure=str(failure))
 
 
 @contextmanager

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable
 
-from pykbroker.admin import events, waits
+from pykbroker.admin import events, shaken_waits, waits
 from pykbroker.admin.records import read
 from pykbroker.node.advanceable_clock import MACHINE
 from pykbroker.serde.record import Record
@@ -27,6 +27,8 @@ class Waiting(Face):
         if where is None:
             return with_schemas(self._call, self._wait(read.wait_for_records, topic, count, timeout))
         # `where` runs in the test's thread, so it may be slow or call the kit.
+        extra = self._call(shaken_waits.extra_wait_seconds)
+        timeout += extra if timeout > 0 else 0
         ends = MACHINE.monotonic() + timeout
         found: list[Record] = []
         offsets: dict[int, int] = {}
@@ -38,6 +40,10 @@ class Waiting(Face):
             found += filter(where, more)
             offsets |= {record.partition: record.offset + 1 for record in more}
             if len(found) >= count:
+                if extra:  # the run is shaken, so this wait lets the clients settle
+                    settled = self._wait(read.wait_for_records, topic, 0, 0)
+                    late = [record for record in settled if record.offset >= offsets.get(record.partition, 0)]
+                    found += filter(where, with_schemas(self._call, late))
                 return found
             if not left:
                 missing = f"{topic} has {len(found)} of {count} records that fit `where`, among {seen}"

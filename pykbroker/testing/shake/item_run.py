@@ -1,0 +1,118 @@
+"""One run of a pytest test: its three phases, its broker and its time limit."""
+
+import sys
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from functools import partial
+from typing import Any, Literal
+
+import pytest
+
+from pykbroker.admin import shaken_waits
+from pykbroker.admin.mishaps import operations
+from pykbroker.admin.mishaps.operations import MishapPlan, MishapState
+from pykbroker.node.shared_server import BrokerFailure
+from pykbroker.system.alarm import Alarm
+from pykbroker.testing.kafka_broker import KafkaBroker
+from pykbroker.testing.link import method
+from pykbroker.text.words import duration
+
+Phase = Literal["setup", "call", "teardown"]
+_SETTLING_SECONDS = 8.0  # the longest time that the waits of a run spend on settle_after_mishap()
+
+
+class ItemRun:
+    """A clean run if `time_limit` is None. Otherwise the run has the waits of a shaken run, and perhaps a mishap."""
+
+    def __init__(
+        self,
+        item: pytest.Function,
+        mishap: str | None = None,
+        time_limit: float | None = None,
+        leave_out: Sequence[str] = (),
+    ) -> None:
+        self.item = item
+        self.mishap = mishap
+        self.is_clean = time_limit is None
+        self._time_limit = time_limit
+        self._leave_out = list(leave_out)
+        self._extra_seconds = 0.0
+        self.alarm = Alarm(self._end)
+        self.reports: dict[Phase, pytest.TestReport] = {}
+        self.calls: dict[Phase, pytest.CallInfo[None]] = {}
+        self.warnings: list[str] = []
+        self.brokers = 0
+        self.is_port_fixed = False
+        self.has_subtests = False
+        self.plan: MishapPlan | None = None
+        self.no_plan = "it started no broker"  # the reason, if `plan` is None
+        self.state: MishapState | None = None
+
+    @property
+    def failure(self) -> pytest.TestReport | None:
+        return next((report for report in self.reports.values() if report.failed), None)
+
+    @property
+    def passed(self) -> bool:
+        return self.failure is None
+
+    @contextmanager
+    def using(self, broker: KafkaBroker, options: Mapping[str, Any]) -> Iterator[None]:
+        """Prepares a broker that has just started, and reads the outcome from it before it closes."""
+        self.brokers += 1
+        self.is_port_fixed |= bool(options.get("port"))
+        if self.brokers > 1:
+            if self.mishap is not None:
+                pytest.fail("mishap= needs a test with one broker of its own, but this test has several", pytrace=False)
+            yield
+        elif self.is_clean:
+            method(operations.watch_for_mishaps)(broker)
+            yield
+            try:
+                self.plan = method(operations.plan_mishaps)(broker, self._leave_out)
+            except BrokerFailure:
+                raise
+            except RuntimeError as error:  # the test has closed its broker
+                self.no_plan = str(error)
+        else:
+            if self.mishap is None:
+                method(operations.watch_for_mishaps)(broker)
+            delay = 0.0 if self.mishap is None else method(operations.inject_mishap)(broker, self.mishap).seconds
+            method(shaken_waits.use_shaken_waits)(broker, delay)
+            self._extra_seconds = delay + shaken_waits.RECOVERY_SECONDS + _SETTLING_SECONDS
+            yield
+            if self.mishap is not None:
+                self.state = method(operations.mishap_state)(broker)
+
+    def run(self, next_item: pytest.Item | None) -> None:
+        """Sets the test up, calls it, and tears down all that `next_item` does not need. Logs no report."""
+        try:
+            if self.run_phase("setup").passed:
+                self.run_phase("call")
+            self.run_phase("teardown", nextitem=next_item)
+        finally:
+            self.item.funcargs = {}  # a client that is never closed disconnects when its last reference goes
+
+    def run_phase(self, phase: Phase, **arguments: pytest.Item | None) -> pytest.TestReport:
+        item = self.item
+        hook = partial(getattr(item.ihook, f"pytest_runtest_{phase}"), item=item, **arguments)
+
+        def limited() -> None:
+            with self.alarm.after(self._limit):
+                hook()
+
+        call = pytest.CallInfo[None].from_call(limited, phase, reraise=(pytest.exit.Exception, KeyboardInterrupt))
+        report: pytest.TestReport = item.ihook.pytest_runtest_makereport(item=item, call=call)
+        self.calls[phase], self.reports[phase] = call, report
+        if report.failed and self.is_clean:
+            item.ihook.pytest_exception_interact(node=item, call=call, report=report)  # for --pdb
+        return report
+
+    @property
+    def _limit(self) -> float | None:
+        return None if self._time_limit is None else self._time_limit + self._extra_seconds
+
+    def _end(self) -> None:
+        __tracebackhide__ = True
+        if "pydevd" not in sys.modules:  # the debugger of an IDE may be waiting at a breakpoint
+            pytest.fail(f"the test hangs here, so it was ended after {duration(self._limit or 0)}")

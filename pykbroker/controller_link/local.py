@@ -26,14 +26,14 @@ class LocalControllerLink:
     controller_versions = None
 
     def __init__(self, controller: Controller, node_id: int) -> None:
-        self._controller = controller
+        self.controller = controller
         self._node_id = node_id
         self._modules: dict[int, Any] = {}
         self.known: Callable[[], Awaitable[None]] = at_once
 
     @property
     def kraft_version(self) -> int:
-        return self._controller.quorum.kraft_version
+        return self.controller.quorum.kraft_version
 
     async def forward(self, ctx: RequestContext, request: "Message") -> "Message":
         """Returns the controller's response once this broker has applied the resulting metadata.
@@ -45,7 +45,7 @@ class LocalControllerLink:
         return response
 
     async def _execute(self, ctx: RequestContext, request: "Message") -> "Message":
-        answer = guarded(self.handler(ctx.api_key))(self._controller, ctx, request)
+        answer = guarded(self.handler(ctx.api_key))(self.controller, ctx, request)
         return cast("Message", await answer if isinstance(answer, CoroutineType) else answer)
 
     def handler(self, api_key: int) -> Any:
@@ -60,10 +60,10 @@ class LocalControllerLink:
 
     async def allocate_producer_ids(self) -> tuple[int, int]:
         """Returns (first producer id, number of ids) of a new block. Raises KafkaError."""
-        broker = self._controller.image.brokers.get(self._node_id)
+        broker = self.controller.image.brokers.get(self._node_id)
         epoch = -1 if broker is None else broker.epoch
-        rng = self._controller.rng
-        block = await self._controller.execute(lambda image: allocate_producer_ids(image, self._node_id, epoch, rng))
+        rng = self.controller.rng
+        block = await self.controller.execute(lambda image: allocate_producer_ids(image, self._node_id, epoch, rng))
         return block.first, block.size
 
     async def call(self, api_key: int, request: "Message") -> "Message":

@@ -126,6 +126,7 @@ class ServedApi:
         "handle_frame",
         "handle_large",
         "info",
+        "is_cached",
         "keeps_frame",
         "loaded",
         "max_version",
@@ -155,6 +156,7 @@ class ServedApi:
         self.requests = [0] * (info.latest_version + 1)
         self.loaded = False
         self.keeps_frame = False
+        self.is_cached = True
         self.basis: Callable[[Services], object] | None = None
         self.variant: Callable[[Services, Any], object] = _single_variant
         self.prepared = ResponseCache()
@@ -187,9 +189,13 @@ class ServedApi:
         for name in getattr(handler, "NEEDS", ()):
             import_module(f"pykbroker.{name}")
         self.error_response = getattr(handler, "error_response", None)
-        self.basis = getattr(handler, "basis", None)
+        self.basis = getattr(handler, "basis", None) if self.is_cached else None
         self.variant = getattr(handler, "variant", _single_variant)
         self.loaded = True
+
+    def disable_cache(self) -> None:
+        """Makes every request reach the handler, even if the handler defines a `basis`."""
+        self.is_cached, self.basis = False, None
 
     def wrap(self, handler: Callable[..., Any]) -> Callable[..., Any]:
         """Returns the function to call for `handler`. A subclass may check requests or change responses here."""

@@ -1,5 +1,7 @@
 """Authorization checks for handlers, on one resource or many. Without an authorizer everything is allowed.
 
+In a test kit, the checks are also recorded for `acls_needed`.
+
 Kafka: AuthHelper.
 """
 
@@ -44,13 +46,34 @@ def may(
     name: str,
     *,
     is_asked_for: bool = True,
+    is_needed: bool | None = None,
+    or_cluster: AclOperation | None = None,
 ) -> bool:
-    """Returns whether the operation is allowed.
+    """Returns whether the operation is allowed, or else the operation `or_cluster` on the cluster.
 
-    Pass `is_asked_for` as true if the request names the resource. Only then is a denial logged.
+    Pass `is_asked_for` as true if the request names the resource. Only then is a denial logged. `is_needed` says
+    whether `acls_needed` lists the permission (default: `is_asked_for`). It never lists `or_cluster`, which is wider.
     """
     authorizer = node.authorizer
-    return authorizer is None or authorizer.authorize(ctx, operation, resource_type, name, is_asked_for=is_asked_for)
+    if authorizer is None:
+        return True
+    if authorizer.access_log is not None:
+        is_needed = is_asked_for if is_needed is None else is_needed
+        authorizer.access_log.record(ctx, operation, resource_type, name, is_needed=is_needed)
+    if or_cluster is not None and may_cluster(node, ctx, or_cluster):
+        return True
+    return authorizer.authorize(ctx, operation, resource_type, name, is_asked_for=is_asked_for)
+
+
+def is_unrestricted(
+    node: Guarded, ctx: RequestContext, operation: AclOperation, resource_type: ResourceType, name: str
+) -> bool:
+    """Returns whether a fast path, which cannot respond with a denial, may perform the operation.
+
+    That is the case if no authorizer is configured. The operation is then recorded as may() records it.
+    """
+    authorizer = node.authorizer
+    return authorizer is None or (not authorizer.is_configured and may(node, ctx, operation, resource_type, name))
 
 
 def require(
@@ -68,7 +91,8 @@ def refusal(resource_type: ResourceType) -> KafkaError:
 def may_cluster(node: Guarded, ctx: RequestContext, operation: AclOperation, *, is_asked_for: bool = False) -> bool:
     """Returns whether the operation is allowed on the cluster.
 
-    By default a denial is not logged, because most callers fall back to checking each resource.
+    By default a denial is not logged, and `acls_needed` does not list the operation, because most callers have an
+    alternative.
     """
     return may(node, ctx, operation, ResourceType.CLUSTER, CLUSTER_NAME, is_asked_for=is_asked_for)
 
@@ -80,9 +104,9 @@ def require_cluster(node: Guarded, ctx: RequestContext, operation: AclOperation)
 
 def require_acls(node: Guarded, ctx: RequestContext, operation: AclOperation) -> "StandardAuthorizer":
     """Authorizes a request that reads or changes ACLs. Raises KafkaError, also if no authorizer is configured."""
-    if node.authorizer is None:
-        raise KafkaError(ErrorCode.SECURITY_DISABLED, "No Authorizer is configured.")
     require_cluster(node, ctx, operation)
+    if node.authorizer is None or not node.authorizer.is_configured:
+        raise KafkaError(ErrorCode.SECURITY_DISABLED, "No Authorizer is configured.")
     return node.authorizer
 
 
@@ -95,13 +119,16 @@ async def split(
     name_of: Callable[[T], str],
     *,
     is_asked_for: bool = True,
+    or_cluster: AclOperation | None = None,
 ) -> tuple[list[T], list[T]]:
     """Splits a request's entries into (allowed, denied), keeping their order.
 
     Yields to other tasks if there are many.
     """
     rows = list(rows)
-    hidden = await refused_names(node, ctx, operation, resource_type, map(name_of, rows), is_asked_for=is_asked_for)
+    hidden = await refused_names(
+        node, ctx, operation, resource_type, map(name_of, rows), is_asked_for=is_asked_for, or_cluster=or_cluster
+    )
     if not hidden:
         return rows, []
     return [row for row in rows if name_of(row) not in hidden], [row for row in rows if name_of(row) in hidden]
@@ -115,13 +142,15 @@ async def refused_names(
     names: Iterable[str],
     *,
     is_asked_for: bool = True,
+    or_cluster: AclOperation | None = None,
 ) -> Set[str]:
     """Returns the names on which the operation is denied. Yields to other tasks if there are many."""
     if node.authorizer is None:
         return frozenset()
     distinct = dict.fromkeys(names)
     verdicts = await in_turns(
-        may(node, ctx, operation, resource_type, name, is_asked_for=is_asked_for) for name in distinct
+        may(node, ctx, operation, resource_type, name, is_asked_for=is_asked_for, or_cluster=or_cluster)
+        for name in distinct
     )
     return {name for name, is_allowed in zip(distinct, verdicts, strict=True) if not is_allowed}
 
@@ -131,7 +160,7 @@ def cluster_operations(node: Guarded, ctx: RequestContext) -> int:
 
     Returns 0 if the client may not describe the cluster.
     """
-    if not may_cluster(node, ctx, AclOperation.DESCRIBE, is_asked_for=True):
+    if not may(node, ctx, AclOperation.DESCRIBE, ResourceType.CLUSTER, CLUSTER_NAME, is_needed=False):
         return 0
     return authorized_operations(node, ctx, ResourceType.CLUSTER, CLUSTER_NAME)
 

@@ -118,8 +118,8 @@ def _visible(node: Node, ctx: RequestContext, owners: set[str] | None) -> Iterat
             continue
         if (
             ctx.principal in known
-            or may(node, ctx, AclOperation.DESCRIBE, ResourceType.DELEGATION_TOKEN, token.token_id)
-            or may(node, ctx, AclOperation.DESCRIBE_TOKENS, ResourceType.USER, token.owner)
+            or may(node, ctx, AclOperation.DESCRIBE, ResourceType.DELEGATION_TOKEN, token.token_id, is_needed=False)
+            or may(node, ctx, AclOperation.DESCRIBE_TOKENS, ResourceType.USER, token.owner, is_needed=False)
         ):
             yield token
 

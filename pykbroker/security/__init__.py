@@ -6,6 +6,7 @@ scram              keys of SCRAM credentials (RFC 5802)
 scram_arguments    parses the credentials of `format --add-scram`
 delegation_tokens  HMACs and SCRAM credentials of delegation tokens (KIP-48)
 authorizer         ACL authorization (StandardAuthorizer)
+access_log         records the permissions that requests need
 acl_filter         filters of DescribeAcls and DeleteAcls (AclBindingFilter)
 hosts              matches the host of an ACL
 private_file       writes small files with secrets

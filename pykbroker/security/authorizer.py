@@ -22,12 +22,13 @@ if TYPE_CHECKING:
     from pykbroker.metadata.delta import MetadataDelta
     from pykbroker.metadata.image import AclImage, MetadataImage
     from pykbroker.request import RequestContext
+    from pykbroker.security.access_log import AccessLog
 
 AUDIT = logging.getLogger("kafka.authorizer.logger")
 WILDCARD: Final = "*"
 EVERYBODY: Final = "User:*"
 # Maps an operation to the operations whose ALLOW ACLs imply it. DENY ACLs imply nothing.
-_IMPLIED: Final = {
+IMPLIED_BY: Final = {
     AclOperation.DESCRIBE: frozenset(
         (AclOperation.DESCRIBE, AclOperation.READ, AclOperation.WRITE, AclOperation.DELETE, AclOperation.ALTER)
     ),
@@ -58,13 +59,18 @@ class StandardAuthorizer:
 
     If it is the metadata publisher's first subscriber, it indexes ACL changes in steps, without blocking the event
     loop. If it is not subscribed, the next authorize() call indexes them.
+
+    If `access_log` is set, handlers/authorization.py records each check in it.
     """
+
+    is_configured = True
 
     def __init__(
         self, acls: "Callable[[], Mapping[Uuid, AclImage]]", super_users: Iterable[str], allow_if_no_acl: bool
     ) -> None:
         """`acls` returns the ACLs of the latest metadata image. `super_users` are principals, such as `User:admin`."""
         self._acls = acls
+        self.access_log: AccessLog | None = None
         self.super_users = frozenset((NODE, *super_users))
         self.if_no_acl = Verdict(True, "DefaultAllow") if allow_if_no_acl else Verdict(False, "DefaultDeny")
         self._known: Mapping[Uuid, AclImage] = {}
@@ -264,6 +270,26 @@ class StandardAuthorizer:
             end = bisect_right(prefixes, name, 0, end)
 
 
+class AllowAll(StandardAuthorizer):
+    """Makes the handlers run their checks on a node that has no authorizer, so that `access_log` can record them."""
+
+    is_configured = False
+
+    def __init__(self) -> None:
+        super().__init__(dict, (), allow_if_no_acl=True)
+
+    def authorize(
+        self,
+        ctx: "RequestContext",
+        operation: AclOperation,
+        resource_type: ResourceType,
+        name: str,
+        *,
+        is_asked_for: bool = True,
+    ) -> bool:
+        return True
+
+
 def _by_permission(
     ids: "Collection[Uuid]", acls: "Mapping[Uuid, AclImage]", first: AclPermissionType
 ) -> "Iterator[Uuid]":
@@ -280,7 +306,9 @@ def _key(acl: "AclImage") -> tuple[int, int, str, str]:
 def _covers_operation(acl: "AclImage", operation: int) -> bool:
     if acl.operation in (operation, AclOperation.ALL):
         return True
-    return acl.permission_type == AclPermissionType.ALLOW and acl.operation in _IMPLIED.get(AclOperation(operation), ())
+    return acl.permission_type == AclPermissionType.ALLOW and acl.operation in IMPLIED_BY.get(
+        AclOperation(operation), ()
+    )
 
 
 def _is_covered(pattern: tuple[int, str], denied: set[tuple[int, str]]) -> bool:
@@ -317,12 +345,13 @@ def _audit(
         "Allowed" if verdict.is_allowed else "Denied",
         operation.name,
         ctx.client_host,
-        _camel(resource_type.name),
+        camel_case(resource_type.name),
         name,
         API_TABLE[ctx.api_key].name,
         verdict.rule,
     )
 
 
-def _camel(name: str) -> str:
+def camel_case(name: str) -> str:
+    """Returns an enum member's name as Kafka's tools write it, such as `TransactionalId`."""
     return "".join(part.capitalize() for part in name.split("_"))

@@ -15,8 +15,11 @@ def assemble(options: Options, nodes: Nodes, clock: AdvanceableClock, nursery: t
 
         cluster.part(Versions)
     if nodes.has_test:
+        from pykbroker.admin.acls.recording import BrokerAccess
+
         cluster.brokers.none_serving = "no broker of this KafkaBroker is running"
         cluster.start_recording()
+        cluster.part(BrokerAccess)
     return cluster
 
 

@@ -2,7 +2,7 @@
 
 from operator import attrgetter
 
-from pykbroker.handlers.authorization import may_cluster, split
+from pykbroker.handlers.authorization import split
 from pykbroker.protocol.enums import AclOperation, ResourceType
 from pykbroker.protocol.messages.list_groups import ListGroupsRequest, ListGroupsResponse
 from pykbroker.request import RequestContext
@@ -14,7 +14,7 @@ NEEDS = ("coordinator.services_loop",)
 async def handle(broker: Services, ctx: RequestContext, request: ListGroupsRequest) -> ListGroupsResponse:
     """Lists all groups if the client may describe the cluster, otherwise only the groups that it may describe."""
     response = await broker.groups.list_groups(ctx, request)
-    if may_cluster(broker, ctx, AclOperation.DESCRIBE):
+    if broker.authorizer is None:
         return response
     response.groups, _ = await split(
         broker,
@@ -24,5 +24,6 @@ async def handle(broker: Services, ctx: RequestContext, request: ListGroupsReque
         response.groups,
         attrgetter("group_id"),
         is_asked_for=False,
+        or_cluster=AclOperation.DESCRIBE,
     )
     return response

@@ -37,7 +37,14 @@ async def handle(broker: Services, ctx: RequestContext, request: ListTransaction
             and (not producer_ids or metadata.producer_id in producer_ids)
             and (request.duration_filter < 0 or now_ms - metadata.start_timestamp > request.duration_filter)
             and matches(metadata.transactional_id)
-            and may(broker, ctx, AclOperation.DESCRIBE, ResourceType.TRANSACTIONAL_ID, metadata.transactional_id)
+            and may(
+                broker,
+                ctx,
+                AclOperation.DESCRIBE,
+                ResourceType.TRANSACTIONAL_ID,
+                metadata.transactional_id,
+                is_needed=False,
+            )
         ):
             rows.append(TransactionState(metadata.transactional_id, metadata.producer_id, STATE_NAMES[metadata.state]))
         await pause_after(count)

@@ -5,7 +5,7 @@ from functools import partial
 from typing import Final
 
 from pykbroker.errors import KafkaError
-from pykbroker.handlers.authorization import authorized_operations, cluster_operations, may, may_cluster
+from pykbroker.handlers.authorization import authorized_operations, cluster_operations, may
 from pykbroker.handlers.cluster_view import any_alive_broker, leader_of, nodes, offline_replicas, reachable
 from pykbroker.handlers.large_messages import PIECE
 from pykbroker.ids import ZERO_UUID
@@ -97,7 +97,7 @@ def _judged(
 
 def _may_create(broker: Services, ctx: RequestContext, name: str) -> bool:
     create = AclOperation.CREATE
-    return may_cluster(broker, ctx, create) or may(broker, ctx, create, ResourceType.TOPIC, name)
+    return may(broker, ctx, create, ResourceType.TOPIC, name, or_cluster=create)
 
 
 async def _judge_many(

@@ -67,7 +67,7 @@ def handle_frame(
     broker: Services, ctx: RequestContext, frame: memoryview, position: int
 ) -> NowOrLater[bytearray | OffsetCommitResponse]:
     """Raises KafkaError, MalformedFrame."""
-    if broker.authorizer is None and broker.groups.takes_plain_commits:
+    if (broker.authorizer is None or not broker.authorizer.is_configured) and broker.groups.takes_plain_commits:
         plain = read_plain_commit(frame, ctx.api_version, position)
         if plain is not None:
             committer, rows, answer = plain
@@ -80,6 +80,10 @@ def handle_frame(
                     break
                 places.append((topic, index, offset, leader_epoch))
             else:
+                if broker.authorizer is not None:  # It only records, so it denies nothing.
+                    require(broker, ctx, AclOperation.READ, ResourceType.GROUP, committer.group_id)
+                    for place in places:
+                        require(broker, ctx, AclOperation.READ, ResourceType.TOPIC, place[0].name)
                 return broker.groups.offset_commit_plain(ctx.api_version, committer, places, answer)
     request, _ = OffsetCommitRequest.decode(frame, ctx.api_version, position)
     return handle(broker, ctx, request)

@@ -1,9 +1,7 @@
 """OffsetForLeaderEpoch (23): returns the end offset of a leader epoch. KIP-101, KIP-320."""
 
-from collections.abc import Set
-
 from pykbroker.errors import KafkaError
-from pykbroker.handlers.authorization import may_cluster, refused_names
+from pykbroker.handlers.authorization import refused_names
 from pykbroker.ids import TopicPartition
 from pykbroker.pending import pause_after
 from pykbroker.protocol.enums import AclOperation, ResourceType
@@ -24,10 +22,10 @@ async def handle(
 ) -> OffsetForLeaderEpochResponse:
     """Returns the end offsets. Requires DESCRIBE on each topic, or CLUSTER_ACTION on the cluster."""
     response = OffsetForLeaderEpochResponse()
-    hidden: Set[str] = frozenset()
-    if not may_cluster(broker, ctx, AclOperation.CLUSTER_ACTION):
-        names = (topic.topic for topic in request.topics)
-        hidden = await refused_names(broker, ctx, AclOperation.DESCRIBE, ResourceType.TOPIC, names)
+    names = (topic.topic for topic in request.topics)
+    hidden = await refused_names(
+        broker, ctx, AclOperation.DESCRIBE, ResourceType.TOPIC, names, or_cluster=AclOperation.CLUSTER_ACTION
+    )
     count = 0
     for topic in request.topics:
         result = OffsetForLeaderTopicResult(topic=topic.topic)

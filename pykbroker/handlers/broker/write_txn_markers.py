@@ -8,10 +8,11 @@ from typing import NamedTuple
 
 from pykbroker.coordinator.shard import Marker
 from pykbroker.errors import KafkaError
-from pykbroker.handlers.authorization import may_cluster, require_cluster
+from pykbroker.handlers.authorization import may, require_cluster
 from pykbroker.ids import TopicPartition
+from pykbroker.metadata.image import CLUSTER_NAME
 from pykbroker.pending import SLICE, Pending, give_way, pause_after
-from pykbroker.protocol.enums import AclOperation
+from pykbroker.protocol.enums import AclOperation, ResourceType
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages.write_txn_markers import (
     WritableTxnMarker,
@@ -34,7 +35,7 @@ class Waiting(NamedTuple):
 
 async def handle(broker: Services, ctx: RequestContext, request: WriteTxnMarkersRequest) -> WriteTxnMarkersResponse:
     """Writes the markers. Raises KafkaError unless the client has ALTER or CLUSTER_ACTION on the cluster."""
-    if not may_cluster(broker, ctx, AclOperation.ALTER):
+    if not may(broker, ctx, AclOperation.ALTER, ResourceType.CLUSTER, CLUSTER_NAME, is_asked_for=False, is_needed=True):
         require_cluster(broker, ctx, AclOperation.CLUSTER_ACTION)
     waiting: list[Waiting] = []
     results: dict[int, WritableTxnMarkerResult] = {}

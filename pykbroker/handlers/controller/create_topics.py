@@ -9,7 +9,7 @@ from pykbroker.controller import topic_control
 from pykbroker.controller.controller import Controller
 from pykbroker.controller.result import Deciding
 from pykbroker.errors import KafkaError
-from pykbroker.handlers.authorization import may, may_cluster, split
+from pykbroker.handlers.authorization import may, split
 from pykbroker.handlers.mutation_quota import Mutations
 from pykbroker.handlers.shared import require_time
 from pykbroker.metadata.image import MetadataImage
@@ -61,9 +61,8 @@ async def _allowed(
     controller: Controller, ctx: RequestContext, topics: list[CreatableTopic], refused: list[CreatableTopicResult]
 ) -> list[CreatableTopic]:
     """Returns the topics that the client may create. Appends an error to `refused` for each denied topic."""
-    if may_cluster(controller, ctx, AclOperation.CREATE):
-        return topics
-    allowed, denied = await split(controller, ctx, AclOperation.CREATE, ResourceType.TOPIC, topics, attrgetter("name"))
+    create, name_of = AclOperation.CREATE, attrgetter("name")
+    allowed, denied = await split(controller, ctx, create, ResourceType.TOPIC, topics, name_of, or_cluster=create)
     code = ErrorCode.TOPIC_AUTHORIZATION_FAILED
     refused += [CreatableTopicResult(topic.name, error_code=code, error_message=_DENIED) for topic in denied]
     return allowed

@@ -7,7 +7,7 @@ from pykbroker.controller import topic_control
 from pykbroker.controller.controller import Controller
 from pykbroker.controller.result import ControllerResult
 from pykbroker.errors import KafkaError
-from pykbroker.handlers.authorization import may, may_cluster, refusal
+from pykbroker.handlers.authorization import may, refusal
 from pykbroker.handlers.mutation_quota import Mutations
 from pykbroker.handlers.shared import require_time
 from pykbroker.ids import ZERO_UUID, Uuid
@@ -31,10 +31,8 @@ async def handle(controller: Controller, ctx: RequestContext, request: DeleteTop
         code = ErrorCode.INVALID_REQUEST if ctx.api_version < 3 else ErrorCode.TOPIC_DELETION_DISABLED
         raise KafkaError(code, "Topic deletion is disabled.")
 
-    has_all = may_cluster(controller, ctx, AclOperation.DELETE)
-
     def may_do(operation: AclOperation, name: str) -> bool:
-        return has_all or may(controller, ctx, operation, ResourceType.TOPIC, name)
+        return may(controller, ctx, operation, ResourceType.TOPIC, name, or_cluster=AclOperation.DELETE)
 
     mutations = Mutations(controller, ctx, STRICT_SINCE)
 

@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from pykbroker.admin import events, groups, report, topics
+from pykbroker.admin.acls import operations as acls
 from pykbroker.admin.local.options import as_texts
 from pykbroker.admin.records import read, transfer, write
 from pykbroker.admin.topics import Topic
@@ -126,13 +127,14 @@ class Looking(Face):
         return self._call(groups.committed, group, topic)
 
     events = method(events.events)
+    acls_needed = method(acls.acls_needed)
 
     def report(self) -> str:
         """Returns the summary of problems, topics, groups and requests that pytest prints for a failed test."""
         return self._call(report.report)
 
     def clear(self) -> None:
-        """Removes all records, schemas and faults, and empties requests().
+        """Removes all records, schemas and faults, and empties requests() and acls_needed().
 
         Keeps topics, connections, members and offsets.
         """
@@ -159,5 +161,6 @@ class AsyncLooking(AsyncFace):
     records = awaitable(Looking.records)
     committed = awaitable(Looking.committed)
     events = awaitable(Looking.events)
+    acls_needed = awaitable(Looking.acls_needed)
     report = awaitable(Looking.report)
     clear = awaitable(Looking.clear)

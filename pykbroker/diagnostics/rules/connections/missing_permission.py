@@ -41,7 +41,7 @@ class MissingPermission(Rule):
         return ()
 
     def on_response(self, answered: SampledResponse, view: View) -> Findings:
-        if view.broker.authorizer is None:
+        if view.broker.authorizer is None or not view.broker.authorizer.is_configured:
             return
         peer = answered.asked.peer
         for row in error_rows(answered):

@@ -75,7 +75,9 @@ async def known_users(local: LocalBroker, listing: Listing) -> Users:
         mechanisms.setdefault((f"User:{name}", source), set()).add(mechanism)
     total, rows = await listing.page(User(*key, sorted(names)) for key, names in mechanisms.items())
     own = local.broker.authorizer
-    authorizer = None if own is None else Authorizer(sorted(own.super_users - {NODE}), own.if_no_acl.is_allowed)
+    authorizer = None
+    if own is not None and own.is_configured:
+        authorizer = Authorizer(sorted(own.super_users - {NODE}), own.if_no_acl.is_allowed)
     return Users(list(_listeners(local)), authorizer, total, rows)
 
 

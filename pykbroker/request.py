@@ -1,7 +1,8 @@
 """RequestContext (a request's header, client and listener) and RawResponse (an encoded response)."""
 
 import re
-from typing import TYPE_CHECKING, NamedTuple, TypeAlias
+from collections.abc import Callable
+from typing import TYPE_CHECKING, NamedTuple, Protocol, TypeAlias
 
 if TYPE_CHECKING:
     from pykbroker.network.file_region import FileRegion
@@ -23,8 +24,18 @@ def is_broker(principal: str, client_id: str | None) -> bool:
     return principal == NODE or re.fullmatch(_BROKERS_CLIENT_IDS, client_id or "") is not None
 
 
+class EarlyResponder(Protocol):
+    """A waiting request that can respond before its task resumes, which saves a round of Trio's scheduler."""
+
+    def on_wake(self, listener: Callable[[], None]) -> None:
+        """Calls `listener` when the event occurs that the request waits for."""
+
+    def try_respond(self) -> "RawResponse | None":
+        """Returns the response if it is ready. The handler's coroutine then returns None."""
+
+
 class RequestContext:
-    """The header, principal, addresses and listener of one request. Immutable by convention."""
+    """The header, principal, addresses and listener of one request. Immutable by convention, except for `early`."""
 
     __slots__ = (
         "api_key",
@@ -33,6 +44,7 @@ class RequestContext:
         "client_id",
         "client_port",
         "correlation_id",
+        "early",
         "introduction",
         "listener_name",
         "local_host",
@@ -79,6 +91,7 @@ class RequestContext:
         self.received_at = received_at
         self.usage = usage
         self.introduction = introduction
+        self.early: EarlyResponder | None = None  # set by a handler while its request waits
 
     def __repr__(self) -> str:
         client = f"{self.client_id}@{self.client_host}:{self.client_port}"

@@ -67,6 +67,18 @@ class Suspended:
         self._coroutine = coroutine
         self.keeps_frame = api.keeps_frame
 
+    def on_wake(self, listener: Callable[[Callable[[], Answer]], None]) -> None:
+        """Calls `listener` when the request stops waiting, if its handler can respond early (see EarlyResponder).
+
+        The listener gets a function that returns the response, or None if finish() is going to return it.
+        """
+        if (early := self._ctx.early) is not None:
+            early.on_wake(partial(listener, self._try_finish))
+
+    def _try_finish(self) -> Answer:
+        early = self._ctx.early
+        return None if early is None else encode_answer(self._api, self._ctx, early.try_respond())
+
     async def finish(self) -> Answer:
         """Runs the coroutine and returns the response. Raises MalformedFrame."""
         session, api, ctx = self._session, self._api, self._ctx

@@ -33,6 +33,7 @@ Fast path (Produce, Fetch): a module with `FAST = True` gets the bytes, not a de
   which the connection awaits. Other tasks may run before that coroutine starts, so the handler must register its
   listener before returning, or check the condition again in the coroutine. A plain
   `async def handle_frame` obeys this contract as well.
+- A handler that waits may set `ctx.early` (request.EarlyResponder), to respond before its coroutine resumes.
 - KafkaError and MalformedFrame may be raised. For a KafkaError dispatch decodes the request with the generated codec
   and calls `error_response` as for any other handler.
 """

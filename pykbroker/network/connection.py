@@ -8,6 +8,7 @@ memory. Kafka: KafkaChannel, Processor (SocketServer).
 import logging
 import types
 from collections.abc import Callable, Coroutine, Generator, Sequence
+from functools import partial
 from typing import Any, Protocol, TypeVar
 
 import trio
@@ -48,7 +49,11 @@ Answer = tuple[Sequence[Part], int]  # (parts of a response frame including its 
 
 
 class Suspended(Protocol):
-    """A request whose response may be delayed. finish() must be awaited, or the request's listeners leak."""
+    """A request whose response may be delayed. finish() must be awaited, or the request's listeners leak.
+
+    It may also have `on_wake`, as dispatch.responses.Suspended does. The wrappers for capture, faults and quotas do not
+    have it, because they must see the response.
+    """
 
     @property
     def keeps_frame(self) -> bool:
@@ -393,17 +398,39 @@ class Connection:
         try:
             if not self._writer.try_flush():
                 await self._wait_for_reader()
+            if (on_wake := getattr(suspended, "on_wake", None)) is not None:
+                on_wake(self._schedule_response)
         finally:  # a started request must be awaited even if the client has disconnected
             if not suspended.keeps_frame:
                 self._buffer.lend_back(self.last_active)
             self.state = WAITING
             answer = await self._watched(suspended.finish())
         self.last_active = self._shared.clock.monotonic()
+        self._add(answer)
+        return suspended.throttle_time
+
+    def _add(self, answer: bytearray | Answer | None) -> None:
         if isinstance(answer, bytearray):
             self._writer.add(answer)
         elif answer is not None:
             self._writer.add_parts(*answer)
-        return suspended.throttle_time
+
+    def _schedule_response(self, try_finish: Callable[[], bytearray | Answer | None]) -> None:
+        if self._shared.turn_loop is not None:
+            self._shared.turn_loop.offer(partial(self._respond_early, try_finish))
+
+    def _respond_early(self, try_finish: Callable[[], bytearray | Answer | None]) -> None:
+        """Sends a delayed response from the turn loop. The connection's task sends any rest when it resumes."""
+        if self._scope.cancel_called:
+            return
+        try:
+            self._add(try_finish())
+            self._writer.try_flush()
+        except OSError as error:
+            self.close(str(error))
+        except Exception:
+            LOG.exception("Closed %s because of a bug", self.name)
+            self.close("bug")
 
     @types.coroutine
     def _watched(self, work: Coroutine[Any, Any, T]) -> Generator[Any, Any, T]:

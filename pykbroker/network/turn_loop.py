@@ -6,6 +6,7 @@ its own edge-triggered epoll for reads, because Trio re-arms a socket for every 
 epoll (outside Linux), each connection is served by its own task.
 """
 
+from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
 import outcome
@@ -72,7 +73,7 @@ def make_turn_loop(clock: Clock) -> "TurnLoop | None":
 class TurnLoop:
     """Serves connections in turns. Each one calls join(), then serve(), and leave() before it closes its socket."""
 
-    __slots__ = ("_clock", "_epoll", "_is_asleep", "_seats", "_turns")
+    __slots__ = ("_clock", "_epoll", "_is_asleep", "_offered", "_seats", "_turns")
 
     def __init__(self, clock: Clock, epoll: "Epoll") -> None:
         self._clock = clock
@@ -80,6 +81,7 @@ class TurnLoop:
         self._seats: dict[int, ConnectionSlot] = {}
         self._turns: Turns[ConnectionSlot] = Turns()
         self._is_asleep = False
+        self._offered: list[Callable[[], None]] | None = None  # None between passes
 
     @property
     def newcomers(self) -> int:
@@ -112,6 +114,14 @@ class TurnLoop:
             return trio.lowlevel.Abort.SUCCEEDED
 
         await trio.lowlevel.wait_task_rescheduled(abort)
+
+    def offer(self, work: Callable[[], None]) -> None:
+        """Calls `work` at the end of the current pass, if there is one and time remains. `work` must not raise.
+
+        It is for work that a woken task would otherwise do a little later.
+        """
+        if self._offered is not None:
+            self._offered.append(work)
 
     async def run(self) -> None:
         """Serves connections until cancelled."""
@@ -161,6 +171,7 @@ class TurnLoop:
         self._look()
         turns, monotonic = self._turns, self._clock.monotonic
         served: list[tuple[ConnectionSlot, int]] = []
+        offered = self._offered = []
         has_woken = False
         now = monotonic()
         turns.begin_pass(now)
@@ -197,7 +208,17 @@ class TurnLoop:
             elif not has_sent:
                 seat.wake(outcome.Value(None))
                 has_woken = True
+        self._offered = None
+        if offered:
+            self._do_offered(offered)
         return 0 if has_woken else len(served)
+
+    def _do_offered(self, offered: list[Callable[[], None]]) -> None:
+        ends = self._clock.monotonic() + TURN
+        for work in offered:
+            work()
+            if self._clock.monotonic() > ends:
+                return
 
     def close(self) -> None:
         """Closes the epoll. Call it after run() and all connections have ended."""

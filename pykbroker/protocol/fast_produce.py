@@ -46,7 +46,8 @@ _PACK_ROW_V9 = Struct(">ihqqqBBB").pack  # no record errors, no message, no tags
 # The end of a successful response for one partition, from the base offset on. It has no tags or throttle time.
 _PACK_SINGLE_END = Struct(">qqqB8x").pack
 _ONE = 2  # the encoded count of an array with one entry
-_NO_RECORDS = b"\0\0\0\0"  # null records, and no tags for the partition, the topic and the request
+_NO_TAGS = memoryview(bytes(3))  # the end of a request: no tags for the partition, the topic and the request
+_NO_RECORDS = b"\0" + _NO_TAGS
 
 
 class ProduceQuery:
@@ -95,7 +96,7 @@ def read_single_batch(buf: memoryview, version: int, pos: int) -> tuple[Destinat
             start += 1
     except IndexError:
         return None
-    if not 0 < length < 1 << 14 or buf[start + length - 1 :] != b"\0\0\0":
+    if not 0 < length < 1 << 14 or buf[start + length - 1 :] != _NO_TAGS:
         return None
     destination = _destination(version, buf[pos:length_at].tobytes())
     return None if destination is None else (destination, buf[start:-3])

@@ -44,10 +44,31 @@ class Waiting:
         return await self._wait()
 
 
+class Early(Waiting):
+    """Waits for `release`, and can respond before its task resumes. A response says which way it took."""
+
+    def __init__(self, server: "Server", data: bytes) -> None:
+        super().__init__(False, self._wait_for_release)
+        self._server, self._data, self._has_responded = server, data, False
+
+    def on_wake(self, listener: Callable[[Callable[[], bytearray | None]], None]) -> None:
+        self._server.on_release.append(lambda: listener(self._try_finish))
+
+    def _try_finish(self) -> bytearray | None:
+        if self._data == b"early bug":
+            raise ZeroDivisionError
+        self._has_responded = self._data == b"early"
+        return framed(b"from the loop") if self._has_responded else None
+
+    async def _wait_for_release(self) -> bytearray | None:
+        await self._server.release.wait()
+        return None if self._has_responded else framed(b"from the task")
+
+
 class ScriptedSession:
     """Echoes frames. A frame may begin with a command: wait, keep (waits with its frame), mute (for a second after the
     answer), none, bad, bug, large, file, refuse (after so many seconds), login (which the client has to do before it
-    may stay)."""
+    may stay), early (waits, see Early), release (ends all waits)."""
 
     def __init__(self, listener: str, address: Address, server: "Server") -> None:
         self.name = f"connection from {address.client_host} on {listener}"
@@ -75,6 +96,10 @@ class ScriptedSession:
         self.server.clock.ahead += self.server.seconds_per_request
         if data.startswith(b"wait"):
             return Waiting(False, lambda: self._later(data))
+        if data.startswith(b"early"):
+            return Early(self.server, data)
+        if data.startswith(b"release"):
+            self.server.release_all()
         if data.startswith(b"keep"):
             return Waiting(True, lambda: self._kept(frame))
         if data.startswith(b"login"):
@@ -129,6 +154,7 @@ class Server:
         self.limits = ConnectionLimits(**limits)
         self.connections: set[Connection] = set()
         self.release = trio.Event()
+        self.on_release: list[Callable[[], None]] = []
         self.seen: list[bytes] = []
         self.addresses: list[Address] = []
         self.closed: list[ScriptedSession] = []
@@ -145,6 +171,11 @@ class Server:
             open_transport,
             throttle_time,
         )
+
+    def release_all(self) -> None:
+        self.release.set()
+        for listener in self.on_release:
+            listener()
 
     async def connect(self) -> "Client":
         client = Client(await trio.open_tcp_stream(*self.listener.address))

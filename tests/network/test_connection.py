@@ -51,6 +51,40 @@ async def send_in_pieces(client: object, stream: bytes) -> None:
         await client.stream.send_all(stream[start : start + 30_011])
 
 
+@pytest.mark.parametrize("is_in_a_pass", [True, False])
+@pytest.mark.parametrize("request_", [b"early", b"early but not ready"])
+async def test_a_delayed_response_is_sent_once_and_in_order(request_: bytes, is_in_a_pass: bool) -> None:
+    async with serving() as server:
+        client, other = await server.connect(), await server.connect()
+        await client.send(b"before", request_, b"after")
+        assert await client.receive() == b"before"
+        await trio.testing.wait_all_tasks_blocked()
+        if is_in_a_pass:
+            await other.send(b"release")
+        else:
+            server.release_all()
+        is_early = Server.has_turn_loop and is_in_a_pass and request_ == b"early"
+        assert await client.receive() == (b"from the loop" if is_early else b"from the task")
+        assert await client.receive() == b"after"
+
+
+@needs_epoll
+async def test_a_bug_in_an_early_response_closes_only_its_connection(
+    monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    monkeypatch.setattr(Server, "has_turn_loop", True)
+    async with serving() as server:
+        client, other = await server.connect(), await server.connect()
+        await client.send(b"before", b"early bug")
+        assert await client.receive() == b"before"
+        await trio.testing.wait_all_tasks_blocked()
+        await other.send(b"release")
+        assert await other.receive() == b"release"
+        await trio.testing.wait_all_tasks_blocked()
+        assert len(server.connections) == 1
+        assert "because of a bug" in caplog.text
+
+
 async def test_an_answer_does_not_wait_for_the_request_behind_it() -> None:
     async with serving() as server:
         client = await server.connect()

@@ -17,7 +17,7 @@ from pykbroker.handlers.cluster_view import Endpoint, endpoints
 from pykbroker.handlers.large_messages import GC_TUNING, empty
 from pykbroker.ids import Uuid
 from pykbroker.log.page_cache import NeedsDisk
-from pykbroker.pending import MANY, SLICE, Pending, eventually, give_way, in_thread, in_turns
+from pykbroker.pending import MANY, SLICE, NowOrLater, Pending, eventually, give_way, in_thread, in_turns
 from pykbroker.protocol.enums import AclOperation, ResourceType
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.fast_fetch import encode_fetch_response
@@ -67,7 +67,7 @@ ResponseContent = tuple[list[FetchedPartition], int, int]  # a response's (parti
 
 def handle_frame(
     broker: Services, ctx: RequestContext, frame: memoryview, position: int
-) -> RawResponse | Coroutine[Any, Any, RawResponse]:
+) -> NowOrLater[RawResponse | None]:
     """Handles a Fetch request. Raises KafkaError for fetch session errors and other top-level errors."""
     if len(frame) > LARGE:
         return _fetch_of_many(broker, ctx, bytes(frame), position)
@@ -75,7 +75,7 @@ def handle_frame(
     return _fetch(broker, ctx, query, rows_of(query))
 
 
-async def _fetch_of_many(broker: Services, ctx: RequestContext, frame: bytes, position: int) -> RawResponse:
+async def _fetch_of_many(broker: Services, ctx: RequestContext, frame: bytes, position: int) -> RawResponse | None:
     """Decodes a large request in a thread. `frame` must be a copy, as the buffer is reused. Raises MalformedFrame."""
 
     def read() -> tuple[FetchQuery, dict[RowKey, FetchRow]]:
@@ -97,7 +97,7 @@ def rows_of(query: FetchQuery) -> dict[RowKey, FetchRow]:
 
 def _fetch(
     broker: Services, ctx: RequestContext, query: FetchQuery, rows: dict[RowKey, FetchRow]
-) -> RawResponse | Coroutine[Any, Any, RawResponse]:
+) -> NowOrLater[RawResponse | None]:
     if not 0 <= query.isolation_level <= READ_COMMITTED:
         raise KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, f"Unknown isolation level {query.isolation_level}")
     fetch = Fetch(broker, ctx, query, rows)
@@ -132,6 +132,9 @@ class Change:
         )
         self._delayed.arm()
 
+    def add_listener(self, listener: Callable[[], None]) -> None:
+        self._pending.add_callback(lambda _: listener())
+
     def __enter__(self) -> "Change":
         return self
 
@@ -142,6 +145,27 @@ class Change:
         """Waits for the change. Returns False if the deadline passed first."""
         with self:
             return await self._pending.wait_until(deadline)
+
+
+class EarlyFetch:
+    """The EarlyResponder of a waiting fetch."""
+
+    __slots__ = ("_fetch", "has_responded", "on_wake")
+
+    def __init__(self, fetch: "Fetch", change: Change) -> None:
+        self._fetch = fetch
+        self.on_wake = change.add_listener
+        self.has_responded = False
+
+    def try_respond(self) -> RawResponse | None:
+        try:
+            result = self._fetch.read(is_first=False)
+        except NeedsDisk:
+            return None
+        if not self._fetch.is_enough(result):
+            return None
+        self.has_responded = True
+        return self._fetch.answer(result)
 
 
 class Access(NamedTuple):
@@ -250,7 +274,7 @@ class Fetch:
         self.params = self.params._replace(is_hurried=False)
         return self.read(is_first=is_first)
 
-    async def read_later(self) -> RawResponse:
+    async def read_later(self) -> RawResponse | None:
         return await eventually(self.answer_or_wait(await self._read_from_disk()))
 
     async def _read_in_turns(self, *, is_first: bool = True) -> FetchResult:
@@ -307,25 +331,29 @@ class Fetch:
         """
         return self.broker.replicas.waiting_rows + len(self.rows) <= MAX_WAITING_ROWS
 
-    def answer_or_wait(self, result: FetchResult) -> RawResponse | Coroutine[Any, Any, RawResponse]:
+    def answer_or_wait(self, result: FetchResult) -> NowOrLater[RawResponse | None]:
         if self.query.max_wait_ms <= 0 or self.is_enough(result) or not self.may_wait:
             return self.answer(result)
         return self.wait(result)
 
-    def wait(self, result: FetchResult) -> Coroutine[Any, Any, RawResponse]:
+    def wait(self, result: FetchResult) -> Coroutine[Any, Any, RawResponse | None]:
         """Waits until min.bytes are available, a partition has an error, or max.wait expires.
 
         Registers the listener immediately, because other tasks may append before the coroutine starts.
         """
-        return self._wait(result, Change(result, self.params))
+        change = Change(result, self.params)
+        early = self.ctx.early = EarlyFetch(self, change)
+        return self._wait(result, change, early)
 
-    async def _wait(self, result: FetchResult, change: "Change") -> RawResponse:
+    async def _wait(self, result: FetchResult, change: Change, early: EarlyFetch) -> RawResponse | None:
         deadline = self.ctx.received_at + self.query.max_wait_ms / 1000
         replicas, rows = self.broker.replicas, len(self.rows)
         replicas.waiting_rows += rows
         try:
             while True:
                 in_time = await change.wait_until(deadline)
+                if early.has_responded:
+                    return None
                 before = result.count
                 try:
                     result = self.read(is_first=False)
@@ -337,6 +365,7 @@ class Fetch:
                 change = Change(result, self.params)
         finally:
             replicas.waiting_rows -= rows
+            self.ctx.early = None  # breaks a reference cycle
         return self.answer(result)
 
     def answer(self, result: FetchResult) -> RawResponse:

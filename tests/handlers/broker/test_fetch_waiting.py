@@ -313,3 +313,28 @@ async def test_a_partition_elsewhere_is_told_with_its_leader(client: Client, aut
     await client.fetch()
     assert client.row.current_leader.leader_id == 2
     assert client.response.node_endpoints == [], "it has no listener of this name; the other partitions are served"
+
+
+@pytest.mark.parametrize("is_enough", [True, False])
+async def test_a_woken_fetch_responds_early_or_in_its_coroutine(
+    stand: Stand, autojump_clock: MockClock, is_enough: bool
+) -> None:
+    rows = [FetchPartition(partition=0, fetch_offset=0, partition_max_bytes=1 << 20)]
+    topics = [FetchTopic(topic_id=stand.create("t", 1), partitions=rows)]
+    request = FetchRequest(max_wait_ms=100, min_bytes=2 * SIZE, session_epoch=-1, max_bytes=1 << 20, topics=topics)
+    ctx, wakes = context(ApiKey.FETCH, VERSION), []
+    ctx.received_at = trio.current_time()
+    waiting = fetch.handle_frame(stand, ctx, memoryview(request.encode(VERSION)), 0)
+    ctx.early.on_wake(lambda: wakes.append(True))
+    append(stand)
+    assert not wakes
+    if is_enough:
+        append(stand)
+    else:
+        stand.partition("t").wake_all()
+    assert wakes
+    early, late = ctx.early.try_respond(), await waiting
+    assert (early is None, late is None) == (not is_enough, is_enough)
+    response, _ = FetchResponse.decode(b"".join(map(read_part, (early or late).parts)), VERSION)
+    assert len(response.responses[0].partitions[0].records) == (1 + is_enough) * SIZE
+    assert (ctx.early, stand.replicas.waiting_rows, stand.partition("t").stats.fetches) == (None, 0, 1)

@@ -24,4 +24,5 @@ waits, fetches               waits for groups
 events, report               diagnoses, and the report of a failed test
 client_settings              settings for client libraries
 faults/, timing/, versions/  injected faults, the clock, and the responses of older Kafka releases
+mishaps/                     the faults that --kafka-shake tries, each of them legal behaviour of Kafka
 """

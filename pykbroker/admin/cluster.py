@@ -91,6 +91,9 @@ class Cluster(HasParts, ABC):
     The state that part() returns and the tasks of `nursery` outlive restarts of the brokers. Each callback in
     `on_broker_start` gets the id of a broker that has started, before start() returns. `has_test` is false until the
     first operation. Until then, the brokers record neither requests nor appends.
+
+    Each callback in `before_write` gets the topic, the partition and the batch that an operation is about to write.
+    Each callback in `on_offsets_read` gets the topic whose committed offsets an operation returns.
     """
 
     is_supervised = False  # true for `--brokers N`, where each broker is a process
@@ -101,6 +104,8 @@ class Cluster(HasParts, ABC):
         self.nursery = nursery
         self.secured = secured  # the SASL users and the TLS certificate authority
         self.on_broker_start: list[Callable[[int], Awaitable[None]]] = []
+        self.before_write: list[Callable[[str, int, bytes], Awaitable[None]]] = []
+        self.on_offsets_read: list[Callable[[str], None]] = []
         self.has_persistent_data = False  # true for `pykbroker serve` without --ephemeral
         self.has_test = False
 

@@ -17,6 +17,8 @@ from pykbroker.state.model import Group
 @operation
 async def committed(cluster: Cluster, group: str, topic: str) -> dict[int, int]:
     """Returns the group's committed offsets by partition. Partitions without a commit are left out."""
+    for callback in cluster.on_offsets_read:
+        callback(topic)
     described = await describe_group(cluster, group, share_offsets=False)
     return {} if described is None else dict(sorted(described.offsets.get(topic, {}).items()))
 

@@ -33,8 +33,11 @@ _READS = (ApiKey.OFFSET_FETCH, ApiKey.DESCRIBE_SHARE_GROUP_OFFSETS, ApiKey.DESCR
 class Fail(Rule):
     def install(self, **arguments: Any) -> None:
         super().install(**arguments)
-        self._code = ErrorCode(arguments["code"])
-        self._error = KafkaError(self._code, MESSAGE)
+        self.set_error(ErrorCode(arguments.get("code", ErrorCode.UNKNOWN_SERVER_ERROR)))
+
+    def set_error(self, code: ErrorCode) -> None:
+        self._code = code
+        self._error = KafkaError(code, MESSAGE)
 
     def applies_to(self, exchange: LoggedExchange) -> bool:
         if not super().applies_to(exchange):

@@ -213,6 +213,8 @@ def encode_batches(
 
 async def send(cluster: Cluster, target: Target, batch: Batch) -> Appended:
     """Sends a batch with acks=all, and updates `target` if its leader has moved. Raises KafkaError, LookupError."""
+    for callback in list(cluster.before_write):
+        await callback(target.topic, batch.partition, batch.data)
     appended = await _send_to_leader(cluster, target, batch)
     if appended is None:
         await cluster.spread()

@@ -19,7 +19,8 @@ from pykbroker.coordinator.shard import Outcome
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages.leave_group import LeaveGroupRequest, MemberIdentity
-from pykbroker.state.groups import find_group, is_coordinator
+from pykbroker.services import Services
+from pykbroker.state.groups import find_group
 
 _JOINS = tuple(map(int, {ApiKey.JOIN_GROUP, *HEARTBEATS.values()} - {ApiKey.HEARTBEAT}))
 
@@ -60,19 +61,24 @@ async def client_ids(local: LocalBroker, group: str) -> list[str]:
 @broker_call
 async def remove_client(local: LocalBroker, group: str, client_id: str) -> None:
     """Removes the client's members from the group, if this broker is the coordinator."""
-    if not is_coordinator(local.broker, group):
-        return
-    service, now = local.broker.groups, local.broker.clock.monotonic()
-    service.runtime.begin(service.partition_for(group), partial(_remove, group, client_id, now))
+    if (view := find_group(local.broker, group)) is not None:
+        member_ids = [member_id for member_id, member in view.group.members.items() if member.client_id == client_id]
+        await remove_members(local.broker, group, member_ids)
+
+
+async def remove_members(broker: Services, group: str, member_ids: list[str]) -> None:
+    """Removes the members from the group, whose coordinator must be this broker. They may rejoin immediately."""
+    service, now = broker.groups, broker.clock.monotonic()
+    service.runtime.begin(service.partition_for(group), partial(_remove, group, member_ids, now))
     service.runtime.step()  # The expiry runs immediately, because otherwise a heartbeat could renew the session first.
     await settled()
 
 
-def _remove(group_id: str, client_id: str, now: float, shard: GroupShard) -> Outcome[Any]:
+def _remove(group_id: str, member_ids: list[str], now: float, shard: GroupShard) -> Outcome[Any]:
     group = shard.groups.get(group_id)
     if group is None:
         return Outcome()
-    member_ids = [member_id for member_id, member in group.members.items() if member.client_id == client_id]
+    member_ids = [member_id for member_id in member_ids if member_id in group.members]
     # Classic sessions do not expire while a member waits for a rebalance, so the members leave instead.
     if isinstance(group, ClassicGroup):
         members = [MemberIdentity(member_id=member_id) for member_id in member_ids]

@@ -1,0 +1,43 @@
+"""coordinator-loading: the first commit of offsets or of a transaction gets a retriable error."""
+
+from collections.abc import Iterator
+from typing import Any
+
+from pykbroker.admin.faults.exchange import LoggedExchange
+from pykbroker.admin.faults.failing import Fail
+from pykbroker.admin.faults.rules import Serve
+from pykbroker.admin.mishaps.history import History
+from pykbroker.admin.mishaps.mishap import Mishap
+from pykbroker.admin.mishaps.recorder import COMMITS
+from pykbroker.protocol.apis import ApiKey
+from pykbroker.protocol.error_codes import ErrorCode
+
+
+class CoordinatorLoading(Mishap, Fail):
+    KEYS = (*COMMITS, ApiKey.END_TXN)
+    OPTIONS = ("group", "transactional_id")
+    WHY = "Kafka does this when the coordinator has moved to another broker, and is loading its state."
+    REMEDY = "Retry a commit that has failed with a retriable error."
+    MISSED = "no client sent that commit"
+
+    @classmethod
+    def plan(cls, history: History) -> Iterator[dict[str, Any]]:
+        yield from ({"group": group} for group in history.groups[:1])
+        yield from ({"transactional_id": name} for name in history.transactional_ids[:1])
+
+    def is_target(self, exchange: LoggedExchange, request: Any) -> bool:
+        if self.what is not None:
+            return False
+        if exchange.key == ApiKey.END_TXN:
+            is_wanted = self.spec.transactional_id is not None or self.spec.group is None
+            return is_wanted and request.committed and self.is_addressed("transactional_id", request.transactional_id)
+        is_wanted = self.spec.group is not None or self.spec.transactional_id is None
+        advances = self.recorder.advances(exchange, request)
+        return is_wanted and bool(advances) and self.is_addressed("group", request.group_id)
+
+    async def act(self, exchange: LoggedExchange, request: Any, serve: Serve) -> Any:
+        is_transaction = exchange.key == ApiKey.END_TXN
+        owner = f'transactional id "{request.transactional_id}"' if is_transaction else f'group "{request.group_id}"'
+        self.set_error(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
+        self.reach(exchange, f"The 1st commit of {owner} was rejected once with COORDINATOR_LOAD_IN_PROGRESS.")
+        return await Fail.act(self, exchange, request, serve)

@@ -1,0 +1,108 @@
+"""The base class of the mishaps that hold records back from Fetch responses.
+
+A partition without records is a normal response, for example when other partitions have used up fetch.max.bytes.
+"""
+
+from collections.abc import Iterator
+from typing import Any, ClassVar
+
+import trio
+
+from pykbroker.admin.faults.exchange import LoggedExchange
+from pykbroker.admin.faults.rules import Serve
+from pykbroker.admin.mishaps.history import History
+from pykbroker.admin.mishaps.mishap import MAX_SLOW_TARGETS, Mishap
+from pykbroker.admin.mishaps.recorder import fetched
+from pykbroker.ids import TopicPartition
+from pykbroker.node.advanceable_clock import MACHINE
+from pykbroker.protocol.apis import ApiKey
+from pykbroker.record.batch import CURRENT_MAGIC, MAGIC_OFFSET, iterate_batches, iterate_frames
+from pykbroker.record.builder import build_batch
+from pykbroker.record.reader import iterate_records
+
+_CHECK_SECONDS = 0.02  # how often a held response checks whether its records may be delivered
+
+
+class DeliveryMishap(Mishap):
+    """A subclass defines allowed(), which decides what each partition of the topic delivers."""
+
+    KEYS: ClassVar[tuple[int, ...]] = (ApiKey.FETCH,)
+    OPTIONS: ClassVar[tuple[str, ...]] = ("topic", "seconds")
+    MISSED = "no consumer fetched more than one record of the topic"
+    topic: str | None = None  # set when the mishap begins
+
+    @classmethod
+    def plan(cls, history: History) -> Iterator[dict[str, Any]]:
+        topics = [topic for topic in history.inputs if history.delivered_offsets(topic) > 1]
+        yield from ({"topic": topic} for topic in topics[:MAX_SLOW_TARGETS])
+
+    @property
+    def is_over(self) -> bool:
+        raise NotImplementedError
+
+    def allowed(self, partition: TopicPartition, offset: int, records: bytes) -> bytes:
+        """Returns the part of `records` that is delivered now. It is called repeatedly while it returns nothing."""
+        raise NotImplementedError
+
+    def on_held(self, exchange: LoggedExchange) -> None:
+        """Called when a response has lost records."""
+
+    def is_target(self, exchange: LoggedExchange, request: Any) -> bool:
+        return not self.is_over
+
+    def is_topic(self, name: str) -> bool:
+        if self.topic is None and self.is_addressed("topic", name):
+            self.topic = name
+        return name == self.topic
+
+    async def act(self, exchange: LoggedExchange, request: Any, serve: Serve) -> Any:
+        response = await serve(request)
+        rows = [
+            (partition, offset, row) for partition, offset, row in fetched(exchange, request, response) if row.records
+        ]
+        mine = [
+            (partition, offset, row, bytes(row.records))
+            for partition, offset, row in rows
+            if self.is_topic(partition.topic)
+        ]
+        while mine and not self.is_over:
+            for partition, offset, row, records in mine:
+                row.records = self.allowed(partition, offset, records)
+            if any(row.records != records for _, _, row, records in mine) and self.description not in exchange.faults:
+                self.on_held(exchange)
+            # An empty response waits for fetch.max.wait.ms, as it does if there are no records.
+            left = exchange.began + request.max_wait_ms / 1000 - MACHINE.monotonic()
+            if left <= 0 or any(row.records for _, _, row in rows):
+                break
+            await trio.sleep(min(left, _CHECK_SECONDS))
+        return response
+
+
+def first_record(records: bytes, offset: int) -> bytes:
+    """Returns the start of `records` up to the first record at or after `offset`.
+
+    A batch with further records is cut after that record. The consumer then sees what it would see if the producer had
+    sent the record in a batch of its own, which depends only on timing.
+    """
+    if records[MAGIC_OFFSET] != CURRENT_MAGIC:
+        return next((records[:size] for _, size in iterate_frames(records)), records)
+    for header, position in iterate_batches(records):
+        end = position + header.size_in_bytes
+        if header.is_control:
+            continue
+        record = next((each for each in iterate_records(records[position:end]) if each.offset >= offset), None)
+        if record is None:
+            continue
+        if header.record_count == 1:
+            return records[:end]
+        return records[:position] + build_batch(
+            [(record.key, record.value, record.headers, record.timestamp)],
+            base_offset=record.offset,
+            leader_epoch=header.partition_leader_epoch,
+            producer_id=header.producer_id,
+            producer_epoch=header.producer_epoch,
+            base_sequence=record.sequence,
+            is_transactional=header.is_transactional,
+            log_append_time=header.max_timestamp if header.is_log_append_time else None,
+        )
+    return records

@@ -1,0 +1,29 @@
+"""delivery-pause: after one record, a topic delivers nothing for some seconds."""
+
+from math import inf
+
+from pykbroker.admin.faults.exchange import LoggedExchange
+from pykbroker.admin.mishaps.delivery import DeliveryMishap, first_record
+from pykbroker.ids import TopicPartition
+from pykbroker.node.advanceable_clock import MACHINE
+from pykbroker.text import words
+
+
+class DeliveryPause(DeliveryMishap):
+    SECONDS = 3.0
+    WHY = "Kafka does this during a leader election, or when a quota is exceeded."
+    REMEDY = "Do not take an empty poll for the end of the topic. Compare the position with the end offset instead."
+    _ends = inf
+
+    @property
+    def is_over(self) -> bool:
+        return MACHINE.monotonic() >= self._ends
+
+    def allowed(self, partition: TopicPartition, offset: int, records: bytes) -> bytes:
+        if self._ends != inf:
+            return b""
+        self._ends = MACHINE.monotonic() + self.seconds
+        return first_record(records, offset)
+
+    def on_held(self, exchange: LoggedExchange) -> None:
+        self.reach(exchange, f'"{self.topic}" delivered one record, and then none for {words.duration(self.seconds)}.')

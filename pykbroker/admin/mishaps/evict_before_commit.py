@@ -1,0 +1,45 @@
+"""evict-before-commit: a member is removed from its group just before it commits."""
+
+from collections.abc import Iterator
+from typing import Any
+
+from pykbroker.admin.faults.exchange import LoggedExchange
+from pykbroker.admin.faults.rules import Serve
+from pykbroker.admin.mishaps.history import History
+from pykbroker.admin.mishaps.mishap import MAX_TARGETS, Mishap, first_and_last, ordinal
+from pykbroker.admin.mishaps.recorder import COMMITS
+from pykbroker.admin.timing.eviction import remove_members
+from pykbroker.state.groups import find_group
+
+
+class EvictBeforeCommit(Mishap):
+    KEYS = COMMITS
+    OPTIONS = ("group", "nth")
+    WHY = "Kafka does this after a long pause or a network failure, and then delivers the uncommitted records again."
+    REMEDY = "Keep polling after a failed commit, and make the work idempotent or let the test accept duplicates."
+    MISSED = "no member of the group sent that commit"
+
+    @classmethod
+    def plan(cls, history: History) -> Iterator[dict[str, Any]]:
+        for group in history.groups[:MAX_TARGETS]:
+            commits = history.accepted_commits(group)
+            if commits and all(commit.is_by_member for commit in commits):
+                yield from ({"group": group, "nth": nth} for nth in first_and_last(len(commits)))
+
+    def is_target(self, exchange: LoggedExchange, request: Any) -> bool:
+        if self.what is not None or not self.recorder.advances(exchange, request):
+            return False
+        view = find_group(exchange.broker, request.group_id)
+        return (
+            view is not None
+            and request.member_id in view.group.members
+            and self.is_addressed("group", request.group_id)
+            and len(self.history.accepted_commits(request.group_id)) + 1 >= (self.spec.nth or 1)
+        )
+
+    async def act(self, exchange: LoggedExchange, request: Any, serve: Serve) -> Any:
+        group, commit = request.group_id, f"{ordinal(self.spec.nth or 1)} commit"
+        self.evicted_groups.append(group)
+        self.reach(exchange, f'A member of group "{group}" was removed from the group just before the {commit}.')
+        await remove_members(exchange.broker, group, [request.member_id])
+        return await serve(request)

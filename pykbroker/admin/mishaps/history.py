@@ -1,0 +1,115 @@
+"""What the clients of one run have written, received and committed. Each `tick` orders the events of all lists."""
+
+from collections import Counter
+from dataclasses import dataclass, field
+from typing import NamedTuple
+
+from pykbroker.ids import TopicPartition
+
+
+class Write(NamedTuple):
+    """One partition of a Produce request. `error` is the name of the error that the client got.
+
+    `timestamp` is that of the first record. `data` is empty if the history is not complete.
+    """
+
+    tick: int
+    partition: TopicPartition
+    connection: int
+    count: int
+    timestamp: int
+    data: bytes
+    acks: int
+    is_idempotent: bool
+    error: str | None
+
+
+class Delivery(NamedTuple):
+    """The offsets from `start` to before `end` that one Fetch response has carried."""
+
+    tick: int
+    partition: TopicPartition
+    connection: int
+    start: int
+    end: int
+    is_read_committed: bool
+
+
+class Commit(NamedTuple):
+    """A commit that would advance an offset past delivered records. `is_by_member` is false after assign()."""
+
+    tick: int
+    group: str
+    offsets: dict[TopicPartition, int]
+    is_by_member: bool
+    error: str | None
+
+
+@dataclass
+class History:
+    """The lists of names are in the order of first use, which gives the positions such as `topic=#2`.
+
+    A topic is used when it is written or delivered, a group when it commits, and a transactional id likewise.
+    """
+
+    writes: list[Write] = field(default_factory=list)
+    deliveries: list[Delivery] = field(default_factory=list)
+    commits: list[Commit] = field(default_factory=list)
+    topics: list[str] = field(default_factory=list)
+    auto_created: list[str] = field(default_factory=list)  # by the Metadata request of a client
+    groups: list[str] = field(default_factory=list)
+    transactional_ids: list[str] = field(default_factory=list)
+    written: Counter[str] = field(default_factory=Counter)  # the records that clients have written, by topic
+    written_by_test: set[str] = field(default_factory=set)  # the topics of kafka.produce() and the like
+    offsets_read: set[str] = field(default_factory=set)  # the topics of kafka.committed()
+    subscribed: set[str] = field(default_factory=set)  # the topics that a group member had when they were delivered
+    transaction_timeouts_ms: dict[str, int] = field(default_factory=dict)
+    has_client: bool = False
+    sets_partitions: bool = False  # the test has set num.partitions
+    is_complete: bool = True  # false if there were too many records to keep
+    tick: int = 0
+
+    def next_tick(self) -> int:
+        self.tick += 1
+        return self.tick
+
+    def accepted_writes(self, topic: str) -> list[Write]:
+        return [write for write in self.writes if write.partition.topic == topic and write.error is None]
+
+    def accepted_commits(self, group: str) -> list[Commit]:
+        return [commit for commit in self.commits if commit.group == group and commit.error is None]
+
+    def delivered_offsets(self, topic: str) -> int:
+        """Returns how many offsets of the topic were delivered, counting each once."""
+        ranges: dict[TopicPartition, tuple[int, int]] = {}
+        for delivery in self.deliveries:
+            if delivery.partition.topic == topic:
+                start, end = ranges.get(delivery.partition, (delivery.start, delivery.end))
+                ranges[delivery.partition] = min(start, delivery.start), max(end, delivery.end)
+        return sum(end - start for start, end in ranges.values())
+
+    @property
+    def outputs(self) -> list[str]:
+        """The topics that clients began to write only after a record had been delivered."""
+        first_writes: dict[str, int] = {}
+        for write in self.writes:
+            first_writes.setdefault(write.partition.topic, write.tick)
+        began = self.deliveries[0].tick if self.deliveries else self.tick
+        delivered_before = {
+            delivery.partition.topic
+            for delivery in self.deliveries
+            if delivery.tick < first_writes.get(delivery.partition.topic, 0)
+        }
+        return [topic for topic, tick in first_writes.items() if tick > began and topic not in delivered_before]
+
+    @property
+    def inputs(self) -> list[str]:
+        """The delivered topics that are not outputs. A consumer of an output usually belongs to the test."""
+        outputs = self.outputs
+        delivered = dict.fromkeys(delivery.partition.topic for delivery in self.deliveries)
+        return [topic for topic in self.topics if topic in delivered and topic not in outputs]
+
+
+def note_use(used: list[str], name: str) -> None:
+    if name not in used:
+        used.append(name)

@@ -1,0 +1,68 @@
+"""Parses the text of a mishap, such as "evict-before-commit group=mailer nth=1"."""
+
+import re
+import shlex
+from collections.abc import Iterable
+from difflib import get_close_matches
+from importlib import import_module
+from typing import Any
+
+from pykbroker.admin.mishaps import NAMES
+from pykbroker.admin.mishaps.mishap import Mishap
+from pykbroker.admin.mishaps.spec import Spec, position_in
+
+MAX_SECONDS = 600
+
+
+def check_names(names: Iterable[str]) -> None:
+    """Raises ValueError unless each of `names` is the name of a mishap."""
+    for name in names:
+        if name not in NAMES:
+            similar = get_close_matches(str(name).lower().partition(" ")[0], NAMES, 1)
+            advice = f"did you mean {similar[0]!r}?" if similar else f"use one of {', '.join(NAMES)}"
+            raise ValueError(f"there is no mishap {name!r}: {advice}")
+
+
+def kind_of(name: str) -> type[Mishap]:
+    """Returns the class of a mishap. Raises ValueError."""
+    check_names([name])
+    module = import_module(f"pykbroker.admin.mishaps.{name.replace('-', '_')}")
+    kind: type[Mishap] = getattr(module, name.title().replace("-", ""))
+    return kind
+
+
+def parse(text: str) -> Spec:
+    """Raises ValueError, whose message names the invalid part."""
+    try:
+        parts = shlex.split(text) if isinstance(text, str) else []
+    except ValueError:
+        raise ValueError(f"the mishap {text!r} has a quote that is not closed, or ends with a backslash") from None
+    if not parts:
+        raise ValueError(f'a mishap is a text such as "evict-before-commit group=mailer nth=1", not {text!r}')
+    name, *options = parts
+    allowed = kind_of(name).OPTIONS
+    values: dict[str, Any] = {}
+    for part in options:
+        option, _, value = part.partition("=")
+        if option not in allowed:
+            raise ValueError(f"{name} has no option {option!r}: it takes {', '.join(f'{each}=' for each in allowed)}")
+        if option in values:
+            raise ValueError(f"{option}= is given twice in {text!r}")
+        values[option] = _value(option, value)
+    return Spec(name, **values)
+
+
+def _value(option: str, value: str) -> str | float:
+    if not value:
+        raise ValueError(f"{option} has no value: write {option}=VALUE, without spaces")
+    if option == "nth":
+        if not re.fullmatch(r"[0-9]{1,9}", value) or not int(value):
+            raise ValueError(f"nth must be a whole number, 1 or more, not {value!r}")
+        return int(value)
+    if option == "seconds":
+        if not re.fullmatch(r"[0-9]*\.?[0-9]+", value) or not 0.001 <= float(value) <= MAX_SECONDS:
+            raise ValueError(f"seconds must be a number from 0.001 to {MAX_SECONDS}, not {value!r}")
+        return float(value)
+    if value.startswith("#") and position_in(value) is None:
+        raise ValueError(f"{option}={value} is not a position: write #1 for the first one that is used")
+    return value

@@ -1,0 +1,36 @@
+"""write-outage: a topic rejects all writes for some seconds."""
+
+from collections.abc import Iterator
+from typing import Any
+
+from pykbroker.admin.faults.exchange import LoggedExchange
+from pykbroker.admin.faults.rules import Serve
+from pykbroker.admin.mishaps.history import History
+from pykbroker.admin.mishaps.mishap import MAX_SLOW_TARGETS
+from pykbroker.admin.mishaps.writes import WriteMishap, confirmed_topics, rejection_for
+from pykbroker.node.advanceable_clock import MACHINE
+from pykbroker.text import words
+
+
+class WriteOutage(WriteMishap):
+    OPTIONS = ("topic", "seconds")
+    SECONDS = 3.0
+    WHY = "Kafka does this during a rolling restart."
+    REMEDY = "Let the producer retry for longer, check each delivery report, and commit only after the write succeeded."
+
+    @classmethod
+    def plan(cls, history: History) -> Iterator[dict[str, Any]]:
+        topics, outputs = confirmed_topics(history), history.outputs
+        for topic in ([topic for topic in topics if topic in outputs] or topics)[:MAX_SLOW_TARGETS]:
+            yield {"topic": topic}
+
+    def is_target(self, exchange: LoggedExchange, request: Any) -> bool:
+        return self.due_topic(exchange, request) is not None or self.has_topic(exchange, request)
+
+    async def act(self, exchange: LoggedExchange, request: Any, serve: Serve) -> Any:
+        self.topic = self.topic or self.due_topic(exchange, request)
+        if MACHINE.monotonic() >= self.reached_at + self.seconds and not self.skips_rejected(exchange, request):
+            return await self.accept(exchange, request, serve)
+        error, duration = rejection_for(request).name, words.duration(self.seconds)
+        self.reach(exchange, f'All writes to "{self.topic}" were rejected with {error} for {duration}.')
+        return await self.reject(exchange, request, serve)

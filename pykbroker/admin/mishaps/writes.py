@@ -1,0 +1,104 @@
+"""The base class of the mishaps that fail Produce requests."""
+
+from collections.abc import Iterator
+from typing import Any, ClassVar
+
+from pykbroker.admin.faults.exchange import LoggedExchange
+from pykbroker.admin.faults.failing import Fail
+from pykbroker.admin.faults.rules import Serve
+from pykbroker.admin.mishaps.history import History
+from pykbroker.admin.mishaps.mishap import MAX_TARGETS, Mishap
+from pykbroker.admin.mishaps.recorder import batch_headers, produced
+from pykbroker.ids import TopicPartition
+from pykbroker.protocol.apis import ApiKey
+from pykbroker.protocol.error_codes import ErrorCode
+
+ACKS_ALL = -1
+
+
+def confirmed_topics(history: History) -> list[str]:
+    """Returns the topics that clients have written with acks. With acks=0, a producer cannot notice a failure."""
+    return [topic for topic in history.topics if any(write.acks for write in history.accepted_writes(topic))]
+
+
+class WriteMishap(Mishap, Fail):
+    """Begins at the request with the topic's `nth` record. Requests are not counted, because batching varies."""
+
+    KEYS = (ApiKey.PRODUCE,)
+    OPTIONS: ClassVar[tuple[str, ...]] = ("topic", "nth")
+    MISSED = "no producer with acks=1 or acks=all wrote that record"
+
+    @classmethod
+    def plan(cls, history: History) -> Iterator[dict[str, Any]]:
+        outputs = history.outputs
+        for topic in sorted(confirmed_topics(history), key=lambda topic: topic not in outputs)[:MAX_TARGETS]:
+            yield {"topic": topic, "nth": 1}
+            # An idempotent producer handles a failure of its last write as it handles that of its first.
+            if len(writes := history.accepted_writes(topic)) > 1 and not writes[-1].is_idempotent:
+                yield {"topic": topic, "nth": history.written[topic]}
+
+    def install(self, **arguments: Any) -> None:
+        super().install(**arguments)
+        self.topic: str | None = None  # set when the mishap begins
+        # By partition, producer id and epoch: the lowest rejected sequence that has not been sent again.
+        self._gaps: dict[tuple[TopicPartition, int, int], int] = {}
+
+    def due_topic(self, exchange: LoggedExchange, request: Any) -> str | None:
+        """Returns the topic at which the mishap begins with this request."""
+        if self.topic is not None or not request.acks:
+            return None
+        counts = self.history.written.copy()
+        for partition, data in produced(exchange, request):
+            counts[partition.topic] += sum(header.record_count for header in batch_headers(data))
+            if counts[partition.topic] >= (self.spec.nth or 1) and self.is_addressed("topic", partition.topic):
+                return partition.topic
+        return None
+
+    async def reject(self, exchange: LoggedExchange, request: Any, serve: Serve) -> Any:
+        """Fails the request's entries for the topic without writing them, and serves the others."""
+        self.match = self.match._replace(topic=self.topic)
+        self.set_error(rejection_for(request))
+        for key, sequence in self._sequences(exchange, request):
+            self._gaps[key] = min(sequence, self._gaps.get(key, sequence))
+        return await Fail.act(self, exchange, request, serve)
+
+    def skips_rejected(self, exchange: LoggedExchange, request: Any) -> bool:
+        """Returns whether an idempotent producer has sent this request before the retry of a rejected one.
+
+        The failure lasts for such requests. A broker accepts any first sequence of a producer that it does not know, so
+        otherwise even idempotence would not keep the order, and no application could pass.
+        """
+        return any(sequence > self._gaps.get(key, sequence) for key, sequence in self._sequences(exchange, request))
+
+    async def accept(self, exchange: LoggedExchange, request: Any, serve: Serve) -> Any:
+        for key, _ in self._sequences(exchange, request):
+            self._gaps.pop(key, None)
+        return await serve(request)
+
+    def has_topic(self, exchange: LoggedExchange, request: Any) -> bool:
+        return bool(request.acks) and any(partition.topic == self.topic for partition, _ in produced(exchange, request))
+
+    def _sequences(
+        self, exchange: LoggedExchange, request: Any
+    ) -> Iterator[tuple[tuple[TopicPartition, int, int], int]]:
+        for partition, data in produced(exchange, request):
+            for header in batch_headers(data)[:1]:
+                if partition.topic == self.topic and header.has_producer_id:
+                    yield (partition, header.producer_id, header.producer_epoch), header.base_sequence
+
+    @property
+    def awaits_retry(self) -> bool:
+        failed = set()
+        for write in self.history.writes:
+            if write.partition.topic == self.topic:
+                batch = write.partition, write.timestamp, write.count
+                if write.error:
+                    failed.add(batch)
+                else:
+                    failed.discard(batch)
+        return bool(failed)
+
+
+def rejection_for(request: Any) -> ErrorCode:
+    """Kafka checks min.insync.replicas only for acks=all. Other writes are rejected while the leader changes."""
+    return ErrorCode.NOT_ENOUGH_REPLICAS if request.acks == ACKS_ALL else ErrorCode.NOT_LEADER_OR_FOLLOWER

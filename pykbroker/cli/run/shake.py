@@ -63,7 +63,7 @@ def replay(command: Sequence[str], setup: Setup, mishap: str) -> tuple[Outcome, 
     if run.state is None or run.outcome.is_interrupted:
         return run.outcome, 0
     if not run.state.reached:
-        _print([f"pykbroker run: the mishap {mishap!r} was not reached: {run.state.what}"])
+        _print([f"pykbroker run: {mishap}: {run.state.what}"])
         return run.outcome, BROKEN
     if not run.passed:
         _print(report.explanation(report.REPLAYED, run.state))

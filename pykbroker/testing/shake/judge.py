@@ -52,6 +52,10 @@ def time_limit(clean_seconds: float) -> float:
     return MIN_TIME_LIMIT + TIME_LIMIT_FACTOR * clean_seconds
 
 
+def why_not_reached(state: MishapState | None) -> str:
+    return state.what if state else "The mishap was not reached, because no broker started."
+
+
 def judge(plan: MishapPlan, run: Callable[[Step], R]) -> Verdict[R]:
     """Calls `run` for each mishap of the plan, until a failure is confirmed.
 
@@ -76,7 +80,7 @@ def judge(plan: MishapPlan, run: Callable[[Step], R]) -> Verdict[R]:
             result = attempt(mishap, f"{number}/{total} {mishap}")
         if result.passed:
             if not (result.state and result.state.reached):
-                verdict.not_reached.append(f"{mishap}: {result.state.what if result.state else 'no broker started'}")
+                verdict.not_reached.append(f"{mishap}: {why_not_reached(result.state)}")
             continue
 
         failures = 0

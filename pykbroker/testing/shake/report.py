@@ -64,7 +64,7 @@ def _details(tally: Tally, is_verbose: bool) -> list[str]:
     if is_verbose:
         lines += [f"broke under {tally.broke}"] if tally.broke else []
         lines += [f"unstable under {text}" for text in tally.unstable]
-        lines += [f"not reached: {text}" for text in tally.not_reached]
+        lines += tally.not_reached
         lines += [f"not shaken: {tally.not_shaken}"] if tally.not_shaken else []
-        lines += [f"left out: {text}" for text in tally.left_out]
+        lines += tally.left_out
     return lines

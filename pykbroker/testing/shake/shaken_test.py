@@ -11,7 +11,7 @@ import pytest
 from pykbroker.testing.shake import report as texts
 from pykbroker.testing.shake.internals import Template, explain
 from pykbroker.testing.shake.item_run import ItemRun
-from pykbroker.testing.shake.judge import Step, Verdict, judge, time_limit
+from pykbroker.testing.shake.judge import Step, Verdict, judge, time_limit, why_not_reached
 from pykbroker.testing.shake.markers import Marked
 from pykbroker.testing.shake.survivors import Survivors
 
@@ -68,10 +68,10 @@ class ShakenTest:
             if state.reached:
                 explain(failure, texts.explanation(texts.REPLAYED, state), f"under {texts.name_of(mishap)}: ")
             else:
-                explain(failure, [f"Failed before the mishap was reached: {state.what}"])
+                explain(failure, [f"Failed, but not because of the mishap. {state.what}"])
         elif call and call.passed and not (state and state.reached):
             call.outcome = "failed"
-            call.longrepr = f"the mishap {mishap!r} was not reached: {state.what if state else 'no broker started'}"
+            call.longrepr = f"{mishap}: {why_not_reached(state)}"
         for phase, report in run.reports.items():
             if report.failed and run.calls[phase].excinfo:
                 self._item.ihook.pytest_exception_interact(node=self._item, call=run.calls[phase], report=report)

@@ -16,7 +16,7 @@ _KINDS = {
     "kafka": r"apache/kafka(-native)?|confluentinc/(cp-(enterprise-)?kafka|cp-server|confluent-local)"
     r"|(bitnami(legacy)?|wurstmeister)/kafka|pykbroker",
     "zookeeper": r"confluentinc/cp-zookeeper|((bitnami(legacy)?|wurstmeister|library)/)?zookeeper",
-    "registry": r"confluentinc/cp-schema-registry",
+    "registry": r"confluentinc/cp-schema-registry|bitnami(legacy)?/schema-registry",
 }
 _IMAGE_USERS = {r"bitnami": 1001, r"wurstmeister/|(^|/)zookeeper|confluentinc/.*:[3-5]\.": 0}
 _UNSUPPORTED = ("extends", "volumes_from", "secrets", "configs", "scale")
@@ -40,7 +40,7 @@ class Volume(NamedTuple):
 class Service:
     name: str
     kind: str  # a key of _KINDS
-    image_user: int  # the user id of the image that the file names
+    image: str  # as the file names it
     environment: dict[str, str]
     entrypoint: list[str] | None
     command: list[str] | None
@@ -56,6 +56,16 @@ class Service:
     depends_on: dict[str, str]  # the condition for each service
     health_check: list[str] | None
     health_timeout: float  # in seconds
+
+    @property
+    def image_user(self) -> int:
+        """The user id of the image that the file names."""
+        return next((uid for pattern, uid in _IMAGE_USERS.items() if re.search(pattern, self.image)), 1000)
+
+    @property
+    def first_topics(self) -> list[str]:
+        """The topics that the image creates when it starts."""
+        return re.findall(r"([\w.-]+):\d+:\d+", self.setting("CREATE_TOPICS")) if "wurstmeister" in self.image else []
 
     def setting(self, name: str) -> str:
         """Returns a Kafka setting from the environment, in Bitnami's spelling or the usual one."""
@@ -149,7 +159,7 @@ def _service(name: str, kind: str, entry: dict[str, Any], folder: Path, variable
     return Service(
         name=name,
         kind=kind,
-        image_user=next((uid for pattern, uid in _IMAGE_USERS.items() if re.search(pattern, entry["image"])), 1000),
+        image=entry["image"],
         environment=environment,
         entrypoint=_words(entry.get("entrypoint")),
         command=_words(entry.get("command")),

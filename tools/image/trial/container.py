@@ -103,6 +103,16 @@ class Container(Process):
         """Starts another process in the container, like `docker exec`."""
         return Process({**self._settings, "command": command, "enter": self.pid}, log)
 
+    def command_lines(self) -> list[str]:
+        """Returns the command line of each process in the container."""
+        lines = []
+        with suppress(FileNotFoundError, ProcessLookupError):  # the container has exited
+            for name in filter(str.isdigit, os.listdir(f"/proc/{self.pid}/root/proc")):
+                with suppress(FileNotFoundError, ProcessLookupError):  # the process has exited
+                    words = Path(f"/proc/{self.pid}/root/proc/{name}/cmdline").read_bytes()
+                    lines.append(words.replace(b"\0", b" ").decode(errors="replace").strip())
+        return lines
+
     def listening_ports(self) -> set[int]:
         """Returns the TCP ports that are open in the container's network namespace."""
         ports: set[int] = set()

@@ -33,7 +33,8 @@ _POLL_SECONDS = 0.1
 _HEALTH_INTERVAL_SECONDS = 1
 _WEB_PORT = 9080
 _STARTED = "Kafka Server started"
-_IDLE = re.compile(r"tail -[fF] /dev/null|sleep (infinity|inf\b|\d{4,})")
+_IDLE = re.compile(r"(/\S+/)?(tail -[fF] /dev/null|sleep (infinity|inf\b|\d{4,}))")
+_STEP = re.compile(r"(/\S+/)?(sleep \d{1,2}s?$|python .*-m kafka_image\.scripts)")
 
 
 class Failure(Exception):
@@ -60,7 +61,7 @@ class _Engine:
         self._scratch = scratch
         self._sources: dict[str, Path] = {}
         self._hosts_files: list[Path] = []
-        self._names = [f"{network.address(_HOST)} host.docker.internal\n"]
+        self._names: list[str] = []
 
     def new_folder(self, name: str) -> Path:
         """Returns a new folder in the scratch folder. `name` may be any text."""
@@ -88,7 +89,7 @@ class _Engine:
         return Mount(str(self._sources[key]), volume.target, volume.read_only, volume.kind == "volume")
 
     def add_names(self, node: str, names: Sequence[str]) -> None:
-        """Makes the names resolve in all containers. In Docker too, a name resolves only once its container runs."""
+        """Makes the names resolve, except on the host. In Docker too, a name resolves only once its container runs."""
         self._names.append(f"{self.network.address(node)} {' '.join(names)}\n")
         for path in self._hosts_files:
             with path.open("a") as file:
@@ -99,15 +100,18 @@ class _Engine:
     ) -> Container:
         """Starts a container in the namespace `node`. `hosts` has the first lines of its /etc/hosts."""
         folder = self.new_folder(name)
+        hosts += f"{self.network.address(_HOST)} host.docker.internal\n"
+        hosts += f"127.0.1.1 {settings['hostname']}\n" if node == _HOST else "".join(self._names)
         files = {
-            "hosts": f"127.0.0.1 localhost\n::1 localhost ip6-localhost\n{hosts}{''.join(self._names)}",
+            "hosts": f"127.0.0.1 localhost\n::1 localhost ip6-localhost\n{hosts}",
             "hostname": f"{settings['hostname']}\n",
             "resolv.conf": "",
         }
         for file, text in files.items():
             (folder / file).write_text(text)
             (folder / file).chmod(0o644)
-        self._hosts_files.append(folder / "hosts")
+        if node != _HOST:
+            self._hosts_files.append(folder / "hosts")
         mounts = [*(Mount(str(folder / file), f"/etc/{file}") for file in files), *mounts]
         with self.network.inside(node):
             container = Container(self.image, folder, command, mounts=mounts, **settings)
@@ -121,9 +125,7 @@ class _Started:
     def __init__(self, service: Service, container: Container, address: str) -> None:
         self.service, self.container, self.address = service, container, address
         self.is_healthy = service.health_check is None
-        words = " ".join([*(service.entrypoint or ()), *(service.command or ())])
-        self._has_own_command = bool(words)
-        self._stays_idle = bool(_IDLE.search(words))
+        self._has_own_command = bool(service.entrypoint or service.command)
         self._check: Process | None = None
         self._next_check = self._check_deadline = 0.0
         self._check_output = ""
@@ -138,8 +140,11 @@ class _Started:
         """Returns whether it is a healthy server, a completed init step, or an idle container for `docker exec`."""
         if self.has_completed() or not self.is_healthy:
             return self.has_completed()
+        running = self.container.command_lines() if self._has_own_command else []
         if not self.ports():
-            return self._stays_idle
+            return any(map(_IDLE.match, running))
+        if any(map(_STEP.match, running)):  # its command has started the server in the background, and continues
+            return False
         return self.service.kind != "kafka" or _STARTED in self.container.output()  # a node opens its ports one by one
 
     def poll(self) -> None:
@@ -204,7 +209,7 @@ class _Project:
             if started.service.kind == "kafka" and started.service.setting("PROCESS_ROLES") != "controller"
         ]
         registries = [f"http://{one.address}:{one.ports()[0]}" for one in servers if one.service.kind == "registry"]
-        topics = re.findall(r"([\w.-]+):\d+:\d+", ",".join(one.service.setting("CREATE_TOPICS") for one in brokers))
+        topics = [topic for broker in brokers for topic in broker.service.first_topics]
         for started in servers:
             _check_zookeeper_port(started)
         addresses: dict[str, list[str]] = {_HOST: [], _CLIENT: []}
@@ -254,7 +259,8 @@ class _Project:
             command = [*image.entrypoint, *(service.command or image.command)]
         else:
             command = [*service.entrypoint, *(service.command or ())]
-        engine.add_names(node, [hostname, *service.aliases])
+        if not service.on_host_network:
+            engine.add_names(node, [hostname, *service.aliases])
         container = engine.run(
             service.name,
             node,

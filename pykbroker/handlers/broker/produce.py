@@ -8,7 +8,7 @@ from typing import Any
 
 from pykbroker.diagnostics.events.produced import BatchRefused, note_refusal
 from pykbroker.errors import KafkaError, MalformedFrame, drop_traceback
-from pykbroker.handlers.authorization import may
+from pykbroker.handlers.authorization import is_unrestricted, may
 from pykbroker.handlers.cluster_view import endpoints
 from pykbroker.handlers.large_messages import GC_TUNING, empty
 from pykbroker.ids import Uuid
@@ -86,7 +86,7 @@ def handle_frame(
 
     Raises MalformedFrame if an acks=0 request fails, because closing the connection is the only way to report it.
     """
-    single = read_single_batch(frame, ctx.api_version, position) if broker.authorizer is None else None
+    single = read_single_batch(frame, ctx.api_version, position)
     if single is None:
         return _produce(broker, ctx, frame, position)
     # The rest is a shortcut for one small batch. It needs a Produce object only if the batch fails or has to wait.
@@ -94,7 +94,13 @@ def handle_frame(
     replicas, acks = broker.replicas, to.acks
     name = to.topic if isinstance(to.topic, str) else replicas.name_of(to.topic) or ""
     partition = replicas.find(name, to.index)
-    if partition is None or name in INTERNAL_TOPICS or acks not in VALID_ACKS or not is_plain_batch(records):
+    if (
+        partition is None
+        or name in INTERNAL_TOPICS
+        or acks not in VALID_ACKS
+        or not is_plain_batch(records)
+        or (broker.authorizer is not None and not is_unrestricted(broker, ctx, _WRITE, _TOPIC, name))
+    ):
         return _produce(broker, ctx, frame, position)
     try:
         info = partition.append(records, acks, broker.clock.wall_ms())

@@ -153,3 +153,12 @@ async def test_a_transaction_that_nobody_began(stand: Stand, topic: Topic, autoj
     with pytest.raises(MalformedFrame, match="NOT_ENOUGH_REPLICAS"):
         await answer
     assert stand.partition("t", 1).log.log_end_offset == 0
+
+
+async def test_a_single_batch_waits_for_the_follower_too(stand: Stand, topic: Topic, autojump_clock: MockClock) -> None:
+    request = for_version(produce_request(topic, [(0, batch())]), VERSION)
+    ctx = context(ApiKey.PRODUCE, VERSION)
+    ctx.received_at = trio.current_time()
+    frame = await produce.handle_frame(stand, ctx, memoryview(request.encode(VERSION)), 0)
+    (row,) = ProduceResponse.decode(frame, VERSION, 9)[0].responses[0].partition_responses
+    assert (row.error_code, stand.partition("t").log.log_end_offset) == (ErrorCode.REQUEST_TIMED_OUT, 1)

@@ -17,7 +17,7 @@ from kafka import KafkaAdminClient, KafkaConsumer, KafkaProducer
 from pykbroker.client import Client, ClientError
 
 UNREACHABLE = 3  # the exit code if no address leads to brokers that are reachable from here
-_TIMEOUTS = {"default.api.timeout.ms": "5000"}
+_TIMEOUTS = {"default.api.timeout.ms": "20000"}
 
 
 def main() -> int:
@@ -43,7 +43,7 @@ def _brokers_are_reachable(address: str) -> bool:
             brokers = client.fetch_metadata([]).brokers
         print(address, "advertises", *(f"{broker.host}:{broker.port}" for broker in brokers), flush=True)
         for broker in brokers:
-            socket.create_connection((broker.host, broker.port), 5).close()
+            socket.create_connection((broker.host, broker.port), 20).close()
     except (ClientError, OSError) as error:
         print(f"{address}: {error}", flush=True)
         return False

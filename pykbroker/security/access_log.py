@@ -50,10 +50,12 @@ class AccessLog:
 
     def __init__(self, *, forwarded_only: bool = False) -> None:
         self._forwarded_only = forwarded_only
-        self.clear()
+        self.needed, self.optional = Accesses(), Accesses()
+        self.ignores_clear = False
 
     def clear(self) -> None:
-        self.needed, self.optional = Accesses(), Accesses()
+        if not self.ignores_clear:
+            self.needed, self.optional = Accesses(), Accesses()
 
     def record(
         self, ctx: "RequestContext", operation: AclOperation, resource_type: ResourceType, name: str, *, is_needed: bool

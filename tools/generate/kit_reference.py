@@ -12,6 +12,7 @@ from functools import cache
 from typing import Any
 
 from pykbroker import testing
+from pykbroker.admin.acls.least import Acl, NeededAcls
 from pykbroker.admin.client_settings import ClientCertificate
 from pykbroker.admin.faults.match import RuleOptions
 from pykbroker.admin.topics import Topic
@@ -37,7 +38,19 @@ _SECTIONS: dict[type, str] = {
     brokers.Brokers: "Brokers and broker faults",
     timing.Timing: "Time",
 }
-_TYPES = (timing.KafkaClock, Fault, RuleOptions, Record, Request, Topic, Event, ClientCertificate, KafkaError)
+_TYPES = (
+    timing.KafkaClock,
+    Fault,
+    RuleOptions,
+    Record,
+    Request,
+    Topic,
+    Event,
+    NeededAcls,
+    Acl,
+    ClientCertificate,
+    KafkaError,
+)
 _FIXTURES = ("kafka", "kafka_cluster", "kafka_session")
 _Function = ast.FunctionDef | ast.AsyncFunctionDef
 

@@ -55,6 +55,11 @@ class ControllerAccess:
         self.log.clear()
 
 
+async def keep_through_clear(kit: LocalCluster) -> None:
+    """Makes the kit keep what it has recorded when clear() is called."""
+    kit.part(BrokerAccess).log.ignores_clear = kit.part(ControllerAccess).log.ignores_clear = True
+
+
 def _record(node: "Broker | Controller", log: AccessLog) -> None:
     if node.authorizer is None:
         node.authorizer = AllowAll()

@@ -68,6 +68,11 @@ def parser() -> Parser:
     modes.add_argument(
         "--mishap", metavar="TEXT", type=_mishap, help="run the command once, under a mishap that --shake has reported"
     )
+    modes.add_argument(
+        "--acls",
+        action="store_true",
+        help="afterwards print the least ACLs that the command's clients need, as a table and as kafka-acls commands",
+    )
     add(
         "--shake-except",
         metavar="NAME",
@@ -122,6 +127,10 @@ def _run_in_mode(command: list[str], options: Namespace) -> "tuple[Outcome, int]
     from pykbroker.cli.run.once import run_once
 
     setup = _setup(options)
+    if options.acls:
+        from pykbroker.cli.run.acls import run_and_list
+
+        return run_and_list(command, setup), 0
     if not options.shake and options.mishap is None:
         return run_once(command, setup), 0
     from pykbroker.cli.run import shake

@@ -12,7 +12,7 @@ from pykbroker.admin.mishaps import NAMES
 from pykbroker.admin.mishaps.findings import Stored, findings
 from pykbroker.admin.mishaps.mishap import Mishap
 from pykbroker.admin.mishaps.recorder import Recorder
-from pykbroker.admin.mishaps.settling import settle
+from pykbroker.admin.mishaps.settling import settle, wait_for_quiet
 from pykbroker.admin.mishaps.spec import NAME_OPTIONS, Spec, address_of
 from pykbroker.admin.mishaps.text import check_names, kind_of, parse
 from pykbroker.admin.operation import operation
@@ -172,3 +172,5 @@ async def settle_after_mishap(cluster: Cluster) -> None:
     """Waits until the clients have reacted to the mishap, so that its damage shows. The wait is bounded."""
     if (mishap := cluster.part(_Injected).mishap) is not None:
         await settle(mishap)
+    else:  # A run that checks a test without its mishap must wait like the others.
+        await wait_for_quiet(cluster)

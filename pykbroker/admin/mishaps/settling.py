@@ -5,6 +5,7 @@ from math import inf
 
 import trio
 
+from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.groups import describe_group
 from pykbroker.admin.mishaps.mishap import Mishap
 from pykbroker.admin.topics import describe_topics
@@ -25,19 +26,19 @@ async def settle(mishap: Mishap) -> None:
         return not mishap.awaits_retry or None
 
     if mishap.what is None:  # It may be about to happen, for example at the commit that follows the last write.
-        await _wait_until_quiet(mishap)
+        await wait_for_quiet(mishap.kit)
     if mishap.what is None:
         return
     deadline = mishap.reached_at + MAX_SECONDS
     _ = await mishap.kit.within(mishap.reached_at + mishap.seconds + RETRY_SECONDS - MACHINE.monotonic(), has_retried)
     for group in mishap.evicted_groups:
         await _wait_for_group(mishap, group, deadline)
-    await _wait_until_quiet(mishap)
+    await wait_for_quiet(mishap.kit)
 
 
-async def _wait_until_quiet(mishap: Mishap) -> None:
+async def wait_for_quiet(cluster: Cluster) -> None:
     with suppress(TimeoutError):  # A client that writes without a break must not fail the test.
-        await wait_until_quiet(mishap.kit, QUIET_SECONDS, MAX_QUIET_WAIT_SECONDS)
+        await wait_until_quiet(cluster, QUIET_SECONDS, MAX_QUIET_WAIT_SECONDS)
 
 
 async def _wait_for_group(mishap: Mishap, name: str, deadline: float) -> None:

@@ -21,8 +21,10 @@ topics, records/, groups     topics, records and groups; data_loss logs what an 
 registry                     the schema registry, which keeps its state in the topic _schemas
 schemas                      the operations that use the registry
 waits, fetches               waits for groups
+shaken_waits                 longer waits in a run under a mishap
 events, report               diagnoses, and the report of a failed test
 client_settings              settings for client libraries
+acls/                        the least ACLs that the clients need
 faults/, timing/, versions/  injected faults, the clock, and the responses of older Kafka releases
 mishaps/                     the faults that --kafka-shake tries, each of them legal behaviour of Kafka
 """

@@ -24,7 +24,7 @@ PORTS = range(9092, 9100)
 # What the person types when a command on a terminal prints the key, and the exit code that then follows.
 REPLIES = {"[y/N] ": ("y\n", 0), "demo> ": ("quit\n", 0), "Ctrl-C ends it.": ("\x03", 130)}
 # Commands that the pages show in a situation where they do not exit with 0.
-EXIT_CODES = {"pykbroker why": 1}
+EXIT_CODES = {"pykbroker why": 1, "pytest --kafka-shake": 1}
 # Makes standard input the controlling terminal. A test run in the background ignores SIGINT; its children must not.
 _LOGIN = "import os, signal as s, sys; os.login_tty(0); s.signal(2, s.SIG_DFL); os.execvp(sys.argv[1], sys.argv[1:])"
 KAFKA_TOOLS = {

@@ -5,8 +5,10 @@ import sys
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from math import inf
 from types import FrameType
 
+_TICK_SECONDS = 0.1  # ticks are counted, because a test may freeze the clocks
 _REPEAT_SECONDS = 5.0  # the interrupted code may catch the exception, or hang again in a `finally` block
 
 if sys.platform == "win32":
@@ -25,45 +27,56 @@ else:
 class Alarm:
     def __init__(self, interrupt: Callable[[], None]) -> None:
         self._interrupt = interrupt
-        self._is_cancelled = threading.Event()
-
-    def cancel(self) -> None:
-        self._is_cancelled.set()
+        self._lock = threading.Lock()
+        self._left = inf
+        self._is_due = False
 
     @contextmanager
-    def after(self, seconds: float | None) -> Iterator[None]:
-        """Interrupts the block when it has taken `seconds`, and then repeatedly.
-
-        Does nothing if `seconds` is None, or outside the main thread, which alone handles signals.
-        """
-        if seconds is None or threading.current_thread() is not threading.main_thread():
+    def watching(self) -> Iterator[None]:
+        """Makes after() work inside the block. Does nothing outside the main thread, which alone handles signals."""
+        if threading.current_thread() is not threading.main_thread():
             yield
             return
-        is_cancelled = self._is_cancelled = threading.Event()
-        is_due = False
-
-        def watch(timeout: float) -> None:
-            nonlocal is_due
-            while not is_cancelled.wait(timeout):
-                is_due, timeout = True, _REPEAT_SECONDS
-                _send()
 
         def on_signal(number: int, frame: FrameType | None) -> None:
             __tracebackhide__ = True
-            nonlocal is_due
-            if is_due:
-                is_due = False
-                if not is_cancelled.is_set():
+            if self._is_due:
+                self._is_due = False
+                if self._left < inf:
                     self._interrupt()
             elif callable(before):  # Ctrl-C on Windows, or the program's own alarm
                 before(number, frame)
 
         before = signal.signal(_SIGNAL, on_signal)
-        watcher = threading.Thread(target=watch, args=(seconds,), name="pykbroker time limit", daemon=True)
+        has_ended = threading.Event()
+        watcher = threading.Thread(target=self._watch, args=(has_ended,), name="pykbroker time limit", daemon=True)
         watcher.start()
         try:
             yield
         finally:
-            is_cancelled.set()
+            has_ended.set()
             watcher.join()
-            signal.signal(_SIGNAL, before)
+            if signal.getsignal(_SIGNAL) is on_signal:
+                signal.signal(_SIGNAL, before)
+
+    @contextmanager
+    def after(self, seconds: float) -> Iterator[None]:
+        """Interrupts the block when it has taken `seconds`, and then repeatedly."""
+        with self._lock:
+            self._left = seconds
+        try:
+            yield
+        finally:
+            self.cancel()
+
+    def cancel(self) -> None:
+        with self._lock:
+            self._left = inf
+
+    def _watch(self, has_ended: threading.Event) -> None:
+        while not has_ended.wait(_TICK_SECONDS):
+            with self._lock:
+                self._left -= _TICK_SECONDS
+                if self._left <= 0:
+                    self._left, self._is_due = _REPEAT_SECONDS, True
+                    _send()

@@ -2,11 +2,13 @@
 
 import sys
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from functools import partial
+from math import inf
 from typing import Any, Literal
 
 import pytest
+import trio
 
 from pykbroker.admin import shaken_waits
 from pykbroker.admin.mishaps import operations
@@ -37,6 +39,7 @@ class ItemRun:
         self._time_limit = time_limit
         self._leave_out = list(leave_out)
         self._extra_seconds = 0.0
+        self._is_ending_trio = False
         self.alarm = Alarm(self._end)
         self.reports: dict[Phase, pytest.TestReport] = {}
         self.calls: dict[Phase, pytest.CallInfo[None]] = {}
@@ -84,22 +87,30 @@ class ItemRun:
             if self.mishap is not None:
                 self.state = method(operations.mishap_state)(broker)
 
-    def run(self, next_item: pytest.Item | None) -> None:
+    def run(self, next_item: pytest.Item | None, *, calls_test: bool = True) -> None:
         """Sets the test up, calls it, and tears down all that `next_item` does not need. Logs no report."""
         try:
-            if self.run_phase("setup").passed:
-                self.run_phase("call")
-            self.run_phase("teardown", nextitem=next_item)
+            with nullcontext() if self.is_clean else self.alarm.watching():
+                if self._run_phase("setup").passed and calls_test:
+                    self._run_phase("call")
+                self._run_phase("teardown", nextitem=next_item)
         finally:
             self.item.funcargs = {}  # a client that is never closed disconnects when its last reference goes
 
-    def run_phase(self, phase: Phase, **arguments: pytest.Item | None) -> pytest.TestReport:
+    def _run_phase(self, phase: Phase, **arguments: pytest.Item | None) -> pytest.TestReport:
         item = self.item
         hook = partial(getattr(item.ihook, f"pytest_runtest_{phase}"), item=item, **arguments)
 
         def limited() -> None:
-            with self.alarm.after(self._limit):
-                hook()
+            try:
+                with self.alarm.after(self._limit):
+                    hook()
+            except trio.TrioInternalError:
+                if not self._is_ending_trio:
+                    raise
+            else:
+                return
+            self._fail_as_hanging()
 
         call = pytest.CallInfo[None].from_call(limited, phase, reraise=(pytest.exit.Exception, KeyboardInterrupt))
         report: pytest.TestReport = item.ihook.pytest_runtest_makereport(item=item, call=call)
@@ -109,10 +120,21 @@ class ItemRun:
         return report
 
     @property
-    def _limit(self) -> float | None:
-        return None if self._time_limit is None else self._time_limit + self._extra_seconds
+    def _limit(self) -> float:
+        return inf if self._time_limit is None else self._time_limit + self._extra_seconds
 
     def _end(self) -> None:
+        """Ends the code that hangs. The alarm calls it between any two instructions of the main thread."""
         __tracebackhide__ = True
-        if "pydevd" not in sys.modules:  # the debugger of an IDE may be waiting at a breakpoint
-            pytest.fail(f"the test hangs here, so it was ended after {duration(self._limit or 0)}")
+        if "pydevd" in sys.modules:  # the debugger of an IDE may be waiting at a breakpoint
+            return
+        if trio.lowlevel.in_trio_run() and trio.lowlevel.currently_ki_protected() and not self._is_ending_trio:
+            # An exception in Trio's scheduler would break all later Trio tests. One in a callback cancels every task.
+            self._is_ending_trio = True
+            trio.lowlevel.current_trio_token().run_sync_soon(self._fail_as_hanging)
+        else:
+            self._fail_as_hanging()
+
+    def _fail_as_hanging(self) -> None:
+        __tracebackhide__ = True
+        pytest.fail(f"the test hangs, so it was ended after {duration(self._limit)}", pytrace=not self._is_ending_trio)

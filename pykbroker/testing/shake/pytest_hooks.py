@@ -79,13 +79,14 @@ class Shaker:
 
     def _select(self, item: pytest.Function) -> Marked | None:
         """Returns the markers of a test to shake or replay. For another test, stores why pytest runs it as usual."""
+        scopes = scopes_of_fixtures_from(_FIXTURES, item)
+        has_own_marker = any(marker.name == "kafka" for marker in item.own_markers)
+        if not (scopes or has_own_marker) or self._config.getoption("setuponly", False):
+            return None
         try:
             marked = read_markers(item)
         except ValueError as error:
             item.stash[_INVALID], item.stash[_NOT_SHAKEN] = str(error), "its marker is invalid"
-            return None
-        scopes = scopes_of_fixtures_from(_FIXTURES, item)
-        if self._config.getoption("setuponly", False):
             return None
         if marked.mishap is not None:
             if "function" in scopes:

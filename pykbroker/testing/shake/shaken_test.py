@@ -112,8 +112,8 @@ class ShakenTest:
         empty: Any = self._template.copy()
         empty.setup = empty.teardown = lambda: None
         run = self.current = ItemRun(empty, time_limit=self.timeout)
-        run.run_phase("setup")
-        return run.run_phase("teardown", nextitem=next_item)
+        run.run(next_item, calls_test=False)
+        return run.reports["teardown"]
 
 
 def _why_not_shaken(clean: ItemRun) -> str | None:

@@ -1,0 +1,42 @@
+"""The kit's waits in a run under a mishap."""
+
+import pytest
+
+from pykbroker.admin import shaken_waits
+from pykbroker.admin.mishaps import operations
+from pykbroker.admin.operation import OPERATIONS
+from pykbroker.testing import KafkaBroker
+
+pytestmark = pytest.mark.slow
+
+
+@pytest.fixture
+def shaken():
+    with KafkaBroker() as kafka:
+        kafka.use_shaken_waits(0.02)
+        yield kafka
+
+
+def test_each_timeout_grows_unless_it_is_zero(shaken, monkeypatch):
+    monkeypatch.setattr(shaken_waits, "RECOVERY_SECONDS", 0.01)
+    for wait, arguments in (
+        (shaken.wait_for_records, ["bills"]),
+        (shaken.wait_for_records, ["bills", 1, bool]),
+        (shaken.wait_until_consumed, ["mailer"]),
+        (shaken.wait_until_assigned, ["mailer"]),
+        (shaken.wait_for_request, ["Produce"]),
+    ):
+        with pytest.raises(TimeoutError, match=r"not within 0\.04 s"):
+            wait(*arguments, timeout=0.01)
+        with pytest.raises(TimeoutError, match="not within 0 s"):
+            wait(*arguments, timeout=0)
+
+
+@pytest.mark.parametrize("where", [None, lambda record: record.value != b"other"])
+def test_a_wait_for_records_returns_those_that_arrive_while_the_clients_settle(shaken, monkeypatch, where):
+    async def settle(cluster):
+        await OPERATIONS["produce"](cluster, "bills", b"late")
+
+    monkeypatch.setattr(operations, "settle_after_mishap", settle)
+    shaken.produce("bills", b"first")
+    assert [record.value for record in shaken.wait_for_records("bills", 1, where)] == [b"first", b"late"]

@@ -6,7 +6,7 @@ Kafka's fixed delay of 3 s has two effects. This module achieves both, and waits
   others wait for its next heartbeat.
 - The leader has the metadata of its topics before it assigns them. Otherwise it assigns nothing and rejoins when the
   metadata arrives. If a poll() times out during that rejoin, kafka-python 3.0 never applies the new assignment.
-  A fixed delay cannot rule that out, because kafka-python sometimes requests its topics only when it first assigns.
+  A delay only makes that less likely, because it does not show whether the leader has received the metadata.
   So the coordinator holds back a first assignment that omits a subscribed topic, until the topic exists and the leader
   has had time to refresh its metadata. It then responds with REBALANCE_IN_PROGRESS, and the members rejoin.
 """

@@ -6,7 +6,7 @@ from typing import Any
 from pykbroker.admin.faults.exchange import LoggedExchange
 from pykbroker.admin.faults.rules import Serve
 from pykbroker.admin.mishaps.history import History
-from pykbroker.admin.mishaps.mishap import MAX_TARGETS, Mishap, first_and_last, ordinal
+from pykbroker.admin.mishaps.mishap import MAX_TARGETS, Mishap, ordinal
 from pykbroker.admin.mishaps.recorder import COMMITS
 from pykbroker.admin.timing.eviction import remove_members
 from pykbroker.state.groups import find_group
@@ -15,6 +15,7 @@ from pykbroker.state.groups import find_group
 class EvictBeforeCommit(Mishap):
     KEYS = COMMITS
     OPTIONS = ("group", "nth")
+    SECONDS = 3.0  # the usual time until the member's next heartbeat
     WHY = "Kafka does this after a long pause or a network failure, and then delivers the uncommitted records again."
     REMEDY = "Keep polling after a failed commit, and make the work idempotent or let the test accept duplicates."
     MISSED = "no member of the group sent that commit"
@@ -24,7 +25,10 @@ class EvictBeforeCommit(Mishap):
         for group in history.groups[:MAX_TARGETS]:
             commits = history.accepted_commits(group)
             if commits and all(commit.is_by_member for commit in commits):
-                yield from ({"group": group, "nth": nth} for nth in first_and_last(len(commits)))
+                yield {"group": group, "nth": 1}
+                # A run with transactions takes seconds, because only a heartbeat shows the consumer its removal.
+                if len(commits) > 1 and not commits[-1].is_transactional:
+                    yield {"group": group, "nth": len(commits)}
 
     def is_target(self, exchange: LoggedExchange, request: Any) -> bool:
         if self.what is not None or not self.recorder.advances(exchange, request):

@@ -1,7 +1,7 @@
 """Says what happened to the records of a run. Each sentence is a fact that the history or the logs show."""
 
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence, Sized
 from itertools import islice
 from typing import NamedTuple
 
@@ -50,7 +50,7 @@ def findings(
         facts.never_delivered(),
         facts.left_uncommitted(offsets),
     )
-    sentences = []
+    sentences: list[str] = []
     for kind in kinds:
         sentences += islice(kind, MAX_PER_KIND)
         if more := sum(1 for _ in kind):
@@ -133,8 +133,15 @@ class _Facts:
         }
 
     def never_written(self) -> Iterator[str]:
-        for (topic, content), error in self._lost().items():
-            yield f"{_described(content)} for {topic} was rejected with {error}, and never written."
+        keys: dict[tuple[str, str], list[bytes | None]] = defaultdict(list)
+        for (topic, (key, _)), error in self._lost().items():
+            keys[topic, error].append(key)
+        for (topic, error), lost in keys.items():
+            # Only keys are shown, because a value may be large or secret.
+            shown = list(dict.fromkeys(words.key(key) for key in lost if key is not None))
+            listed = ", ".join(shown[:MAX_PER_KIND]) + (", …" if len(shown) > MAX_PER_KIND else "")
+            records = f"{words.count(len(lost), 'record')} for {topic}" + (f" (key {listed})" if shown else "")
+            yield f"{records} {_were(lost)} rejected with {error}, and never written."
 
     def committed_after_loss(self, offsets: Mapping[str, Mapping[TopicPartition, int]]) -> Iterator[str]:
         if not self._lost():
@@ -157,15 +164,16 @@ class _Facts:
             yield _sentence(f"{where}, and no committed record has the same key and value")
 
     def uncommitted_delivered(self) -> Iterator[str]:
-        deliveries = [delivery for delivery in self._history.deliveries if not delivery.is_read_committed]
+        deliveries = (delivery for delivery in self._history.deliveries if not delivery.is_read_committed)
+        delivered = {(each.partition, offset) for each in deliveries for offset in range(each.start, each.end)}
         places: dict[TopicPartition, list[int]] = defaultdict(list)
         for topic in self._stored.values():
             for record in topic.uncommitted:
                 partition = _partition_of(record)
-                if any(each.partition == partition and each.start <= record.offset < each.end for each in deliveries):
+                if (partition, record.offset) in delivered:
                     places[partition].append(record.offset)
         for partition, offsets in places.items():
-            where = f"{self._at(partition, offsets)} {_were(offsets)} never committed"
+            where = f"{self._at(partition, offsets)} {_were(offsets)} written in a transaction that was not committed"
             yield _sentence(f"{where}, but delivered to a consumer with isolation.level=read_uncommitted")
 
     def rejected_commits(self) -> Iterator[str]:
@@ -214,11 +222,6 @@ def _partition_of(record: Record) -> TopicPartition:
     return TopicPartition(record.topic, record.partition)
 
 
-def _described(content: Content) -> str:
-    """Names a record by its key only, because a value may be large or secret."""
-    return "A record" if content[0] is None else f"A record with key {words.key(content[0])}"
-
-
 def _sentence(text: str) -> str:
     return f"{text[0].upper()}{text[1:]}."
 
@@ -227,8 +230,8 @@ def _times(count: int) -> str:
     return "twice" if count == 2 else f"{count} times"
 
 
-def _were(offsets: Iterable[int]) -> str:
-    return "was" if len(list(offsets)) == 1 else "were"
+def _were(subjects: Sized) -> str:
+    return "was" if len(subjects) == 1 else "were"
 
 
 def _offsets(offsets: Iterable[int]) -> str:

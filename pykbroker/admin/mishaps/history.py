@@ -16,7 +16,7 @@ class Write(NamedTuple):
     tick: int
     partition: TopicPartition
     connection: int
-    count: int
+    record_count: int
     timestamp: int
     data: bytes
     acks: int
@@ -42,6 +42,7 @@ class Commit(NamedTuple):
     group: str
     offsets: dict[TopicPartition, int]
     is_by_member: bool
+    is_transactional: bool
     error: str | None
 
 

@@ -97,10 +97,6 @@ class Mishap(Rule):
         return iter(())
 
 
-def first_and_last(count: int) -> list[int]:
-    return sorted({1, count})
-
-
 def ordinal(number: int) -> str:
     suffix = "th" if number % 100 in (11, 12, 13) else {1: "st", 2: "nd", 3: "rd"}.get(number % 10, "th")
     return f"{number}{suffix}"

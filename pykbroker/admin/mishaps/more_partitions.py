@@ -1,6 +1,7 @@
 """more-partitions: an automatically created topic gets three partitions, and one of them is delivered late."""
 
 from collections.abc import Iterator
+from contextlib import suppress
 from math import inf
 from operator import attrgetter
 from typing import Any
@@ -12,6 +13,7 @@ from pykbroker.admin.mishaps.history import History
 from pykbroker.admin.mishaps.mishap import MAX_SLOW_TARGETS
 from pykbroker.admin.mishaps.recorder import topics_to_create
 from pykbroker.admin.topics import BROKER_DEFAULT, ensure_topic
+from pykbroker.errors import KafkaError
 from pykbroker.ids import TopicPartition
 from pykbroker.metadata.topic_names import why_invalid
 from pykbroker.node.advanceable_clock import MACHINE
@@ -65,8 +67,9 @@ class MorePartitions(DeliveryMishap):
         if exchange.key == ApiKey.FETCH:
             return await super().act(exchange, request, serve)
         self.topic = name = self._to_create(exchange, request)
-        if name is not None and await ensure_topic(self.kit, name, PARTITIONS, BROKER_DEFAULT, {}):
-            self.reach(exchange, f'"{name}" was created with {PARTITIONS} partitions instead of 1.')
+        with suppress(KafkaError):  # The request then fails to create the topic too, and the broker logs the cause.
+            if name is not None and await ensure_topic(self.kit, name, PARTITIONS, BROKER_DEFAULT, {}):
+                self.reach(exchange, f'"{name}" was created with {PARTITIONS} partitions.')
         return await serve(request)
 
     def allowed(self, partition: TopicPartition, offset: int, records: bytes) -> bytes:
@@ -77,7 +80,7 @@ class MorePartitions(DeliveryMishap):
         return b"" if partition == self._late else records
 
     def on_held(self, exchange: LoggedExchange) -> None:
-        created = f'"{self.topic}" was created with {PARTITIONS} partitions instead of 1'
+        created = f'"{self.topic}" was created with {PARTITIONS} partitions'
         self.what = f"{created}, and {self._late} was delivered {words.duration(self.seconds)} late."
         self.reach(exchange, self.what)
 

@@ -1,6 +1,6 @@
 """The operations that plan, inject and report mishaps."""
 
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.faults.effect import Effects
@@ -12,7 +12,7 @@ from pykbroker.admin.mishaps import NAMES
 from pykbroker.admin.mishaps.findings import Stored, findings
 from pykbroker.admin.mishaps.mishap import Mishap
 from pykbroker.admin.mishaps.recorder import Recorder
-from pykbroker.admin.mishaps.settling import settle, wait_for_quiet
+from pykbroker.admin.mishaps.settling import wait_for_quiet, wait_for_reaction
 from pykbroker.admin.mishaps.spec import NAME_OPTIONS, Spec, address_of
 from pykbroker.admin.mishaps.text import check_names, kind_of, parse
 from pykbroker.admin.operation import operation
@@ -89,7 +89,7 @@ async def plan_mishaps(cluster: Cluster, leave_out: list[str] | None = None) -> 
                 plan.left_out.append(f"{name} was left out, because {reason}")
                 continue
             for texts, by_position in ((plan.mishaps, False), (plan.numbered, True)):
-                addresses = {
+                addresses: dict[str, Any] = {
                     option: address_of(options[option], kind.used_names(history, option), by_position=by_position)
                     for option in options.keys() & NAME_OPTIONS
                 }
@@ -145,7 +145,7 @@ def _state(mishap: Mishap, records: list[str]) -> MishapState:
 async def _findings(mishap: Mishap) -> list[str]:
     kit, history = mishap.kit, mishap.history
     if not history.is_complete:
-        return ["The run had too many records to follow them."]
+        return ["The broker could not follow the records, because there were too many or some were deleted."]
     stored, offsets = {}, {}
     for name, topic in (await describe_topics(kit, list(history.topics))).items():
         # All records are read first, so that a transaction that commits meanwhile is not taken for an aborted one.
@@ -170,7 +170,8 @@ async def _findings(mishap: Mishap) -> list[str]:
 @operation
 async def settle_after_mishap(cluster: Cluster) -> None:
     """Waits until the clients have reacted to the mishap, so that its damage shows. The wait is bounded."""
-    if (mishap := cluster.part(_Injected).mishap) is not None:
-        await settle(mishap)
-    else:  # A run that checks a test without its mishap must wait like the others.
-        await wait_for_quiet(cluster)
+    # The mishap may be about to happen, for example at the commit that follows the last write. A run without a mishap
+    # waits too, so that a failure that the wait alone causes is not blamed on a mishap.
+    await wait_for_quiet(cluster)
+    if (mishap := cluster.part(_Injected).mishap) is not None and mishap.what is not None:
+        await wait_for_reaction(mishap)

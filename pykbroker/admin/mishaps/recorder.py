@@ -25,7 +25,8 @@ from pykbroker.state.groups import coordinated_groups
 
 COMMITS = (ApiKey.OFFSET_COMMIT, ApiKey.TXN_OFFSET_COMMIT)
 _JOINS = (ApiKey.JOIN_GROUP, ApiKey.CONSUMER_GROUP_HEARTBEAT, ApiKey.STREAMS_GROUP_HEARTBEAT)
-MAX_BYTES = 8 * 1024 * 1024  # the limit for the records that the history keeps
+# Beyond this many written bytes or delivered offsets, a report would take too long to follow each record.
+MAX_BYTES, MAX_OFFSETS = 4 * 1024 * 1024, 100_000
 
 
 class Recorder(Part):
@@ -35,7 +36,7 @@ class Recorder(Part):
         self._brokers = {node.number: node.broker for node in kit.nodes.serving()}
         self._connections: dict[Session, int] = {}
         self._joined: dict[str, set[Session]] = defaultdict(set)
-        self._bytes = 0
+        self._bytes = self._offsets = 0
         self._delivered: dict[TopicPartition, int] = {}  # the lowest delivered offset
         self._committed: dict[tuple[str, TopicPartition], int] = {}
         kit.part(Requests).observers.append(self._observe)
@@ -74,7 +75,7 @@ class Recorder(Part):
 
     def _kept(self, data: bytes) -> bytes:
         self._bytes += len(data)
-        self.history.is_complete = self._bytes <= MAX_BYTES
+        self.history.is_complete &= self._bytes <= MAX_BYTES
         return bytes(data) if self.history.is_complete else b""
 
     def _connection(self, exchange: LoggedExchange) -> int:
@@ -142,8 +143,10 @@ class Recorder(Part):
         if exchange.is_broken or not (offsets := self.advances(exchange, request)):
             return
         error = _error_name(first_error(exchange.response))
-        commit = Commit(self.history.next_tick(), request.group_id, offsets, bool(request.member_id), error)
-        self.history.commits.append(commit)
+        tick, is_transactional = self.history.next_tick(), exchange.key == ApiKey.TXN_OFFSET_COMMIT
+        self.history.commits.append(
+            Commit(tick, request.group_id, offsets, bool(request.member_id), is_transactional, error)
+        )
         if error is None:
             self._committed |= {(request.group_id, partition): offset for partition, offset in offsets.items()}
 
@@ -153,8 +156,10 @@ class Recorder(Part):
             if not row.records:
                 continue
             if (end := _delivered_end(exchange.node, partition, start, row.records)) is None:
-                history.is_complete, self._bytes = False, MAX_BYTES + 1
+                history.is_complete = False
                 continue
+            self._offsets += end - start
+            history.is_complete &= self._offsets <= MAX_OFFSETS
             note_use(history.topics, partition.topic)
             if partition.topic not in history.subscribed and any(owners(self.kit, partition)):
                 history.subscribed.add(partition.topic)

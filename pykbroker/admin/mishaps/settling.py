@@ -21,19 +21,16 @@ RESTART_SECONDS = 0.5  # the time for an application to replace a consumer that 
 _CHECK_SECONDS = 0.02
 
 
-async def settle(mishap: Mishap) -> None:
+async def wait_for_reaction(mishap: Mishap) -> None:
     async def has_retried() -> bool | None:
         return not mishap.awaits_retry or None
 
-    if mishap.what is None:  # It may be about to happen, for example at the commit that follows the last write.
-        await wait_for_quiet(mishap.kit)
-    if mishap.what is None:
-        return
-    deadline = mishap.reached_at + MAX_SECONDS
+    deadline, tick = mishap.reached_at + MAX_SECONDS, mishap.history.tick
     _ = await mishap.kit.within(mishap.reached_at + mishap.seconds + RETRY_SECONDS - MACHINE.monotonic(), has_retried)
     for group in mishap.evicted_groups:
         await _wait_for_group(mishap, group, deadline)
-    await wait_for_quiet(mishap.kit)
+    if mishap.history.tick > tick:
+        await wait_for_quiet(mishap.kit)
 
 
 async def wait_for_quiet(cluster: Cluster) -> None:

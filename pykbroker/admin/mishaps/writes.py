@@ -10,10 +10,12 @@ from pykbroker.admin.mishaps.history import History
 from pykbroker.admin.mishaps.mishap import MAX_TARGETS, Mishap
 from pykbroker.admin.mishaps.recorder import batch_headers, produced
 from pykbroker.ids import TopicPartition
+from pykbroker.node.advanceable_clock import MACHINE
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.error_codes import ErrorCode
 
 ACKS_ALL = -1
+_MAX_BACKOFF_SECONDS = 5.0
 
 
 def confirmed_topics(history: History) -> list[str]:
@@ -68,6 +70,8 @@ class WriteMishap(Mishap, Fail):
         The failure lasts for such requests. A broker accepts any first sequence of a producer that it does not know, so
         otherwise even idempotence would not keep the order, and no application could pass.
         """
+        if MACHINE.monotonic() > self.reached_at + self.seconds + _MAX_BACKOFF_SECONDS:
+            return False  # The producer has given up on the rejected request.
         return any(sequence > self._gaps.get(key, sequence) for key, sequence in self._sequences(exchange, request))
 
     async def accept(self, exchange: LoggedExchange, request: Any, serve: Serve) -> Any:
@@ -91,7 +95,7 @@ class WriteMishap(Mishap, Fail):
         failed = set()
         for write in self.history.writes:
             if write.partition.topic == self.topic:
-                batch = write.partition, write.timestamp, write.count
+                batch = write.partition, write.timestamp, write.record_count
                 if write.error:
                     failed.add(batch)
                 else:

@@ -1,0 +1,379 @@
+"""Stock clients see each mishap, and the broker reports what happened to their records."""
+
+import asyncio
+from contextlib import closing
+from time import monotonic
+from uuid import uuid4
+
+import pytest
+import trio
+from aiokafka import AIOKafkaProducer
+from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
+from kafka import KafkaConsumer
+from kafka import TopicPartition as Partition
+
+from pykbroker.admin.mishaps import NAMES
+from pykbroker.testing import KafkaBroker
+
+pytestmark = pytest.mark.own_broker
+SECONDS = 30
+everywhere = pytest.mark.parametrize(
+    ("protocol", "kafka"),
+    [("classic", {}), ("consumer", {"brokers": 3})],
+    indirect=["kafka"],
+    ids=["classic", "consumer-cluster"],
+)
+
+
+@pytest.fixture
+def kafka(request):
+    with KafkaBroker(**getattr(request, "param", {})) as broker:
+        yield broker
+
+
+def config(kafka, **settings):
+    return {**kafka.client_config(), "log_level": 0, **{name.replace("_", "."): one for name, one in settings.items()}}
+
+
+def send(kafka, topic, values, **settings):
+    """Sends the values, each as its own key, when all are queued. Returns the error codes of the failed ones."""
+    errors = []
+    producer = Producer(config(kafka, **{"linger_ms": 10_000, "retry_backoff_ms": 10} | settings))
+    producer.list_topics(topic, SECONDS)
+    for value in values:
+        producer.produce(topic, value, value, on_delivery=lambda error, _: error and errors.append(error.code()))
+    assert not producer.flush(SECONDS)
+    return errors
+
+
+def member(kafka, topic="orders", protocol="classic", **settings):
+    defaults = {"group_id": "g", "auto_offset_reset": "earliest", "enable_auto_commit": False, "fetch_wait_max_ms": 20}
+    if protocol == "classic":
+        defaults["heartbeat_interval_ms"] = 50
+    consumer = Consumer(config(kafka, group_protocol=protocol, **defaults | settings))
+    consumer.subscribe([topic])
+    return closing(consumer)
+
+
+def read(consumer, count):
+    return "".join(consumer.poll(SECONDS).value().decode() for _ in range(count))
+
+
+def stored(kafka, topic):
+    return "".join(record.text for record in kafka.records(topic))
+
+
+def fill(kafka, topic="orders", values="abc"):
+    for value in values:
+        kafka.produce(topic, value)
+
+
+def bill(kafka, orders="orders", bills="bills", group="g"):
+    """Runs a service that writes one bill for each of two orders, and commits each order."""
+    fill(kafka, orders, "ab")
+    with member(kafka, orders, group_id=group) as consumer:
+        for _ in range(2):
+            message = consumer.poll(SECONDS)
+            send(kafka, bills, [message.value()])
+            consumer.commit(message, asynchronous=False)
+
+
+# Writes
+
+
+@pytest.mark.parametrize("kafka", [{"process": True}], indirect=True)
+def test_an_unconfirmed_write_is_written_twice(kafka):
+    kafka.inject_mishap("write-unconfirmed topic=bills nth=2")
+    send(kafka, "others", "xy")
+    send(kafka, "bills", "a")
+    assert not kafka.mishap_state().reached
+    send(kafka, "bills", "b")
+    state = kafka.mishap_state()
+    assert (stored(kafka, "others"), stored(kafka, "bills")) == ("xy", "abb")
+    assert state.what == 'The write of the 2nd record for "bills" was stored, but the producer got REQUEST_TIMED_OUT.'
+    assert state.records == ["Offsets 1 and 2 of bills are the same record, written twice."]
+
+
+@pytest.mark.parametrize("text", ["write-unconfirmed", "write-rejected seconds=0.05", "write-outage seconds=0.1"])
+def test_an_idempotent_producer_survives(kafka, text):
+    kafka.inject_mishap(text)
+    assert not send(kafka, "bills", "abc", enable_idempotence=True, batch_num_messages=1)
+    state = kafka.mishap_state()
+    assert (stored(kafka, "bills"), state.reached, state.records) == ("abc", True, [])
+
+
+@pytest.mark.parametrize(
+    ("text", "error", "expected"),
+    [
+        ("write-unconfirmed", "KAFKA_STORAGE_ERROR", "aa"),
+        ("write-rejected seconds=0.01", "NOT_LEADER_OR_FOLLOWER", "a"),
+    ],
+)
+def test_acks_1_gets_only_errors_that_do_not_involve_followers(kafka, text, error, expected):
+    async def produce():
+        async with AIOKafkaProducer(**kafka.client_kwargs(), acks=1) as producer:
+            await producer.send_and_wait("bills", b"a")
+
+    kafka.inject_mishap(text)
+    asyncio.run(produce())
+    assert (kafka.requests("Produce")[0].error, stored(kafka, "bills")) == (error, expected)
+
+
+def test_a_rejected_write_is_overtaken(kafka):
+    kafka.inject_mishap("write-rejected")
+    kafka.create_topic("bills")
+    with kafka.hold("Metadata"):  # Both records are queued before the first can be sent.
+        producer = Producer(config(kafka, batch_num_messages=1, retry_backoff_ms=10))
+        for value in "ab":
+            producer.produce("bills", value)
+    assert not producer.flush(SECONDS)
+    assert stored(kafka, "bills") == "ba"
+    assert kafka.mishap_state().records == ["Offset 1 of bills was sent before offset 0, but written after it."]
+
+
+def test_an_outage_loses_the_records_of_a_producer_that_gives_up(kafka):
+    kafka.inject_mishap("write-outage topic=bills seconds=600")
+    fill(kafka, values="ab")
+    with member(kafka) as consumer:
+        for _ in range(2):
+            assert send(kafka, "bills", read(consumer, 1), retries=0) == [KafkaError.NOT_ENOUGH_REPLICAS]
+        consumer.commit(asynchronous=False)
+    assert kafka.mishap_state().records == [
+        "2 records for bills (key 'a', 'b') were rejected with NOT_ENOUGH_REPLICAS, and never written.",
+        "orders-0 offset 2 was committed, and nothing was written after it.",
+    ]
+
+
+# Groups and transactions
+
+
+@everywhere
+def test_an_evicted_member_cannot_commit_and_gets_the_record_again(kafka, protocol):
+    kafka.inject_mishap("evict-before-commit group=g nth=2")
+    fill(kafka, values="ab")
+    with member(kafka, protocol=protocol) as consumer:
+        first = consumer.poll(SECONDS)
+        for _ in range(2):  # A repeated commit does not count.
+            consumer.commit(first, asynchronous=False)
+        with pytest.raises(KafkaException, match="UNKNOWN_MEMBER_ID"):
+            consumer.commit(consumer.poll(SECONDS), asynchronous=False)
+        assert read(consumer, 1) == "b"
+        consumer.commit(asynchronous=False)
+    assert kafka.mishap_state().records == [
+        "Group g got UNKNOWN_MEMBER_ID for its commit of orders-0 offset 2.",
+        "Offset 1 of orders was delivered twice to the same consumer.",
+    ]
+
+
+def test_an_evicted_member_cannot_commit_in_a_transaction(kafka):
+    kafka.inject_mishap("evict-before-commit")
+    fill(kafka, values="a")
+    producer = Producer(config(kafka, transactional_id="t"))
+    producer.init_transactions(SECONDS)
+    with member(kafka) as consumer:
+        read(consumer, 1)
+        producer.begin_transaction()
+        with pytest.raises(KafkaException, match="UNKNOWN_MEMBER_ID"):
+            producer.send_offsets_to_transaction(
+                [TopicPartition("orders", 0, 1)], consumer.consumer_group_metadata(), SECONDS
+            )
+        producer.abort_transaction(SECONDS)
+    assert "Group g has not committed offset 0 of orders." in kafka.mishap_state().records
+
+
+async def test_settling_waits_until_the_evicted_group_has_committed(kafka, monkeypatch):
+    monkeypatch.setattr("pykbroker.admin.mishaps.settling.MAX_SECONDS", 600)
+    kafka.inject_mishap("evict-before-commit")
+    fill(kafka, values="a")
+
+    async def settle():
+        await kafka.aio.settle_after_mishap()
+        committed.append(kafka.committed("g", "orders"))
+
+    committed = []
+    with member(kafka) as consumer:
+        with pytest.raises(KafkaException):
+            consumer.commit(consumer.poll(SECONDS), asynchronous=False)
+        async with trio.open_nursery() as nursery:
+            nursery.start_soon(settle)
+            await kafka.aio.wait_until_quiet(0.3, timeout=SECONDS)
+            consumer.commit(consumer.poll(SECONDS), asynchronous=False)
+    assert committed == [{0: 1}]
+
+
+def test_an_automatic_commit_is_evicted_too(kafka):
+    kafka.inject_mishap("evict-before-commit")
+    fill(kafka, values="a")
+    with member(kafka, enable_auto_commit=True, auto_commit_interval_ms=20) as consumer:
+        assert read(consumer, 2) == "aa"
+
+
+@everywhere
+def test_the_rest_of_the_input_comes_after_a_rebalance(kafka, protocol):
+    kafka.inject_mishap("rebalance-mid-input topic=orders seconds=600")
+    send(kafka, "orders", "abc")
+    with member(kafka, protocol=protocol) as consumer:
+        seen = []
+        consumer.subscribe(["orders"], on_revoke=lambda *_: seen.append("|"))
+        while seen[-1:] != ["c"]:
+            seen.append(read(consumer, 1))
+        # On a busy machine, the partition may be revoked before the first record is polled.
+        assert "".join(seen) in ("a|abc", "|abc")
+    assert "to the same consumer" in kafka.mishap_state().records[0]
+
+
+def test_a_loading_coordinator_rejects_one_commit(kafka):
+    kafka.inject_mishap("coordinator-loading group=g")
+    bill(kafka)
+    assert [request.error for request in kafka.requests("OffsetCommit")] == ["COORDINATOR_LOAD_IN_PROGRESS", None, None]
+
+
+@pytest.mark.parametrize("kafka", [{"brokers": 3}], indirect=True)
+def test_a_transaction_times_out_before_its_commit(kafka):
+    kafka.inject_mishap("transaction-timeout transactional_id=#1")
+    producer = Producer(config(kafka, transactional_id="t"))
+    producer.list_topics("bills", SECONDS)
+    producer.init_transactions(SECONDS)
+    producer.begin_transaction()
+    producer.produce("bills", "a")
+    with pytest.raises(KafkaException, match="FENCED"):
+        producer.commit_transaction(SECONDS)
+    assert kafka.mishap_state().records == [
+        "Offset 0 of bills was written in a transaction that was not committed, and no committed record has the same "
+        "key and value."
+    ]
+
+
+# Delivery
+
+
+@pytest.mark.parametrize(("write", "kafka"), [(fill, {}), (send, {"brokers": 3})], indirect=["kafka"])
+def test_only_read_uncommitted_sees_the_aborted_input(kafka, write):
+    kafka.inject_mishap("aborted-input topic=orders")
+    write(kafka, "others", "x")
+    write(kafka, "orders", "ab")
+    assert (stored(kafka, "orders"), len(kafka.records("others", committed=False))) == ("ab", 1)
+    with member(kafka) as consumer:
+        assert read(consumer, 2) == "ab"
+    assert kafka.mishap_state().records == []
+    with member(kafka, group_id="h", isolation_level="read_uncommitted") as consumer:
+        assert read(consumer, 3) == "aab"
+    [sentence] = kafka.mishap_state().records
+    assert sentence.startswith("Offset 0 of orders was written in a transaction that was not committed, but delivered")
+
+
+def test_the_partition_of_the_first_record_is_late(kafka):
+    kafka.inject_mishap("more-partitions topic=orders seconds=600")
+    send(kafka, "orders", "a")
+    send(kafka, "orders", "b")
+    assert [record.partition for record in kafka.records("orders")] == [0, 2]
+    with member(kafka) as consumer:
+        assert read(consumer, 1) == "b"
+        kafka.lift(1)
+        assert read(consumer, 1) == "a"
+    assert "Records of orders-2 were delivered before the first record of orders-0." in kafka.mishap_state().records
+
+
+def test_a_pause_follows_the_first_record_of_a_batch(kafka):
+    kafka.inject_mishap("delivery-pause seconds=600")
+    send(kafka, "orders", "abc", compression_type="lz4")
+    with member(kafka, check_crcs=True) as consumer:
+        assert read(consumer, 1) == "a"
+        kafka.wait_for_request("Fetch", len(kafka.requests("Fetch")) + 2, timeout=SECONDS)
+        assert consumer.poll(0) is None
+    assert kafka.mishap_state().records == ["Offsets 1 and 2 of orders were never delivered."]
+
+
+@pytest.mark.parametrize(
+    ("text", "expected"), [("small-fetches", ["a", "b", "c"]), ("delivery-pause seconds=0.1", ["a", "bc"])]
+)
+def test_a_consumer_with_a_fetch_session_gets_all_records_in_pieces(kafka, text, expected):
+    kafka.inject_mishap(text)
+    send(kafka, "orders", "abc")
+    with closing(
+        KafkaConsumer(**kafka.client_kwargs(), auto_offset_reset="earliest", fetch_max_wait_ms=20)
+    ) as consumer:
+        consumer.assign([Partition("orders", 0)])
+        polls, deadline = [], monotonic() + SECONDS
+        while len("".join(polls)) < 3 and monotonic() < deadline:
+            polls += ["".join(record.value.decode() for record in records) for records in consumer.poll(100).values()]
+    assert polls == expected
+    assert "never delivered" not in str(kafka.mishap_state().records)
+
+
+# Plans
+
+
+def test_the_plan_follows_the_clean_run(kafka):
+    kafka.watch_for_mishaps()
+    bill(kafka)
+    assert kafka.plan_mishaps().mishaps == [
+        "write-unconfirmed topic=bills nth=1",
+        "write-unconfirmed topic=bills nth=2",
+        "write-rejected topic=bills nth=1",
+        "write-rejected topic=bills nth=2",
+        "evict-before-commit group=g nth=1",
+        "evict-before-commit group=g nth=2",
+        "aborted-input topic=orders",
+        "rebalance-mid-input topic=orders",
+        "delivery-pause topic=orders",
+        "write-outage topic=bills",
+        "small-fetches topic=orders",
+        "coordinator-loading group=g",
+    ]
+    assert kafka.plan_mishaps(list(NAMES[1:])).numbered == [f"write-unconfirmed topic=#2 nth={nth}" for nth in (1, 2)]
+    assert kafka.plan_mishaps(list(NAMES)).not_shaken == "all its mishaps are left out"
+    kafka.committed("g", "orders")
+    plan = kafka.plan_mishaps()
+    assert "aborted-input topic=orders" not in plan.mishaps
+    assert plan.left_out[0].startswith("aborted-input was left out, because it changes the offsets of orders")
+
+
+def test_only_a_topic_that_a_client_creates_gets_more_partitions(kafka):
+    kafka.watch_for_mishaps()
+    kafka.create_topic("declared")
+    for topic in ("declared", "automatic"):
+        send(kafka, topic, "ab")
+        with member(kafka, topic, group_id=topic) as consumer:
+            read(consumer, 2)
+    planned = [text for text in kafka.plan_mishaps().mishaps if text.startswith("more-partitions")]
+    assert planned == ["more-partitions topic=automatic"]
+
+
+def test_a_text_reproduces_a_mishap_with_random_names(kafka):
+    def names():
+        return [f"{name}-{uuid4()}" for name in ("orders", "bills", "group")]
+
+    kafka.watch_for_mishaps()
+    bill(kafka, *names())
+    with KafkaBroker() as second:
+        second.inject_mishap(kafka.plan_mishaps().mishaps[1])
+        bill(second, *(chosen := names()))
+        assert stored(second, chosen[1]) == "abb"
+
+
+def test_a_mishap_that_was_not_reached_says_so(kafka):
+    kafka.inject_mishap("write-unconfirmed topic=bills")
+    assert kafka.mishap_state().is_name_unused
+    send(kafka, "bills", "a", acks=0)
+    kafka.wait_for_records("bills", timeout=SECONDS)
+    state = kafka.mishap_state()
+    assert (state.reached, state.is_name_unused) == (False, False)
+    assert state.what == "The mishap was not reached, because no producer with acks=1 or acks=all wrote that record."
+    with pytest.raises(ValueError, match="one mishap only"):
+        kafka.inject_mishap("small-fetches")
+
+
+def test_a_test_with_its_own_trouble_is_not_shaken(kafka):
+    with pytest.raises(ValueError, match="call watch_for_mishaps"):
+        kafka.plan_mishaps()
+    kafka.watch_for_mishaps()
+    fill(kafka)
+    assert kafka.plan_mishaps().not_shaken == "it uses no client"
+    kafka.advance_clock(1)
+    assert kafka.plan_mishaps().not_shaken == "it advances the clock"
+    kafka.stop()
+    kafka.start()
+    assert kafka.plan_mishaps().not_shaken == "it stops or starts a broker"
+    kafka.fail("Produce", "NOT_LEADER_OR_FOLLOWER")
+    assert kafka.plan_mishaps()[:2] == ([], "it injects faults")

@@ -11,7 +11,7 @@ from pykbroker.coordinator.group.streams import configured_topology
 from pykbroker.coordinator.group.streams.configured_topology import ConfiguredInternalTopic
 from pykbroker.coordinator.group.streams.topology import named_topics, sizes
 from pykbroker.errors import KafkaError
-from pykbroker.handlers.authorization import may_cluster, refused_names
+from pykbroker.handlers.authorization import refused_names
 from pykbroker.handlers.group_members import require_group, require_topics
 from pykbroker.handlers.streams_protocol import require_streams_protocol
 from pykbroker.metadata.topic_names import is_internal, why_invalid
@@ -54,9 +54,8 @@ async def _may_create(
     broker: Services, ctx: RequestContext, topics: Iterable[str], response: StreamsGroupHeartbeatResponse
 ) -> bool:
     """Returns whether the client may create the topics. If not, adds the reason to the response's status."""
-    if may_cluster(broker, ctx, AclOperation.CREATE):
-        return True
-    refused = await refused_names(broker, ctx, AclOperation.CREATE, ResourceType.TOPIC, topics)
+    create = AclOperation.CREATE
+    refused = await refused_names(broker, ctx, create, ResourceType.TOPIC, topics, or_cluster=create)
     if not refused:
         return True
     complaint = f"Unauthorized to CREATE on topics {', '.join(name for name in topics if name in refused)}."

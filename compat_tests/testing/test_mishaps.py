@@ -247,7 +247,9 @@ def test_a_transaction_times_out_before_its_commit(kafka):
 # Delivery
 
 
-@pytest.mark.parametrize(("write", "kafka"), [(fill, {}), (send, {"brokers": 3})], indirect=["kafka"])
+@pytest.mark.parametrize(
+    ("write", "kafka"), [(fill, {"users": {"ann": "secret"}}), (send, {"brokers": 3})], indirect=["kafka"]
+)
 def test_only_read_uncommitted_sees_the_aborted_input(kafka, write):
     kafka.inject_mishap("aborted-input topic=orders")
     write(kafka, "others", "x")

@@ -12,23 +12,24 @@ from pykbroker.admin.mishaps.history import History
 from pykbroker.admin.mishaps.mishap import MAX_TARGETS, Mishap
 from pykbroker.admin.mishaps.recorder import batch_headers, produced
 from pykbroker.capture.entries import first_error
+from pykbroker.controller_link.auto_topic_creation import InternalTopic
 from pykbroker.errors import KafkaError
 from pykbroker.ids import TopicPartition
+from pykbroker.metadata.topic_names import TRANSACTION_STATE_TOPIC
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.message import Message
 from pykbroker.protocol.messages.add_partitions_to_txn import AddPartitionsToTxnRequest, AddPartitionsToTxnTopic
 from pykbroker.protocol.messages.end_txn import EndTxnRequest
-from pykbroker.protocol.messages.find_coordinator import FindCoordinatorRequest
 from pykbroker.protocol.messages.init_producer_id import InitProducerIdRequest
 from pykbroker.protocol.messages.produce import PartitionProduceData, ProduceRequest, TopicProduceData
 from pykbroker.record.builder import build_batch
 from pykbroker.record.reader import iterate_records
+from pykbroker.services import Services
 
 TRANSACTIONAL_ID = "pykbroker-aborted-input"
 TIMEOUT = 10  # seconds
 _RETRY_SECONDS = 0.01
-_TRANSACTION_KEY = 1
 # These errors occur while the transaction coordinator starts.
 _RETRIABLE = (
     ErrorCode.COORDINATOR_NOT_AVAILABLE,
@@ -102,7 +103,7 @@ async def _write_aborted(kit: LocalCluster, partition: TopicPartition, batch: by
     leader, replica = next(((node, each) for node, each in replicas if each and each.is_leader), (-1, None))
     if replica is None:
         raise KafkaError(ErrorCode.LEADER_NOT_AVAILABLE, f"{partition} has no leader")
-    coordinator = (await _ask(kit, leader, FindCoordinatorRequest(key=name, key_type=_TRANSACTION_KEY), 3)).node_id
+    coordinator = await _coordinator(kit.nodes.all[leader].broker)
     producer = await _ask(kit, coordinator, InitProducerIdRequest(name, TIMEOUT * 1000), 2)
     identity, epoch = producer.producer_id, producer.producer_epoch
     add = AddPartitionsToTxnRequest(
@@ -121,6 +122,15 @@ async def _write_aborted(kit: LocalCluster, partition: TopicPartition, batch: by
         await _ask(kit, coordinator, EndTxnRequest(name, identity, epoch, committed=False), 3)
     offset = written.responses[0].partition_responses[0].base_offset
     await kit.nodes.changes.until(lambda: replica.log.last_stable_offset > offset or None)
+
+
+async def _coordinator(broker: Services) -> int:
+    """Does not send FindCoordinator, which fails unless the kit's client uses the name of a real listener."""
+    if not (internal := InternalTopic(TRANSACTION_STATE_TOPIC, broker)).exists:
+        await internal.create()
+    if (topic := broker.image.topics.get(TRANSACTION_STATE_TOPIC)) is None:
+        raise KafkaError(ErrorCode.COORDINATOR_NOT_AVAILABLE, f"{TRANSACTION_STATE_TOPIC} could not be created")
+    return topic.partitions[broker.transactions.partition_for(TRANSACTIONAL_ID)].leader
 
 
 async def _ask(kit: LocalCluster, broker: int, request: Message, version: int) -> Any:

@@ -7,11 +7,16 @@ import sys
 import pytest
 
 from pykbroker.admin.acls.least import least_acls
+from pykbroker.ids import ZERO_UUID
 from pykbroker.protocol.enums import AclOperation as Op
 from pykbroker.protocol.enums import ResourceType
 from pykbroker.request import RequestContext
 from pykbroker.security import access_log
 from pykbroker.security.access_log import Access, AccessLog
+from pykbroker.testing import KafkaBroker
+from tests.handlers import group_requests
+from tests.handlers.broker.asker import Topic
+from tests.testing.faults.wire import Wire, produce
 
 TOPIC, GROUP, CLUSTER = ResourceType.TOPIC, ResourceType.GROUP, ResourceType.CLUSTER
 
@@ -72,6 +77,21 @@ def test_the_log_is_bounded_and_a_listing_displaces_nothing(monkeypatch, limit, 
     assert (len(log.optional.entries), len(log.needed.entries), log.needed.is_full) == (3, 3, False)
     log.record(ctx, Op.READ, TOPIC, "d", is_needed=True)
     assert (len(log.needed.entries), log.needed.is_full) == (3, True)
+
+
+@pytest.mark.slow
+def test_requests_without_an_earlier_metadata_request_list_their_topics():
+    names = group_requests.Names("g", "", (Topic("in", ZERO_UUID),))
+    with KafkaBroker(topics=["in", "out"]) as kit, Wire(kit) as wire:
+        wire.ask(produce("out"), 9)
+        wire.ask(group_requests.streams_group_heartbeat(names, 0), 0)
+        assert [(acl.name, acl.operation) for acl in kit.acls_needed().acls] == [
+            ("g-changelog", "Create"),
+            ("g-changelog", "Describe"),
+            ("in", "Describe"),
+            ("out", "Write"),
+            ("g", "Read"),
+        ]
 
 
 @pytest.mark.slow

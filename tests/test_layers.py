@@ -46,7 +46,7 @@ LAYERS: list[set[str]] = [
     {"cli", "demo", "__main__", "__init__"},
 ]
 LAYER_OF = {package: layer for layer, packages in enumerate(LAYERS) for package in packages}
-KIT_USERS = {"web/kit_routes.py", "web/fresh_kits.py", "cli/run/once.py"}
+KIT_USERS = {"web/kit_routes.py", "web/fresh_kits.py", "cli/run/once.py", "cli/run/shake.py"}
 # Packages in which some modules import each other. Do not add to this list.
 HAVE_CYCLES = {"cli", "coordinator", "share"}
 # A broker call gets a LocalBroker, whose annotations name the cluster that runs the call.

@@ -1,5 +1,6 @@
 """Adapts the waits of a test to a shaken run, in which a mishap delays the clients and its damage may show late."""
 
+from collections.abc import Awaitable, Callable
 from contextvars import ContextVar
 
 from pykbroker.admin.cluster import Cluster
@@ -9,18 +10,12 @@ RECOVERY_SECONDS = 5.0  # the time that clients get to recover after a mishap ha
 _IS_SETTLING = ContextVar("IS_SETTLING", default=False)  # true for the waits that settle() itself calls
 
 
-class _ShakenWaits:
+class ShakenWaits:
+    """The run is shaken once use_shaken_waits() of mishaps/ has set `delay`."""
+
     def __init__(self, cluster: Cluster) -> None:
         self.delay: float | None = None
-
-
-@operation
-async def use_shaken_waits(cluster: Cluster, seconds: float = 0.0) -> None:
-    """Makes all later waits allow for a mishap that delays the clients by `seconds`.
-
-    Each timeout grows by `seconds` plus 5 s, and a wait for records returns only after the clients have settled.
-    """
-    cluster.part(_ShakenWaits).delay = seconds
+        self.settle: Callable[[Cluster], Awaitable[None]] | None = None
 
 
 @operation
@@ -32,7 +27,7 @@ async def extra_wait_seconds(cluster: Cluster) -> float:
 
 def mishap_delay(cluster: Cluster) -> float | None:
     """Returns the seconds by which the mishap may delay the clients, or None if the run is not shaken."""
-    return None if _IS_SETTLING.get() else cluster.part(_ShakenWaits).delay
+    return None if _IS_SETTLING.get() else cluster.part(ShakenWaits).delay
 
 
 async def extended(cluster: Cluster, timeout: float) -> float:
@@ -42,10 +37,8 @@ async def extended(cluster: Cluster, timeout: float) -> float:
 
 async def settle(cluster: Cluster) -> bool:
     """In a shaken run, waits until the effects of the mishap have shown. Returns whether the run is shaken."""
-    if mishap_delay(cluster) is None:
+    if mishap_delay(cluster) is None or (settle_after_mishap := cluster.part(ShakenWaits).settle) is None:
         return False
-    from pykbroker.admin.mishaps.operations import settle_after_mishap
-
     token = _IS_SETTLING.set(True)
     try:
         await settle_after_mishap(cluster)

@@ -38,5 +38,6 @@ def test_a_wait_for_records_returns_those_that_arrive_while_the_clients_settle(s
         await OPERATIONS["produce"](cluster, "bills", b"late")
 
     monkeypatch.setattr(operations, "settle_after_mishap", settle)
+    shaken.use_shaken_waits()
     shaken.produce("bills", b"first")
     assert [record.value for record in shaken.wait_for_records("bills", 1, where)] == [b"first", b"late"]

@@ -10,10 +10,11 @@ from collections.abc import Sequence
 from pykbroker.admin.local.cluster import LocalCluster
 from pykbroker.admin.mishaps import operations
 from pykbroker.admin.mishaps.operations import MishapPlan, MishapState
-from pykbroker.admin.shaken_waits import use_shaken_waits
+from pykbroker.admin.mishaps.waits import use_shaken_waits
 from pykbroker.cli.run.once import Outcome, Setup, run_once
 from pykbroker.system.exit_codes import BROKEN
 from pykbroker.system.foreground import Unattended
+from pykbroker.system.terminal import obeys_escapes
 from pykbroker.testing.shake import report
 from pykbroker.testing.shake.judge import Step, Verdict, judge, time_limit
 from pykbroker.text.escaping import one_line
@@ -50,7 +51,8 @@ class _Run:
             await operations.watch_for_mishaps(kit)
             await use_shaken_waits(kit)
         else:
-            await use_shaken_waits(kit, (await operations.inject_mishap(kit, self._mishap)).seconds)
+            injected = await operations.inject_mishap(kit, self._mishap)
+            await use_shaken_waits(kit, injected.seconds)
 
     async def _inspect(self, kit: LocalCluster) -> None:
         if self._mishap is not None:
@@ -130,6 +132,6 @@ def _print(lines: list[str]) -> None:
 
 
 def _show_progress(line: str) -> None:
-    if sys.stderr.isatty():
+    if obeys_escapes(sys.stderr):
         width = shutil.get_terminal_size().columns - 1
         print(f"{one_line(line):{width}.{width}}", end="\r", file=sys.stderr, flush=True)

@@ -13,6 +13,7 @@ import trio
 from pykbroker.admin import shaken_waits
 from pykbroker.admin.mishaps import operations
 from pykbroker.admin.mishaps.operations import MishapPlan, MishapState
+from pykbroker.admin.mishaps.waits import use_shaken_waits
 from pykbroker.node.shared_server import BrokerFailure
 from pykbroker.system.alarm import Alarm
 from pykbroker.testing.kafka_broker import KafkaBroker
@@ -81,7 +82,7 @@ class ItemRun:
             if self.mishap is None:
                 method(operations.watch_for_mishaps)(broker)
             delay = 0.0 if self.mishap is None else method(operations.inject_mishap)(broker, self.mishap).seconds
-            method(shaken_waits.use_shaken_waits)(broker, delay)
+            method(use_shaken_waits)(broker, delay)
             self._extra_seconds = delay + shaken_waits.RECOVERY_SECONDS + _SETTLING_SECONDS
             yield
             if self.mishap is not None:

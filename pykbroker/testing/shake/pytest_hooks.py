@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
+from pykbroker.system.terminal import obeys_escapes
 from pykbroker.testing.kafka_broker import KafkaBroker
 from pykbroker.testing.shake.internals import scopes_of_fixtures_from
 from pykbroker.testing.shake.item_run import ItemRun
@@ -132,7 +133,11 @@ class Shaker:
 
     def _show_progress(self, test: str, progress: str) -> None:
         """Shows the run in progress on the line below pytest's own. An empty `progress` erases that line."""
-        if sys.stdout.isatty() and os.environ.get("TERM") != "dumb" and self._config.getoption("capture", "no") != "no":
+        if (
+            obeys_escapes(sys.stdout)
+            and os.environ.get("TERM") != "dumb"
+            and self._config.getoption("capture", "no") != "no"
+        ):
             line = one_line(f"kafka-shake: {test}: {progress}") if progress else ""
             print(_LINE_BELOW.format(line), end="", flush=True)
 

@@ -6,7 +6,7 @@ import tempfile
 from collections.abc import Sequence
 from pathlib import Path
 from typing import NamedTuple
-from weakref import WeakSet
+from weakref import WeakKeyDictionary
 
 from tools.bench import loads
 from tools.bench.processes import Broker
@@ -21,7 +21,9 @@ TARGETS = {RATE: "≥ 1.0", CPU: "≤ 0.7"}
 WARM_UP_REQUESTS = 1_000_000
 WARM_UP_STEP_SECONDS = 5.0
 STEADY = 0.97
-_WARM: WeakSet[Broker] = WeakSet()
+# Each warm broker keeps its topic, because a new one takes code paths that make the JVM discard compiled code.
+_WARM_TOPICS: WeakKeyDictionary[Broker, str] = WeakKeyDictionary()
+LEAD_IN_SECONDS = 2.0  # precedes each measurement, because the broker was idle during the other broker's round
 
 
 class Run(NamedTuple):
@@ -43,12 +45,12 @@ def single(broker: Broker, seconds: float = 5) -> dict[str, float]:
     if compiler is None:
         print("  single: left out, because its client needs a C compiler. Install one as `cc`.", flush=True)
         return {}
-    topic = loads.new_topic(broker.address, PARTITIONS)
     with tempfile.TemporaryDirectory(prefix="pykbroker-bench-") as folder:
         client = build_client(compiler, Path(folder))
-        if broker not in _WARM:
-            _warm_up(client, broker, topic)
-            _WARM.add(broker)
+        if broker not in _WARM_TOPICS:
+            _WARM_TOPICS[broker] = _warm_up(client, broker)
+        topic = _WARM_TOPICS[broker]
+        produce(client, broker, topic, range(PARTITIONS), LEAD_IN_SECONDS)
         run = produce(client, broker, topic, range(PARTITIONS), seconds)
     return {
         RATE: run.responses / run.elapsed,
@@ -78,11 +80,14 @@ def produce(client: Path, broker: Broker, topic: str, partitions: Sequence[int],
     return Run(int(responses), float(elapsed), float(client_cpu), broker.cpu_seconds() - cpu)
 
 
-def _warm_up(client: Path, broker: Broker, topic: str) -> None:
+def _warm_up(client: Path, broker: Broker) -> str:
+    """Loads a new topic until the broker is warm, and returns the topic's name."""
+    topic = loads.new_topic(broker.address, PARTITIONS)
     runs: list[Run] = []
     while not is_warm(runs):
         runs.append(produce(client, broker, topic, range(PARTITIONS), WARM_UP_STEP_SECONDS))
     print("  CPU us in each step of warming up:", *(f"{run.cpu_us:.0f}" for run in runs), flush=True)
+    return topic
 
 
 def is_warm(runs: Sequence[Run]) -> bool:

@@ -37,7 +37,10 @@ def test_a_finding_is_reported_once_and_its_marker_replays_it(run, pytester, mon
     monkeypatch.setenv("COLUMNS", "200")
     module = f"""{PRELUDE}
 from itertools import count
-runs = count(1)
+from weakref import WeakSet
+runs, clients = count(1), WeakSet()
+
+class Client: pass
 
 @pytest.fixture(scope="module")
 def shared():
@@ -52,6 +55,8 @@ def fresh():
 
 #MARKER
 def test_bills(kafka, shared, fresh):
+    clients.add(client := Client())
+    assert len(clients) == 1  # the frames of the failed runs are freed
     fresh.append(1)
     print("run", next(runs), fresh)
     assert write(kafka), "no bill"

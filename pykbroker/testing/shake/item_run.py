@@ -1,6 +1,8 @@
 """One run of a pytest test: its three phases, its broker and its time limit."""
 
+import gc
 import sys
+import warnings
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, nullcontext
 from functools import partial
@@ -97,6 +99,14 @@ class ItemRun:
                 self._run_phase("teardown", nextitem=next_item)
         finally:
             self.item.funcargs = {}  # a client that is never closed disconnects when its last reference goes
+
+    def release_frames(self) -> None:
+        """Frees the variables of a failed run. Its unclosed clients would otherwise reconnect during later runs."""
+        self.calls.clear()
+        for name in ("last_type", "last_value", "last_traceback", "last_exc"):  # pytest sets them for debuggers
+            vars(sys).pop(name, None)
+        with warnings.catch_warnings(action="ignore", category=ResourceWarning):  # the failure has skipped the close()
+            gc.collect()
 
     def _run_phase(self, phase: Phase, **arguments: pytest.Item | None) -> pytest.TestReport:
         item = self.item

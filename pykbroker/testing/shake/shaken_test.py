@@ -88,6 +88,8 @@ class ShakenTest:
         with warnings.catch_warnings(record=True) as caught:  # pytest would list them once for each run
             run.run(self._item)
         run.warnings = [f"{warning.category.__name__}: {warning.message}" for warning in caught]
+        if not run.passed:
+            run.release_frames()
         self._warning = self._survivors.check(threads, is_port_fixed=run.is_port_fixed) or self._warning
         return run
 

@@ -17,7 +17,7 @@ class CoordinatorLoading(Mishap, Fail):
     KEYS = (*COMMITS, ApiKey.END_TXN)
     OPTIONS = ("group", "transactional_id")
     WHY = "Kafka does this when the coordinator has moved to another broker, and is loading its state."
-    REMEDY = "Retry a commit that has failed with a retriable error."
+    REMEDY = "Retry a commit that has failed with a retriable error, and do not rely on the commit of close()."
     MISSED = "no client sent that commit"
 
     @classmethod

@@ -17,7 +17,10 @@ class EvictBeforeCommit(Mishap):
     OPTIONS = ("group", "nth")
     SECONDS = 3.0  # the usual time until the member's next heartbeat
     WHY = "Kafka does this after a long pause or a network failure, and then delivers the uncommitted records again."
-    REMEDY = "Keep polling after a failed commit, and make the work idempotent or let the test accept duplicates."
+    REMEDY = (
+        "Make the work idempotent, or let the test accept duplicates. After a failed commit, keep polling until the "
+        "records are committed."
+    )
     MISSED = "no member of the group sent that commit"
 
     @classmethod

@@ -84,7 +84,8 @@ def test_requests_without_an_earlier_metadata_request_list_their_topics():
     names = group_requests.Names("g", "", (Topic("in", ZERO_UUID),))
     with KafkaBroker(topics=["in", "out"]) as kit, Wire(kit) as wire:
         wire.ask(produce("out"), 9)
-        wire.ask(group_requests.streams_group_heartbeat(names, 0), 0)
+        wire.ask(group_requests.find_coordinator(names, 4), 4)
+        assert wire.ask(group_requests.streams_group_heartbeat(names, 0), 0).error_code == 0
         assert [(acl.name, acl.operation) for acl in kit.acls_needed().acls] == [
             ("g-changelog", "Create"),
             ("g-changelog", "Describe"),

@@ -13,6 +13,9 @@ from pykbroker.protocol.primitives import read_varint, read_varlong
 # (largest timestamp delta, smallest timestamp delta, whether any record has no key). Deltas are in milliseconds.
 Walked = tuple[int, int, bool]
 _NOTHING: Final[Walked] = (-(1 << 63), 1 << 63, False)
+# The part of a length that the first byte of its varint holds. An odd byte means a negative length. Its entry leads
+# past the end of any data, so the record is rejected. Python looks up and multiplies faster than it masks and shifts.
+_LENGTH: Final = tuple(1 << 40 if byte & 1 else (byte & 127) >> 1 for byte in range(256))
 STEP_RECORDS: Final = 250  # parsing this many records takes about 0.2 ms
 
 
@@ -50,21 +53,22 @@ def _walk(data: bytes, pos: int, first: int, stop: int, before: Walked) -> tuple
     for expected in range(2 * first, 2 * stop, 2):
         size = data[pos]
         if size < 128:
-            end = pos + 1 + (size >> 1)
+            end = pos + 1 + _LENGTH[size]
             pos += 2  # also skips the unused attributes byte
         elif (second := data[pos + 1]) < 128:
-            end = pos + 2 + ((size & 127 | second << 7) >> 1)
+            end = pos + 2 + (_LENGTH[size] + second * 64)
             pos += 3
         else:
             size, pos = read_varint(data, pos)
+            if size < 0:
+                return before, -1
             end = pos + size
-            size = -(size < 0)
             pos += 1
         delta = data[pos]
         if delta < 128:
             pos += 1
         elif (second := data[pos + 1]) < 128:
-            delta = delta & 127 | second << 7
+            delta = delta - 128 + second * 128
             pos += 2
         else:
             delta, pos = read_varlong(data, pos)
@@ -81,7 +85,7 @@ def _walk(data: bytes, pos: int, first: int, stop: int, before: Walked) -> tuple
         if offset < 128:
             pos += 1
         elif (second := data[pos + 1]) < 128:
-            offset = offset & 127 | second << 7
+            offset = offset - 128 + second * 128
             pos += 2
         else:
             offset, pos = read_varint(data, pos)
@@ -91,28 +95,28 @@ def _walk(data: bytes, pos: int, first: int, stop: int, before: Walked) -> tuple
         key = data[pos]
         if key == 1:
             is_keyless = True
-            key = 0
             pos += 1
         elif key < 128:
-            pos += 1 + (key >> 1)
+            pos += 1 + _LENGTH[key]
         else:
             key, pos = read_varint(data, pos)
+            if key < 0:
+                return before, -1
             pos += key
-            key = -(key < 0)
         value = data[pos]
         if value == 1:
-            value = 0
             pos += 1
         elif value < 128:
-            pos += 1 + (value >> 1)
+            pos += 1 + _LENGTH[value]
         elif (second := data[pos + 1]) < 128:
-            pos += 2 + ((value & 127 | second << 7) >> 1)
+            pos += 2 + _LENGTH[value] + second * 64
         else:
             value, pos = read_varint(data, pos)
+            if value < 0:
+                return before, -1
             pos += value
-            value = -(value < 0)
         pos = _skip_headers(data, pos, end) if data[pos] else pos + 1
-        if pos != end or (size | key | value) & 1:  # an odd zigzag value is a negative length
+        if pos != end:
             return before, -1
     return (largest, smallest, is_keyless), pos
 

@@ -7,7 +7,7 @@ from uuid import uuid4
 
 import pytest
 import trio
-from aiokafka import AIOKafkaProducer
+from aiokafka import AIOKafkaConsumer, AIOKafkaProducer
 from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
 from kafka import KafkaConsumer
 from kafka import TopicPartition as Partition
@@ -131,6 +131,15 @@ def test_a_rejected_write_is_overtaken(kafka):
     assert kafka.mishap_state().records == ["Offset 1 of bills was sent before offset 0, but written after it."]
 
 
+def test_records_that_are_only_late_excuse_a_test_without_the_waits_of_the_kit(kafka):
+    kafka.use_shaken_waits(kafka.inject_mishap("write-outage seconds=0.1").seconds)
+    send(kafka, "bills", "a")
+    assert kafka.mishap_state().is_only_late
+    assert "timeout of its own" in kafka.mishap_state().remedy
+    kafka.wait_for_records("bills")
+    assert not kafka.mishap_state().is_only_late
+
+
 def test_an_outage_loses_the_records_of_a_producer_that_gives_up(kafka):
     kafka.inject_mishap("write-outage topic=bills seconds=600")
     fill(kafka, values="ab")
@@ -199,6 +208,19 @@ async def test_settling_waits_until_the_evicted_group_has_committed(kafka, monke
             await kafka.aio.wait_until_quiet(0.3, timeout=SECONDS)
             consumer.commit(consumer.poll(SECONDS), asynchronous=False)
     assert committed == [{0: 1}]
+
+
+def test_an_evicted_member_cannot_commit_without_its_member_id(kafka):
+    """aiokafka tries that before it rejoins. If the empty group accepted it, nothing would be delivered again."""
+
+    async def receive_two():
+        settings = {"group_id": "g", "auto_offset_reset": "earliest", "auto_commit_interval_ms": 50}
+        async with AIOKafkaConsumer("orders", **kafka.client_kwargs(), **settings, fetch_max_wait_ms=20) as consumer:
+            return [(await asyncio.wait_for(consumer.getone(), SECONDS)).value for _ in range(2)]
+
+    kafka.inject_mishap("evict-before-commit")
+    fill(kafka, values="a")
+    assert asyncio.run(receive_two()) == [b"a", b"a"]
 
 
 def test_an_automatic_commit_is_evicted_too(kafka):
@@ -283,7 +305,9 @@ def test_a_pause_follows_the_first_record_of_a_batch(kafka):
         assert read(consumer, 1) == "a"
         kafka.wait_for_request("Fetch", len(kafka.requests("Fetch")) + 2, timeout=SECONDS)
         assert consumer.poll(0) is None
-    assert kafka.mishap_state().records == ["Offsets 1 and 2 of orders were never delivered."]
+    state = kafka.mishap_state()
+    assert "A batch was cut" in state.remedy
+    assert (state.records, state.is_only_late) == (["Offsets 1 and 2 of orders were never delivered."], False)
 
 
 @pytest.mark.parametrize(

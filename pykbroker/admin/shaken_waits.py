@@ -15,6 +15,7 @@ class ShakenWaits:
 
     def __init__(self, cluster: Cluster) -> None:
         self.delay: float | None = None
+        self.is_used = False  # whether the test has called one of the kit's waits
         self.settle: Callable[[Cluster], Awaitable[None]] | None = None
 
 
@@ -32,6 +33,8 @@ def mishap_delay(cluster: Cluster) -> float | None:
 
 async def extended(cluster: Cluster, timeout: float) -> float:
     """Returns the timeout of a test's wait. A timeout of 0 only checks the state, so it stays 0."""
+    if timeout > 0 and mishap_delay(cluster) is not None:
+        cluster.part(ShakenWaits).is_used = True
     return timeout + await extra_wait_seconds(cluster) if timeout > 0 else timeout
 
 

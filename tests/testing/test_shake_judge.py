@@ -17,14 +17,17 @@ class Run(NamedTuple):
 
 
 def judged(script: str, plan: MishapPlan = PLAN) -> tuple[Verdict[Run], list[str | None]]:
-    """Each letter is a run. P passes and F fails; lower case misses the mishap, and u also its topic."""
+    """Each letter is a run. P passes and F fails; lower case misses the mishap, and u also its topic.
+
+    L fails although the records were only late.
+    """
     letters, mishaps = list(script), []
 
     def run(step) -> Run:
         letter = letters.pop(0)
         mishaps.append(step.mishap)
-        state = MishapState(step.mishap, letter.isupper(), 0, "what", "why", "remedy", [], letter == "u")
-        return Run(letter not in "Ff", state if step.mishap else None)
+        state = MishapState(step.mishap, letter.isupper(), 0, "what", "why", "remedy", [], letter == "u", letter == "L")
+        return Run(letter not in "FfL", state if step.mishap else None)
 
     verdict = judge(plan, run)
     assert (letters, verdict.runs) == ([], len(script) + 1)
@@ -41,6 +44,7 @@ def test_a_mishap_is_blamed_after_three_failures_and_a_pass_without_it():
     ("script", "reason"),
     [
         ("FPP", "it failed 1 of 2 times"),
+        ("LP", "it failed, but the records were only late"),
         ("FFPP", "it failed 2 of 3 times"),
         ("FFpP", "it failed 2 of 3 times"),
         ("fpP", "it failed before the mishap was reached"),

@@ -30,6 +30,7 @@ class DeliveryMishap(Mishap):
     OPTIONS: ClassVar[tuple[str, ...]] = ("topic", "seconds")
     MISSED = "no consumer fetched more than one record of the topic"
     topic: str | None = None  # set when the mishap begins
+    _has_cut_a_batch = False
 
     @classmethod
     def plan(cls, history: History) -> Iterator[dict[str, Any]]:
@@ -68,6 +69,7 @@ class DeliveryMishap(Mishap):
         while mine and not self.is_over:
             for partition, offset, row, records in mine:
                 row.records = self.allowed(partition, offset, records)
+                self._has_cut_a_batch |= not records.startswith(row.records)
             if any(row.records != records for _, _, row, records in mine) and self.description not in exchange.faults:
                 self.on_held(exchange)
             # An empty response waits for fetch.max.wait.ms, as it does if there are no records.
@@ -76,6 +78,15 @@ class DeliveryMishap(Mishap):
                 break
             await trio.sleep(min(left, _CHECK_SECONDS))
         return response
+
+    @property
+    def remedy(self) -> str:
+        if not self._has_cut_a_batch or self.topic in self.history.written_by_test:
+            return self.REMEDY
+        return (
+            f"{self.REMEDY} A batch was cut, as if its records had been sent separately, so leave this mishap out if "
+            "the producer builds its batches itself."
+        )
 
 
 def first_record(records: bytes, offset: int) -> bytes:

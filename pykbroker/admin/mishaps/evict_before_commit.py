@@ -4,15 +4,17 @@ from collections.abc import Iterator
 from typing import Any
 
 from pykbroker.admin.faults.exchange import LoggedExchange
+from pykbroker.admin.faults.failing import Fail
 from pykbroker.admin.faults.rules import Serve
 from pykbroker.admin.mishaps.history import History
 from pykbroker.admin.mishaps.mishap import MAX_TARGETS, Mishap, ordinal
 from pykbroker.admin.mishaps.recorder import COMMITS
 from pykbroker.admin.timing.eviction import remove_members
+from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.state.groups import find_group
 
 
-class EvictBeforeCommit(Mishap):
+class EvictBeforeCommit(Mishap, Fail):
     KEYS = COMMITS
     OPTIONS = ("group", "nth")
     SECONDS = 3.0  # the usual time until the member's next heartbeat
@@ -22,6 +24,7 @@ class EvictBeforeCommit(Mishap):
         "records are committed."
     )
     MISSED = "no member of the group sent that commit"
+    _evicted_session: object = None
 
     @classmethod
     def plan(cls, history: History) -> Iterator[dict[str, Any]]:
@@ -34,7 +37,10 @@ class EvictBeforeCommit(Mishap):
                     yield {"group": group, "nth": len(commits)}
 
     def is_target(self, exchange: LoggedExchange, request: Any) -> bool:
-        if self.what is not None or not self.recorder.advances(exchange, request):
+        if self.what is not None:
+            is_evicted = exchange.session is self._evicted_session and request.group_id in self.evicted_groups
+            return is_evicted and not request.member_id
+        if not self.recorder.advances(exchange, request):
             return False
         view = find_group(exchange.broker, request.group_id)
         return (
@@ -45,6 +51,13 @@ class EvictBeforeCommit(Mishap):
         )
 
     async def act(self, exchange: LoggedExchange, request: Any, serve: Serve) -> Any:
+        if self.what is not None:
+            # aiokafka repeats the commit without its member id, which only an empty group accepts. Kafka rejects it
+            # whenever the group has a second member, so the mishap does too.
+            self.set_error(ErrorCode.UNKNOWN_MEMBER_ID)
+            self.reach(exchange, self.what)
+            return await Fail.act(self, exchange, request, serve)
+        self._evicted_session = exchange.session
         group, commit = request.group_id, f"{ordinal(self.spec.nth or 1)} commit"
         self.evicted_groups.append(group)
         self.reach(exchange, f'A member of group "{group}" was removed from the group just before the {commit}.')

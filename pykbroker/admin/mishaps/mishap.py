@@ -84,12 +84,20 @@ class Mishap(Rule):
         self.fire()
 
     @property
+    def remedy(self) -> str:
+        return self.REMEDY
+
+    @property
     def missed(self) -> str:
         return self.MISSED
 
     @property
     def awaits_retry(self) -> bool:
         """Whether the mishap has failed a request that its client has not repeated successfully yet."""
+        return False
+
+    def has_only_delayed(self, findings: list[str]) -> bool:
+        """Returns whether the clients outlasted the mishap, so that it made records late and did nothing else."""
         return False
 
     def findings(self) -> Iterator[str]:

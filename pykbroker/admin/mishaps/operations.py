@@ -17,6 +17,7 @@ from pykbroker.admin.mishaps.spec import NAME_OPTIONS, Spec, address_of
 from pykbroker.admin.mishaps.text import check_names, kind_of, parse
 from pykbroker.admin.operation import operation
 from pykbroker.admin.records.read import TopicReader
+from pykbroker.admin.shaken_waits import ShakenWaits
 from pykbroker.admin.topics import describe_topics
 from pykbroker.ids import TopicPartition
 
@@ -37,7 +38,8 @@ class MishapState(NamedTuple):
     """`seconds` is the longest delay that the mishap causes. `what` says what happened, or why nothing did.
 
     `why` says why Kafka may do that. `records` says what happened to the records. `is_name_unused`: the text names a
-    topic, group or transactional id that this run has not used.
+    topic, group or transactional id that this run has not used. `is_only_late`: the mishap only delayed records, and
+    the test used none of the kit's waits, so its own timeout explains a failure.
     """
 
     text: str
@@ -48,6 +50,7 @@ class MishapState(NamedTuple):
     remedy: str
     records: list[str]
     is_name_unused: bool
+    is_only_late: bool = False
 
 
 class _Injected:
@@ -137,8 +140,12 @@ def _state(mishap: Mishap, records: list[str]) -> MishapState:
     is_reached = mishap.what is not None
     what = mishap.what or f"The mishap was not reached, because {mishap.missed}."
     is_name_unused = not is_reached and mishap.is_name_unused
+    remedy, is_only_late = mishap.remedy, False
+    if mishap.seconds and not mishap.kit.part(ShakenWaits).is_used:
+        remedy += " If the test sleeps or has a timeout of its own, allow for the delay or use the kit's waits."
+        is_only_late = is_reached and mishap.has_only_delayed(records)
     return MishapState(
-        mishap.spec.text, is_reached, mishap.seconds, what, mishap.why, mishap.REMEDY, records, is_name_unused
+        mishap.spec.text, is_reached, mishap.seconds, what, mishap.why, remedy, records, is_name_unused, is_only_late
     )
 
 

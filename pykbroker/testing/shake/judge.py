@@ -82,6 +82,11 @@ def judge(plan: MishapPlan, run: Callable[[Step], R]) -> Verdict[R]:
             if not (result.state and result.state.reached):
                 verdict.not_reached.append(f"{mishap}: {why_not_reached(result.state)}")
             continue
+        if result.state and result.state.is_only_late:
+            verdict.unstable.append(
+                f"{mishap}: it failed, but the records were only late. Use the kit's waits or a longer timeout"
+            )
+            continue
 
         failures = 0
         while not result.passed and result.state and result.state.reached:

@@ -22,13 +22,14 @@ from tools.bench import (
     report,
     restarts,
     secured,
+    shake,
     suites,
 )
 from tools.bench.processes import Broker, Kafka, Pykbroker, compile_pykbroker
 
 Makers = dict[str, Callable[..., Broker]]  # each starts a new broker, optionally with `settings=`
 Starters = dict[str, Callable[[Path], Broker]]  # each starts a broker on a new or existing folder
-ALONE = (kit.NAME, page.NAME, commands.NAME, flood.NAME, registry.NAME)  # suites that print their own table
+ALONE = (kit.NAME, page.NAME, commands.NAME, flood.NAME, registry.NAME, shake.NAME)  # each prints its own table
 ALL = (*suites.NAMES, compaction.NAME, restarts.NAME, partitions.NAME, cluster.NAME, secured.NAME, *ALONE)
 CLUSTERS: dict[str, Callable[[Path], clusters.Brokers]] = {"pykbroker": clusters.Ours, "kafka": clusters.Real}
 
@@ -150,6 +151,14 @@ def kit_table(rounds: int) -> str:
     return report.table(noted.results, kit.TARGETS)
 
 
+def shake_table(rounds: int) -> str:
+    print(shake.NAME, flush=True)
+    noted = Rounds(["pykbroker"])
+    for number in range(1, rounds + 1):
+        noted.note("pykbroker", number, shake.measure())
+    return report.table(noted.results, shake.TARGETS)
+
+
 def page_table(rounds: int, connections: int) -> str:
     print(f"{page.NAME}: {connections} connections", flush=True)
     noted = Rounds([page.OPEN, page.CLOSED])
@@ -221,6 +230,8 @@ def main() -> int:
     compile_pykbroker()
     if kit.NAME in arguments.suites:
         print("\n" + kit_table(arguments.rounds))
+    if shake.NAME in arguments.suites:
+        print("\n" + shake_table(arguments.rounds))
     if page.NAME in arguments.suites:
         print("\n" + page_table(arguments.rounds, arguments.connections))
     if commands.NAME in arguments.suites:

@@ -1,0 +1,80 @@
+"""Shakes the Python services: the correct ones pass, and each planted bug is blamed on its mishap."""
+
+import re
+import shutil
+from pathlib import Path
+
+import pytest
+
+from compat_tests.shake.planted_bugs import IN_PYTHON, SERVICES
+from compat_tests.shake.shaking import IS_COMPLETE, ROUNDS, TIMEOUT, all_but, assert_all_shaken, left_out_for, run
+from pykbroker.admin.mishaps import NAMES
+
+pytestmark = [pytest.mark.own_broker, pytest.mark.timeout(2 * TIMEOUT)]
+# These take a few seconds each. The other mishaps wait for a heartbeat, or last 3 s.
+SHORT_MISHAPS = ["write-unconfirmed", "write-rejected", "evict-before-commit", "aborted-input", "transaction-timeout"]
+SOME_TESTS = ["test_mails[confluent_kafka_848]", "test_bills[confluent_kafka]", "test_shipments[aiokafka]"]
+SOME_BUGS = [
+    "aiokafka_retries_without_idempotence",
+    "confluent_commits_outside_the_transaction",
+    "confluent_does_not_recover_from_a_timeout",
+    "kafka_python_takes_one_poll_as_all",
+]
+if IS_COMPLETE:
+    CLIENTS = ["confluent_kafka", "confluent_kafka_848", "kafka_python", "aiokafka"]
+    SELECTIONS = {client: ["-k", f"[{client}]"] for client in CLIENTS}
+    BUG_SETS = {name: [name] for name in IN_PYTHON}
+else:
+    SELECTIONS = {"some": [f"test_services.py::{name}" for name in SOME_TESTS]}
+    BUG_SETS = {"some": SOME_BUGS}
+TEST_OF_A_BUG = """
+import pytest, test_services, {name}
+from client import Client
+
+{marker}
+def test(kafka):
+    test_services.{test}(kafka, Client(kafka, {name}))
+"""
+
+
+@pytest.fixture
+def project(tmp_path: Path) -> Path:
+    return shutil.copytree(SERVICES, tmp_path / "services")
+
+
+def write_test(project: Path, name: str, marker: str) -> str:
+    text = TEST_OF_A_BUG.format(name=name, marker=marker, test=IN_PYTHON[name].test)
+    (project / f"test_{name}.py").write_text(text, encoding="utf-8")
+    return f"test_{name}.py"
+
+
+def blamed(output: str) -> dict[str, str]:
+    return dict(re.findall(r"^FAILED test_(\w+)\.py::test - under ([\w-]+): ", output, re.MULTILINE))
+
+
+@pytest.mark.parametrize("selection", SELECTIONS.values(), ids=SELECTIONS)
+@pytest.mark.parametrize("_round", ROUNDS)
+def test_the_correct_services_pass(project: Path, selection: list[str], _round: int) -> None:
+    with (project / "test_services.py").open("a", encoding="utf-8") as file:
+        file.write(f"pytestmark = pytest.mark.kafka(shake_except={all_but(SHORT_MISHAPS)})\n")
+    assert_all_shaken(run(project, "pytest", "--kafka-shake", "-v", *selection, expect=0))
+
+
+@pytest.mark.parametrize("names", BUG_SETS.values(), ids=BUG_SETS)
+def test_a_planted_bug_is_found_and_the_pasted_marker_replays_it(project: Path, names: list[str]) -> None:
+    expected, files = {name: IN_PYTHON[name].mishap for name in names}, []
+    for name in names:
+        (project / f"{name}.py").write_text(IN_PYTHON[name].source, encoding="utf-8")
+        files.append(write_test(project, name, f"@pytest.mark.kafka(shake_except={left_out_for(IN_PYTHON[name])})"))
+    output = run(project, "pytest", "--kafka-shake", "-vv", *files, expect=1)
+    assert blamed(output) == expected
+
+    for name, marker in zip(names, re.findall(r"^To replay it:  (.+)", output, re.MULTILINE), strict=True):
+        write_test(project, name, marker)
+    assert blamed(run(project, "pytest", "-vv", *files, expect=1)) == expected
+
+
+def test_each_mishap_has_a_planted_bug_that_still_applies() -> None:
+    assert {bug.mishap for bug in IN_PYTHON.values()} == set(NAMES)
+    for bug in IN_PYTHON.values():
+        compile(bug.source, bug.file, "exec")

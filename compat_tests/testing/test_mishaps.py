@@ -250,6 +250,20 @@ def test_a_loading_coordinator_rejects_one_commit(kafka):
     assert [request.error for request in kafka.requests("OffsetCommit")] == ["COORDINATOR_LOAD_IN_PROGRESS", None, None]
 
 
+def test_a_member_may_leave_a_rejected_commit_to_its_next_one(kafka, monkeypatch):
+    monkeypatch.setattr("pykbroker.admin.mishaps.coordinator_loading.RETRY_SECONDS", 0.05)
+    kafka.inject_mishap("coordinator-loading")
+    fill(kafka, values="a")
+    settings = {"group_id": "g", "auto_offset_reset": "earliest", "enable_auto_commit": False}
+    with closing(KafkaConsumer("orders", **kafka.client_kwargs(), **settings, fetch_max_wait_ms=20)) as consumer:
+        next(consumer)
+        consumer.commit_async()
+        kafka.wait_until_consumed("g", timeout=SECONDS)
+        assert not kafka.committed("g", "orders")
+    with pytest.raises(TimeoutError):  # the consumer may have ended because of the error
+        kafka.wait_until_consumed("g", "orders", timeout=0)
+
+
 @pytest.mark.parametrize("kafka", [{"brokers": 3}], indirect=True)
 def test_a_transaction_times_out_before_its_commit(kafka):
     kafka.inject_mishap("transaction-timeout transactional_id=#1")

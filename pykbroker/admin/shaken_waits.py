@@ -5,6 +5,7 @@ from contextvars import ContextVar
 
 from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.operation import operation
+from pykbroker.ids import TopicPartition
 
 RECOVERY_SECONDS = 5.0  # the time that clients get to recover after a mishap has ended
 _IS_SETTLING = ContextVar("IS_SETTLING", default=False)  # true for the waits that settle() itself calls
@@ -16,6 +17,8 @@ class ShakenWaits:
     def __init__(self, cluster: Cluster) -> None:
         self.delay: float | None = None
         self.is_used = False  # whether the test has called one of the kit's waits
+        # By group: the offsets of a commit that the mishap has rejected, and that its client need not repeat.
+        self.forgiven: dict[str, dict[TopicPartition, int]] = {}
         self.settle: Callable[[Cluster], Awaitable[None]] | None = None
 
 

@@ -6,11 +6,11 @@ from pykbroker.admin.groups import describe_group, describe_groups
 from pykbroker.admin.local_broker import LocalBroker
 from pykbroker.admin.operation import broker_call, operation
 from pykbroker.admin.report import about_members, about_position, shortened
-from pykbroker.admin.shaken_waits import extended, mishap_delay, settle
+from pykbroker.admin.shaken_waits import ShakenWaits, extended, mishap_delay, settle
 from pykbroker.admin.topics import describe_topics, no_such_topic, topic_id
 from pykbroker.metadata.topic_names import GROUP_METADATA_TOPIC
 from pykbroker.node.advanceable_clock import MACHINE
-from pykbroker.state.lag import Position, positions
+from pykbroker.state.lag import Position, partition_lag, positions
 
 
 @operation
@@ -21,7 +21,11 @@ async def wait_until_consumed(cluster: Cluster, group: str, topic: str | None = 
         if (described := await describe_group(cluster, group)) is None:
             return []
         names = described.topics if topic is None else [topic]
-        return list(positions(described, await describe_topics(cluster, names, read_committed=True), names))
+        current = positions(described, await describe_topics(cluster, names, read_committed=True), names)
+        forgiven = cluster.part(ShakenWaits).forgiven.get(group, {}) if described.members else {}
+        return [
+            at._replace(lag=0) if partition_lag(forgiven.get(at.partition), at.offsets) == 0 else at for at in current
+        ]
 
     async def is_consumed() -> bool | None:
         current = await read_positions()

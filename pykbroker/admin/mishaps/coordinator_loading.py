@@ -3,14 +3,20 @@
 from collections.abc import Iterator
 from typing import Any
 
+import trio
+
 from pykbroker.admin.faults.exchange import LoggedExchange
 from pykbroker.admin.faults.failing import Fail
 from pykbroker.admin.faults.rules import Serve
 from pykbroker.admin.mishaps.history import History
 from pykbroker.admin.mishaps.mishap import Mishap
 from pykbroker.admin.mishaps.recorder import COMMITS
+from pykbroker.admin.shaken_waits import ShakenWaits
+from pykbroker.ids import TopicPartition
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.error_codes import ErrorCode
+
+RETRY_SECONDS = 5.5  # longer than the default interval of automatic commits
 
 
 class CoordinatorLoading(Mishap, Fail):
@@ -40,4 +46,16 @@ class CoordinatorLoading(Mishap, Fail):
         owner = f'transactional id "{request.transactional_id}"' if is_transaction else f'group "{request.group_id}"'
         self.set_error(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
         self.reach(exchange, f"The 1st commit of {owner} was rejected once with COORDINATOR_LOAD_IN_PROGRESS.")
+        if exchange.key == ApiKey.OFFSET_COMMIT:
+            offsets = self.recorder.advances(exchange, request)
+            self.kit.nursery.start_soon(self._forgive, request.group_id, offsets, name=self.description)
         return await Fail.act(self, exchange, request, serve)
+
+    async def _forgive(self, group: str, offsets: dict[TopicPartition, int]) -> None:
+        """Lets wait_until_consumed() return without a retry.
+
+        kafkajs and asynchronous commits correctly leave the offsets to the next commit, but a test has no next record.
+        """
+        await trio.sleep(RETRY_SECONDS)
+        self.kit.part(ShakenWaits).forgiven[group] = offsets
+        self.kit.nodes.changes.happened()

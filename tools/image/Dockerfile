@@ -12,7 +12,7 @@ RUN useradd --uid 1000 --user-group --create-home --shell /bin/bash appuser
 COPY pyproject.toml README.md LICENSE /src/
 COPY pykbroker /src/pykbroker
 RUN python3 -m venv /opt/pykbroker \
- && /opt/pykbroker/bin/pip install --no-cache-dir /src "kafka-python>=3,<4" \
+ && /opt/pykbroker/bin/pip install --no-cache-dir /src \
  && rm -rf /src
 
 COPY tools/image/kafka_image /opt/kafka/libs/kafka_image

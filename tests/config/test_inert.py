@@ -49,7 +49,8 @@ def is_obeying(path: Path) -> bool:
     folders = path.relative_to(PACKAGE).parts[:-1]
     if folders == ("config", "sources"):
         return path.name == "providers.py"
-    return folders[:1] != ("protocol",) and (folders != ("config",) or path.name not in NOT_OBEYING)
+    is_engine = folders[:1] not in (("protocol",), ("client",))
+    return is_engine and (folders != ("config",) or path.name not in NOT_OBEYING)
 
 
 def _read(path: Path) -> Iterator[str]:
@@ -60,6 +61,8 @@ def _read(path: Path) -> Iterator[str]:
                 yield node.attr
         elif isinstance(node, ast.Constant) and isinstance(node.value, str) and "." in node.value:
             yield node.value
+        elif isinstance(node, ast.JoinedStr) and "{self.PROTOCOL}" in (text := ast.unparse(node)[2:-1]):
+            yield from (text.replace("{self.PROTOCOL}", protocol) for protocol in ("consumer", "share", "streams"))
 
 
 def is_obeyed(name: str) -> bool:

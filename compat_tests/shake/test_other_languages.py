@@ -40,7 +40,7 @@ def java(folder: Path, source: str, protocol: str) -> list[str]:
 @pytest.mark.parametrize("protocol", ["classic", "consumer"] if IS_COMPLETE else ["consumer"])
 def test_the_correct_java_service_passes(tmp_path: Path, protocol: str, _round: int) -> None:
     command = java(tmp_path, (SERVICES / IN_JAVA.file).read_text(encoding="utf-8"), protocol)
-    assert_all_shaken(shake(tmp_path, command, all_but([IN_JAVA.mishap, "evict-before-commit"]), 0))
+    assert_all_shaken(shake(tmp_path, command, all_but([IN_JAVA.mishap]), 0))
 
 
 @pytest.mark.java

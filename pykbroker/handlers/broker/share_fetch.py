@@ -45,7 +45,7 @@ from pykbroker.share.share_session import (
     next_epoch,
 )
 
-NEEDS = ("share.share_services_loop",)
+NEEDS = ("share.share_services_loop", "share.persister_calls")
 
 BATCH_OPTIMIZED, RECORD_LIMIT = 0, 1  # the values of the request's ShareAcquireMode
 

@@ -19,7 +19,7 @@ from pykbroker.protocol.messages.share_group_describe import (
 from pykbroker.request import RequestContext
 from pykbroker.services import Services
 
-NEEDS = ("share.share_services_loop",)
+NEEDS = ("share.share_services_loop", "coordinator.group.share.describe")
 
 
 async def handle(

@@ -216,18 +216,21 @@ class _Consumer:
                 return
 
     def _print(self, records: list[Record]) -> None:
+        lines = []
         for record in records:
             self.count += 1
             try:
-                sys.stdout.buffer.write(self._formatter.format(record))
+                lines.append(self._formatter.format(record))
             except Failure as error:
                 problem = f"offset {record.offset} of {record.topic}-{record.partition}: {error}"
                 if not self._options.skip_message_on_error:
+                    sys.stdout.buffer.writelines(lines)
                     raise Failure(problem) from None
                 remark(f"ERROR Error processing message, skipping this message: {problem}")
-        # A signal may follow the flush immediately, so the positions are noted before it.
+        # A signal may follow the output immediately, so the positions are noted before it.
         before, self._printed = self._printed, dict(self._reader.positions)
         try:
+            sys.stdout.buffer.writelines(lines)
             sys.stdout.buffer.flush()
         except OSError:
             self._printed = before

@@ -9,7 +9,7 @@ Kafka: GroupMetadataManager.consumerGroupHeartbeat.
 
 import logging
 from collections.abc import Callable, Iterable
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final
 
 from pykbroker.coordinator.group.classic.group import ClassicGroup
 from pykbroker.coordinator.group.consumer.checks import check_epoch, check_heartbeat, check_room
@@ -31,6 +31,7 @@ from pykbroker.coordinator.group.consumer.settings import ConsumerSettings
 from pykbroker.coordinator.group.consumer.target_assignment import topic_ids
 from pykbroker.coordinator.group.consumer.targets import ASSIGNMENT, Targets
 from pykbroker.coordinator.group.consumer.timers import MEMBER_TIMERS, REBALANCE, SESSION, MemberTimers
+from pykbroker.coordinator.group.group_settings import MIN_HEARTBEAT_INTERVAL_MS
 from pykbroker.coordinator.group.modern.member import LEAVE, LEAVE_STATIC, MemberState, Partitions
 from pykbroker.coordinator.group.modern.metadata_hash import MetadataHasher
 from pykbroker.coordinator.group.modern.static_members import check_released, known_static_member
@@ -56,6 +57,11 @@ if TYPE_CHECKING:
     from pykbroker.security.authorizer import StandardAuthorizer
 
 logger = logging.getLogger(__name__)
+
+# The shortest default heartbeat interval after a member has acknowledged partitions. If a new partition has no
+# committed offset, librdkafka 2.16 sends ListOffsets 100 ms later. If its assignment changes before the response
+# arrives, it applies auto.offset.reset a second time, and may repeat or skip records.
+_OFFSET_RESET_MS: Final = 300
 
 
 class ConsumerGroups:
@@ -104,7 +110,10 @@ class ConsumerGroups:
         updated = self.step(group, updated, target_epoch, target, reported, changed=changed, out=out)
         self.timers.restart_session(group.group_id, updated.member_id, self.settings.session_timeout_ms(group.group_id))
         is_converging = bool(out.records) or not updated.is_reconciled_to(target_epoch)
-        interval_ms = self.settings.next_heartbeat_ms(group, self.clock.wall_ms(), is_converging=is_converging)
+        shortest_ms = _OFFSET_RESET_MS if reported else MIN_HEARTBEAT_INTERVAL_MS
+        interval_ms = self.settings.next_heartbeat_ms(
+            group, self.clock.wall_ms(), is_converging=is_converging, shortest_ms=shortest_ms
+        )
         out.response = self._response(request, member, updated, interval_ms)
         if request.member_epoch == 0:
             address, interval = (ctx.client_host, ctx.client_port), updated.rebalance_timeout_ms / 1000

@@ -8,7 +8,7 @@ import time
 import traceback
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Mapping
-from contextlib import suppress
+from contextlib import closing, suppress
 from random import Random
 from types import MappingProxyType
 from typing import Any
@@ -453,7 +453,7 @@ def ends_of(records: list[Record]) -> dict[Partition, int]:
     return {record.partition: record.offset + 1 for record in records if record.offset is not None}
 
 
-def commit(client: Client, consumer: Consumer, group: str, offsets: dict[Partition, int]) -> None:
+def commit(client: Client, consumer: Consumer, group: str, offsets: dict[Partition, int]) -> Outcome:
     invoked, outcome = client.history.now(), Outcome.UNKNOWN
     rows = [TopicPartition(topic, partition, offset) for (topic, partition), offset in offsets.items()]
     try:
@@ -463,6 +463,20 @@ def commit(client: Client, consumer: Consumer, group: str, offsets: dict[Partiti
     except KafkaException:
         pass  # another generation, no broker: nobody was promised anything
     client.history.add(OffsetsCommitted(client.process, invoked, client.history.now(), group, offsets, outcome))
+    return outcome
+
+
+def commit_start(client: Client, group: str) -> None:
+    """Commits offset 0 of every partition for a new group, so that its members never need auto.offset.reset.
+
+    If a rebalance interrupts that reset, librdkafka 2.16 repeats it 500 ms later and rewinds, on any broker.
+    """
+    offsets = {(client.topic, number): 0 for number in range(client.partitions)}
+    deadline = time.monotonic() + PATIENCE
+    with closing(Consumer({**brokers_at(client.bootstrap), "group.id": group, **QUICK})) as consumer:
+        while commit(client, consumer, group, offsets) is not Outcome.OK:
+            assert time.monotonic() < deadline, f"{group} has no coordinator that accepts a commit"
+            time.sleep(0.05)
 
 
 def fetch_offsets(client: Client, consumer: Consumer, group: str, partitions: int) -> None:

@@ -139,4 +139,7 @@ class History:
         """A line for each event, for people."""
         with path.open("w") as file:
             for event in self.events:
-                print(type(event).__name__, json.dumps(event._asdict(), default=str, skipkeys=True), file=file)
+                fields = event._asdict()
+                if "offsets" in fields:  # JSON keys must be strings
+                    fields["offsets"] = {f"{topic}-{number}": at for (topic, number), at in fields["offsets"].items()}
+                print(type(event).__name__, json.dumps(fields, default=str), file=file)

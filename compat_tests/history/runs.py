@@ -24,6 +24,7 @@ from compat_tests.history.clients import (
     Reader,
     Subscribed,
     Writer,
+    commit_start,
     fetch_offsets,
     read_to_end,
 )
@@ -97,7 +98,12 @@ class Run:
             chosen |= {"session.timeout.ms": "6000", "heartbeat.interval.ms": "500"}
         return chosen
 
+    def groups(self) -> list[str]:
+        return sorted({client.group for client in self.clients if isinstance(client, (Member, Pipeline))})
+
     def start(self) -> None:
+        for group in self.groups():
+            commit_start(Onlooker(self.history, self.bootstrap, self.topic, PARTITIONS, f"first-{group}", ""), group)
         for client in self.clients:
             client.start()
 
@@ -118,7 +124,7 @@ class Run:
             for level in (True, False):
                 last = Onlooker(self.history, self.bootstrap, topic, PARTITIONS, f"last-{topic}-{level}", "")
                 read_to_end(last, topic, PARTITIONS, level)
-        for group in {client.group for client in self.clients if isinstance(client, (Member, Pipeline))}:
+        for group in self.groups():
             last = Onlooker(self.history, self.bootstrap, self.topic, PARTITIONS, f"last-{group}", "")
             subscribed = Subscribed(last, self.topic, group, {})
             fetch_offsets(last, subscribed.consumer, group, PARTITIONS)

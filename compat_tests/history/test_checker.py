@@ -1,5 +1,7 @@
 """Every anomaly is found in a history made to have it, and nothing is found in one that is in order."""
 
+import json
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -8,6 +10,7 @@ from compat_tests.history.checker import CHECKS, Facts, anomalies
 from compat_tests.history.events import (
     EpochBumped,
     Event,
+    History,
     OffsetsCommitted,
     OffsetsFetched,
     Outcome,
@@ -207,3 +210,12 @@ def test_what_an_idempotent_producer_sends_again_under_its_next_epoch_may_be_the
 @pytest.mark.parametrize("bumped_at", [5, 25])
 def test_an_epoch_bumped_at_another_time_excuses_nothing(bumped_at: int) -> None:
     assert {anomaly.kind for anomaly in anomalies(resent(bumped_at))} == {"duplicate", "processed twice"}
+
+
+def test_a_written_history_has_the_offsets(tmp_path: Path) -> None:
+    history = History()
+    for event in (committed(1, 15), Positioned("m", 3, {P: 15, Q: None}), txn(4, OK), sent(20, "a", 0)):
+        history.add(event)
+    history.write(tmp_path / "history")
+    lines = [json.loads(line.partition(" ")[2]) for line in (tmp_path / "history").read_text().splitlines()]
+    assert [line.get("offsets") for line in lines] == [{"t-0": 15}, {"t-0": 15, "t-1": None}, {}, None]

@@ -420,7 +420,7 @@ class Connection:
             self._shared.turn_loop.offer(partial(self._respond_early, try_finish))
 
     def _respond_early(self, try_finish: Callable[[], bytearray | Answer | None]) -> None:
-        """Sends a delayed response from the turn loop. The connection's task sends any rest when it resumes."""
+        """Sends a response that was waiting, before the connection's task resumes. That task sends any unsent bytes."""
         if self._scope.cancel_called:
             return
         try:

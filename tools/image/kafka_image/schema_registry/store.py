@@ -83,7 +83,7 @@ class KafkaStore:
         return Target(self.topic, [self._leader], self._max_message_bytes, _now())
 
     async def send(self, target: Target, batch: Batch) -> Appended:
-        # Deciding may have taken longer than the session timeout.
+        # The group membership is the write lock, and it may have expired while the schema was checked.
         if await self.other_registry() or self._settled_join != self._lock.joins:
             raise ConnectionError("this registry has lost its group membership meanwhile. Repeat the call")
         return await self._run(partial(self._produce, batch.data))

@@ -27,7 +27,7 @@ class Namespace:
 
     @property
     def path(self) -> str:
-        """For `ip link ... netns PATH` of any process."""
+        """The path by which any process can name this namespace in `ip link ... netns PATH`."""
         return f"/proc/{os.getpid()}/fd/{self.descriptor}"
 
     @contextmanager
@@ -114,7 +114,7 @@ class RoutedNetwork:
 
 
 def _in_thread(work: Callable[[], int]) -> int:
-    """What becomes of a thread's namespace is nobody else's."""
+    """Runs `work` in a new thread, so that a change of namespace does not affect the calling thread."""
     found: list[int | OSError] = []
 
     def run() -> None:

@@ -61,7 +61,7 @@ class Connection:
                 self._authenticate(security, timeout)
         except OSError as error:
             raise self._lost(error) from None
-        except BaseException:
+        except BaseException:  # the caller never gets this connection, so it cannot close the socket
             self.close()
             raise
         self._frames.max_size = sys.maxsize

@@ -428,7 +428,7 @@ class Connection:
             self._writer.try_flush()
         except OSError as error:
             self.close(str(error))
-        except Exception:
+        except Exception:  # a bug must close only this connection
             LOG.exception("Closed %s because of a bug", self.name)
             self.close("bug")
 

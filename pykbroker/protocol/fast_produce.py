@@ -63,7 +63,7 @@ class ProduceQuery:
 
 
 class Destination:
-    """What a request with one batch says besides that batch. A producer repeats it, so it is decoded only once."""
+    """The other fields of a request with one batch. A producer repeats them, so they are decoded only once."""
 
     __slots__ = ("_response_start", "acks", "index", "timeout_ms", "topic")
 

@@ -1,4 +1,4 @@
-"""What the clients of one run have written, received and committed. Each `tick` orders the events of all lists."""
+"""The writes, deliveries and commits of one run's clients. Each `tick` orders the events of all lists."""
 
 from collections import Counter
 from dataclasses import dataclass, field

@@ -26,7 +26,7 @@ _HOST = "127.0.0.1"
 
 
 class Setup(NamedTuple):
-    """What a command runs against.
+    """The brokers, ports and variables for one run of a command.
 
     `variables` has the templates of --env. Each of `preparations` runs on the kit's event loop before the command,
     and each of `inspections` after it.

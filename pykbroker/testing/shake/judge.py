@@ -17,7 +17,7 @@ class Result(Protocol):
 
     @property
     def state(self) -> MishapState | None:
-        """What became of the mishap. None if the run had no mishap, or ended before its broker had started."""
+        """The mishap's final state. None if the run had no mishap, or ended before its broker had started."""
 
 
 R = TypeVar("R", bound=Result)

@@ -13,7 +13,7 @@ REPLAYED = "Failed under this mishap:"
 
 
 class Tally(NamedTuple):
-    """What the summary needs of a test's verdict. Its fields are plain values, so pytest-xdist can send them."""
+    """A test's verdict, as the summary uses it. Its fields are plain values, so pytest-xdist can send them."""
 
     runs: int
     broke: str | None

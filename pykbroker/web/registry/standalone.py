@@ -13,7 +13,7 @@ from pykbroker.web.routing import Serve, server
 
 
 class Cors(NamedTuple):
-    """What web pages of other origins may send. `origins` are in lower case, and may contain `*`."""
+    """The CORS settings. `origins` are in lower case, and may contain `*`."""
 
     origins: tuple[str, ...] = ()
     methods: str = "GET,POST,HEAD"

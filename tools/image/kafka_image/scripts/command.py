@@ -1,4 +1,4 @@
-"""What all scripts share: parsing as Kafka's tools do, connecting, and reporting errors."""
+"""Code that all scripts share: parsing as Kafka's tools do, connecting, and reporting errors."""
 
 import re
 import sys

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from compat_tests.brokers import PykbrokerProcess, pykbroker
+from compat_tests.brokers import pykbroker
 from compat_tests.wire.conftest import SocketAsker
 from pykbroker.protocol.messages.share_acknowledge import AcknowledgementBatch, AcknowledgePartition, AcknowledgeTopic
 from pykbroker.share.in_flight import RecordState

@@ -29,6 +29,8 @@ if TYPE_CHECKING:
 Address = tuple[str, int]
 # Seconds before a request to the controller is retried (NodeToControllerRequestThread).
 RETRY_PAUSE: Final = 0.05
+# Seconds that a heartbeat may take however short the interval is, if the session timeout allows it.
+MIN_HEARTBEAT_TIMEOUT: Final = 2.0
 # As in Kafka, each kind of request has its own connection, so that one kind cannot delay another.
 _HEARTBEAT = "heartbeat"
 _FORWARDING = "forwarding"
@@ -138,12 +140,18 @@ class RemoteControllerLink:
         timeout = self._config.request_timeout_ms / 1000
         name = _CHANNELS.get(ApiKey(api_key), _FORWARDING)
         if api_key == ApiKey.BROKER_HEARTBEAT:
-            # As in Kafka, use a short timeout, so that a lost heartbeat is retried on a new connection before the
-            # session expires.
-            timeout = min(timeout, self._config.broker_heartbeat_interval_ms / 1000)
+            timeout = min(timeout, self._heartbeat_timeout())
         elif name == _HEARTBEAT:
             timeout = min(timeout, self._config.broker_session_timeout_ms / 1000)
         return await self._until_answered(name, api_key, timeout, ask)
+
+    def _heartbeat_timeout(self) -> float:
+        """Returns a timeout that lets a lost heartbeat be retried on a new connection before the session expires.
+
+        Kafka uses the heartbeat interval. With a very short interval, a busy machine would look like a lost controller.
+        """
+        floor = min(MIN_HEARTBEAT_TIMEOUT, self._config.broker_session_timeout_ms / 1000 / 4)
+        return max(floor, self._config.broker_heartbeat_interval_ms / 1000)
 
     async def _until_answered(
         self,

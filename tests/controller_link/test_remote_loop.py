@@ -32,13 +32,13 @@ DELETE = RequestContext(ApiKey.DELETE_TOPICS, 6, 77, "me", client_host="10.1.2.3
 
 
 class Stand:
-    def __init__(self, answer: Any, leader: Address | None = A) -> None:
+    def __init__(self, answer: Any, leader: Address | None = A, **settings: int) -> None:
         self.controllers = Controllers(answer)
         self.leader = leader
         self.image = MetadataImage.empty("c")
         self.link = RemoteControllerLink(
             node_id=2,
-            config=config(),
+            config=config(**settings),
             connect=self.controllers.connect,
             leader=lambda: self.leader,
             image=lambda: self.image,
@@ -214,6 +214,18 @@ async def test_a_heartbeat_hangs_for_an_interval_a_registration_for_a_session(
     stand = Stand(lambda *_: None)
     with pytest.raises(KafkaError, match=f"No controller responded to {name} within {seconds} s"):
         await stand.link.call(request_.API_KEY, request_)
+    assert trio.current_time() == pytest.approx(seconds)
+
+
+@pytest.mark.parametrize(
+    ("interval_ms", "session_ms", "seconds"), [(100, 60_000, 2), (100, 2000, 0.5), (3000, 9000, 3)]
+)
+async def test_a_short_heartbeat_interval_does_not_shorten_the_timeout_unless_the_session_is_short(
+    interval_ms: int, session_ms: int, seconds: float, autojump_clock: trio.testing.MockClock
+) -> None:
+    stand = Stand(lambda *_: None, broker_heartbeat_interval_ms=interval_ms, broker_session_timeout_ms=session_ms)
+    with pytest.raises(KafkaError, match="No controller responded to BrokerHeartbeat"):
+        await stand.link.call(ApiKey.BROKER_HEARTBEAT, HEARTBEAT)
     assert trio.current_time() == pytest.approx(seconds)
 
 

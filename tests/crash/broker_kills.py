@@ -25,6 +25,7 @@ def run(kills: int, seed: int, folder: Path) -> Load:
             for number in range(kills):
                 kill_once(broker, load, random)
                 print(f"kill {number + 1}: {load.acknowledged.total()} acknowledged", flush=True)
+            load.await_commit()
         finally:
             load.stop()
         load.check_records()

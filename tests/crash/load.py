@@ -41,6 +41,7 @@ class Load:
         # Of each partition, how many numbers were acknowledged, at their offsets; and the last commit that was.
         self.acknowledged: Counter[int] = Counter()
         self.committed: Counter[int] = Counter()
+        self._progress = threading.Condition()  # guards both counters
         self._ends = threading.Event()
         self._threads = [threading.Thread(target=work, daemon=True) for work in (self._produce, self._consume)]
 
@@ -59,13 +60,18 @@ class Load:
         assert not self.broken, self.broken[:10]
 
     def await_more(self, count: int = 1) -> None:
-        """Until so many more records are acknowledged."""
-        wanted = self.acknowledged.total() + count
-        deadline = time.monotonic() + SECONDS
-        while self.acknowledged.total() < wanted:
+        """Waits until `count` more records are acknowledged."""
+        self._await_total(self.acknowledged, self.acknowledged.total() + count, "acknowledged")
+
+    def await_commit(self) -> None:
+        """Waits until the group has committed an offset."""
+        self._await_total(self.committed, 1, "committed")
+
+    def _await_total(self, counts: Counter[int], wanted: int, verb: str) -> None:
+        with self._progress:
+            self._progress.wait_for(lambda: self.broken or counts.total() >= wanted, SECONDS)
             assert not self.broken, self.broken[:10]
-            assert time.monotonic() < deadline, f"nothing is acknowledged any more: {self.acknowledged}"
-            time.sleep(0.01)
+            assert counts.total() >= wanted, f"nothing is {verb} any more: {counts}"
 
     # -- its threads
 
@@ -111,7 +117,9 @@ class Load:
         # A record that was there already when it was sent again may have no offset told (-1).
         elif message.offset() not in (number, -1) or number != self.acknowledged[partition]:
             self.broken.append(f"{partition}, number {number}: acknowledged at {message.offset()}")
-        self.acknowledged[partition] += 1
+        with self._progress:
+            self.acknowledged[partition] += 1
+            self._progress.notify_all()
 
     def _consume(self) -> None:
         consumer = Consumer(
@@ -149,7 +157,9 @@ class Load:
     def _note_commit(self, partition: int, offset: int) -> None:
         if offset < self.committed[partition]:
             self.broken.append(f"{partition}: {offset} committed after {self.committed[partition]}")
-        self.committed[partition] = offset
+        with self._progress:
+            self.committed[partition] = offset
+            self._progress.notify_all()
 
     # -- what must be true whenever a broker serves
 

@@ -23,11 +23,13 @@ def run(seconds: float, folder: Path) -> Load:
         loads = [Load(broker.bootstrap, seed, f"load-{seed}", partitions=3) for seed in range(2)]
         for load in loads:
             load.start()
+        loads[0].await_more(200)
         end = time.monotonic() + seconds
         while time.monotonic() < end:
             for load in loads:
                 load.await_more(100)
         for load in loads:
+            load.await_commit()
             load.stop()
         for load in loads:
             load.check_records()

@@ -59,9 +59,10 @@ async def test_a_cordoned_directory_gets_nothing_new(tmp_path: Path, loop_clock:
 
 
 async def test_a_broker_without_free_directories_gets_no_partitions(tmp_path: Path, loop_clock: LoopClock) -> None:
-    async with running(tmp_path) as (broker, client):
+    rare_heartbeats = {"broker_heartbeat_interval_ms": "600000", "broker_session_timeout_ms": "3600000"}
+    async with running(tmp_path, **rare_heartbeats) as (broker, client):
         assert await cordon(client, "*") == 0
-        with trio.fail_after(1):  # it is told beside the heartbeats, which come every two seconds
+        with trio.fail_after(30):  # the broker reports the change without waiting for its next heartbeat
             while not broker.image.brokers[NODE_ID].cordoned_directories:
                 await trio.lowlevel.checkpoint()
         refused = await creation(client, "a")
@@ -71,7 +72,7 @@ async def test_a_broker_without_free_directories_gets_no_partitions(tmp_path: Pa
             "directories cordoned."
         )
         assert await cordon(client, "") == 0
-        with trio.fail_after(1):
+        with trio.fail_after(30):
             while broker.image.brokers[NODE_ID].cordoned_directories:
                 await trio.lowlevel.checkpoint()
         assert (await creation(client, "a")).error_code == 0

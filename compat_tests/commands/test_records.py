@@ -55,6 +55,15 @@ def test_what_the_broker_refuses_is_told(cli):
     assert "'a b' is not a valid topic name" in cli("produce 'a b' a", 1)
 
 
+def test_no_line_after_a_rejected_one_is_written_to_any_partition(cli, kit):
+    cli("topics create t -p 3 -c max.message.bytes=1kB")
+    values = [b"%05d" % number for number in range(2000)]
+    Path("a").write_bytes(b"\n".join([*values, b"x" * 2000, *values]))
+    message = cli("produce t a", 1)
+    assert "line 2001: the record is larger than max.message.bytes of t allows; 2,000 records written" in message
+    assert sorted(record.value for record in kit.records("t")) == values
+
+
 def test_a_batch_over_a_limit_that_the_user_may_not_see(cli, monkeypatch):
     cli("topics create t -c max.message.bytes=1kB")
     monkeypatch.setattr(topic_facts, "configs", lambda *_, **__: {})

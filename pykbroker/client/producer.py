@@ -71,6 +71,19 @@ class Producer:
             batch.lines.append(line)
             batch.records.append((key, value, encoded_headers or (), timestamp))
 
+    def send_lines(self, first_line: int, values: list[bytes]) -> None:
+        """Works like send() for consecutive lines that are only values, but takes the lock and the time once."""
+        timestamp = time.time_ns() // 1_000_000
+        with self._lock:
+            batch = self._open.get(self._sticky)
+            for line, value in enumerate(values, first_line):
+                size = _RECORD_OVERHEAD + len(value)
+                if batch is None or batch.size + size > self._batch_bytes:
+                    batch = self._new_batch(None)
+                batch.size += size
+                batch.lines.append(line)
+                batch.records.append((None, value, (), timestamp))
+
     def send_encoded(self, record: NewRecord, data: bytes) -> None:
         """Sends `data`, a batch that has only this record."""
         partition = record.partition

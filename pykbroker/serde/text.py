@@ -9,9 +9,11 @@ from typing import Any, TypeAlias
 from pykbroker.serde.options import ReadOptions
 
 File: TypeAlias = "io.BufferedReader[Any]"
+LineRun: TypeAlias = tuple[int, list[bytes]]  # consecutive lines, after the number of the first
 
 MAX_PIECE = 100_000_000  # the most characters in a line, a CSV row or a JSON document; each is held in memory
 _HEAD_BYTES = 4096
+_BLOCK_BYTES = 64 << 10
 _BYTE_ORDER_MARKS = {
     codecs.BOM_UTF32_LE: "utf-32-le",
     codecs.BOM_UTF32_BE: "utf-32-be",
@@ -35,6 +37,7 @@ _UNDECODED = re.compile(r"[\udc00-\udcff]")
 _LIKELY_UTF8 = re.compile(r"[\xa0-\u021f\u0370-\u06ff\u0800-\ud7ff\ue000-\U0010ffff]")
 # Windows reads the five bytes that its table leaves out as Latin-1.
 _WINDOWS_1252 = {0xDC00 + byte: bytes([byte]).decode("cp1252", "ignore") or chr(byte) for byte in range(128, 256)}
+_LF_LINE = re.compile(r".*\n|.+")
 _FENCE = re.compile(r"\s*`{3,}[ \t]*[\w+-]*")
 
 
@@ -58,7 +61,7 @@ def text_lines(file: File, options: ReadOptions | None = None) -> Iterator[str]:
     head = file.peek(_HEAD_BYTES)[:_HEAD_BYTES]
     encoding = _encoding(head, options)
     _reject_binary(head, encoding)
-    for number, line in enumerate(_lines(file, encoding, ""), 1):
+    for number, line in enumerate(_lines(file, encoding), 1):
         if _is_decoded(line):
             yield line
         # The file ends inside a character. The caller reports that the file is truncated.
@@ -75,23 +78,30 @@ def plain_lines(
 
     If `keeps_bytes` is true, bytes of an unknown encoding are not converted. If `is_literal` is true, binary data
     and Markdown fences are lines too, and bytes that are not UTF-8 are not reported."""
+    for first, lines in line_runs(file, options, keeps_bytes=keeps_bytes, is_literal=is_literal):
+        yield from enumerate(lines, first)
+
+
+def line_runs(file: File, options: ReadOptions, *, keeps_bytes: bool, is_literal: bool = False) -> Iterator[LineRun]:
+    """Works like plain_lines(), but yields ordinary lines together if they have arrived together."""
     head = file.peek(_HEAD_BYTES)[:_HEAD_BYTES]
     encoding = _encoding(head, options, may_be_wide=not is_literal)
     if not is_literal:
         _reject_binary(head, encoding, " To write its lines unchanged, add --input lines" if keeps_bytes else "")
-    lines = _without_ends(_lines(file, encoding, "" if _cr_ends_lines(head, encoding) else "\n"), options)
+    numbered = enumerate(_lines(file, encoding), 1) if _cr_ends_lines(head, encoding) else _lf_lines(file, encoding)
+    lines = _without_ends(numbered, options)
     for number, line in lines if is_literal else _without_outer_fence(lines, options):
         if _is_decoded(line):
-            yield number, line.encode()
+            yield number, line.encode().split(b"\n")
             continue
         _guessable(number, encoding, options)
         if keeps_bytes:
             advice = f"To convert the text to UTF-8, set {options.name('encoding')}"
             if not is_literal:
                 options.warn("encoding", f"line {number} is not UTF-8; its bytes are written unchanged. {advice}")
-            yield number, line.encode(errors="surrogateescape")
+            yield number, [line.encode(errors="surrogateescape")]
         else:
-            yield number, _guess_line(line, number, options).encode()
+            yield number, [_guess_line(line, number, options).encode()]
 
 
 def is_fence(line: str) -> bool:
@@ -156,15 +166,61 @@ def _reject_binary(head: bytes, encoding: str, advice: str = "") -> None:
         raise ValueError(f"it is {kind}, not text: export or unpack it as CSV or JSON.{advice}".removesuffix("."))
 
 
-def _lines(file: File, encoding: str, newline: str) -> Iterator[str]:
-    errors = "surrogateescape" if encoding == "utf-8" else "pykbroker.mark"  # surrogateescape is faster for UTF-8
-    with io.TextIOWrapper(file, encoding, errors, newline) as text:
+def _lines(file: File, encoding: str) -> Iterator[str]:
+    """Yields the lines with their ends, which may be CR, LF or both."""
+    with io.TextIOWrapper(file, encoding, _error_handler(encoding), newline="") as text:
         number = 0
         while line := text.readline(MAX_PIECE):
             number += 1
             if len(line) == MAX_PIECE:
-                raise ValueError(f"line {number} is too long: a line may have 100 MB at most")
+                raise _too_long(number)
             yield line.removeprefix("\ufeff") if number == 1 else line
+
+
+def _lf_lines(file: File, encoding: str) -> Iterator[tuple[int, str]]:
+    """Yields the lines with their numbers and ends. A block of ordinary lines is yielded as if it were one line."""
+    number = 1
+    for block in _blocks(file, encoding):
+        if number > 1 and len(block) < MAX_PIECE and _is_ordinary(joined := block.replace("\r\n", "\n")):
+            yield number, joined
+            number += joined.count("\n")
+            continue
+        for line in _LF_LINE.findall(block):
+            if len(line) >= MAX_PIECE:
+                raise _too_long(number)
+            yield number, line.removeprefix("\ufeff") if number == 1 else line
+            number += 1
+
+
+def _is_ordinary(block: str) -> bool:
+    """Returns whether none of the lines can be left out or cause a warning."""
+    has_empty_line = block.startswith("\n") or "\n\n" in block
+    return _is_decoded(block) and not (has_empty_line or "\r" in block or "```" in block)
+
+
+def _blocks(file: File, encoding: str) -> Iterator[str]:
+    """Yields the text up to the last LF that has arrived, and finally the rest. Stops in a line that is too long."""
+    decoder = codecs.getincrementaldecoder(encoding)(_error_handler(encoding))
+    unfinished: list[str] = []
+    length = 0
+    with file:
+        while length < MAX_PIECE and (data := file.read1(_BLOCK_BYTES)):
+            lines, line_feed, rest = decoder.decode(data).rpartition("\n")
+            if line_feed:
+                block, unfinished, length = "".join([*unfinished, lines, line_feed]), [], 0
+                yield block
+            unfinished.append(rest)
+            length += len(rest)
+    if block := "".join([*unfinished, decoder.decode(b"", final=True)]):
+        yield block
+
+
+def _error_handler(encoding: str) -> str:
+    return "surrogateescape" if encoding == "utf-8" else "pykbroker.mark"  # surrogateescape is faster for UTF-8
+
+
+def _too_long(number: int) -> ValueError:
+    return ValueError(f"line {number} is too long: a line may have 100 MB at most")
 
 
 def _is_decoded(line: str) -> bool:
@@ -204,9 +260,9 @@ def _cr_ends_lines(head: bytes, encoding: str) -> bool:
     return text.count("\r") - text.count("\r\n") > line_feeds
 
 
-def _without_ends(lines: Iterable[str], options: ReadOptions) -> Iterator[tuple[int, str]]:
+def _without_ends(lines: Iterable[tuple[int, str]], options: ReadOptions) -> Iterator[tuple[int, str]]:
     last_characters = set()
-    for number, line in enumerate(lines, 1):
+    for number, line in lines:
         last_characters.add(line[-1:])
         if "\r" in last_characters and "\n" in last_characters:
             options.warn("line ends", f"line {number} ends differently from earlier lines; both CR and LF end a line")

@@ -105,6 +105,18 @@ def test_nothing_is_written_after_a_rejected_record(kit):
     assert (stored(kit, topic), producer.written) == (VALUES, len(VALUES))
 
 
+def test_lines_are_batched_and_keep_their_numbers(kit):
+    topic = kit.create_topic(settings={"max.message.bytes": 1000})
+    with producing(kit, topic) as producer:
+        producer.send_lines(1, VALUES[:15])
+        producer.send_lines(21, VALUES[15:])
+        assert kit.wait_for_records(topic, 1, timeout=60)  # a full batch does not wait for linger.ms
+        producer.send_lines(301, [b"a", b"x" * 1000])
+        with pytest.raises(DeliveryFailed) as failure:
+            producer.flush()
+    assert (failure.value.line, stored(kit, topic), producer.written) == (302, [*VALUES, b"a"], len(VALUES) + 1)
+
+
 def test_with_a_callback_only_the_rejected_record_is_missing(kit):
     topic, errors = kit.create_topic(settings={"max.message.bytes": 1000}), []
     with producing(kit, topic, on_error=errors.append) as producer:

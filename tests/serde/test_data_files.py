@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 from pykbroker.serde import csv_cells, text
 from pykbroker.serde.file_records import records_of
 from pykbroker.serde.options import ReadOptions
-from pykbroker.serde.text import in_memory, plain_lines, text_lines
+from pykbroker.serde.text import in_memory, line_runs, plain_lines, text_lines
 
 ANNA = [{"id": "1", "name": "Anna"}]
 PARQUET = b"PAR1\x15\x04\x15\x20\nid\n\x00\x00PAR1"
@@ -213,6 +213,56 @@ def test_plain_lines(content, options, expected, warning):
     values, warnings = lines(content, **options)
     assert values == expected
     assert warning in warnings if warning else not warnings
+
+
+class Pipe(io.RawIOBase):
+    """Returns one piece for each read."""
+
+    def __init__(self, pieces):
+        self.pieces = list(pieces)
+
+    def readable(self):
+        return True
+
+    def readinto(self, buffer):
+        piece = self.pieces.pop(0) if self.pieces else b""
+        buffer[: len(piece)] = piece
+        return len(piece)
+
+
+def runs(pipe, on_warning=pytest.fail):
+    return line_runs(io.BufferedReader(pipe), ReadOptions(on_warning), keeps_bytes=True)
+
+
+def test_complete_lines_are_yielded_together_before_more_is_read():
+    pipe = Pipe([b"a\n", b"b\r\nc\nd\xc3", b"\xa9", b"\ne\nf"])
+    seen = [(first, values, len(pipe.pieces)) for first, values in runs(pipe)]
+    assert seen == [(1, [b"a"], 3), (2, [b"b", b"c"], 2), (4, ["dé".encode(), b"e"], 0), (6, [b"f"], 0)]
+
+
+@pytest.mark.parametrize("head", [b"a\n", b"\n", b"```\n"])
+@pytest.mark.parametrize("odd", [b"", b"\r", b"x\r\r", b"x\ry", b"```", b"\xff", b"\xef\xbb\xbfx", b"x\x0cy"])
+@pytest.mark.parametrize("form", [b"%s\nb\nc\n", b"b\n%s\nc\n", b"b\nc\n%s\n", b"b\nc\n%s"])
+def test_lines_and_warnings_do_not_depend_on_what_arrives_together(head, odd, form):
+    def events(pieces):
+        seen = []
+        for first, values in runs(Pipe(pieces), seen.append):
+            seen.extend(enumerate(values, first))
+        return seen
+
+    # The first block is read line by line, because it may start with a byte-order mark.
+    assert events([head, form % odd]) == events([head + form % odd])
+
+
+def test_a_line_without_an_end_is_read_only_up_to_the_limit(monkeypatch):
+    monkeypatch.setattr(text, "MAX_PIECE", 20)
+    assert list(runs(Pipe([b"a\n", b"b" * 18 + b"\nc\n"]))) == [(1, [b"a"]), (2, [b"b" * 18]), (3, [b"c"])]
+    with pytest.raises(ValueError, match="line 2 is too long"):
+        list(runs(Pipe([b"a\n", b"b" * 19 + b"\n"])))
+    pipe = Pipe([b"a\n", b"b\nc\n", *[b"x" * 10] * 5])
+    with pytest.raises(ValueError, match="line 4 is too long"):
+        list(runs(pipe))
+    assert len(pipe.pieces) == 3
 
 
 @pytest.mark.parametrize(

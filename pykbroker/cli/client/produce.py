@@ -16,7 +16,7 @@ from pykbroker.serde import file_records, saved_topic
 from pykbroker.serde.json_file import Row, bytes_of
 from pykbroker.serde.options import ReadOptions
 from pykbroker.serde.record import NewRecord
-from pykbroker.serde.text import plain_lines
+from pykbroker.serde.text import LineRun, line_runs
 
 if TYPE_CHECKING:
     from pykbroker.cli.schemas.encoding import Encoder
@@ -48,13 +48,15 @@ def run(kafka: Kafka, options: Namespace) -> None:
             topic_facts.chosen([writer.topic], [options.partition])
         if options.file == "-" and sys.stdin.isatty():
             remark("Each line that you type is a record. Ctrl-C ends it.")
-        records = _read(file, options, reading, schemas)
         if common_key is not None or options.header or options.partition is not None:
-            records = (
+            writer.write(
                 NewRecord(value, common_key if key is None else key, options.header, options.partition, None, line)
-                for value, key, _, _, _, line in records
+                for value, key, _, _, _, line in _read(file, options, reading, schemas)
             )
-        writer.write(records)
+        elif options.separator or schemas.value or _has_rows(options, reading, schemas):
+            writer.write(_read(file, options, reading, schemas))
+        else:
+            writer.write_lines(_line_runs(file, options, reading))
     writer.report(options)
     if options.key and options.file.lower().endswith(file_records.SUFFIXES):
         remark(f"All records have the key {os.fsdecode(options.key)!r}; use --key FIELD to take each key from a field.")
@@ -70,18 +72,30 @@ def _read_options(options: Namespace) -> ReadOptions:
         raise UsageError(str(error)) from None
 
 
+def _suffix(options: Namespace) -> str:
+    return f".{options.input}" if options.input else os.path.splitext(options.file)[1].lower()
+
+
+def _has_rows(options: Namespace, reading: ReadOptions, schemas: _Schemas) -> bool:
+    """Returns whether the input is read as JSON or CSV, not as lines."""
+    is_table = options.field or reading.implies_csv or _suffix(options) in file_records.SUFFIXES
+    return not options.separator and bool(is_table or (schemas.value and not options.input))
+
+
+def _reject_saved_topic(head: bytes, options: Namespace) -> None:
+    if not options.input and head.startswith(f'{{"format": "{saved_topic.FORMAT}"'.encode()):
+        raise ValueError("it is a saved topic, which you can restore with `pykbroker load`")
+
+
 def _read(
     file: source.File, options: Namespace, reading: ReadOptions, schemas: _Schemas, *, is_check: bool = False
 ) -> Iterator[NewRecord]:
     """Yields the values and keys of the file. With `is_check`, it may skip valid records. Raises ValueError."""
-    head = file.peek(1)
-    if not options.input and head.startswith(f'{{"format": "{saved_topic.FORMAT}"'.encode()):
-        raise ValueError("it is a saved topic, which you can restore with `pykbroker load`")
-    suffix = f".{options.input}" if options.input else os.path.splitext(options.file)[1].lower()
-    has_rows = options.field or reading.implies_csv or suffix in file_records.SUFFIXES
-    if options.separator or not (has_rows or (schemas.value and not options.input)):
+    if not _has_rows(options, reading, schemas):
         yield from _lines(file, options, reading, schemas)
         return
+    head, suffix = file.peek(1), _suffix(options)
+    _reject_saved_topic(head, options)
     first_line = head.partition(b"\n")[0].strip()
     is_object = first_line.startswith(b"{") and first_line.endswith(b"}")
     if options.file == "-" and is_object and not options.input and not reading.implies_csv:
@@ -110,18 +124,24 @@ def _record(row: Row, field: str | None, reading: ReadOptions, schemas: _Schemas
     return NewRecord(schemas.value.of_row(row) if schemas.value else row.raw, key, None, None, None, row.line)
 
 
+def _line_runs(file: source.File, options: Namespace, reading: ReadOptions) -> Iterator[LineRun]:
+    _reject_saved_topic(file.peek(1), options)
+    yield from line_runs(file, reading, keeps_bytes=True, is_literal=options.input == "lines")
+
+
 def _lines(file: source.File, options: Namespace, reading: ReadOptions, schemas: _Schemas) -> Iterator[NewRecord]:
     def encoded(encoder: "Encoder | None", data: bytes, place: str, number: int) -> bytes | None:
         return encoder.of_text(data, f"{place} {number}") if encoder else data
 
     separator = options.separator
-    for number, line in plain_lines(file, reading, keeps_bytes=True, is_literal=options.input == "lines"):
-        if separator:
-            key, found, value = line.partition(separator)
-            if not found:
-                raise ValueError(f"line {number} has no {os.fsdecode(separator)!r} between key and value")
-            data = None if options.tombstones and not value else encoded(schemas.value, value, "line", number)
-            yield NewRecord(data, encoded(schemas.key, key, "the key of line", number), line=number)
-        else:
-            data = encoded(schemas.value, line, "line", number) if schemas.value else line
-            yield NewRecord(data, None, None, None, None, number)
+    for first, lines in _line_runs(file, options, reading):
+        for number, line in enumerate(lines, first):
+            if separator:
+                key, found, value = line.partition(separator)
+                if not found:
+                    raise ValueError(f"line {number} has no {os.fsdecode(separator)!r} between key and value")
+                data = None if options.tombstones and not value else encoded(schemas.value, value, "line", number)
+                yield NewRecord(data, encoded(schemas.key, key, "the key of line", number), line=number)
+            else:
+                data = encoded(schemas.value, line, "line", number) if schemas.value else line
+                yield NewRecord(data, None, None, None, None, number)

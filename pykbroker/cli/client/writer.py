@@ -14,6 +14,7 @@ from pykbroker.client.sender import TOO_LARGE
 from pykbroker.protocol.error_codes import RETRIABLE, ErrorCode
 from pykbroker.serde.batches import fitting_batch, size_of
 from pykbroker.serde.record import NewRecord
+from pykbroker.serde.text import LineRun
 from pykbroker.state.model import Topic
 from pykbroker.text import words
 
@@ -46,6 +47,7 @@ class Writer:
         self.topic = topic_facts.find(kafka, [name]).get(name) or _auto_created(kafka, name)
         self.configs = topic_facts.configs(kafka, name, with_defaults=True)
         self._max_bytes = int(self.configs.get("max.message.bytes", _DEFAULT_MAX_MESSAGE_BYTES))
+        self._needs_key = "compact" in self.configs.get("cleanup.policy", "")
         with kafka.clone(kafka.stall_timeout / 2) as client:
             client.settings = {
                 "compression.type": compression or "none",
@@ -57,21 +59,40 @@ class Writer:
 
     def write(self, records: Iterable[NewRecord]) -> None:
         """Writes the records and waits until all are acknowledged. Raises Failure with the number written."""
-        needs_key, send = "compact" in self.configs.get("cleanup.policy", ""), self._producer.send
-        try:
-            for record in records:
-                if needs_key and record.key is None:
-                    raise Failure(record.explain(f"{self.topic.name} is compacted, so each record needs a key"))
-                if size_of(record) > self._max_bytes:
-                    self._send_large(record)
+        with self._flushing():
+            self._send(records)
+
+    def write_lines(self, runs: Iterable[LineRun]) -> None:
+        """Works like write() for lines that are only values, but is faster."""
+        max_length = self._max_bytes - size_of(NewRecord())
+        with self._flushing():
+            for first, lines in runs:
+                if self._needs_key or max(map(len, lines)) > max_length:
+                    self._send(NewRecord(line, line=number) for number, line in enumerate(lines, first))
                 else:
-                    send(record)
+                    self._producer.send_lines(first, lines)
+
+    @contextmanager
+    def _flushing(self) -> Iterator[None]:
+        """Flushes after the block. Reports the number of written records if it fails or is interrupted."""
+        try:
+            yield
             self._producer.flush()
         except (Failure, ValueError, ClientError) as error:
             raise Failure(f"{self._cause(error)}; {self._settle()}") from None
         except KeyboardInterrupt:
             remark(f"Stopped; {self._settle()}.")
             raise
+
+    def _send(self, records: Iterable[NewRecord]) -> None:
+        send = self._producer.send
+        for record in records:
+            if self._needs_key and record.key is None:
+                raise Failure(record.explain(f"{self.topic.name} is compacted, so each record needs a key"))
+            if size_of(record) > self._max_bytes:
+                self._send_large(record)
+            else:
+                send(record)
 
     def _send_large(self, record: NewRecord) -> None:
         """Sends the record alone, so that all earlier and no later records are written if it is rejected."""

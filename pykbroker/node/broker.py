@@ -426,16 +426,6 @@ class Broker:
             data.start_soon(Housekeeping(self.logs, self._static).run, name="housekeeping")
             data.start_soon(self._coordinators.run, name="coordinators")
             await data.start(self._publishing.run, name="metadata publisher")
-            with self._starting:
-                await self._live(lifecycle.catch_up)
-                await trio.lowlevel.checkpoint()  # if the broker has failed, stop here, before it becomes a leader
-                self._follow_metadata()
-                await self._publishing.settled()
-                await self._live(lifecycle.unfence)
-                await self._publishing.settled()  # apply any leadership that an embedded controller has just assigned
-                await self._create_first_topics()
-            data.start_soon(self._live, lifecycle.run, name="lifecycle")
-            data.start_soon(lifecycle.watch_failures, name="failed log directories")
             directories = DirectoryLoop(
                 self.replicas.directories,
                 self.controller,
@@ -444,7 +434,18 @@ class Broker:
                 lambda: lifecycle.broker_epoch,
                 self.move_quota,
             )
-            data.start_soon(directories.run, name="log directories")
+            with self._starting:
+                await self._live(lifecycle.catch_up)
+                await trio.lowlevel.checkpoint()  # if the broker has failed, stop here, before it becomes a leader
+                self._follow_metadata()
+                await self._publishing.settled()
+                # Unfencing elects no replica that is assigned to an unknown directory, as after a disk was replaced.
+                await data.start(directories.run, name="log directories")
+                await self._live(lifecycle.unfence)
+                await self._publishing.settled()  # apply any leadership that an embedded controller has just assigned
+                await self._create_first_topics()
+            data.start_soon(self._live, lifecycle.run, name="lifecycle")
+            data.start_soon(lifecycle.watch_failures, name="failed log directories")
             data.start_soon(self.why.run, name="why")
             if self._static.log_cleaner_enable:
                 data.start_soon(self.cleaner.run, name="log cleaner")

@@ -61,13 +61,15 @@ class DirectoryLoop:
         self._quota = quota
         self._wake = trio.Event()
 
-    async def run(self) -> None:
-        """Runs until cancelled."""
+    async def run(self, task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED) -> None:
+        """Runs until cancelled. It counts as started after its first attempt to report the assignments."""
         self._directories.on_change = self._on_change
         self._directories.resume()
         while True:
             self._wake = trio.Event()
             pause = float("inf") if await self._assign_misplaced() else RETRY_PAUSE
+            task_status.started()
+            task_status = trio.TASK_STATUS_IGNORED
             move = self._directories.next_move()
             if move is not None:
                 await self._move(move)

@@ -8,7 +8,6 @@ import socket
 import time
 from collections.abc import Mapping, MutableMapping
 from contextlib import suppress
-from hashlib import sha256
 from logging import getLogger
 from pathlib import Path
 from threading import Event, Thread
@@ -20,15 +19,7 @@ from pykbroker.config.listeners import WILDCARDS, advertised_listeners, client_l
 from pykbroker.config.sources.adapt_to_host import adapt
 from pykbroker.config.sources.setting import Setting
 from pykbroker.config.types import InvalidValue
-from pykbroker.ids import Uuid
-from pykbroker.log.directory.log_dir import (
-    META_PROPERTIES,
-    LogDirError,
-    MetaProperties,
-    prepare,
-    read_meta_properties,
-    write_meta_properties,
-)
+from pykbroker.log.directory.log_dir import LogDirError, MetaProperties, read_meta_properties
 from pykbroker.log.files import Files
 from pykbroker.observability.log_setup import configure
 from pykbroker.raft import quorum_state
@@ -85,7 +76,6 @@ def join(environ: MutableMapping[str, str], written: Mapping[str, str]) -> None:
     environ[ALONE_REASON_VARIABLE] = reason or ""
     if reason is None:
         environ.update({name: value.replace(HOST_PLACEHOLDER, "") for name, value in environ.items()})
-        session.format_directories()
         environ.update(session.variables())
 
 
@@ -99,10 +89,10 @@ class _Session:
             written.get("metadata.log.dir", ""),
             *(written.get("log.dirs") or written.get("log.dir", "")).split(","),
         ]
-        self._directories = list(dict.fromkeys(Path(name.strip()) for name in names if name.strip()))
-        if not self._directories:
+        directories = [Path(name.strip()) for name in names if name.strip()]
+        if not directories:
             raise ConfigError("log.dirs is empty: give it a value, or leave it out")
-        self._directory = self._directories[0]
+        self._directory = directories[0]
         self._log = self._directory / METADATA_DIRECTORY
         config = _listener_config(written)
         self._endpoints, self._advertised = client_listeners(config), advertised_listeners(config) or {}
@@ -230,23 +220,6 @@ class _Session:
                 LOG.debug("No connection to the ZooKeeper stand-in: %s", error)  # the broker warns of its controller
             link = None
             time.sleep(_REJOIN_SECONDS)
-
-    def format_directories(self) -> None:
-        """Formats a new broker's directories. Raises ConfigError.
-
-        A broker that returns without its data gets the same directory ids again. With other ids, the controller would
-        consider its replicas offline forever. With ZooKeeper, such a broker continues with empty partitions.
-        """
-        if any((directory / META_PROPERTIES).exists() for directory in self._directories):
-            return
-        cluster_id, broker_id = self._admission["cluster_id"], self._admission["broker_id"]
-        try:
-            for index, directory in enumerate(self._directories):
-                directory_id = Uuid(sha256(f"{cluster_id} {broker_id} {index}".encode()).digest()[:16])
-                prepare(str(directory))
-                write_meta_properties(Files(), str(directory), MetaProperties(cluster_id, broker_id, directory_id))
-        except LogDirError as error:
-            raise ConfigError(str(error)) from error
 
     def variables(self) -> dict[str, str]:
         """Opens the loopback port for the controller, and returns the variables of a broker that uses it."""

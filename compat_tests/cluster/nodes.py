@@ -97,13 +97,14 @@ class OurNode(Served):
         self.properties = properties
         self.there = there
         self.port = first_port(read_properties(properties))
+        self.options: tuple[str, ...] = ()  # further options of `serve`
         self._format_options = format_options
 
     def start(self) -> None:
         if self._format_options and not Path(read_properties(self.properties)["log.dirs"]).exists():
             format_by_ours(self.properties, *self._format_options)
         with self.there():
-            self._serve("--config", str(self.properties), CLUSTER_ID=CLUSTER_ID)
+            self._serve("--config", str(self.properties), *self.options, CLUSTER_ID=CLUSTER_ID)
 
     def complaints(self) -> list[str]:
         """Errors of ours that it logged."""

@@ -12,11 +12,14 @@ from contextlib import ExitStack, closing
 from http.client import HTTPConnection
 
 import pytest
+from confluent_kafka.admin import AdminClient, NewTopic
 
 from compat_tests.brokers import ROOT, pykbroker
 from compat_tests.cluster.namespaces import Network
+from compat_tests.cluster.nodes import OurNode, broker_settings, controller_settings, properties_file
 from compat_tests.image.engine import Container
 from pykbroker.config.errors import ConfigError
+from pykbroker.metadata.topic_names import GROUP_METADATA_TOPIC
 from pykbroker.testing import KafkaBroker
 from tools.image.kafka_image.schema_registry import is_wanted
 from tools.image.kafka_image.schema_registry.variables import choose_endpoints, read_settings
@@ -31,8 +34,33 @@ def prefixed(**variables: str) -> dict[str, str]:
     return {f"SCHEMA_REGISTRY_{name}": value for name, value in variables.items()}
 
 
-class Service:
+class Caller:
+    """A client of the registry on a loopback port."""
+
+    host = "localhost"
+
+    def __init__(self, port: int) -> None:
+        self.port = port
+
+    def call(self, method: str, path: str, body: object = None, **headers: str) -> tuple[int, object]:
+        """Keeps the response's headers in `headers`."""
+        sent = {"Host": self.host, "Content-Type": "application/json"}
+        sent |= {name.replace("_", "-"): value for name, value in headers.items()}
+        with closing(HTTPConnection("127.0.0.1", self.port, timeout=60)) as connection:
+            connection.request(method, path, None if body is None else json.dumps(body), sent)
+            response = connection.getresponse()
+            self.headers = response.headers
+            return response.status, json.loads(response.read() or "null")
+
+    def register(self, subject: str, schema: object) -> tuple[int, dict]:
+        return self.call("POST", f"/subjects/{subject}/versions", {"schema": json.dumps(schema)})
+
+
+class Service(Caller):
+    host = "schema-registry:8081"
+
     def __init__(self, **variables: str) -> None:
+        super().__init__(0)  # wait_for() reads the port from the log
         own = prefixed(**{"LISTENERS": "http://127.0.0.1:0", **variables})
         self.log = ""
         self.process = subprocess.Popen(
@@ -52,19 +80,6 @@ class Service:
                 self.port = int(line.rpartition(":")[2])
             if text in line:
                 return self
-
-    def call(self, method: str, path: str, body: object = None, **headers: str) -> tuple[int, object]:
-        """Keeps the response's headers in `headers`."""
-        sent = {"Host": "schema-registry:8081", "Content-Type": "application/json"}
-        sent |= {name.replace("_", "-"): value for name, value in headers.items()}
-        with closing(HTTPConnection("127.0.0.1", self.port, timeout=60)) as connection:
-            connection.request(method, path, None if body is None else json.dumps(body), sent)
-            response = connection.getresponse()
-            self.headers = response.headers
-            return response.status, json.loads(response.read() or "null")
-
-    def register(self, subject: str, schema: object) -> tuple[int, dict]:
-        return self.call("POST", f"/subjects/{subject}/versions", {"schema": json.dumps(schema)})
 
     def wait(self) -> int:
         self.log += self.process.stdout.read()
@@ -150,6 +165,35 @@ def test_one_registry_writes_and_the_others_read(start):
         assert reader.call("GET", "/subjects") == (200, ["again"])
         assert reader.stop() == writer.stop() == 0
         assert kafka.register_schema("built-in", fixed(2)) == 2
+
+
+@pytest.mark.own_broker
+def test_the_built_in_registry_sees_a_group_that_a_separate_broker_coordinates(start, tmp_path):
+    controller_port, registry_port, *ports = free_ports(4)
+    first, second = (broker_settings(tmp_path, n, port, controller_port, dynamic=False) for n, port in enumerate(ports))
+    settings = [controller_settings(tmp_path, controller_port, dynamic=False), first, second]
+    settings[0]["broker.session.timeout.ms"] = "60000"
+    nodes = [OurNode(properties_file(tmp_path, each)) for each in settings]
+    nodes[1].options = ("--registry-port", str(registry_port))
+    address, built_in = f"127.0.0.1:{ports[0]}", Caller(registry_port)
+    with ExitStack() as stack:
+        for node in nodes:
+            node.start()
+            stack.callback(node.kill)
+        admin = AdminClient({"bootstrap.servers": address})
+        topics = {
+            GROUP_METADATA_TOPIC: 1,
+            "_schemas": 0,
+        }  # in this order, so that a broker that leads _schemas knows both
+        for name, leader in topics.items():
+            admin.create_topics([NewTopic(name, 1, replica_assignment=[[leader]])])[name].result(60)
+
+        writer = start(KAFKASTORE_BOOTSTRAP_SERVERS=address).wait_for()
+        assert writer.register("a", fixed(1))[1]["id"] == 1
+        assert built_in.register("b", fixed(2))[1].get("error_code") == 42205
+        assert built_in.call("GET", "/mode") == (200, {"mode": "READONLY"})
+        assert writer.stop() == 0
+        assert built_in.register("b", fixed(2))[1]["id"] == 2
 
 
 @pytest.mark.own_broker
@@ -278,8 +322,8 @@ def test_in_containers_the_registry_finds_its_broker_in_zookeeper(image, tmp_pat
         broker.start(
             KAFKA_ZOOKEEPER_CONNECT=connect,
             KAFKA_ADVERTISED_LISTENERS=f"PLAINTEXT://{broker.address}:9092",
-            KAFKA_OFFSETS_TOPIC_NUM_PARTITIONS="1",
-            KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR="1",
+            KAFKA_GROUP_METADATA_TOPIC_NUM_PARTITIONS="1",
+            KAFKA_GROUP_METADATA_TOPIC_REPLICATION_FACTOR="1",
             KAFKA_GROUP_INITIAL_REBALANCE_DELAY_MS="0",
         )
         registry.wait_for(STARTED)

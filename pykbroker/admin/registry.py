@@ -14,7 +14,7 @@ import trio
 from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.local_broker import BrokerUnavailable
 from pykbroker.admin.records.schemas_topic import ClusterStore, Position, Store, Tail, TopicView
-from pykbroker.admin.records.write import encode_batches
+from pykbroker.admin.records.write import OVERTAKEN, encode_batches
 from pykbroker.errors import KafkaError
 from pykbroker.node.advanceable_clock import MACHINE
 from pykbroker.pending import in_thread
@@ -167,18 +167,23 @@ class Registry:
 
         A record that is not committed yet may have taken the next id: that of a write that has timed out, for example.
         """
+        await self._check_is_writer()
+        while (tail := await self._settled_tail()) is None:
+            await _pause(deadline, "it has no leader, or its last records are not committed")
+        # A registry that starts after this check writes a record first, so either it sees our write or ours fails.
+        await self._check_is_writer()
+        if not tail.is_compacted:
+            await self._store.make_compacted()
+            LOG.warning(
+                "Set cleanup.policy=compact for the topic %s, so that retention deletes no schemas", self._topic
+            )
+
+    async def _check_is_writer(self) -> None:
         if group := await self._store.other_registry():
             raise RegistryError(
                 Code.NOT_PERMITTED,
                 f"This registry is read-only while another registry writes the topic {self._topic} (its group "
                 f"{group!r} has members). Send changes to that registry, or stop it",
-            )
-        while (tail := await self._settled_tail()) is None:
-            await _pause(deadline, "it has no leader, or its last records are not committed")
-        if not tail.is_compacted:
-            await self._store.make_compacted()
-            LOG.warning(
-                "Set cleanup.policy=compact for the topic %s, so that retention deletes no schemas", self._topic
             )
 
     async def _settled_tail(self) -> Tail | None:
@@ -206,9 +211,10 @@ class Registry:
             limit = f"max.message.bytes of the topic {self._topic} ({target.max_message_bytes:,})"
             raise RegistryError(Code.SCHEMA_TOO_LARGE, f"The schema is too large: its record exceeds {limit}")
         for batch in batches:
-            appended = await self._store.send(target, batch)
+            # The decision is valid only at this offset. Our own brokers check it before they append.
+            appended = await self._store.send(target, batch._replace(offset=self._position.offset))
             if appended.offset != self._position.offset:
-                raise BrokerUnavailable("another client wrote to it at the same time. Repeat the call")
+                raise BrokerUnavailable(OVERTAKEN)
             timestamp = max(appended.log_append_time, target.now)
             written = [
                 (at, *decision.records[index], timestamp) for at, index in enumerate(batch.indexes, appended.offset)

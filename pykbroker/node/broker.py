@@ -116,7 +116,7 @@ class Broker:
         self.authorizer = self._shared.authorizer
         self.postpone_requests = self._shared.postpone_requests
         self.dispatcher = Dispatcher(self, {**SERVED, **TELEMETRY}, config.unstable_api_versions_enable)
-        self.why = Why(self, self._endpoint_of, lambda *whom: self.connect(*whom))
+        self.why = Why(self, self.endpoint_of, lambda *whom: self.connect(*whom))
         self.tap = Tap(self.dispatcher, self.why.sampler)
         self._source: MetadataSource
         self.dynamic_config = DynamicBrokerConfig(config, self.node_id)
@@ -273,11 +273,11 @@ class Broker:
             from pykbroker.coordinator.other_brokers_loop import OtherBrokers
 
             timeout = self._static.request_timeout_ms / 1000
-            self._others = OtherBrokers(self.node_id, self._endpoint_of, self.connect, timeout, self._data)
+            self._others = OtherBrokers(self.node_id, self.endpoint_of, self.connect, timeout, self._data)
             self._shared.publisher.subscribe(self._others)
         return self._others
 
-    def _endpoint_of(self, broker_id: int) -> Endpoint | None:
+    def endpoint_of(self, broker_id: int) -> Endpoint | None:
         """Returns a broker's inter-broker endpoint, or None if the broker is unknown or fenced."""
         broker = self.image.brokers.get(broker_id)
         return None if broker is None or broker.fenced else self._reachable(broker)

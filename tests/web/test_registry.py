@@ -13,7 +13,8 @@ import pytest
 
 from pykbroker.admin import registry as running
 from pykbroker.admin.local.options import Options
-from pykbroker.admin.records.write import target_of
+from pykbroker.admin.records.schemas_topic import Position, read_tail
+from pykbroker.admin.records.write import target_of, target_or_create, write_all
 from pykbroker.admin.topics import create_topic
 from pykbroker.protocol.messages.alter_user_scram_credentials import (
     AlterUserScramCredentialsRequest,
@@ -23,6 +24,7 @@ from pykbroker.protocol.messages.find_coordinator import FindCoordinatorRequest
 from pykbroker.protocol.messages.join_group import JoinGroupRequest, JoinGroupRequestProtocol
 from pykbroker.protocol.messages.leave_group import LeaveGroupRequest
 from pykbroker.security.scram import MECHANISMS
+from pykbroker.serde.record import NewRecord
 from pykbroker.testing.thread_link import ThreadLink
 from pykbroker.web.registry.loopback import serve_on_loopback
 from tests.registry.memory import optional, record
@@ -248,6 +250,28 @@ def test_the_registry_is_read_only_while_another_one_runs():
         assert (send(url, "GET /mode")[1], register(url, "s", '"int"')) == ({"mode": "READONLY"}, 1)
         ask(run, LeaveGroupRequest(group_id="other", member_id=joined.member_id), 2)
         assert register(url, "t", '"long"') == 2
+
+
+def test_a_write_that_another_writer_overtakes_leaves_no_record():
+    with kit() as (run, url):
+        assert register(url, "s", '"int"') == 1
+
+        async def overtake_next_write(cluster):
+            async def overtake(topic, *_):
+                cluster.before_write.remove(overtake)
+                key, value = schema_record("t", 1, 2, '"float"')
+                await write_all(
+                    cluster, await target_or_create(cluster, topic), [NewRecord(value, key)], may_compress=False
+                )
+
+            cluster.before_write.append(overtake)
+
+        run(overtake_next_write)
+        assert "another client wrote" in send(url, "POST /subjects/t/versions", {"schema": '"long"'})[1]["message"]
+        # A third record would have the key of the second, and replace it at the next compaction.
+        assert run(lambda cluster: cluster.brokers.call_any(read_tail, Position())).tail.log_end == 2
+        assert send(url, "GET /schemas/ids/2/schema") == (200, "float")
+        assert register(url, "u", '"long"') == 3
 
 
 def test_without_a_leader_reads_work_and_writes_fail(monkeypatch):

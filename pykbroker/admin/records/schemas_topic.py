@@ -2,8 +2,10 @@
 
 import logging
 from collections.abc import Sequence
-from contextlib import suppress
-from typing import Final, NamedTuple, Protocol
+from contextlib import closing, suppress
+from typing import Any, Final, NamedTuple, Protocol
+
+import trio
 
 from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.local_broker import BrokerUnavailable, LocalBroker
@@ -12,14 +14,17 @@ from pykbroker.admin.records.read import read_led_partitions
 from pykbroker.admin.records.write import Appended, Batch, Target, send, target_of
 from pykbroker.admin.topics import SCHEMAS_TOPIC, ensure_topic
 from pykbroker.diagnostics.events.schemas import SchemaHazard
-from pykbroker.errors import KafkaError
+from pykbroker.errors import KafkaError, MalformedFrame, NodeUnreachable
+from pykbroker.metadata.topic_names import GROUP_METADATA_TOPIC
 from pykbroker.pending import in_turns
+from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages.incremental_alter_configs import (
     AlterableConfig,
     AlterConfigsResource,
     IncrementalAlterConfigsRequest,
 )
+from pykbroker.protocol.messages.list_groups import ListGroupsRequest
 from pykbroker.state.groups import coordinated_groups
 
 LOG = logging.getLogger("pykbroker.registry")
@@ -28,6 +33,11 @@ CLEANUP_POLICY: Final = "cleanup.policy"
 # the protocol type of the group in which Confluent's registry and Karapace elect their writer
 REGISTRY_PROTOCOL: Final = "sr"
 TOPIC_RESOURCE, _SET = 2, 0  # a resource type and an operation of IncrementalAlterConfigs
+_COORDINATOR_TIMEOUT: Final = 10.0  # seconds; by default, a dead broker is fenced after 9
+_REQUEST_TIMEOUT: Final = 4.0
+_RETRY_DELAY: Final = 0.1
+_LIST_VERSION: Final = 4  # the first version of ListGroups that filters by state
+_STATES_WITH_MEMBERS: Final = ["PreparingRebalance", "CompletingRebalance", "Stable"]
 
 
 class Position(NamedTuple):
@@ -117,8 +127,12 @@ class ClusterStore:
         return view
 
     async def other_registry(self) -> str | None:
-        reported = await self._cluster.brokers.call_all(registry_groups)
-        return min((name for names in reported.values() for name in names), default=None)
+        brokers = self._cluster.brokers
+        groups = [name for names in (await brokers.call_all(registry_groups)).values() for name in names]
+        if not groups:
+            with suppress(BrokerUnavailable):  # the caller finds out when it reads the topic
+                groups = await brokers.call_any(remote_registry_groups, brokers.ids)
+        return min(groups, default=None)
 
     async def create_topic(self, replicas: int) -> None:
         await ensure_topic(self._cluster, TOPIC, 1, replicas, {CLEANUP_POLICY: "compact"})
@@ -189,6 +203,37 @@ async def registry_groups(local: LocalBroker) -> list[str]:
     """Returns the groups of other registries that have members."""
     views = await in_turns(coordinated_groups(local.broker, with_members=True))
     return [view.name for view in views if getattr(view.group, "protocol_type", None) == REGISTRY_PROTOCOL]
+
+
+@broker_call
+async def remote_registry_groups(local: LocalBroker, own_ids: list[int]) -> list[str]:
+    """Like registry_groups(), for the coordinators that are not among `own_ids`. Raises KafkaError."""
+    deadline = trio.current_time() + _COORDINATOR_TIMEOUT
+    while True:
+        topic = local.broker.image.topics.get(GROUP_METADATA_TOPIC)
+        leaders = set() if topic is None else {partition.leader for partition in topic.partitions.values()}
+        try:
+            return [name for number in leaders.difference(own_ids) for name in await _ask_coordinator(local, number)]
+        except KafkaError:  # the coordinator may be loading, or dead and not yet replaced
+            if trio.current_time() >= deadline:
+                raise
+        await trio.sleep(_RETRY_DELAY)
+
+
+async def _ask_coordinator(local: LocalBroker, number: int) -> list[str]:
+    """Returns the registry groups that have members on a broker, or none if it is fenced. Raises KafkaError."""
+    if (endpoint := local.broker.endpoint_of(number)) is None:
+        return []
+    problem = f"broker {number} did not report whether another registry is running"
+    request = ListGroupsRequest(states_filter=_STATES_WITH_MEMBERS)
+    with closing(local.broker.connect(endpoint, f"broker-{local.broker.node_id}-registry")) as channel:
+        try:
+            response: Any = await channel.send(ApiKey.LIST_GROUPS, _LIST_VERSION, request, timeout=_REQUEST_TIMEOUT)
+        except (NodeUnreachable, MalformedFrame) as error:
+            raise KafkaError(ErrorCode.COORDINATOR_NOT_AVAILABLE, f"{problem} ({error})") from error
+    if code := response.error_code:
+        raise KafkaError(ErrorCode(code), f"{problem} ({ErrorCode(code).name})")
+    return [group.group_id for group in response.groups if group.protocol_type == REGISTRY_PROTOCOL]
 
 
 @broker_call

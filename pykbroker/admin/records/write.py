@@ -26,6 +26,7 @@ from pykbroker.text import words
 if TYPE_CHECKING:
     from pykbroker.registry.state import Registered
 
+OVERTAKEN = "another client wrote to it at the same time. Repeat the call"
 _PRODUCE_VERSION = 12  # the last version that needs no topic id
 _PRODUCE_TIMEOUT_MS = 10_000
 _MAX_ORDERED_BATCH_BYTES, _MAX_BATCH_BYTES = 16_384, 200_000
@@ -42,11 +43,15 @@ class Target(NamedTuple):
 
 
 class Batch(NamedTuple):
-    """An encoded batch. `indexes` are the positions of its records in the list that was encoded."""
+    """An encoded batch. `indexes` are the positions of its records in the list that was encoded.
+
+    If `offset` is given, send() writes the batch only if the log ends there.
+    """
 
     partition: int
     indexes: list[int]
     data: bytes
+    offset: int | None = None
 
 
 class Appended(NamedTuple):
@@ -233,16 +238,19 @@ async def send(cluster: Cluster, target: Target, batch: Batch) -> Appended:
 
 
 async def _send_to_leader(cluster: Cluster, target: Target, batch: Batch) -> Appended | None:
-    leader = target.leaders[batch.partition]
-    return None if leader < 0 else await cluster.brokers.call(leader, append, target.topic, batch.partition, batch.data)
+    if (leader := target.leaders[batch.partition]) < 0:
+        return None
+    return await cluster.brokers.call(leader, append, target.topic, batch.partition, batch.data, batch.offset)
 
 
 @broker_call
-async def append(local: LocalBroker, topic: str, partition: int, batch: bytes) -> Appended | None:
+async def append(local: LocalBroker, topic: str, partition: int, batch: bytes, offset: int | None) -> Appended | None:
     """Returns None if this broker is not the leader. Nothing was written then, so the caller may retry."""
     replica = local.broker.replicas.find(topic, partition)
     if replica is None or not replica.is_leader:
         return None
+    if offset not in (None, replica.log.log_end_offset):
+        return Appended(-1, -1, int(ErrorCode.INVALID_REQUEST), OVERTAKEN, None)
     data = TopicProduceData(topic, partition_data=[PartitionProduceData(partition, batch)])
     request = ProduceRequest(acks=-1, timeout_ms=_PRODUCE_TIMEOUT_MS, topic_data=[data])
     response = (await local.client.ask(request, _PRODUCE_VERSION)).responses[0].partition_responses[0]

@@ -244,10 +244,13 @@ def test_trio_still_works():
     )
 
 
-def test_a_terminal_shows_the_progress(run, pytester):
+@pytest.mark.parametrize(
+    ("options", "progress"), [([], f"test_bills: 1/1 {MISHAP}"), (["-n", "1"], "0 runs done, running test_bills")]
+)
+def test_a_terminal_shows_the_progress(run, pytester, options, progress):
     pytester.makepyfile(f"{PRELUDE}\ndef test_bills(kafka): write(kafka)")
     ours, theirs = pty.openpty()
-    command = [sys.executable, "-m", "pytest", "--kafka-shake", "-p", "no:cacheprovider", *NO_ASYNC]
+    command = [sys.executable, "-m", "pytest", "--kafka-shake", "-p", "no:cacheprovider", *NO_ASYNC, *options]
     with subprocess.Popen(command, stdout=theirs, env=os.environ | {"TERM": "xterm"}) as process:
         os.close(theirs)
         screen = b""
@@ -255,4 +258,4 @@ def test_a_terminal_shows_the_progress(run, pytester):
             while more := terminal.read(4096):
                 screen += more
     assert process.returncode == 0
-    assert f"kafka-shake: test_bills: 1/1 {MISHAP}" in screen.decode()
+    assert f"kafka-shake: {progress}" in screen.decode()

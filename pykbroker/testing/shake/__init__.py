@@ -10,5 +10,6 @@ shaken_test   makes the runs of one test, and selects the reports that pytest sh
 item_run      one run of a test: its phases, its broker and its time limit
 internals     all that pytest has no public API for
 markers       reads shake=, shake_except= and mishap=
+progress      the progress line on a terminal
 survivors     finds the threads that outlive a run
 """

@@ -1,7 +1,5 @@
-"""Takes over the tests that have a broker of their own, and prints the progress and the summary of the shaking."""
+"""Takes over the tests that have a broker of their own, and shows the progress and the summary of the shaking."""
 
-import os
-import sys
 from collections.abc import Generator, Mapping
 from contextlib import AbstractContextManager, nullcontext
 from functools import partial
@@ -9,16 +7,15 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from pykbroker.system.terminal import obeys_escapes
 from pykbroker.testing.kafka_broker import KafkaBroker
 from pykbroker.testing.shake.internals import scopes_of_fixtures_from
 from pykbroker.testing.shake.item_run import ItemRun
 from pykbroker.testing.shake.judge import Verdict
 from pykbroker.testing.shake.markers import Marked, read_markers
+from pykbroker.testing.shake.progress import ProgressLine, WorkerProgress
 from pykbroker.testing.shake.report import Tally, summary, tally_of
 from pykbroker.testing.shake.shaken_test import TALLY, ShakenTest
 from pykbroker.testing.shake.survivors import Survivors
-from pykbroker.text.escaping import one_line
 
 if TYPE_CHECKING:
     from pytest import TerminalReporter  # noqa: PT013  # only pytest 8.4 and later export it
@@ -27,8 +24,6 @@ _FIXTURES = "pykbroker.testing.plugin"
 _TIMEOUT = pytest.StashKey[float]()
 _NOT_SHAKEN = pytest.StashKey[str]()
 _INVALID = pytest.StashKey[str]()
-# Makes room below the cursor, replaces the line there without wrapping it, and moves the cursor back.
-_LINE_BELOW = "\x1bD\x1b[A\x1b7\x1b[E\x1b[2K\x1b[?7l{}\x1b[?7h\x1b8"
 
 
 class Shaker:
@@ -40,6 +35,7 @@ class Shaker:
         self._test: ShakenTest | None = None
         self._tallies: dict[str, Tally] = {}
         self._survivors = Survivors()
+        self._line = ProgressLine(config)
 
     @property
     def _run(self) -> ItemRun | None:
@@ -55,6 +51,11 @@ class Shaker:
             return self._run.using(broker, options)
         request.node.stash.setdefault(_NOT_SHAKEN, "it requests its broker with getfixturevalue()")
         return nullcontext()
+
+    @pytest.hookimpl(optionalhook=True)
+    def pytest_xdist_setupnodes(self) -> None:
+        if self._is_shaking:
+            self._config.pluginmanager.register(WorkerProgress(self._line, self._tallies.values()))
 
     @pytest.hookimpl(hookwrapper=True)
     def pytest_runtestloop(self) -> Generator[None, Any, None]:
@@ -132,14 +133,7 @@ class Shaker:
             self._run.alarm.cancel()
 
     def _show_progress(self, test: str, progress: str) -> None:
-        """Shows the run in progress on the line below pytest's own. An empty `progress` erases that line."""
-        if (
-            obeys_escapes(sys.stdout)
-            and os.environ.get("TERM") != "dumb"
-            and self._config.getoption("capture", "no") != "no"
-        ):
-            line = one_line(f"kafka-shake: {test}: {progress}") if progress else ""
-            print(_LINE_BELOW.format(line), end="", flush=True)
+        self._line.show(progress and f"{test}: {progress}")
 
     @pytest.hookimpl(hookwrapper=True, tryfirst=True)
     def pytest_terminal_summary(self, terminalreporter: "TerminalReporter") -> Generator[None, Any, None]:

@@ -1,7 +1,10 @@
 """Stock clients see each mishap, and the broker reports what happened to their records."""
 
 import asyncio
+import json
 from contextlib import closing
+from pathlib import Path
+from tempfile import TemporaryDirectory
 from time import monotonic
 from uuid import uuid4
 
@@ -46,12 +49,12 @@ def send(kafka, topic, values, **settings):
     return errors
 
 
-def member(kafka, topic="orders", protocol="classic", **settings):
+def member(kafka, topic="orders", protocol="classic", on_revoke=None, **settings):
     defaults = {"group_id": "g", "auto_offset_reset": "earliest", "enable_auto_commit": False, "fetch_wait_max_ms": 20}
     if protocol == "classic":
         defaults["heartbeat_interval_ms"] = 50
     consumer = Consumer(config(kafka, group_protocol=protocol, **defaults | settings))
-    consumer.subscribe([topic])
+    consumer.subscribe([topic], **({"on_revoke": on_revoke} if on_revoke else {}))
     return closing(consumer)
 
 
@@ -120,20 +123,39 @@ def test_acks_1_gets_only_errors_that_do_not_involve_followers(kafka, text, erro
 
 
 def test_a_rejected_write_is_overtaken(kafka):
-    kafka.inject_mishap("write-rejected")
+    def count_sent(statistics):
+        sent.append(sum(broker["req"]["Produce"] for broker in json.loads(statistics)["brokers"].values()))
+
+    kafka.inject_mishap("write-rejected seconds=600")
     kafka.create_topic("bills")
-    with kafka.hold("Metadata"):  # Both records are queued before the first can be sent.
-        producer = Producer(config(kafka, batch_num_messages=1, retry_backoff_ms=10))
-        for value in "ab":
-            producer.produce("bills", value)
+    sent, settings = [], config(kafka, batch_num_messages=1, retry_backoff_ms=10, statistics_interval_ms=20)
+    producer = Producer(settings | {"stats_cb": count_sent})
+    for value in "ab":
+        producer.produce("bills", value)
+    while 2 not in sent:
+        producer.poll(SECONDS)
+    kafka.wait_for_request("Produce", timeout=SECONDS)
+    kafka.lift(1)  # The first request is rejected only now, when the second has been sent.
     assert not producer.flush(SECONDS)
-    assert stored(kafka, "bills") == "ba"
-    assert kafka.mishap_state().records == ["Offset 1 of bills was sent before offset 0, but written after it."]
+    state = kafka.mishap_state()
+    assert (stored(kafka, "bills"), state.is_only_late) == ("ba", False)
+    assert state.records == ["Offset 1 of bills was sent before offset 0, but written after it."]
 
 
-def test_records_that_are_only_late_excuse_a_test_without_the_waits_of_the_kit(kafka):
-    kafka.use_shaken_waits(kafka.inject_mishap("write-outage seconds=0.1").seconds)
-    send(kafka, "bills", "a")
+def test_a_rejected_write_that_is_not_repeated_is_not_only_late(kafka):
+    kafka.inject_mishap("write-rejected seconds=0.01")
+    assert send(kafka, "bills", "a", retries=0) == [KafkaError.NOT_ENOUGH_REPLICAS]
+    assert not kafka.mishap_state().is_only_late
+
+
+@pytest.mark.parametrize("name", ["write-outage", "write-rejected"])
+def test_records_that_are_only_late_excuse_a_test_without_the_waits_of_the_kit(kafka, name):
+    kafka.use_shaken_waits(kafka.inject_mishap(f"{name} seconds=0.1").seconds)
+    fill(kafka, values="ab")
+    with member(kafka) as consumer:
+        consumer.commit(consumer.poll(SECONDS), asynchronous=False)
+        send(kafka, "bills", read(consumer, 1))
+    assert kafka.mishap_state().records == ["Group g has not committed offset 1 of orders."]
     assert kafka.mishap_state().is_only_late
     assert "timeout of its own" in kafka.mishap_state().remedy
     kafka.wait_for_records("bills")
@@ -234,9 +256,8 @@ def test_an_automatic_commit_is_evicted_too(kafka):
 def test_the_rest_of_the_input_comes_after_a_rebalance(kafka, protocol):
     kafka.inject_mishap("rebalance-mid-input topic=orders seconds=600")
     send(kafka, "orders", "abc")
-    with member(kafka, protocol=protocol) as consumer:
-        seen = []
-        consumer.subscribe(["orders"], on_revoke=lambda *_: seen.append("|"))
+    seen = []
+    with member(kafka, protocol=protocol, on_revoke=lambda *_: seen.append("|")) as consumer:
         while seen[-1:] != ["c"]:
             seen.append(read(consumer, 1))
         # On a busy machine, the partition may be revoked before the first record is polled.
@@ -262,6 +283,19 @@ def test_a_member_may_leave_a_rejected_commit_to_its_next_one(kafka, monkeypatch
         assert not kafka.committed("g", "orders")
     with pytest.raises(TimeoutError):  # the consumer may have ended because of the error
         kafka.wait_until_consumed("g", "orders", timeout=0)
+
+
+def test_a_late_retry_of_a_rejected_commit_does_not_undo_the_next_one(kafka, monkeypatch):
+    """librdkafka sends its asynchronous commits in this order."""
+    monkeypatch.setattr("pykbroker.admin.mishaps.coordinator_loading.RETRY_SECONDS", 0.05)
+    kafka.inject_mishap("coordinator-loading")
+    fill(kafka, values="ab")
+    with member(kafka) as consumer:
+        first, second = consumer.poll(SECONDS), consumer.poll(SECONDS)
+        for message in (first, second, first):
+            consumer.commit(message, asynchronous=False)
+        kafka.wait_until_consumed("g", timeout=SECONDS)
+        assert kafka.committed("g", "orders") == {0: 1}
 
 
 @pytest.mark.parametrize("kafka", [{"brokers": 3}], indirect=True)
@@ -320,24 +354,39 @@ def test_a_pause_follows_the_first_record_of_a_batch(kafka):
         kafka.wait_for_request("Fetch", len(kafka.requests("Fetch")) + 2, timeout=SECONDS)
         assert consumer.poll(0) is None
     state = kafka.mishap_state()
-    assert "A batch was cut" in state.remedy
+    assert (state.is_batch_cut, "A batch was cut" in state.remedy) == (True, True)
     assert (state.records, state.is_only_late) == (["Offsets 1 and 2 of orders were never delivered."], False)
 
 
+def fill_one_batch(kafka, topic, values):
+    with TemporaryDirectory() as folder:
+        (file := Path(folder, "rows.json")).write_text(json.dumps([{"id": value} for value in values]))
+        kafka.fill(topic, file, key="id")
+
+
 @pytest.mark.parametrize(
-    ("text", "expected"), [("small-fetches", ["a", "b", "c"]), ("delivery-pause seconds=0.1", ["a", "bc"])]
+    ("text", "write", "batches", "expected", "is_batch_cut"),
+    [
+        ("small-fetches", send, ["abc"], ["a", "b", "c"], True),
+        ("small-fetches", send, ["ab", "c"], ["ab", "c"], False),
+        ("small-fetches", fill_one_batch, ["abc"], ["a", "b", "c"], False),
+        ("delivery-pause seconds=0.1", send, ["abc"], ["a", "bc"], True),
+    ],
 )
-def test_a_consumer_with_a_fetch_session_gets_all_records_in_pieces(kafka, text, expected):
+def test_a_consumer_with_a_fetch_session_gets_all_records_in_pieces(
+    kafka, text, write, batches, expected, is_batch_cut
+):
     kafka.inject_mishap(text)
-    send(kafka, "orders", "abc")
+    for values in batches:
+        write(kafka, "orders", values)
     with closing(
         KafkaConsumer(**kafka.client_kwargs(), auto_offset_reset="earliest", fetch_max_wait_ms=20)
     ) as consumer:
         consumer.assign([Partition("orders", 0)])
         polls, deadline = [], monotonic() + SECONDS
         while len("".join(polls)) < 3 and monotonic() < deadline:
-            polls += ["".join(record.value.decode() for record in records) for records in consumer.poll(100).values()]
-    assert polls == expected
+            polls += ["".join(record.key.decode() for record in records) for records in consumer.poll(100).values()]
+    assert (polls, kafka.mishap_state().is_batch_cut) == (expected, is_batch_cut)
     assert "never delivered" not in str(kafka.mishap_state().records)
 
 

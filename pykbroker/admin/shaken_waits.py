@@ -17,7 +17,7 @@ class ShakenWaits:
     def __init__(self, cluster: Cluster) -> None:
         self.delay: float | None = None
         self.is_used = False  # whether the test has called one of the kit's waits
-        # By group: the offsets of a commit that the mishap has rejected, and that its client need not repeat.
+        # By group: the offsets that the mishap has kept from being committed, and that the client need not send again.
         self.forgiven: dict[str, dict[TopicPartition, int]] = {}
         self.settle: Callable[[Cluster], Awaitable[None]] | None = None
 

@@ -97,7 +97,8 @@ def sentences(writes, stored, deliveries=()):
         history.writes.append(Write(0, BILLS, connection, 1, 1, data, -1, False, error))
         history.written["bills"] += error is None
     records = [Record("bills", 0, offset, None, value.encode(), [], 1) for offset, value in enumerate(stored)]
-    return findings(history, {"bills": Stored(1, records)}, {})
+    damage, unfinished = findings(history, {"bills": Stored(1, records)}, {})
+    return damage + unfinished
 
 
 def test_equal_records_are_not_called_one_record_without_a_failed_write():

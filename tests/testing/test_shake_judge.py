@@ -19,7 +19,7 @@ class Run(NamedTuple):
 def judged(script: str, plan: MishapPlan = PLAN) -> tuple[Verdict[Run], list[str | None]]:
     """Each letter is a run. P passes and F fails; lower case misses the mishap, and u also its topic.
 
-    L fails although the records were only late.
+    L fails although the records were only late, and C fails after a batch was cut.
     """
     letters, mishaps = list(script), []
 
@@ -27,7 +27,7 @@ def judged(script: str, plan: MishapPlan = PLAN) -> tuple[Verdict[Run], list[str
         letter = letters.pop(0)
         mishaps.append(step.mishap)
         state = MishapState(step.mishap, letter.isupper(), 0, "what", "why", "remedy", [], letter == "u", letter == "L")
-        return Run(letter not in "FfL", state if step.mishap else None)
+        return Run(letter not in "FfLC", state._replace(is_batch_cut=letter == "C") if step.mishap else None)
 
     verdict = judge(plan, run)
     assert (letters, verdict.runs) == ([], len(script) + 1)
@@ -45,6 +45,7 @@ def test_a_mishap_is_blamed_after_three_failures_and_a_pass_without_it():
     [
         ("FPP", "it failed 1 of 2 times"),
         ("LP", "it failed, but the records were only late"),
+        ("FFLP", "it failed, but the records were only late"),
         ("FFPP", "it failed 2 of 3 times"),
         ("FFpP", "it failed 2 of 3 times"),
         ("fpP", "it failed before the mishap was reached"),
@@ -58,6 +59,13 @@ def test_any_other_failure_is_unstable(script, reason):
     assert verdict.finding is None
     [text] = verdict.unstable
     assert text.startswith(f"a topic=x: {reason}")
+
+
+def test_a_failure_after_a_cut_batch_gives_one_warning_and_no_finding():
+    verdict, _ = judged("CCCpCCCp")
+    warning, line = summary({"test": tally_of(verdict)}, is_verbose=False)
+    assert warning.startswith("test: warning: it fails if records that a producer sent in one batch arrive separately")
+    assert "0 broke, 1 unstable" in line
 
 
 def test_a_name_that_does_not_recur_is_replaced_by_its_number():

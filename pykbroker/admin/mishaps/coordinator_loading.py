@@ -12,7 +12,6 @@ from pykbroker.admin.mishaps.history import History
 from pykbroker.admin.mishaps.mishap import Mishap
 from pykbroker.admin.mishaps.recorder import COMMITS
 from pykbroker.admin.shaken_waits import ShakenWaits
-from pykbroker.ids import TopicPartition
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.error_codes import ErrorCode
 
@@ -47,15 +46,15 @@ class CoordinatorLoading(Mishap, Fail):
         self.set_error(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
         self.reach(exchange, f"The 1st commit of {owner} was rejected once with COORDINATOR_LOAD_IN_PROGRESS.")
         if exchange.key == ApiKey.OFFSET_COMMIT:
-            offsets = self.recorder.advances(exchange, request)
-            self.kit.nursery.start_soon(self._forgive, request.group_id, offsets, name=self.description)
+            self.kit.nursery.start_soon(self._forgive, request.group_id, name=self.description)
         return await Fail.act(self, exchange, request, serve)
 
-    async def _forgive(self, group: str, offsets: dict[TopicPartition, int]) -> None:
-        """Lets wait_until_consumed() return without a retry.
+    async def _forgive(self, group: str) -> None:
+        """Lets wait_until_consumed() count the highest offsets that the group has tried to commit.
 
         kafkajs and asynchronous commits correctly leave the offsets to the next commit, but a test has no next record.
+        librdkafka retries an asynchronous commit even after later ones have succeeded, which moves the offset back.
         """
         await trio.sleep(RETRY_SECONDS)
-        self.kit.part(ShakenWaits).forgiven[group] = offsets
+        self.kit.part(ShakenWaits).forgiven[group] = self.recorder.highest_offsets[group]  # later commits update it
         self.kit.nodes.changes.happened()

@@ -30,7 +30,7 @@ class DeliveryMishap(Mishap):
     OPTIONS: ClassVar[tuple[str, ...]] = ("topic", "seconds")
     MISSED = "no consumer fetched more than one record of the topic"
     topic: str | None = None  # set when the mishap begins
-    _has_cut_a_batch = False
+    unit = "record"  # what first_part() has returned
 
     @classmethod
     def plan(cls, history: History) -> Iterator[dict[str, Any]]:
@@ -44,6 +44,20 @@ class DeliveryMishap(Mishap):
     def allowed(self, partition: TopicPartition, offset: int, records: bytes) -> bytes:
         """Returns the part of `records` that is delivered now. It is called repeatedly while it returns nothing."""
         raise NotImplementedError
+
+    def first_part(self, records: bytes, offset: int) -> bytes:
+        """Returns the first batch, because Kafka delivers batches whole, or else the first record.
+
+        The kit's own batches may be cut, because the test has not chosen them. A client's batch is cut only if the
+        topic has no other, and a failure is then not blamed on the mishap.
+        """
+        is_by_test = self.topic in self.history.written_by_test
+        if len(self.history.accepted_writes(self.topic or "")) > (0 if is_by_test else 1):
+            self.unit = "batch"
+            return first_batch(records, offset)
+        part = first_record(records, offset)
+        self.is_batch_cut |= not is_by_test and not records.startswith(part)
+        return part
 
     def on_held(self, exchange: LoggedExchange) -> None:
         """Called when a response has lost records."""
@@ -69,7 +83,6 @@ class DeliveryMishap(Mishap):
         while mine and not self.is_over:
             for partition, offset, row, records in mine:
                 row.records = self.allowed(partition, offset, records)
-                self._has_cut_a_batch |= not records.startswith(row.records)
             if any(row.records != records for _, _, row, records in mine) and self.description not in exchange.faults:
                 self.on_held(exchange)
             # An empty response waits for fetch.max.wait.ms, as it does if there are no records.
@@ -81,12 +94,22 @@ class DeliveryMishap(Mishap):
 
     @property
     def remedy(self) -> str:
-        if not self._has_cut_a_batch or self.topic in self.history.written_by_test:
+        if not self.is_batch_cut:
             return self.REMEDY
         return (
-            f"{self.REMEDY} A batch was cut, as if its records had been sent separately, so leave this mishap out if "
-            "the producer builds its batches itself."
+            f"{self.REMEDY} A batch was cut, as if its records had been sent separately. Kafka delivers a batch whole, "
+            "so this is no bug if the producer builds its batches itself."
         )
+
+
+def first_batch(records: bytes, offset: int) -> bytes:
+    """Returns the start of `records` up to the end of the first data batch that reaches `offset`."""
+    if records[MAGIC_OFFSET] != CURRENT_MAGIC:
+        return next((records[:size] for _, size in iterate_frames(records)), records)
+    for header, position in iterate_batches(records):
+        if not header.is_control and header.next_offset > offset:
+            return records[: position + header.size_in_bytes]
+    return records
 
 
 def first_record(records: bytes, offset: int) -> bytes:
@@ -96,7 +119,7 @@ def first_record(records: bytes, offset: int) -> bytes:
     sent the record in a batch of its own, which depends only on timing.
     """
     if records[MAGIC_OFFSET] != CURRENT_MAGIC:
-        return next((records[:size] for _, size in iterate_frames(records)), records)
+        return first_batch(records, offset)
     for header, position in iterate_batches(records):
         end = position + header.size_in_bytes
         if header.is_control:

@@ -3,7 +3,7 @@
 from math import inf
 
 from pykbroker.admin.faults.exchange import LoggedExchange
-from pykbroker.admin.mishaps.delivery import DeliveryMishap, first_record
+from pykbroker.admin.mishaps.delivery import DeliveryMishap
 from pykbroker.ids import TopicPartition
 from pykbroker.node.advanceable_clock import MACHINE
 from pykbroker.text import words
@@ -19,14 +19,15 @@ class DeliveryPause(DeliveryMishap):
     def is_over(self) -> bool:
         return MACHINE.monotonic() >= self._ends
 
-    def has_only_delayed(self, findings: list[str]) -> bool:
+    def has_only_delayed(self, damage: list[str]) -> bool:
         return sum(delivery.partition.topic == self.topic for delivery in self.history.deliveries) > 1
 
     def allowed(self, partition: TopicPartition, offset: int, records: bytes) -> bytes:
         if self._ends != inf:
             return b""
         self._ends = MACHINE.monotonic() + self.seconds
-        return first_record(records, offset)
+        return self.first_part(records, offset)
 
     def on_held(self, exchange: LoggedExchange) -> None:
-        self.reach(exchange, f'"{self.topic}" delivered one record, and then none for {words.duration(self.seconds)}.')
+        pause = words.duration(self.seconds)
+        self.reach(exchange, f'"{self.topic}" delivered one {self.unit}, and then none for {pause}.')

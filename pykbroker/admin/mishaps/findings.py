@@ -33,12 +33,19 @@ class _Sent(NamedTuple):
     timestamp: int
 
 
+class Findings(NamedTuple):
+    """`damage` is what went wrong. `unfinished` is what had not happened yet when the run ended."""
+
+    damage: list[str]
+    unfinished: list[str]
+
+
 def findings(
     history: History, stored: Mapping[str, Stored], offsets: Mapping[str, Mapping[TopicPartition, int]]
-) -> list[str]:
+) -> Findings:
     """`offsets` has the committed offsets by group."""
     facts = _Facts(history, stored)
-    kinds = (
+    damage = _sentences(
         facts.duplicates(),
         facts.reordered(),
         facts.never_written(),
@@ -47,9 +54,11 @@ def findings(
         facts.uncommitted_delivered(),
         facts.rejected_commits(),
         facts.delivered_again(),
-        facts.never_delivered(),
-        facts.left_uncommitted(offsets),
     )
+    return Findings(damage, _sentences(facts.never_delivered(), facts.left_uncommitted(offsets)))
+
+
+def _sentences(*kinds: Iterator[str]) -> list[str]:
     sentences: list[str] = []
     for kind in kinds:
         sentences += islice(kind, MAX_PER_KIND)

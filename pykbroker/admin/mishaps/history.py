@@ -5,6 +5,7 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from pykbroker.ids import TopicPartition
+from pykbroker.record.batch import HEADER_SIZE
 
 
 class Write(NamedTuple):
@@ -22,6 +23,11 @@ class Write(NamedTuple):
     acks: int
     is_idempotent: bool
     error: str | None
+
+    @property
+    def batch(self) -> tuple[TopicPartition, int, int, bytes]:
+        """A key that stays the same when a producer retries the write, even with a new epoch or sequence."""
+        return self.partition, self.timestamp, self.record_count, self.data[HEADER_SIZE:]
 
 
 class Delivery(NamedTuple):

@@ -29,6 +29,7 @@ class Mishap(Rule):
     WHY: ClassVar[str]
     REMEDY: ClassVar[str]
     MISSED: ClassVar[str]
+    is_batch_cut = False  # whether a client's batch was delivered in parts
 
     @classmethod
     def plan(cls, history: History) -> Iterator[dict[str, Any]]:
@@ -96,7 +97,7 @@ class Mishap(Rule):
         """Whether the mishap has failed a request that its client has not repeated successfully yet."""
         return False
 
-    def has_only_delayed(self, findings: list[str]) -> bool:
+    def has_only_delayed(self, damage: list[str]) -> bool:
         """Returns whether the clients outlasted the mishap, so that it made records late and did nothing else."""
         return False
 

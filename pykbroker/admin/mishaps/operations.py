@@ -9,7 +9,7 @@ from pykbroker.admin.faults.registry import Fault, Faults
 from pykbroker.admin.groups import describe_group
 from pykbroker.admin.local.cluster import LocalCluster
 from pykbroker.admin.mishaps import NAMES
-from pykbroker.admin.mishaps.findings import Stored, findings
+from pykbroker.admin.mishaps.findings import Findings, Stored, findings
 from pykbroker.admin.mishaps.mishap import Mishap
 from pykbroker.admin.mishaps.recorder import Recorder
 from pykbroker.admin.mishaps.settling import wait_for_quiet, wait_for_reaction
@@ -39,7 +39,8 @@ class MishapState(NamedTuple):
 
     `why` says why Kafka may do that. `records` says what happened to the records. `is_name_unused`: the text names a
     topic, group or transactional id that this run has not used. `is_only_late`: the mishap only delayed records, and
-    the test used none of the kit's waits, so its own timeout explains a failure.
+    the test used none of the kit's waits, so its own timeout explains a failure. `is_batch_cut`: a client's batch was
+    delivered in parts, as if its records had been sent separately. Kafka itself never does that.
     """
 
     text: str
@@ -51,6 +52,7 @@ class MishapState(NamedTuple):
     records: list[str]
     is_name_unused: bool
     is_only_late: bool = False
+    is_batch_cut: bool = False
 
 
 class _Injected:
@@ -125,7 +127,7 @@ async def inject_mishap(cluster: Cluster, text: str) -> MishapState:
     mishap = kit.part(Effects).installed[fault.id]
     assert isinstance(mishap, Mishap)
     injected.mishap = mishap
-    return _state(mishap, [])
+    return _state(mishap, Findings([], []))
 
 
 @operation
@@ -133,26 +135,28 @@ async def mishap_state(cluster: Cluster) -> MishapState:
     """Returns whether the injected mishap was reached, and what happened to the records."""
     if (mishap := cluster.part(_Injected).mishap) is None:
         raise ValueError("there is no mishap: call inject_mishap() first")
-    return _state(mishap, [*mishap.findings(), *await _findings(mishap)] if mishap.what else [])
+    return _state(mishap, await _findings(mishap) if mishap.what else Findings([], []))
 
 
-def _state(mishap: Mishap, records: list[str]) -> MishapState:
+def _state(mishap: Mishap, found: Findings) -> MishapState:
     is_reached = mishap.what is not None
     what = mishap.what or f"The mishap was not reached, because {mishap.missed}."
     is_name_unused = not is_reached and mishap.is_name_unused
     remedy, is_only_late = mishap.remedy, False
     if mishap.seconds and not mishap.kit.part(ShakenWaits).is_used:
         remedy += " If the test sleeps or has a timeout of its own, allow for the delay or use the kit's waits."
-        is_only_late = is_reached and mishap.has_only_delayed(records)
-    return MishapState(
-        mishap.spec.text, is_reached, mishap.seconds, what, mishap.why, remedy, records, is_name_unused, is_only_late
-    )
+        is_only_late = is_reached and mishap.has_only_delayed(found.damage)
+    records = [*(mishap.findings() if is_reached else ()), *found.damage, *found.unfinished]
+    state = MishapState(mishap.spec.text, is_reached, mishap.seconds, what, mishap.why, remedy, records, is_name_unused)
+    return state._replace(is_only_late=is_only_late, is_batch_cut=mishap.is_batch_cut)
 
 
-async def _findings(mishap: Mishap) -> list[str]:
+async def _findings(mishap: Mishap) -> Findings:
     kit, history = mishap.kit, mishap.history
     if not history.is_complete:
-        return ["The broker could not follow the records, because there were too many or some were deleted."]
+        return Findings(
+            ["The broker could not follow the records, because there were too many or some were deleted."], []
+        )
     stored, offsets = {}, {}
     for name, topic in (await describe_topics(kit, list(history.topics))).items():
         # All records are read first, so that a transaction that commits meanwhile is not taken for an aborted one.

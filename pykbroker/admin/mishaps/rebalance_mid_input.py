@@ -5,7 +5,7 @@ from typing import Any
 
 import trio
 
-from pykbroker.admin.mishaps.delivery import DeliveryMishap, first_record
+from pykbroker.admin.mishaps.delivery import DeliveryMishap
 from pykbroker.admin.mishaps.history import History
 from pykbroker.admin.mishaps.recorder import owners
 from pykbroker.admin.timing.eviction import remove_members
@@ -41,7 +41,7 @@ class RebalanceMidInput(DeliveryMishap):
             return records
         self._has_begun = True
         self.kit.nursery.start_soon(self._rebalance, partition, name=self.description)
-        return first_record(records, offset)
+        return self.first_part(records, offset)
 
     async def _rebalance(self, partition: TopicPartition) -> None:
         def is_assigned_again() -> bool | None:
@@ -53,7 +53,8 @@ class RebalanceMidInput(DeliveryMishap):
             await remove_members(node.broker, group, [member_id])
         if self.evicted_groups:
             groups = words.names(self.evicted_groups)
-            what = f'A member of group "{groups}" was removed from the group after its first record of "{self.topic}".'
+            first = f'its first {self.unit} of "{self.topic}"'
+            what = f'A member of group "{groups}" was removed from the group after {first}.'
             self.reach(None, f"{what} The other records were held back until the rebalance.")
             with trio.move_on_after(self.seconds):
                 await self.kit.nodes.changes.until(is_assigned_again)

@@ -39,6 +39,8 @@ class Recorder(Part):
         self._bytes = self._offsets = 0
         self._delivered: dict[TopicPartition, int] = {}  # the lowest delivered offset
         self._committed: dict[tuple[str, TopicPartition], int] = {}
+        # By group: the highest offsets that it has tried to commit.
+        self.highest_offsets: dict[str, dict[TopicPartition, int]] = defaultdict(dict)
         kit.part(Requests).observers.append(self._observe)
         kit.before_write.append(self._on_test_write)
         kit.on_offsets_read.append(self.history.offsets_read.add)
@@ -101,8 +103,10 @@ class Recorder(Part):
             note_use(self.history.topics, partition.topic)
 
     def on_commit_request(self, exchange: LoggedExchange, request: Any) -> None:
-        if self.advances(exchange, request):
+        if offsets := self.advances(exchange, request):
             note_use(self.history.groups, request.group_id)
+            highest = self.highest_offsets[request.group_id]
+            highest.update({partition: max(offset, highest.get(partition, 0)) for partition, offset in offsets.items()})
 
     def on_end_txn_request(self, _: LoggedExchange, request: Any) -> None:
         if request.committed:

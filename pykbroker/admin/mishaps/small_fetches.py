@@ -4,7 +4,7 @@ from typing import Any
 
 from pykbroker.admin.faults.exchange import LoggedExchange
 from pykbroker.admin.faults.rules import Serve
-from pykbroker.admin.mishaps.delivery import DeliveryMishap, first_record
+from pykbroker.admin.mishaps.delivery import DeliveryMishap
 from pykbroker.ids import TopicPartition
 
 MAX_RESPONSES = 50  # Later responses are complete, so that a test with many records stays short.
@@ -14,7 +14,7 @@ class SmallFetches(DeliveryMishap):
     OPTIONS = ("topic",)
     WHY = "Kafka does this when records are large, or arrive one by one."
     REMEDY = "Do not expect one poll to return all records. Poll until the expected records have arrived."
-    MISSED = "no Fetch response had more than one record of the topic"
+    MISSED = "no Fetch response had more than one batch of the topic"
     _responses = 0
     _has_record = False
 
@@ -34,7 +34,7 @@ class SmallFetches(DeliveryMishap):
             return b""
         self._has_record = True
         self._responses += 1
-        return first_record(records, offset)
+        return self.first_part(records, offset)
 
     def on_held(self, exchange: LoggedExchange) -> None:
-        self.reach(exchange, f'Each Fetch response had only one record of "{self.topic}".')
+        self.reach(exchange, f'Each Fetch response had only one {self.unit} of "{self.topic}".')

@@ -24,8 +24,8 @@ class WriteOutage(WriteMishap):
         for topic in ([topic for topic in topics if topic in outputs] or topics)[:MAX_SLOW_TARGETS]:
             yield {"topic": topic}
 
-    def has_only_delayed(self, findings: list[str]) -> bool:
-        return not findings and not self.awaits_retry
+    def has_only_delayed(self, damage: list[str]) -> bool:
+        return not damage and not self.awaits_retry
 
     def is_target(self, exchange: LoggedExchange, request: Any) -> bool:
         return self.due_topic(exchange, request) is not None or self.has_topic(exchange, request)

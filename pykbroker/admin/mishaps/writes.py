@@ -95,11 +95,10 @@ class WriteMishap(Mishap, Fail):
         failed = set()
         for write in self.history.writes:
             if write.partition.topic == self.topic:
-                batch = write.partition, write.timestamp, write.record_count
                 if write.error:
-                    failed.add(batch)
+                    failed.add(write.batch)
                 else:
-                    failed.discard(batch)
+                    failed.discard(write.batch)
         return bool(failed)
 
 

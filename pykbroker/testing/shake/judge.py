@@ -9,6 +9,10 @@ from pykbroker.admin.mishaps.operations import MishapPlan, MishapState
 FAILURES_NEEDED = 3
 # A run hangs if it exceeds MIN_TIME_LIMIT plus this multiple of the clean run's time.
 MIN_TIME_LIMIT, TIME_LIMIT_FACTOR = 30.0, 5
+_CUT_BATCH = (
+    "it fails if records that a producer sent in one batch arrive separately ({}). Kafka delivers a batch whole, so "
+    "this is a bug only if they can be sent separately. To test that, use the kit's produce() or flush each record"
+)
 
 
 class Result(Protocol):
@@ -46,6 +50,7 @@ class Verdict(Generic[R]):
     not_reached: list[str] = field(default_factory=list)
     not_shaken: str | None = None
     left_out: list[str] = field(default_factory=list)
+    warnings: list[str] = field(default_factory=list)
 
 
 def time_limit(clean_seconds: float) -> float:
@@ -59,7 +64,8 @@ def why_not_reached(state: MishapState | None) -> str:
 def judge(plan: MishapPlan, run: Callable[[Step], R]) -> Verdict[R]:
     """Calls `run` for each mishap of the plan, until a failure is confirmed.
 
-    A mishap is blamed only if the test fails three times after it was reached, and then passes without it.
+    A mishap is blamed only if the test fails three times after it was reached, and then passes without it. It is not
+    blamed if it has cut a client's batch, because Kafka never does that.
     """
     verdict = Verdict[R](left_out=list(plan.left_out))
     if plan.not_shaken or not plan.mishaps:
@@ -82,26 +88,28 @@ def judge(plan: MishapPlan, run: Callable[[Step], R]) -> Verdict[R]:
             if not (result.state and result.state.reached):
                 verdict.not_reached.append(f"{mishap}: {why_not_reached(result.state)}")
             continue
-        if result.state and result.state.is_only_late:
-            verdict.unstable.append(
-                f"{mishap}: it failed, but the records were only late. Use the kit's waits or a longer timeout"
-            )
-            continue
 
         failures = 0
-        while not result.passed and result.state and result.state.reached:
+        while not result.passed and result.state and result.state.reached and not result.state.is_only_late:
             failures += 1
             if failures == FAILURES_NEEDED:
                 break
             result = attempt(mishap, f"{number}/{total} confirming {mishap}")
         if result.passed:
             verdict.unstable.append(f"{mishap}: it failed {failures} of {failures + 1} times")
+        elif result.state and result.state.is_only_late:
+            verdict.unstable.append(
+                f"{mishap}: it failed, but the records were only late. Use the kit's waits or a longer timeout"
+            )
         elif not attempt(None, f"{number}/{total} checking without a mishap").passed:
             untried = f", so {total - number} more were not tried" if number < total else ""
             verdict.unstable.append(f"{mishap}: it failed, but also when it was repeated without a mishap{untried}")
             break
         elif failures < FAILURES_NEEDED:
             verdict.unstable.append(f"{mishap}: it failed before the mishap was reached")
+        elif result.state and result.state.is_batch_cut:
+            verdict.unstable.append(f"{mishap}: it failed, but a producer's batch was cut")
+            verdict.warnings = verdict.warnings or [_CUT_BATCH.format(mishap)]
         else:
             assert result.state is not None
             verdict.finding = Finding(mishap, result.state, result)

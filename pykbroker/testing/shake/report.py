@@ -26,8 +26,9 @@ class Tally(NamedTuple):
 
 def tally_of(verdict: Verdict[Any], warnings: Iterable[str] = ()) -> Tally:
     broke = verdict.finding.mishap if verdict.finding else None
+    warnings = [*verdict.warnings, *warnings]
     return Tally(
-        verdict.runs, broke, verdict.unstable, verdict.not_reached, verdict.not_shaken, verdict.left_out, [*warnings]
+        verdict.runs, broke, verdict.unstable, verdict.not_reached, verdict.not_shaken, verdict.left_out, warnings
     )
 
 

@@ -8,6 +8,7 @@ import pytest
 from compat_tests.cluster.namespaces import Network
 from compat_tests.image.clients import advertised, consume, metadata, produce
 from compat_tests.image.engine import RUNNING, Container
+from tools.image.trial.ports import published
 
 pytestmark = [pytest.mark.own_broker, pytest.mark.root]
 STEPS = "/etc/confluent/docker"
@@ -76,6 +77,49 @@ def test_a_module_starts_a_broker(container: Container, network: Network, name: 
             assert (metadata(address).cluster_id == CLUSTER_ID) == (name != "go")
         else:
             socket.create_connection((container.address, 2181)).close()  # Node waits for this port too
+
+
+def advertise(listeners: str, server: str = "kafka") -> str:
+    entity = f"--bootstrap-server BROKER://{server}:9092 --entity-type brokers --entity-name 1"
+    return f"kafka-configs --alter {entity} --add-config 'advertised.listeners=[{listeners}]'"
+
+
+def test_a_module_changes_the_advertised_listeners_after_the_start(container: Container, network: Network) -> None:
+    """These are the steps of Java's versions 1.16.1 to 1.17.6, and of Node's 8.0 to 10.7."""
+    script = f"{EMBEDDED_ZOOKEEPER}{SKIP_CHECKS}{STEPS}/run\n"
+    container.start("sh", "-c", script, **ZOOKEEPER, KAFKA_ADVERTISED_LISTENERS="BROKER://localhost:9092")
+    assert "no client can reach 0.0.0.0" in container.run(advertise("BROKER://0.0.0.0:9092"), 1)
+    with network.inside("other"), published(32768, (container.address, 9093)):
+        changed = container.run(advertise("PLAINTEXT://localhost:32768,BROKER://kafka:9092"))
+        assert changed == "Completed updating config for broker 1.\n"
+        assert advertised(f"{container.address}:9092") == ["kafka:9092"]
+        assert advertised("localhost:32768") == ["localhost:32768"]
+        # Node's module then creates its SASL user.
+        container.run(
+            "kafka-configs --alter --zookeeper localhost:2181 --user a --add-config SCRAM-SHA-512=[password=b]"
+        )
+        produce("localhost:32768", b"tested")
+        assert consume("localhost:32768") == b"tested"
+
+
+def test_a_changed_broker_keeps_its_ports_and_topics_and_a_kraft_broker_rejects_the_change(
+    container: Container, other: Container
+) -> None:
+    other.start(**KRAFT, KAFKA_ADVERTISED_LISTENERS="PLAINTEXT://other:9093,BROKER://other:9092")
+    overrides = (
+        "zookeeper.connect=localhost",
+        "zookeeper.connection.timeout.ms=0",
+        "advertised.listeners=PLAINTEXT://localhost:9092",
+    )
+    container.start("kafka-server-start", *(f"--override={override}" for override in overrides))
+    container.wait_for()
+    produce("localhost:9092", b"kept")
+    for caller in (other, container):
+        assert "Cannot update these configs dynamically" in caller.run(advertise("PLAINTEXT://wrong:1", "other"), 1)
+    container.run(advertise("PLAINTEXT://outside:32768"))
+    assert advertised(f"{container.address}:9092") == ["outside:32768"]
+    assert container.run("kafka-topics --bootstrap-server localhost:9092 --list") == "orders\n"
+    assert container.stop() == 0
 
 
 def test_a_step_that_fails_stops_the_start(container: Container) -> None:

@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from pykbroker.config.environment import OTHER_CLUSTER_IDS, SETTINGS_REPORTED_VARIABLE
 from pykbroker.config.errors import ConfigError
-from pykbroker.config.parse import given
+from pykbroker.config.parse import given, load
 from pykbroker.config.sources.image_security import BITNAMI_CONFIG, BITNAMI_MOUNTED
 from pykbroker.config.sources.java_options import JAAS_FILE, system_properties
 
@@ -40,6 +40,7 @@ class Node(NamedTuple):
     is_broker: bool
     has_zookeeper: bool
     has_settings: bool
+    file: str | None  # the properties file
     options: list[str]  # options for `pykbroker serve`
 
 
@@ -71,7 +72,18 @@ def prepare(environ: MutableMapping[str, str], file: str | None = None, override
     if level := level_of(environ.get("KAFKA_LOG4J_ROOT_LOGLEVEL", "")):
         options += ["--log-level", level]
     node_id = written.get("node.id") or written.get("broker.id", "1")
-    return Node(node_id, is_broker, has_zookeeper, bool(own), options)
+    return Node(node_id, is_broker, has_zookeeper, bool(own), file, options)
+
+
+def advertising(node: Node, environ: Mapping[str, str], value: str) -> dict[str, str]:
+    """Returns the variables that make a prepared node advertise `value`, but keep its ports. Raises ConfigError."""
+    if not (listeners := _written(node.file, environ).get("listeners")):
+        raise ConfigError("advertised.listeners cannot change, because KAFKA_LISTENERS is not set")
+    if not value.strip():
+        raise ConfigError("advertised.listeners is empty: give NAME://HOST:PORT for each listener")
+    variables = {"KAFKA_LISTENERS": listeners, "KAFKA_ADVERTISED_LISTENERS": value}
+    load(node.file, {**environ, **variables, SETTINGS_REPORTED_VARIABLE: ""}, [f"advertised.listeners={value}"])
+    return variables
 
 
 def add_defaults(environ: MutableMapping[str, str], file: str | None) -> str | None:

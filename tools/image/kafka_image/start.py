@@ -5,12 +5,14 @@ import signal
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
+from functools import partial
 from threading import Thread
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from argparse import Namespace
 
+    from .readvertise import Listener
     from .settings import Node
 
 
@@ -55,6 +57,7 @@ def _run_broker(script: str, arguments: list[str]) -> int:
     from . import zookeeper
     from .settings import prepare
 
+    original = dict(os.environ)
     # The image's own command takes the options of `pykbroker serve`. The other scripts take Kafka's.
     is_own_command = script == "run"
     options = _server_options(script, [] if is_own_command else arguments)
@@ -69,8 +72,22 @@ def _run_broker(script: str, arguments: list[str]) -> int:
         return MISUSED
     if is_own_command and not node.has_settings:
         zookeeper.serve_in_background()
+    further = arguments if is_own_command else []
+    changes = _accept_new_addresses(node) if node.is_broker and node.has_zookeeper and not further else None
     with _announced_when_ready(node):
-        return cli.main(["serve", *node.options, *(arguments if is_own_command else [])])
+        exit_code = cli.main(["serve", *node.options, *further])
+    if exit_code == 0 and changes is not None and changes.value is not None:
+        # An earlier --override would take precedence over the variable.
+        changes.restart(original, [] if is_own_command else ["--override", f"advertised.listeners={changes.value}"])
+    return exit_code
+
+
+def _accept_new_addresses(node: "Node") -> "Listener":
+    from .readvertise import Listener
+    from .settings import advertising
+    from .zookeeper_cluster import IS_READY
+
+    return Listener(node.id, IS_READY, partial(advertising, node, dict(os.environ)))
 
 
 def _ready_lines(node: "Node") -> str:

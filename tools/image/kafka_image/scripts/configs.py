@@ -6,6 +6,7 @@ from typing import Any
 
 from pykbroker.cli.client.screen import Failure
 from pykbroker.client import Client
+from pykbroker.config.sources.hosts import is_here
 from pykbroker.protocol.enums import ConfigResourceType, ConfigSource
 from pykbroker.protocol.messages import incremental_alter_configs as alter
 from pykbroker.protocol.messages.describe_configs import (
@@ -60,10 +61,10 @@ def main(script: Script) -> None:
                 users.alter(client, entity, changes)
             else:
                 users.describe(client, entity)
-        elif options.alter:
-            _alter(client, kind, name or DEFAULT, changes)
-        else:
+        elif options.describe:
             _describe(client, kind, name, with_defaults=options.all)
+        elif not (kind == "brokers" and name and _readvertise(client, name, changes)):
+            _alter(client, kind, name or DEFAULT, changes)
     if options.alter:
         changed = f"config for {kind[:-1]} {name}" if name else f"default config for {kind} in the cluster"
         print(f"Completed updating {changed}.")
@@ -119,6 +120,21 @@ def _alter(client: Client, kind: str, name: str, changes: dict[str, str | None])
     configs = [alter.AlterableConfig(key, _DELETE if value is None else _SET, value) for key, value in changes.items()]
     request = alter.IncrementalAlterConfigsRequest([alter.AlterConfigsResource(resource_type, name, configs)])
     check_all(client.send(request, _node(resource_type, name)).responses)
+
+
+def _readvertise(client: Client, broker_id: str, changes: dict[str, str | None]) -> bool:
+    """Changes advertised.listeners of this container's broker. Returns False if `changes` must be sent as a request."""
+    from .. import readvertise  # noqa: TID252 (the package has another name in the image)
+
+    if len(changes) > 1 or (value := changes.get(readvertise.SETTING)) is None:
+        return False
+    client.metadata([])  # waits until the broker runs
+    # A broker of another cluster may have the same id as this container's.
+    host = client.connection().address.rpartition(":")[0].strip("[]")
+    if not (is_here(host) and readvertise.request(str(int(broker_id)), value)):
+        return False
+    client.metadata([])
+    return True
 
 
 def _existing(client: Client, kind: str) -> list[str]:

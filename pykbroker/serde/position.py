@@ -4,7 +4,6 @@ import re
 import time
 from collections.abc import Callable, Sequence
 from datetime import UTC, datetime, timedelta, timezone
-from decimal import Decimal
 from typing import Literal, NamedTuple
 
 FORMS = "start, end, an offset (1200), the last records (-10), an age (5m), a time (14:00) or a date (2026-03-01T14:00)"
@@ -79,6 +78,8 @@ def milliseconds(text: str) -> int | None:
     spans = re.findall(_SPAN, word)
     if any(unit not in _UNITS for _, unit in spans):
         return None
+    from decimal import Decimal  # every client command imports this module, but few read a duration
+
     return int(sum(Decimal(number) * _UNITS[unit] for number, unit in spans))
 
 

@@ -13,8 +13,6 @@ from typing import NamedTuple
 
 from pykbroker.ids import TopicPartition
 from pykbroker.record.batch import CURRENT_MAGIC, HEADER_SIZE, MAGIC_OFFSET, unpack_header
-from pykbroker.record.control import ControlType, control_type_of
-from pykbroker.record.reader import iterate_records
 from pykbroker.state.model import Group, Offsets, Topic
 from pykbroker.text import words
 
@@ -132,6 +130,10 @@ class EndSearch:
         if header.base_offset >= self.end:  # compaction has removed this offset, so the next batch was returned
             return self.end - 1
         if header.is_control and header.record_count:
+            # These are imported late, because `pykbroker groups` needs them only for transactions.
+            from pykbroker.record.control import ControlType, control_type_of
+            from pykbroker.record.reader import iterate_records
+
             if control_type_of(next(iter(iterate_records(batch, 0))).key) == ControlType.ABORT:
                 self.aborted.add(header.producer_id)
             else:

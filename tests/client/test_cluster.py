@@ -55,4 +55,5 @@ def test_the_small_commands_import_no_large_library():
     with KafkaBroker(topics=["t"]) as kit:
         loaded = subprocess.check_output([sys.executable, "-c", script, kit.bootstrap_servers], text=True).split()
     assert "pykbroker.client.cluster" in loaded
-    assert not {"kafka", "trio", "ssl", "logging", "cryptography", "dataclasses"}.intersection(loaded)
+    assert not {"kafka", "trio", "ssl", "logging", "cryptography", "dataclasses", "decimal"}.intersection(loaded)
+    assert "pykbroker.record.reader" not in loaded

@@ -1,5 +1,7 @@
 """Runs a client command and returns its exit code: 0 success, 1 failure, 2 usage error, 130 Ctrl-C."""
 
+import atexit
+import gc
 from argparse import Namespace
 from collections.abc import Callable
 from importlib import import_module
@@ -11,6 +13,8 @@ from pykbroker.cli.output import run_quietly
 
 def run(program: str, command: str, options: Namespace) -> int:
     """Runs `command`, given as MODULE:FUNCTION in this package, and returns the exit code."""
+    # Python skips frozen objects when it collects garbage at exit, which saves a tenth of a small command's time.
+    atexit.register(gc.freeze)
     return run_function(program, lambda: _run(command, options))
 
 

@@ -4,6 +4,7 @@ import os
 import threading
 import time
 from collections.abc import Callable
+from contextlib import suppress
 
 from pykbroker.client.cluster import Client
 from pykbroker.client.errors import ClientError, DeliveryFailed, InvalidSettings, check
@@ -39,7 +40,7 @@ class Producer:
         self._sender = Sender(client.clone(), topic, self._on_written, self._on_failed, stops_at_error=not on_error)
         self._topic, self._partitions = topic, client.retry(lambda: _partition_count(client, topic))
         self._sticky = int.from_bytes(os.urandom(4)) % self._partitions  # takes the records without a key
-        self._lock = threading.Lock()  # guards the following attributes
+        self._lock = threading.RLock()  # guards the following attributes; unlike a Lock, it knows its owner
         self._changed = threading.Condition(self._lock)
         self._open: dict[int, Batch] = {}
         self._full: list[tuple[int, Batch]] = []
@@ -105,7 +106,10 @@ class Producer:
         """Waits up to `timeout` seconds until each record is acknowledged or has failed. Returns whether that is so."""
         with self._lock:
             self._seal_all()
-            return self._changed.wait_for(lambda: not self._buffered, timeout)
+            deadline = time.monotonic() + timeout
+            while self._buffered and (left := deadline - time.monotonic()) > 0:
+                self._wait(left)
+            return not self._buffered
 
     def close(self) -> None:
         """Ends the thread, and drops the records that are not sent yet. Call flush() first."""
@@ -118,13 +122,24 @@ class Producer:
         if self._error:
             raise self._error
 
+    def _wait(self, timeout: float) -> None:
+        """Waits for a change in the caller's thread, which holds the lock before and afterwards."""
+        try:
+            self._changed.wait(timeout)
+        except KeyboardInterrupt:
+            # Condition.wait() does not take the lock again if Ctrl-C comes just after it has released the lock.
+            with suppress(RuntimeError):  # this thread does not hold the lock
+                self._lock.release()
+            self._lock.acquire()
+            raise
+
     def _new_batch(self, partition: int | None) -> Batch:
         if partition is not None and not 0 <= partition < self._partitions:
             last = self._partitions - 1
             raise InvalidSettings(f"{self._topic} has no partition {partition}: its last partition is {last}")
         self._seal(self._sticky if partition is None else partition)
         while self._buffered > _MAX_BUFFERED_BYTES and not self._error:
-            self._changed.wait(_MAX_WAIT_SECONDS)
+            self._wait(_MAX_WAIT_SECONDS)
         self._raise_error()
         if partition is None:
             partition = self._sticky = self._sender.next_available(self._sticky, self._partitions)
@@ -136,8 +151,8 @@ class Producer:
     def _seal(self, partition: int) -> None:
         batch = self._open.pop(partition, None)
         if batch and batch.records:  # Ctrl-C can leave a batch empty
+            self._buffered += batch.memory  # first, because Python raises KeyboardInterrupt only at a call or a loop
             self._full.append((partition, batch))
-            self._buffered += batch.memory
             self._changed.notify_all()
 
     def _seal_all(self) -> None:

@@ -117,6 +117,28 @@ def test_lines_are_batched_and_keep_their_numbers(kit):
     assert (failure.value.line, stored(kit, topic), producer.written) == (302, [*VALUES, b"a"], len(VALUES) + 1)
 
 
+@pytest.mark.parametrize("is_released", [False, True])
+def test_ctrl_c_during_a_wait_leaves_the_producer_usable(kit, monkeypatch, is_released):
+    wait, caller = threading.Condition.wait, threading.current_thread()
+
+    def interrupted(condition, timeout=None):
+        if threading.current_thread() is not caller:
+            return wait(condition, timeout)
+        if is_released:
+            condition.release()
+        raise KeyboardInterrupt
+
+    topic = kit.create_topic()
+    with producing(kit, topic) as producer:
+        producer.send(NewRecord(b"a"))
+        with monkeypatch.context() as patch:
+            patch.setattr(threading.Condition, "wait", interrupted)
+            with pytest.raises(KeyboardInterrupt):
+                producer.settle(60)
+        assert producer.settle(60)
+    assert (stored(kit, topic), producer.written) == ([b"a"], 1)
+
+
 def test_with_a_callback_only_the_rejected_record_is_missing(kit):
     topic, errors = kit.create_topic(settings={"max.message.bytes": 1000}), []
     with producing(kit, topic, on_error=errors.append) as producer:

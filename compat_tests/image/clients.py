@@ -7,10 +7,10 @@ from confluent_kafka import Consumer, Producer
 from confluent_kafka.admin import AdminClient, ClusterMetadata
 
 
-def produce(address: str, value: bytes, settings: dict[str, str] | None = None) -> None:
+def produce(address: str, value: bytes, settings: dict[str, str] | None = None, partition: int = -1) -> None:
     errors = []
     producer = Producer({"bootstrap.servers": address, **(settings or {})})
-    producer.produce("orders", value, on_delivery=lambda error, _: errors.append(error))
+    producer.produce("orders", value, partition=partition, on_delivery=lambda error, _: errors.append(error))
     producer.flush(60)
     assert errors == [None]
 

@@ -11,7 +11,8 @@ from compat_tests.image import engine
 from tools.image.trial import project
 from tools.image.trial.container import Image
 
-pytestmark = [pytest.mark.own_broker, pytest.mark.root]
+pytestmark = [pytest.mark.own_broker, pytest.mark.root, pytest.mark.timeout(300)]
+TIMEOUT = 240  # seconds for a whole project, which may have six nodes
 
 PATTERNS = sorted(Path(__file__).with_name("compose").glob("*.yaml"))
 
@@ -26,13 +27,13 @@ def failure(image: Image, folder: Path, services: str) -> str:
         (folder / name).mkdir(exist_ok=True)
     (folder / "project" / "compose.yaml").write_text(f"services:\n{services}")
     with pytest.raises(project.Failure) as raised:
-        project.check(folder / "project" / "compose.yaml", image, folder / "scratch")
+        project.check(folder / "project" / "compose.yaml", image, folder / "scratch", TIMEOUT)
     return str(raised.value)
 
 
 @pytest.mark.parametrize("path", PATTERNS, ids=lambda path: path.stem)
 def test_a_pattern_works(path: Path, unpacked: Image, tmp_path: Path) -> None:
-    assert "a record from" in project.check(path, unpacked, tmp_path)
+    assert "a record from" in project.check(path, unpacked, tmp_path, TIMEOUT)
 
 
 def test_a_broker_that_the_host_cannot_reach_fails(unpacked: Image, tmp_path: Path) -> None:

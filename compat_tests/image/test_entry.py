@@ -43,7 +43,7 @@ def test_one_setting_is_enough_for_any_user_and_the_page_stays_inside(container:
     )
     container.wait_for()
     assert advertised(f"{container.address}:9092") == ["localhost:9092"]
-    produce("localhost:9092", b"one")
+    produce("localhost:9092", b"one", partition=1)
     assert inside(container.root, "/tmp/kafka-logs/orders-1").is_dir()
     assert http_status("localhost", "/api/why") == 200
     with pytest.raises(ConnectionRefusedError):

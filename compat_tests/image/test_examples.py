@@ -23,7 +23,7 @@ def test_the_compose_example(container: Container, other: Container, network: Ne
     container.run(kafka["healthcheck"]["test"])
     assert other.run(topics["command"]) == "Created topic orders.\n"
     assert len(metadata("localhost:9092").topics["orders"].partitions) == 3
-    produce("localhost:9092", b"composed")
+    produce("localhost:9092", b"composed", partition=2)
     assert (inside(container.root, kafka["volumes"][0].partition(":")[2]) / "orders-2").is_dir()
     with network.inside("other"):
         assert http_status(container.address, "/api/why") == 401

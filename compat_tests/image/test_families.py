@@ -62,7 +62,7 @@ def test_bitnamis_scripts_format_and_use_its_volume(container: Container, tmp_pa
     )
     container.start(f"{scripts}/entrypoint.sh", "sh", "-c", line, **BITNAMI)
     container.wait_for()
-    produce("localhost:9092", b"kept")
+    produce("localhost:9092", b"kept", partition=1)
     assert metadata("localhost:9092").cluster_id == "own-id"
     assert (tmp_path / "volume/kafka/data/orders-1").stat().st_uid == 1001
     assert (tmp_path / "volume/initialized").exists()

@@ -18,11 +18,13 @@ from compat_tests.brokers import ROOT, pykbroker
 from compat_tests.cluster.namespaces import Network
 from compat_tests.cluster.nodes import OurNode, broker_settings, controller_settings, properties_file
 from compat_tests.image.engine import Container
+from pykbroker.client import Client
 from pykbroker.config.errors import ConfigError
 from pykbroker.metadata.topic_names import GROUP_METADATA_TOPIC
 from pykbroker.testing import KafkaBroker
 from tools.image.kafka_image.schema_registry import is_wanted
 from tools.image.kafka_image.schema_registry.variables import choose_endpoints, read_settings
+from tools.image.kafka_image.schema_registry.writer_lock import WriterLock
 from tools.oracle.cluster import free_ports
 
 STARTED = "Server started, listening for requests"
@@ -165,6 +167,17 @@ def test_one_registry_writes_and_the_others_read(start):
         assert reader.call("GET", "/subjects") == (200, ["again"])
         assert reader.stop() == writer.stop() == 0
         assert kafka.register_schema("built-in", fixed(2)) == 2
+
+
+def test_a_renewal_after_the_release_does_not_join_again(bootstrap, group):
+    client = Client([bootstrap], {})
+    stopping, successor = WriterLock(client, group, 60_000), WriterLock(client, group, 60_000)
+    with stopping._client, successor._client:  # in the registry, they stay open until the process ends
+        assert client.retry(stopping.renew)
+        stopping.release()
+        assert not client.retry(stopping.renew)
+        assert client.retry(successor.renew)
+        successor.release()
 
 
 @pytest.mark.own_broker

@@ -5,13 +5,16 @@ import socket
 import subprocess
 import sys
 from collections.abc import Callable, Iterator
+from itertools import count
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
 from compat_tests.brokers import ROOT, pykbroker
 from pykbroker.testing import KafkaBroker
 from tools.image.kafka_image import scripts
+from tools.image.kafka_image.scripts import readiness
 
 pytestmark = pytest.mark.own_broker
 Run = Callable[..., str]
@@ -71,7 +74,6 @@ def test_old_option_names(run: Run, topic: str) -> None:
         ("kafka-dump-log.sh", "use `pykbroker dump-log`"),
         ("kafka-run-class kafka.tools.JmxTool", "cannot run kafka.tools.JmxTool"),
         ("dub template a b", "'template'"),
-        ("cub kafka-ready -b SERVER 2 0", "Expected 2 brokers but found only 1"),
         ("dub ensure NO_SUCH_VARIABLE", "NO_SUCH_VARIABLE is required"),
         ("ub path absent writable", "absent is missing"),
         ("dub path-wait absent 0", "absent does not exist"),
@@ -79,6 +81,12 @@ def test_old_option_names(run: Run, topic: str) -> None:
 )
 def test_a_failure_names_its_cause(run: Run, line: str, message: str) -> None:
     assert message in run(line, 1)
+
+
+def test_too_few_brokers_are_reported(run: Run, monkeypatch: pytest.MonkeyPatch) -> None:
+    # A short timeout would also limit the wait for the broker's response, so the check's clock runs out instead.
+    monkeypatch.setattr(readiness, "time", SimpleNamespace(monotonic=count(step=60).__next__))
+    assert "Expected 2 brokers but found only 1" in run("cub kafka-ready -b SERVER 2 60", 1)
 
 
 def test_a_rejected_record_is_an_error_with_sync(run: Run, topic: str) -> None:

@@ -14,11 +14,12 @@ import pytest
 from confluent_kafka import KafkaError, KafkaException
 from confluent_kafka.admin import AdminClient, NewTopic
 
+from compat_tests.cluster.admin import await_true
 from compat_tests.cluster.namespaces import Network
 from compat_tests.image.clients import consume, metadata, produce
 from compat_tests.image.engine import Container, Image, inside
 
-pytestmark = [pytest.mark.own_broker, pytest.mark.root]
+pytestmark = [pytest.mark.own_broker, pytest.mark.root, pytest.mark.timeout(300)]
 BROKERS = ("kafka", "kafka2", "kafka3")
 HOSTS = ("zookeeper", "other", *BROKERS)
 DATA = "/var/lib/kafka/data"
@@ -67,6 +68,11 @@ def bootstrap(container: Container) -> str:
     return f"{container.address}:9092"
 
 
+def await_listing(container: Container, line: str, ending: str) -> None:
+    """Waits until the command's output ends so. A broker notifies the stand-in while it logs that it is ready."""
+    await_true(lambda: container.run(line).endswith(ending), 60, lambda: container.run(line))
+
+
 def test_three_brokers_replicate_and_keep_their_data_without_a_zookeeper_volume(create: Create) -> None:
     def start_three() -> list[Container]:
         replicated = {
@@ -86,12 +92,13 @@ def test_three_brokers_replicate_and_keep_their_data_without_a_zookeeper_volume(
     produce(bootstrap(brokers[0]), b"kept")
     before = metadata(bootstrap(brokers[0]))
     assert [sorted(each.isrs) for each in before.topics["orders"].partitions.values()] == [[0, 1001, 1002]] * 2
-    assert brokers[1].run("zookeeper-shell zookeeper:2181 ls /brokers/ids").endswith("\n[0, 1001, 1002]\n")
+    await_listing(brokers[1], "zookeeper-shell zookeeper:2181 ls /brokers/ids", "\n[0, 1001, 1002]\n")
 
     # Only the last broker knows the topic `late`, so the restored metadata must be that broker's.
     assert brokers[0].stop() == brokers[1].stop() == 0
     admin = AdminClient({"bootstrap.servers": bootstrap(brokers[2])})
     admin.create_topics([NewTopic("late", 1, 1)])["late"].result(60)
+    await_true(lambda: "late" in admin.list_topics(timeout=60).topics, 60, lambda: "the broker lacks the topic")
     assert brokers[2].stop() == zookeeper.stop() == 0
 
     start_zookeeper(create("zookeeper"), ZOOKEEPER_CLIENT_PORT="2181")
@@ -149,8 +156,8 @@ def test_an_ensemble_has_one_cluster_for_each_chroot_path(create: Create) -> Non
     clusters = [metadata(bootstrap(broker)).cluster_id for broker in brokers]
     assert clusters[0] == clusters[1] != clusters[2]
     assert other.run("zkServer.sh status", ZOO_MY_ID="2", **servers).endswith("Mode: follower\n")
-    listed = other.run("printf 'ls /a/brokers/ids\\nls /b/brokers/ids\\n' | zkCli.sh -server localhost:22181")
-    assert listed.endswith("\n[1, 2]\n[3]\n")
+    line = "printf 'ls /a/brokers/ids\\nls /b/brokers/ids\\n' | zkCli.sh -server localhost:22181"
+    await_listing(other, line, "\n[1, 2]\n[3]\n")
 
 
 def test_health_checks(create: Create) -> None:

@@ -18,8 +18,6 @@ from pykbroker.config.errors import ConfigError
 from pykbroker.config.sources.setting import COMMAND_LINE
 from pykbroker.observability import line_writer
 
-assert sys.platform != "win32"  # the image runs on Linux
-
 LOG = getLogger("pykbroker.broker")
 SETTING = "advertised.listeners"
 _ACCEPTED = b"accepted"

@@ -38,6 +38,7 @@ class WriterLock:
         self._protocol = f"pykbroker-{uuid4()}"
         self._member = ""
         self._generation: int | None = None
+        self._is_released = False
         self._busy = threading.Lock()
 
     def renew(self) -> bool:
@@ -53,13 +54,14 @@ class WriterLock:
 
     def release(self) -> None:
         """Lets a successor start without waiting for the session timeout. Does not wait for a running renew()."""
+        self._is_released = True  # otherwise a running renew() would find the membership gone, and join again
         if self._member:
             with self._client.clone(_LEAVE_TIMEOUT) as client:
                 request = LeaveGroupRequest(self.group, self._member)
                 client.send_to_coordinator(request, self.group, max_version=_LEAVE_VERSION)
 
     def _join(self) -> bool:
-        while True:
+        while not self._is_released:
             request = JoinGroupRequest(
                 group_id=self.group,
                 session_timeout_ms=self._session_timeout_ms,
@@ -80,6 +82,7 @@ class WriterLock:
                 self._member = joined.member_id
                 if self._sync(joined.generation_id):
                     return True
+        return False
 
     def _sync(self, generation: int) -> bool:
         assignments = [SyncGroupRequestAssignment(self._member)]

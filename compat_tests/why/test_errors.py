@@ -96,6 +96,11 @@ def test_a_member_from_an_earlier_cluster():
             assert one.poll(20).value() == b"x"
             with emptied(before) as kafka:
                 assert kafka.wait_for_event("earlier_cluster").group == "billing"
+                # close() can hang if a revocation is pending and the subscribed topic is gone (librdkafka#4041).
+                deadline = time.monotonic() + 20
+                while one.assignment():
+                    assert time.monotonic() < deadline
+                    one.poll(0.05)
                 one.close()
 
 

@@ -9,6 +9,7 @@ import pytest
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 
 from compat_tests.brokers import PykbrokerProcess, pykbroker
+from compat_tests.cluster.admin import await_true
 from compat_tests.confluent.settings import KEEP_BROKERS
 from compat_tests.confluent.test_confluent import create
 
@@ -55,6 +56,9 @@ class Writer(threading.Thread):
             except KafkaException:
                 client = None  # whatever became of it: start over, as a crashed program would
                 time.sleep(0.05)
+
+    def await_committed(self, count: int) -> None:
+        await_true(lambda: len(self.committed) >= count, 60, lambda: f"{self.label} committed {len(self.committed)}")
 
     def one_transaction(self, client: Producer) -> None:
         self.begun += 1
@@ -118,7 +122,8 @@ def test_all_or_nothing_after(how: str, tmp_path: Path, topic: str) -> None:
             else:
                 broker.kill()
             broker.start()
-        time.sleep(1.0)
+        for writer in writers:  # the next commit may have succeeded before the restart, but not the one after it
+            writer.await_committed(max(2 * KILLS, len(writer.committed) + 1) + 1)
         for writer in writers:
             writer.ends.set()
         for writer in writers:
@@ -128,7 +133,6 @@ def test_all_or_nothing_after(how: str, tmp_path: Path, topic: str) -> None:
             Producer(writer.settings).init_transactions(20)
         values = read(broker, topic)
         for writer in writers:
-            assert len(writer.committed) > 2 * KILLS
             for partition in values:
                 mine = [value for value in partition if value.startswith(f"{writer.label}-")]
                 assert len(mine) == len(set(mine)), "a record twice"

@@ -3,11 +3,12 @@
 import time
 from typing import Final
 
-from confluent_kafka import Producer
-from confluent_kafka.admin import AdminClient, NewTopic
+from confluent_kafka import IsolationLevel, Producer, TopicPartition
+from confluent_kafka.admin import AdminClient, NewTopic, OffsetSpec
 
 from compat_tests.confluent.reading import read_all
 from compat_tests.confluent.settings import KEEP_BROKERS
+from compat_tests.mixed_cluster.mixed import eventually
 from compat_tests.wire.raw_client import RawClient
 from pykbroker.protocol.enums import CoordinatorType
 from pykbroker.protocol.messages.find_coordinator import FindCoordinatorRequest
@@ -77,7 +78,22 @@ def producer(servers: str, transactional_id: str) -> Producer:
 
 
 def read_values(servers: str, topic: str) -> list[bytes]:
-    """Committed values of each partition, one behind the other."""
+    """Committed values of each partition, one behind the other.
+
+    Waits until no transaction is open, because the markers are written after a commit has returned.
+    """
+    admin = AdminClient({"bootstrap.servers": servers})
+
+    def ends(level: IsolationLevel) -> list[int]:
+        asked = {TopicPartition(topic, number): OffsetSpec.latest() for number in range(PARTITIONS)}
+        found = admin.list_offsets(asked, isolation_level=level)
+        return [found[partition].result(SECONDS).offset for partition in asked]
+
+    eventually(
+        lambda: ends(IsolationLevel.READ_COMMITTED) == ends(IsolationLevel.READ_UNCOMMITTED),
+        lambda: f"a transaction is open at {ends(IsolationLevel.READ_COMMITTED)}",
+        SECONDS,
+    )
     return [value for values in read_all(servers, topic, PARTITIONS, SECONDS) for value in values]
 
 

@@ -65,7 +65,7 @@ def test_what_a_broker_answers_is_lost(cluster: CutCluster, topic: str) -> None:
     with client, cluster.load(topic) as load:
         cluster.net.mute("3")
         client.send(one_record(silent, b"it arrives", acks=1), 9)
-        eventually(lambda: cluster.file_contains(3, silent, b"it arrives"), seconds=SESSION)
+        eventually(lambda: cluster.file_contains(3, silent, b"it arrives"), seconds=SECONDS)
         cluster.await_others_lead(topic, 3)
         load.await_progress()
 

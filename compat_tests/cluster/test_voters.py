@@ -1,8 +1,7 @@
 """Several pykbroker nodes with the controller role form one cluster, and never run alongside a second leader."""
 
 import shutil
-import time
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -12,6 +11,7 @@ from confluent_kafka.admin import AdminClient, NewTopic
 from compat_tests.cluster.nodes import USUAL, KafkaNode, OurNode, format_by_ours, known_to, properties_file
 from compat_tests.cluster.replicated_load import PATIENCE, ReplicatedLoad
 from compat_tests.confluent.settings import brokers_at
+from compat_tests.mixed_cluster.mixed import eventually
 from tools.oracle.cluster import HOST, free_ports
 from tools.oracle.jars import VERSION
 
@@ -66,7 +66,7 @@ class Quorum:
     def await_brokers(self, *numbers: int) -> None:
         """Waits until the first of these brokers lists exactly these brokers."""
         admin = self.admin(numbers[0])
-        wait_until(lambda: set(admin.list_topics(timeout=PATIENCE).brokers) == set(numbers))
+        eventually(lambda: set(admin.list_topics(timeout=PATIENCE).brokers) == set(numbers))
 
 
 @pytest.fixture
@@ -80,13 +80,6 @@ def quorum(tmp_path: Path) -> Iterator[Quorum]:
         if node.process is not None:
             node.kill()
     assert not [line for node in made.ours for line in log_of(node).splitlines() if "Traceback" in line]
-
-
-def wait_until(holds: Callable[[], object]) -> None:
-    deadline = time.monotonic() + PATIENCE
-    while not holds():
-        assert time.monotonic() < deadline
-        time.sleep(0.05)
 
 
 def start(*nodes: OurNode) -> None:
@@ -161,7 +154,7 @@ def test_standby_controllers_refer_brokers_and_decide_whether_the_controller_com
     warning = "The controller waits until 2 of the 3 nodes"
     before = log_of(first).count(warning)
     creation = admin.create_topics([NewTopic("without", 1, 1)], request_timeout=PATIENCE)["without"]
-    wait_until(lambda: log_of(first).count(warning) > before)
+    eventually(lambda: log_of(first).count(warning) > before, lambda: log_of(first))
     assert not creation.done()
     second.start()
     creation.result(PATIENCE)

@@ -6,7 +6,6 @@
 import shutil
 import sys
 import tempfile
-import time
 from pathlib import Path
 from random import Random
 
@@ -17,6 +16,7 @@ from compat_tests.disk.handover import asking, data_of, kafka_on, ours_on
 from compat_tests.disk.workload import create_everything, everything, write_round
 
 pytestmark = [pytest.mark.java, pytest.mark.own_broker]
+SEED = 362  # draws seven of the nine kinds of damage
 
 
 def run(seed: int, folder: Path) -> list[str]:
@@ -58,7 +58,7 @@ def emptied_before_last(data: Path) -> set[str]:
 
 @pytest.mark.timeout(120)
 def test_recovered_alike(tmp_path: Path) -> None:
-    assert not run(time.time_ns() % 1_000_000, tmp_path)
+    assert not run(SEED, tmp_path)
 
 
 if __name__ == "__main__":

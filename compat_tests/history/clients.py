@@ -15,6 +15,7 @@ from typing import Any
 
 from confluent_kafka import Consumer, KafkaError, KafkaException, Message, Producer, TopicPartition
 
+from compat_tests.cluster.admin import await_true
 from compat_tests.confluent.settings import brokers_at
 from compat_tests.history.events import (
     EpochBumped,
@@ -472,11 +473,12 @@ def commit_start(client: Client, group: str) -> None:
     If a rebalance interrupts that reset, librdkafka 2.16 repeats it 500 ms later and rewinds, on any broker.
     """
     offsets = {(client.topic, number): 0 for number in range(client.partitions)}
-    deadline = time.monotonic() + PATIENCE
     with closing(Consumer({**brokers_at(client.bootstrap), "group.id": group, **QUICK})) as consumer:
-        while commit(client, consumer, group, offsets) is not Outcome.OK:
-            assert time.monotonic() < deadline, f"{group} has no coordinator that accepts a commit"
-            time.sleep(0.05)
+        await_true(
+            lambda: commit(client, consumer, group, offsets) is Outcome.OK,
+            PATIENCE,
+            lambda: f"{group} has no coordinator that accepts a commit",
+        )
 
 
 def fetch_offsets(client: Client, consumer: Consumer, group: str, partitions: int) -> None:

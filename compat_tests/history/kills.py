@@ -8,20 +8,27 @@ import argparse
 import faulthandler
 import tempfile
 import time
+from contextlib import closing
 from pathlib import Path
 from random import Random
 
+from confluent_kafka import Consumer, TopicPartition
+
 from compat_tests.brokers import PykbrokerProcess, pykbroker
+from compat_tests.cluster.admin import await_true
+from compat_tests.confluent.settings import brokers_at
 from compat_tests.history.checker import Facts
-from compat_tests.history.clients import Feeder
-from compat_tests.history.events import Sent, Transaction
-from compat_tests.history.runs import SETTINGS, Run, verify
+from compat_tests.history.clients import QUICK, Feeder, Pipeline
+from compat_tests.history.runs import PARTITIONS, SETTINGS, Run, verify
 
 PATIENCE = 120  # seconds in which something must be committed
 
 
-def run(folder: Path, kills: int, seed: int, quiet: bool = True) -> Run:
-    """Raises AssertionError with what was lost, doubled or out of order."""
+def run(folder: Path, kills: int, seed: int, quiet: bool = True, at_least: int = 0) -> Run:
+    """Raises AssertionError with what was lost, doubled or out of order.
+
+    After the last kill, the load continues until `at_least` transactions are committed.
+    """
     random = Random(f"kills {seed}")
     with pykbroker(folder / "data", *SETTINGS) as broker:
         one = Run(broker.bootstrap, str(seed), f"kills-{seed}")
@@ -35,6 +42,8 @@ def run(folder: Path, kills: int, seed: int, quiet: bool = True) -> Run:
             kill_once(one, broker, random)
             if not quiet:
                 print(f"kill {number + 1}: {one.committed()} transactions committed", flush=True)
+        while one.committed() < at_least:
+            await_transaction(one)
         feeder.ends.set()
         feeder.stop()
         await_all(one)
@@ -73,25 +82,20 @@ def await_transaction(one: Run) -> None:
         time.sleep(0.05)
 
 
-def processed(one: Run) -> int:
-    """Records in transactions that are committed for sure."""
-    return sum(
-        len(event.polled)
-        for event in list(one.history.events)
-        if isinstance(event, Transaction) and event.outcome.value == "ok"
-    )
-
-
 def await_all(one: Run) -> None:
-    """Until all is processed, or nothing new is for some seconds: some records may never have been written, of some
-    commits the answer may be lost. What is missing, check_complete sees."""
-    sent = sum(isinstance(event, Sent) for event in list(one.history.events))
-    before, since = -1, time.monotonic()
-    while before < sent and (time.monotonic() - since < 8 or not before):
-        if (now := processed(one)) != before:
-            before, since = now, time.monotonic()
-        assert time.monotonic() - since < PATIENCE, f"seed {one.seed}: nothing is processed"
-        time.sleep(0.2)
+    """Waits until the pipeline has committed the end of every partition. check_complete finds what it has skipped.
+
+    The history cannot tell, because the response to a commit may be lost.
+    """
+    (group,) = {client.group for client in one.clients if isinstance(client, Pipeline)}
+    partitions = [TopicPartition(one.topic, number) for number in range(PARTITIONS)]
+    with closing(Consumer({**brokers_at(one.bootstrap), "group.id": group, **QUICK})) as consumer:
+        ends = [consumer.get_watermark_offsets(partition, PATIENCE)[1] for partition in partitions]
+
+        def committed() -> list[int]:
+            return [row.offset for row in consumer.committed(partitions, PATIENCE)]
+
+        await_true(lambda: committed() == ends, PATIENCE, lambda: f"seed {one.seed}: {committed()} of {ends}")
 
 
 def main() -> None:

@@ -19,11 +19,12 @@ TRANSACTIONS = "org.apache.kafka.tools.TransactionsCommand"
 
 
 def test_a_transactional_producer(bootstrap: str, topic: str) -> None:
+    """The transactions are as short as the tool allows, so that even a fast machine needs many of them."""
     create(bootstrap, topic, 2)
     output = run(
         "org.apache.kafka.tools.ProducerPerformance",
         "--bootstrap-server", bootstrap, "--topic", topic, "--num-records", "5000", "--record-size", "100",
-        "--throughput", "20000", "--transactional-id", f"tx-{topic}", "--transaction-duration-ms", "20",
+        "--throughput", "20000", "--transactional-id", f"tx-{topic}", "--transaction-duration-ms", "1",
     )  # fmt: skip
     assert "5000 records sent" in output
     ends = run("org.apache.kafka.tools.GetOffsetShell", "--bootstrap-server", bootstrap, "--topic", topic)

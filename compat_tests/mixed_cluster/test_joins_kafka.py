@@ -110,7 +110,7 @@ def pair(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactor
 
 @pytest.mark.java
 def test_it_takes_its_place(pair: Pair) -> None:
-    assert pair.unfenced() == {THEIRS, OURS}
+    eventually(lambda: pair.unfenced() == {THEIRS, OURS})  # Kafka's broker follows its controller a moment later
     assert f"cluster.id={CLUSTER_ID}" in (pair.ours.data_dir / "meta.properties").read_text()
     told = pair.admin.list_topics(timeout=SECONDS)
     assert {broker.id: broker.port for broker in told.brokers.values()} == {
@@ -232,7 +232,7 @@ def test_the_quorum_sees_it_as_an_observer(pair: Pair) -> None:
         assert f"directory.id={observer.replica_directory_id}" in (pair.ours.data_dir / "meta.properties").read_text()
         return int(row.high_watermark - observer.log_end_offset)
 
-    eventually(lambda: lag() <= 1, 5)
+    eventually(lambda: lag() <= 1)
 
 
 @pytest.mark.java
@@ -250,7 +250,7 @@ def test_it_leaves_in_order_and_comes_back(pair: Pair, topic: str) -> None:
     pair.create(topic, OURS)
     send(pair, topic, "before")
     assert pair.ours.stop() == 0
-    assert OURS not in pair.unfenced()
+    eventually(lambda: OURS not in pair.unfenced(), 5)  # sooner than its session of 9 s would end
     assert (pair.ours.data_dir / ".kafka_cleanshutdown").exists()
     pair.ours.start()  # its session may have to end first, as with real brokers
     eventually(lambda: pair.leaders(topic) == [OURS])

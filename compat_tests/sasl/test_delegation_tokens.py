@@ -110,7 +110,10 @@ def test_who_may_do_what(server: Server) -> None:
         assert seen_by(carol) == seen_by(carol, "alice") == seen_by(admin, "carol") == []
 
         def answers(client: RawClient, secret: bytes) -> list[int]:
-            asked: list[Any] = [RenewDelegationTokenRequest(secret, 1000), ExpireDelegationTokenRequest(secret, 9000)]
+            asked: list[Any] = [
+                RenewDelegationTokenRequest(secret, 30_000),
+                ExpireDelegationTokenRequest(secret, 40_000),
+            ]
             return [client.ask(request, 2).error_code for request in asked]
 
         assert (

@@ -62,12 +62,12 @@ def test_two_instances_count_exactly_once_and_the_group_command(bootstrap: str, 
         second.await_log("to RUNNING")
         say(bootstrap, LINES)
         counts.await_words(WORDS)
+        await_described(bootstrap, group, "Stable", "--state")  # an instance is RUNNING even before it has its tasks
         described = tool(bootstrap, "--describe", "--group", group, "--members", "--verbose")
         assert sorted(re.findall(r"(?<!-)ACTIVE: 0:\[(\d)\]; 1:\[\1\]", described)) == ["0", "1"], described
         assert len(re.findall(rf"^{group}\s", described, re.MULTILINE)) == 2, described
         described = tool(bootstrap, "--describe", "--group", group)
         assert sorted(re.findall(rf"^{group}\s+{INPUT}\s+(\d)\s+0$", described, re.MULTILINE)) == ["0", "1"], described
-        assert "Stable" in tool(bootstrap, "--describe", "--group", group, "--state")
         if VERSION != "4.3.1":
             described = tool(bootstrap, "--describe", "--group", group, "--topology", expect=1)
             assert f"No topology description is stored for streams group '{group}'." in described, described
@@ -114,7 +114,7 @@ def test_an_instance_crashes(bootstrap: str, group: str, tmp_path: Path) -> None
         second.await_log("to RUNNING")
         say(bootstrap, LINES)
         counts.await_words(WORDS)
-        await_standbys(bootstrap, group)
+        await_described(bootstrap, group, "STANDBY", "--members")
         first.kill()
         say(bootstrap, LINES)
         counts.await_words(twice(WORDS), seconds=120)
@@ -150,13 +150,15 @@ def test_a_static_instance_goes_and_comes_back(bootstrap: str, group: str, tmp_p
 
 def told_epochs(bootstrap: str, group: str, state: str) -> tuple[str, str]:
     """Of the group in that state and of its target assignment."""
-    told = tool(bootstrap, "--describe", "--group", group, "--state", "--verbose")
+    told = await_described(bootstrap, group, state, "--state", "--verbose")
     found = re.search(rf"^{group}.*\s{state}\s+(\d+)\s+(\d+)\s", told, re.MULTILINE)
     assert found, told
     return found[1], found[2]
 
 
-def await_standbys(bootstrap: str, group: str) -> None:
+def await_described(bootstrap: str, group: str, text: str, *options: str) -> str:
+    """Returns the first description of the group that contains the text."""
     deadline = time.monotonic() + 60
-    while "STANDBY" not in (told := tool(bootstrap, "--describe", "--group", group, "--members")):
+    while text not in (told := tool(bootstrap, "--describe", "--group", group, *options)):
         assert time.monotonic() < deadline, told
+    return told

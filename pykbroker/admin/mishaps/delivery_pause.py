@@ -1,4 +1,4 @@
-"""delivery-pause: after one record, a topic delivers nothing for some seconds."""
+"""delivery-pause: after one batch, a topic delivers nothing for some seconds."""
 
 from math import inf
 

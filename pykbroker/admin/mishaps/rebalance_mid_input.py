@@ -1,4 +1,4 @@
-"""rebalance-mid-input: a member receives one record and is removed. The rest is delivered after the rebalance."""
+"""rebalance-mid-input: a member receives one batch and is removed. The rest is delivered after the rebalance."""
 
 from collections.abc import Iterator
 from typing import Any

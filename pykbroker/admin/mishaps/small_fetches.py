@@ -1,4 +1,4 @@
-"""small-fetches: each Fetch response has only one record of a topic."""
+"""small-fetches: each Fetch response has only one batch of a topic."""
 
 from typing import Any
 

@@ -25,8 +25,10 @@ PORTS = range(9092, 9100)
 REPLIES = {"[y/N] ": ("y\n", 0), "demo> ": ("quit\n", 0), "Ctrl-C ends it.": ("\x03", 130)}
 # Commands that the pages show in a situation where they do not exit with 0.
 EXIT_CODES = {"pykbroker why": 1, "pytest --kafka-shake": 1}
-# Makes standard input the controlling terminal. A test run in the background ignores SIGINT; its children must not.
-_LOGIN = "import os, signal as s, sys; os.login_tty(0); s.signal(2, s.SIG_DFL); os.execvp(sys.argv[1], sys.argv[1:])"
+# Runs its arguments. A test run in the background ignores SIGINT; its children must not.
+_INTERRUPTIBLE = "import os, signal, sys; signal.signal(2, signal.SIG_DFL); os.execvp(sys.argv[1], sys.argv[1:])"
+# Also makes standard input the controlling terminal.
+_LOGIN = f"import os; os.login_tty(0); {_INTERRUPTIBLE}"
 KAFKA_TOOLS = {
     "kafka-acls.sh": "org.apache.kafka.tools.AclCommand",
     "kafka-client-metrics.sh": "org.apache.kafka.tools.ClientMetricsCommand",
@@ -214,7 +216,7 @@ class Person:
         output = self.home / f"server-{time.monotonic_ns()}"
         with output.open("w") as file_of_output:
             process = subprocess.Popen(
-                ["bash", "-c", command],
+                [sys.executable, "-S", "-c", _INTERRUPTIBLE, "bash", "-c", command],
                 cwd=self.home,
                 env=self.environment,
                 stdin=subprocess.DEVNULL,

@@ -36,6 +36,7 @@ from pykbroker.record.builder import build_batch
 # Everybody else's client, and one that reaches a single broker when that is cut off.
 CLIENT, ASIDE = "client", "aside"
 SESSION = 4.0  # seconds; Kafka's 9 make runs long
+MIN_FAILOVER = SESSION / 2  # a session starts at the last heartbeat, which a busy machine may send long before a cut
 LAG = 3.0
 # Silence is noticed soon.
 SETTINGS = {

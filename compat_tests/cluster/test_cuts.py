@@ -8,6 +8,7 @@ import pytest
 from compat_tests.cluster.cuts import (
     ASIDE,
     LAG,
+    MIN_FAILOVER,
     SECONDS,
     SESSION,
     CutCluster,
@@ -34,7 +35,7 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[CutCluster]:
 def test_a_leader_is_cut_off_from_everything(cluster: CutCluster, topic: str) -> None:
     """Others lead when its session is over; whoever still reaches it is promised nothing."""
     with cluster.load(topic) as load:
-        assert a_leader_is_cut_off_from_everything(cluster, load, 1) > SESSION - 1
+        assert a_leader_is_cut_off_from_everything(cluster, load, 1) > MIN_FAILOVER
 
 
 def test_a_leader_is_cut_off_from_one_follower(cluster: CutCluster, topic: str) -> None:
@@ -54,7 +55,7 @@ def test_a_leader_is_cut_off_from_one_follower(cluster: CutCluster, topic: str) 
 def test_a_broker_is_cut_off_from_the_controller(cluster: CutCluster, topic: str) -> None:
     """It is fenced, and clients that do not know are promised nothing."""
     with cluster.load(topic) as load:
-        assert a_broker_is_cut_off_from_the_controller(cluster, load, 2) > SESSION - 1
+        assert a_broker_is_cut_off_from_the_controller(cluster, load, 2) > MIN_FAILOVER
 
 
 def test_what_a_broker_answers_is_lost(cluster: CutCluster, topic: str) -> None:

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 import pytest
 
 from compat_tests.cluster.cuts import (
-    SESSION,
+    MIN_FAILOVER,
     CutCluster,
     a_broker_is_cut_off_from_the_controller,
     a_leader_is_cut_off_from_everything,
@@ -39,6 +39,6 @@ def test_a_broker_of_kafka_is_cut_off(cluster: CutCluster, topic: str) -> None:
 def cut_off_twice(cluster: CutCluster, topic: str, victim: int) -> None:
     """From everything, then from the controller."""
     with cluster.load(topic) as load:
-        assert a_leader_is_cut_off_from_everything(cluster, load, victim) > SESSION - 1
+        assert a_leader_is_cut_off_from_everything(cluster, load, victim) > MIN_FAILOVER
         cluster.lead_as_before(topic)
-        assert a_broker_is_cut_off_from_the_controller(cluster, load, victim) > SESSION - 1
+        assert a_broker_is_cut_off_from_the_controller(cluster, load, victim) > MIN_FAILOVER

@@ -12,6 +12,7 @@ from pathlib import Path
 from tools.bench import (
     cluster,
     clusters,
+    codecs,
     commands,
     compaction,
     failover,
@@ -30,7 +31,8 @@ from tools.bench.processes import Broker, Kafka, Pykbroker, compile_pykbroker
 
 Makers = dict[str, Callable[..., Broker]]  # each starts a new broker, optionally with `settings=`
 Starters = dict[str, Callable[[Path], Broker]]  # each starts a broker on a new or existing folder
-ALONE = (kit.NAME, page.NAME, commands.NAME, flood.NAME, registry.NAME, shake.NAME)  # each prints its own table
+# Each of these prints its own table.
+ALONE = (kit.NAME, page.NAME, commands.NAME, flood.NAME, registry.NAME, shake.NAME, codecs.NAME)
 ALL = (
     *suites.NAMES,
     compaction.NAME,
@@ -160,6 +162,14 @@ def registry_table(rounds: int) -> str:
     return report.table(noted.results, registry.TARGETS)
 
 
+def codecs_table(rounds: int) -> str:
+    print(codecs.NAME, flush=True)
+    noted = Rounds(["pykbroker"])
+    for number in range(1, rounds + 1):
+        noted.note("pykbroker", number, codecs.measure())
+    return report.table(noted.results, codecs.TARGETS)
+
+
 def kit_table(rounds: int) -> str:
     """Runs the test kit suite and returns its table. Kafka has no equivalent to compare with."""
     print(kit.NAME, flush=True)
@@ -258,6 +268,8 @@ def main() -> int:
         print("\n" + flood_table(arguments.rounds, arguments.largest))
     if registry.NAME in arguments.suites:
         print("\n" + registry_table(arguments.rounds))
+    if codecs.NAME in arguments.suites:
+        print("\n" + codecs_table(arguments.rounds))
     if arguments.suites and set(arguments.suites) <= set(ALONE):
         return 0
     with tempfile.TemporaryDirectory(prefix="pykbroker-bench-", ignore_cleanup_errors=True) as folder:

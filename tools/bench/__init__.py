@@ -1,6 +1,8 @@
 """Benchmarks that run the same load against pykbroker and Apache Kafka, alternating, and print the ratio.
 
 suites      the default suites and their targets; small, single, groups and neighbours hold some of them
+crowd       a parallel test suite on an overloaded machine
+large_fetches  the suite `fetches`: 1 MB fetches from a warm broker
 restarts    startup, recovery and memory with many partitions
 partitions  a clean restart with 10,000 partitions
 compaction  log compaction throughput
@@ -11,6 +13,7 @@ kit         the test kit: start, close, leaks, a broker per test
 page        the cost of an open dashboard to a saturated broker
 flood       a client's latency during another client's large requests
 commands    pykbroker's client commands compared with Kafka's tools
+codecs      produce with and without a schema, and Avro decoding compared with fastavro
 loads       load generators: raw sockets for the broker's CPU, confluent-kafka for throughput
 consumers   real consumers that start together
 raw_client  a load generator in C for the suite `single`, compiled on demand

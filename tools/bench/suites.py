@@ -3,7 +3,7 @@
 import time
 from collections.abc import Callable
 
-from tools.bench import consumers, groups, loads, neighbours, single, small
+from tools.bench import consumers, crowd, groups, large_fetches, loads, neighbours, single, small
 from tools.bench.processes import Broker
 from tools.bench.wire import batch_of, produce_frame
 
@@ -21,9 +21,11 @@ TARGETS = {
     "confluent-kafka consumes, MB/s": "≥ 1.0",
     "tiny: requests/s": "≥ 0.7",
     **consumers.TARGETS,
+    **large_fetches.TARGETS,
     **single.TARGETS,
     **small.TARGETS,
     **neighbours.TARGETS,
+    **crowd.TARGETS,
     **groups.TARGETS,
 }
 MEGABYTES = 400
@@ -97,12 +99,14 @@ def clients(broker: Broker, partitions: int = 4) -> Figures:
 
 LOADS: dict[str, Callable[[Broker], Figures]] = {
     "data": data,
+    "fetches": large_fetches.large_fetches,
     "clients": clients,
     "tiny": tiny,
     "single": single.single,
     "small": small.small,
     "latency": small.latency,
     "neighbours": neighbours.neighbours,
+    "crowd": crowd.crowd,
     "groups": groups.groups,
 }
 START = "start"

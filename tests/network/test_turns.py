@@ -1,8 +1,11 @@
 """Turn scheduling: the client with the least usage goes next, none starves, and a pass lasts about one time slice."""
 
+from random import Random
 from typing import Any
 
-from pykbroker.network.turns import HALF_LIFE, SLICE, TURN, Account, Turns
+import pytest
+
+from pykbroker.network.turns import HALF_LIFE, MAX_PASSES, SLICE, TURN, Account, Turns
 
 
 class Simulation:
@@ -134,6 +137,46 @@ def test_stream_of_new_clients_does_not_starve_a_busy_client() -> None:
         simulation.play_pass()
         assert simulation.now - started < 20 * HALF_LIFE
     assert loader.rank > 0
+
+
+def longest_waits(simulation: Simulation, clients: list[Client], descheduled: float) -> dict[str, int]:
+    """Returns the most passes that each client waited. One turn in a hundred lasts `descheduled` seconds longer."""
+    random = Random(1)
+    costs = {client: client.seconds for client in clients}
+    served_in, longest = dict.fromkeys(clients, 0), {}
+    for client in clients:
+        simulation.turns.ask(client)
+    for number in range(1, 601):
+        for client in simulation.play_pass():
+            served_in[client] = number
+            client.seconds = costs[client] + descheduled * (random.random() < 0.01)
+            simulation.turns.ask(client)
+        for client in clients:
+            longest[client.name] = max(longest.get(client.name, 0), number - served_in[client])
+    return longest
+
+
+@pytest.mark.parametrize("descheduled", [0.0, 0.05, 10.0])
+def test_long_pipeline_among_many_busy_clients_waits_a_bounded_number_of_passes(descheduled: float) -> None:
+    simulation = Simulation()
+    pipeline = simulation.newcomer("pipeline", 20 * TURN)
+    pipeline.charge(2.0, simulation.now)
+    clients = [pipeline, *(simulation.newcomer(str(number), TURN / 4) for number in range(40))]
+    longest = longest_waits(simulation, clients, descheduled)
+    assert max(longest.values()) <= MAX_PASSES + 2 * len(clients)
+    if not descheduled:
+        assert longest["pipeline"] <= MAX_PASSES + 2
+
+
+def test_overdue_clients_delay_a_light_client_by_at_most_one_pass() -> None:
+    simulation, busy_clients = loaded(3 * MAX_PASSES)
+    for _ in range(50):
+        simulation.turns.ask(neighbour := simulation.newcomer("neighbour", 0.0001))
+        served = simulation.play_pass() + simulation.play_pass()
+        served.remove(neighbour)
+        for client in served:
+            simulation.turns.ask(client)
+        simulation.load(busy_clients, SLICE / 2)
 
 
 def test_past_usage_decays() -> None:

@@ -3,7 +3,9 @@
 Code that uses them does not have to import Trio.
 """
 
+from collections import deque
 from collections.abc import Callable, Coroutine, Generator, Iterable
+from heapq import heapify, heappop, heappush
 from itertools import islice
 from math import inf
 from types import CoroutineType
@@ -26,6 +28,10 @@ _WAITING = object()
 _GIVE_WAY: trio.lowlevel.RunVar[trio.StrictFIFOLock] = trio.lowlevel.RunVar("those who give way")
 _IN_STEPS: trio.lowlevel.RunVar[trio.CapacityLimiter] = trio.lowlevel.RunVar("computations in steps")
 _MAX_IN_STEPS: Final = 16  # limits the memory that unfinished computations hold
+# An empty fetch is released at most this many seconds after its deadline, however many others are ahead of it.
+MAX_LATE_SECONDS: Final = 0.25
+_MIN_ENTRIES_TO_PURGE: Final = 100
+_POLL_TIMER: trio.lowlevel.RunVar["_PollTimer"] = trio.lowlevel.RunVar("timer of long polls")
 
 
 class Pending(Generic[T]):
@@ -126,6 +132,109 @@ class Pending(Generic[T]):
             trio.lowlevel.reschedule(task, outcome.Value(None))
         for callback in callbacks or ():
             callback(self)
+
+
+async def long_poll(change: Pending[None], deadline: float, is_empty: Callable[[], bool]) -> bool:
+    """Waits for `change`. After `deadline` (clock.monotonic seconds), completes `change` and returns False.
+
+    If `is_empty` returns true at the deadline, other work goes first for up to MAX_LATE_SECONDS (see _PollTimer).
+    """
+    if change.done:
+        return True
+    try:
+        timer = _POLL_TIMER.get()
+    except LookupError:
+        timer = _PollTimer()
+        _POLL_TIMER.set(timer)
+    poll = _Poll(change, deadline, is_empty)
+    timer.add(poll)
+    try:
+        await change.wait()
+    finally:
+        timer.remove(poll)
+    return not poll.has_expired
+
+
+class _Poll:
+    """A waiting fetch. `waiter` is None after the wait, so that the timer does not keep the fetch in memory."""
+
+    __slots__ = ("deadline", "has_expired", "waiter")
+
+    def __init__(self, change: Pending[None], deadline: float, is_empty: Callable[[], bool]) -> None:
+        self.waiter: tuple[Pending[None], Callable[[], bool]] | None = change, is_empty
+        self.deadline = deadline
+        self.has_expired = False
+
+    def release(self) -> bool:
+        """Ends the wait. Returns False if it had ended already."""
+        return self.waiter is not None and self.waiter[0].try_complete(None)
+
+
+class _PollTimer:
+    """One timer for all waiting fetches of an event loop. Its task runs only while there are deadlines.
+
+    An empty response only makes its consumer send the same fetch again. On a busy broker, many consumers with a short
+    fetch.max.wait.ms would use up the event loop that way. So the timer releases one empty fetch in each round of
+    Trio's scheduler. The rounds of an idle broker take microseconds. On a busy broker, each round also has a pass of
+    other requests. A fetch that is not released yet still responds as soon as records arrive.
+    """
+
+    __slots__ = ("_added", "_deadlines", "_empty", "_is_running", "_sleep", "_waiting", "_wakes_at")
+
+    def __init__(self) -> None:
+        self._deadlines: list[tuple[float, int, _Poll]] = []  # a heap, which also has polls that have ended
+        self._empty: deque[_Poll] = deque()  # expired, but not released yet
+        self._added = 0  # orders equal deadlines
+        self._waiting = 0
+        self._is_running = False
+        self._sleep = trio.CancelScope()
+        self._wakes_at = -inf  # -inf while the task is awake
+
+    def add(self, poll: _Poll) -> None:
+        self._waiting += 1
+        self._added += 1
+        heappush(self._deadlines, (poll.deadline, self._added, poll))
+        if not self._is_running:
+            self._is_running = True
+            trio.lowlevel.spawn_system_task(self._run, name="deadlines of waiting fetches")
+        elif poll.deadline < self._wakes_at:
+            self._sleep.deadline = self._wakes_at = poll.deadline
+
+    def remove(self, poll: _Poll) -> None:
+        poll.waiter = None
+        self._waiting -= 1
+        if len(self._deadlines) > 2 * self._waiting + _MIN_ENTRIES_TO_PURGE:
+            self._deadlines = [entry for entry in self._deadlines if entry[2].waiter is not None]
+            heapify(self._deadlines)
+
+    async def _run(self) -> None:
+        while True:
+            if self._release(trio.current_time()):
+                await trio.lowlevel.checkpoint()
+            elif self._deadlines:
+                self._wakes_at = self._deadlines[0][0]
+                with trio.CancelScope(deadline=self._wakes_at) as self._sleep:
+                    await trio.sleep_forever()
+                self._wakes_at = -inf
+            else:
+                self._is_running = False
+                return
+
+    def _release(self, now: float) -> bool:
+        """Releases the expired fetches, except the empty ones that may wait. Returns whether any of those remain."""
+        deadlines, empty = self._deadlines, self._empty
+        while deadlines and deadlines[0][0] <= now:
+            poll = heappop(deadlines)[2]
+            if poll.waiter is not None:
+                poll.has_expired = True
+                if poll.waiter[1]():
+                    empty.append(poll)
+                else:
+                    poll.release()
+        has_released = False
+        while empty and (not has_released or empty[0].deadline + MAX_LATE_SECONDS <= now):
+            has_released |= empty.popleft().release()
+        return bool(empty)
 
 
 async def eventually(result: NowOrLater[T]) -> T:

@@ -30,8 +30,6 @@ def test_short_lived_topics_and_groups_are_not_reported(kafka, unique):
     def one_test(_):
         topic = kafka.create_topic(unique("topic"))
         producer.produce(topic, b"one")
-        # Otherwise, on a busy machine, the empty fetches of 40 waiting consumers crowd out the producer's connection.
-        assert producer.flush(60) == 0
         with consumer(kafka, unique("group"), topic) as reader:
             assert reader.poll(30).value() == b"one"
 

@@ -30,7 +30,7 @@ class DelayedFetch:
     It may wake too early but never too late, so the caller must read again.
     """
 
-    __slots__ = ("_awaited", "_is_read_committed", "_missing", "_reads_to_end", "_wake")
+    __slots__ = ("_awaited", "_is_read_committed", "_missing", "_reads_to_end", "_wake", "has_bytes")
 
     def __init__(
         self,
@@ -50,6 +50,7 @@ class DelayedFetch:
         self._is_read_committed = is_read_committed
         self._wake = wake
         self._reads_to_end = reads_to_end
+        self.has_bytes = False  # whether readable bytes were appended during the wait
 
     def arm(self) -> None:
         for partition in self._awaited:
@@ -81,6 +82,7 @@ class DelayedFetch:
         counted = min(size, awaited_partition.room)
         awaited_partition.room -= counted
         self._missing -= counted
+        self.has_bytes = True
         if self._missing <= 0:
             self.on_change()
 

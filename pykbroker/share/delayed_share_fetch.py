@@ -11,7 +11,7 @@ from random import Random
 from typing import NamedTuple
 
 from pykbroker.errors import KafkaError
-from pykbroker.pending import Pending, Turn, compute
+from pykbroker.pending import Pending, Turn, compute, long_poll
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.messages.share_fetch import PartitionData
 from pykbroker.replica.fetch_read import FetchParams, read_partition
@@ -98,12 +98,16 @@ class DelayedShareFetch:
         with self._listening():
             while not self._manager.is_closing:
                 self._changed = Pending()
-                if not await self._changed.wait_until(deadline) or not self._is_wanted():
+                if not await long_poll(self._changed, deadline, self._needs_one_byte) or not self._is_wanted():
                     return None
                 results = self._try()
                 if results is not None:
                     return results
             return None
+
+    def _needs_one_byte(self) -> bool:
+        """Returns whether any record would end the wait. A fetch that is still waiting is then empty."""
+        return self._params.min_bytes <= 1
 
     @contextmanager
     def _listening(self) -> Iterator[None]:
@@ -143,7 +147,7 @@ class DelayedShareFetch:
                     self._changed = Pending()
                     if await self._has_enough() or self._manager.clock.monotonic() >= deadline:
                         break
-                    if not await self._changed.wait_until(deadline):
+                    if not await long_poll(self._changed, deadline, self._needs_one_byte):
                         break
         return await self._take_in_turns()
 

@@ -17,7 +17,7 @@ from pykbroker.handlers.cluster_view import Endpoint, endpoints
 from pykbroker.handlers.large_messages import GC_TUNING, empty
 from pykbroker.ids import Uuid
 from pykbroker.log.page_cache import NeedsDisk
-from pykbroker.pending import MANY, SLICE, NowOrLater, Pending, eventually, give_way, in_thread, in_turns
+from pykbroker.pending import MANY, SLICE, NowOrLater, Pending, eventually, give_way, in_thread, in_turns, long_poll
 from pykbroker.protocol.enums import AclOperation, ResourceType
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.protocol.fast_fetch import encode_fetch_response
@@ -118,11 +118,13 @@ class Change:
     It listens to the partitions from its construction until wait_until() ends.
     """
 
-    __slots__ = ("_delayed", "_pending")
+    __slots__ = ("_delayed", "_is_empty_consumer", "_pending")
 
     def __init__(self, result: FetchResult, params: FetchParams) -> None:
         pending: Pending[None] = Pending()
         self._pending = pending
+        # A follower's empty fetch is never late, because its next fetch keeps it in the ISR.
+        self._is_empty_consumer = params.replica_id < 0 and not result.size
         self._delayed = DelayedFetch(
             result.awaited(),
             params.min_bytes - result.size,
@@ -144,7 +146,10 @@ class Change:
     async def wait_until(self, deadline: float) -> bool:
         """Waits for the change. Returns False if the deadline passed first."""
         with self:
-            return await self._pending.wait_until(deadline)
+            return await long_poll(self._pending, deadline, self._may_be_late)
+
+    def _may_be_late(self) -> bool:
+        return self._is_empty_consumer and not self._delayed.has_bytes
 
 
 class EarlyFetch:
@@ -334,7 +339,10 @@ class Fetch:
         return self.broker.replicas.waiting_partitions + len(self.rows) <= MAX_WAITING_PARTITIONS
 
     def respond_or_wait(self, result: FetchResult) -> NowOrLater[RawResponse | None]:
-        if self.query.max_wait_ms <= 0 or self.is_enough(result) or not self.may_wait:
+        if self.is_enough(result) or not self.may_wait:
+            return self.answer(result)
+        # A consumer's empty fetch lets other requests go first even if it has no max.wait (see long_poll).
+        if self.query.max_wait_ms <= 0 and (result.size or self.query.replica_id >= 0 or self.ctx.principal == NODE):
             return self.answer(result)
         return self.wait(result)
 

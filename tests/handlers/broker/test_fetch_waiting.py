@@ -342,3 +342,32 @@ async def test_a_woken_fetch_responds_early_or_in_its_coroutine(
     response, _ = FetchResponse.decode(b"".join(map(read_part, (early or late).parts)), VERSION)
     assert len(response.responses[0].partitions[0].records) == (1 + is_enough) * SIZE
     assert (ctx.early, stand.replicas.waiting_partitions, stand.partition("t").stats.fetches) == (None, 0, 1)
+
+
+@pytest.mark.parametrize("max_wait_ms", [0, 5])
+@pytest.mark.parametrize("has_records", ["before the fetch", "during the wait"])
+async def test_expired_fetch_with_too_few_bytes_responds_before_empty_fetches(
+    stand: MemoryBroker, mock_clock: MockClock, max_wait_ms: int, has_records: str
+) -> None:
+    topic_id = stand.create("t", 2)
+    order: list[int] = []
+
+    async def consume(partition: int) -> None:
+        client = Client(stand, topic_id)
+        if partition and has_records == "during the wait":
+            client.meanwhile = lambda: append(stand, 1)
+        await client.fetch(partitions=(partition,), max_wait_ms=max_wait_ms, min_bytes=10 * SIZE)
+        assert client.at >= max_wait_ms / 1000
+        order.append(partition)
+
+    if has_records == "before the fetch":
+        append(stand, 1)
+    async with trio.open_nursery() as nursery:
+        for _ in range(30):
+            nursery.start_soon(consume, 0)
+        await trio.lowlevel.checkpoint()
+        nursery.start_soon(consume, 1)
+        for _ in range(3):
+            await trio.lowlevel.checkpoint()
+        mock_clock.jump(max_wait_ms / 1000)
+    assert order.index(1) < 10

@@ -58,6 +58,24 @@ async function consume(groupId, count) {
   return taken
 }
 
+// The leader assigns only its own topics. That must not make the broker reject the group's first assignment.
+async function joinWithDifferentTopics() {
+  const logged = []
+  const logCreator = () => (entry) => logged.push(entry.log)
+  const client = new Kafka({ brokers: [bootstrap], logLevel: logLevel.ERROR, logCreator })
+  const topics = [`${prefix}-left`, `${prefix}-right`]
+  await admin.createTopics({ topics: topics.map((topic) => ({ topic, numPartitions: 2 })) })
+  const consumers = topics.map(() => client.consumer({ groupId: `${prefix}-mixed`, maxWaitTimeInMs: 50 }))
+  for (const [i, consumer] of consumers.entries()) {
+    await consumer.connect()
+    await consumer.subscribe({ topics: [topics[i]] })
+  }
+  await Promise.all(consumers.map((consumer) => consumer.run({ eachMessage: async () => {} })))
+  const rejected = logged.filter(({ message }) => message.includes('SyncGroup'))
+  await Promise.all(consumers.map((consumer) => consumer.disconnect()))
+  return rejected
+}
+
 async function ends() {
   const rows = await admin.fetchTopicOffsets(topic)
   return rows.reduce((sum, row) => sum + Number(row.high), 0)
@@ -90,6 +108,10 @@ async function run() {
   assert.equal(await committed(), total + 1)
   const { groups } = await admin.describeGroups([group])
   assert.equal(groups[0].state, 'Empty')
+
+  // A slow machine can split the two members over two generations, which interrupts one SyncGroup.
+  const rejected = await joinWithDifferentTopics()
+  assert.ok(rejected.length <= 1, JSON.stringify(rejected))
 
   const changes = { type: ConfigResourceTypes.TOPIC, name: topic }
   const configEntries = [{ name: 'retention.ms', value: '86400000' }]

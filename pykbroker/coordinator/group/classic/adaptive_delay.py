@@ -7,19 +7,22 @@ Kafka's fixed delay of 3 s has two effects. This module achieves both, and waits
 - The leader has the metadata of its topics before it assigns them. Otherwise it assigns nothing and rejoins when the
   metadata arrives. If a poll() times out during that rejoin, kafka-python 3.0 never applies the new assignment.
   A delay only makes that less likely, because it does not show whether the leader has received the metadata.
-  So the coordinator holds back a first assignment that omits a subscribed topic, until the topic exists and the leader
-  has had time to refresh its metadata. It then responds with REBALANCE_IN_PROGRESS, and the members rejoin.
+  So the coordinator holds back a first assignment that omits one of the leader's own topics, until the topic exists and
+  the leader has had time to refresh its metadata. It then responds with REBALANCE_IN_PROGRESS, and the members rejoin.
+  Some clients log that as an error, so it is limited to what Kafka's delay would have prevented. The assignment is
+  accepted if the topic stays missing, or if only other members subscribe to it.
 """
 
 from collections.abc import Callable, Iterable
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Any, Final
 
-from pykbroker.coordinator.group.classic.subscription import parse_assignment
+from pykbroker.coordinator.group.classic.subscription import parse_assignment, subscribed_topics
 from pykbroker.errors import KafkaError, MalformedFrame
 
 if TYPE_CHECKING:
     from pykbroker.coordinator.group.classic.group import ClassicGroup
     from pykbroker.coordinator.group.classic.lookups import Lookups
+    from pykbroker.coordinator.shard import Outcome
     from pykbroker.metadata.image import MetadataImage
 
 LONE_MEMBER_MS: Final = 50  # wait for a second member
@@ -34,7 +37,7 @@ MAX_REASSIGNMENTS: Final = 3  # limited, because a custom assignor may leave out
 class AdaptiveDelay:
     """Decides how long one group's first rebalance waits. `now` and `started` are monotonic seconds."""
 
-    __slots__ = ("_group", "_image", "_limit_ms", "_reassignments", "_started", "_unassigned_topics")
+    __slots__ = ("_group", "_image", "_limit_ms", "_reassignments", "_started", "_unassigned_topics", "store_held")
 
     def __init__(self, group: "ClassicGroup", image: "Callable[[], MetadataImage]", started: float) -> None:
         self._group = group
@@ -43,6 +46,7 @@ class AdaptiveDelay:
         self._limit_ms = min(MAX_DELAY_MS, group.rebalance_timeout_ms)
         self._reassignments = 0
         self._unassigned_topics: set[str] = set()  # the topics that the leader's last assignment has left out
+        self.store_held: Callable[[Outcome[Any]], None]  # stores the assignment that is held back
 
     def after_arrival_ms(self, now: float) -> int:
         """Returns how long to wait for further members, after a new member has sent JoinGroup."""
@@ -54,16 +58,21 @@ class AdaptiveDelay:
         age_ms = (now - lookups.latest_of_others(self._group.group_id, self._started)) * 1000
         return self._within(self._limit_ms, round(max(NEXT_MEMBER_MS - age_ms, 0)), now)
 
-    def rejects(self, assignments: Iterable[bytes], now: float) -> bool:
-        """Returns whether the leader must assign again, because it has left out a subscribed topic."""
-        if self._reassignments == MAX_REASSIGNMENTS:
+    def holds_back(self, assignments: Iterable[bytes], now: float) -> bool:
+        """Returns whether the leader may have to assign again, because it has left out one of its own topics."""
+        group = self._group
+        if self._reassignments == MAX_REASSIGNMENTS or not group.subscribed_topics:
             return False
-        self._unassigned_topics = _unassigned_topics(self._group.subscribed_topics or (), assignments)
-        topics = self._image().topics
-        if not any(name in topics for name in self._unassigned_topics) and not self.for_topics_ms(now):
+        subscription = group.members[group.leader_id or ""].metadata(group.protocol_name)
+        self._unassigned_topics = _unassigned_topics(subscribed_topics([subscription]) or (), assignments)
+        if not self.omits_existing_topic() and not self.for_topics_ms(now):
             return False
         self._reassignments += 1
         return True
+
+    def omits_existing_topic(self) -> bool:
+        topics = self._image().topics
+        return any(name in topics for name in self._unassigned_topics)
 
     def for_topics_ms(self, now: float) -> int:
         """Returns when to check again for an omitted topic that is missing, or 0 if there is nothing to wait for."""

@@ -4,6 +4,7 @@ The states are in `group.py`, the transitions in `rebalance.py`, and JoinGroup i
 """
 
 from collections.abc import Callable
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from pykbroker.coordinator.errors import client_error
@@ -178,18 +179,19 @@ class ClassicGroups:
             return
         member.awaiting_sync = reply
         if member.member_id == group.leader_id:
-            self._store_assignment(group, request, out)
+            given = {entry.member_id: bytes(entry.assignment) for entry in request.assignments}
+            assignments = {member_id: given.get(member_id, b"") for member_id in group.members}
+            store = partial(self._store_assignment, group, request.generation_id, assignments)
+            self.rebalancer.on_assignment(group, assignments.values(), store, out)
 
-    def _store_assignment(self, group: ClassicGroup, request: SyncGroupRequest, out: Outcome[None]) -> None:
-        given = {entry.member_id: bytes(entry.assignment) for entry in request.assignments}
-        assignments = {member_id: given.get(member_id, b"") for member_id in group.members}
-        if self.rebalancer.postpones_assignment(group, assignments.values()):
-            return
+    def _store_assignment(
+        self, group: ClassicGroup, generation_id: int, assignments: dict[str, bytes], out: Outcome[None]
+    ) -> None:
         out.records.append(classic_group_record(group, assignments))
         out.replay = False
 
         def is_current() -> bool:
-            return group.state == COMPLETING_REBALANCE and request.generation_id == group.generation_id
+            return group.state == COMPLETING_REBALANCE and generation_id == group.generation_id
 
         def committed() -> Replies:
             done: Outcome[None] = Outcome()

@@ -191,20 +191,28 @@ class Rebalancer:
         if group.adaptive_delay is not None and group.is_in_initial_delay:
             self._delay_initial(group, group.adaptive_delay.after_arrival_ms(self._clock.monotonic()))
 
-    def postpones_assignment(self, group: ClassicGroup, assignments: Iterable[bytes]) -> bool:
-        """Returns whether the leader's first assignment is based on outdated metadata, and must not be stored.
+    def on_assignment(
+        self,
+        group: ClassicGroup,
+        assignments: Iterable[bytes],
+        store: Callable[[Outcome[Any]], None],
+        out: Outcome[Any],
+    ) -> None:
+        """Calls `store`, unless this is the group's first assignment and may be based on outdated metadata.
 
-        In that case the members must rejoin after a short wait.
+        In that case `on_initial_delay` decides after a short wait.
         """
-        if group.adaptive_delay is not None and group.adaptive_delay.rejects(assignments, self._clock.monotonic()):
+        adaptive = group.adaptive_delay
+        if adaptive is not None and adaptive.holds_back(assignments, self._clock.monotonic()):
+            adaptive.store_held = store
             self._delay_initial(group, METADATA_REFRESH_MS)
-            return True
+            return
         group.adaptive_delay = None
         self._timers.cancel(initial_join_timer(group.group_id))
-        return False
+        store(out)
 
     def on_initial_delay(self, group: ClassicGroup, out: Outcome[Any]) -> None:
-        """Handles the end of the initial rebalance delay, or of the wait that `postpones_assignment` has started."""
+        """Handles the end of the initial rebalance delay, or of the wait that `on_assignment` has started."""
         adaptive, now = group.adaptive_delay, self._clock.monotonic()
         is_joining = group.state == PREPARING_REBALANCE
         if adaptive is None:
@@ -213,8 +221,11 @@ class Rebalancer:
             self._delay_initial(group, delay_ms)
         elif is_joining:
             self.complete(group, out)
-        else:
+        elif adaptive.omits_existing_topic():
             self.prepare(group, "the leader has not assigned a subscribed topic", out)
+        else:
+            group.adaptive_delay = None
+            adaptive.store_held(out)
 
     def _on_fixed_delay(self, group: ClassicGroup, configured_ms: int, out: Outcome[Any]) -> None:
         """Extends the delay, up to the rebalance timeout, if new members have joined. Otherwise ends the join phase."""

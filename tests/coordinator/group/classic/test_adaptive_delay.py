@@ -85,11 +85,19 @@ def test_an_assignment_is_held_back_until_a_missing_topic_is_created() -> None:
     play << after(0.021) >> answered("a", error_code=REJOIN)
 
 
-def test_a_topic_that_stays_missing_costs_one_second() -> None:
+def test_a_topic_that_stays_missing_costs_one_second_and_no_error() -> None:
     play = new_play() << arrives("a", "t", "new") << after(0.06) >> answered("a")
     play << sync("a", {"a": assignment("t")}) << after(0.93) >> nothing << after(0.02)
-    play >> answered("a", error_code=REJOIN) << arrives("a", "t", "new") >> answered("a", generation_id=2)
-    play << sync("a", {"a": assignment("t")}) >> answered("a", error_code=0)
+    play >> answered("a", error_code=0, assignment=assignment("t")) >> in_state("Stable")
+    play.reload()
+    play >> in_state("Stable")
+
+
+def test_a_leader_may_omit_the_topics_of_other_members() -> None:
+    """kafkajs assigns only the topics that the leader subscribes to."""
+    play = new_play() << arrives("a") << arrives("b", "u", "new") << after(0.2) >> answered("a") >> answered("b")
+    play << sync("b") << sync("a", {"a": assignment("t"), "b": assignment()})
+    play >> answered("a", error_code=0) >> answered("b", error_code=0)
 
 
 def test_metadata_of_non_consumer_protocols_is_not_read_as_topics() -> None:
@@ -98,10 +106,11 @@ def test_metadata_of_non_consumer_protocols_is_not_read_as_topics() -> None:
 
 
 def test_a_leader_that_omits_a_topic_assigns_again_after_its_metadata_refresh() -> None:
-    play = new_play() << arrives("a") << arrives("b", "u") << after(0.2) >> answered("a") >> answered("b")
+    play = new_play() << arrives("a", "t", "u") << arrives("b", "u") << after(0.2) >> answered("a") >> answered("b")
     play << sync("b") << sync("a", {"a": assignment("t"), "b": assignment()}) << after(0.099) >> nothing
     play << after(0.002) >> answered("a", error_code=REJOIN) >> answered("b", error_code=REJOIN)
-    play << arrives("a") << arrives("b", "u") >> answered("a", generation_id=2) >> answered("b", generation_id=2)
+    play << arrives("a", "t", "u") << arrives("b", "u")
+    play >> answered("a", generation_id=2) >> answered("b", generation_id=2)
     play << sync("a", {"a": assignment("t"), "b": assignment("u")}) >> answered("a", assignment=assignment("t"))
 
 

@@ -470,9 +470,10 @@ def commit(client: Client, consumer: Consumer, group: str, offsets: dict[Partiti
 
 
 def commit_start(client: Client, group: str) -> None:
-    """Commits offset 0 of every partition for a new group, so that its members never need auto.offset.reset.
+    """Commits offset 0 of every partition for a new classic group, so that its members never need auto.offset.reset.
 
-    If a rebalance interrupts that reset, librdkafka 2.16 repeats it 500 ms later and rewinds, on any broker.
+    If a rebalance interrupts that reset, librdkafka 2.16 repeats it 500 ms later and rewinds, on any broker. The
+    classic groups here risk that, because their heartbeat interval is short and their members restart.
     """
     offsets = {(client.topic, number): 0 for number in range(client.partitions)}
     with closing(Consumer({**brokers_at(client.bootstrap), "group.id": group, **QUICK})) as consumer:

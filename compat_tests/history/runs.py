@@ -106,7 +106,8 @@ class Run:
         return sorted({client.group for client in self.clients if isinstance(client, (Member, Pipeline))})
 
     def start(self) -> None:
-        for group in self.groups():
+        members = [client for client in self.clients if isinstance(client, (Member, Pipeline))]
+        for group in sorted({member.group for member in members if "group.protocol" not in member.settings}):
             commit_start(
                 PassiveClient(self.history, self.bootstrap, self.topic, PARTITIONS, f"first-{group}", ""), group
             )

@@ -40,9 +40,7 @@ class GroupSettings:
         name = f"{self.PROTOCOL}.heartbeat.interval.ms"
         return self._of(group_id, name, self._config.get(f"group.{name}"))
 
-    def next_heartbeat_ms(
-        self, group: "ModernGroup", now_ms: int, *, is_converging: bool, shortest_ms: int = MIN_HEARTBEAT_INTERVAL_MS
-    ) -> int:
+    def next_heartbeat_ms(self, group: "ModernGroup", now_ms: int, *, is_converging: bool) -> int:
         """Returns the heartbeat interval for a response. `is_converging` is true if the member's state is changing.
 
         Members learn of a new assignment only from a heartbeat. So unlike in Kafka, the default interval is short while
@@ -52,13 +50,14 @@ class GroupSettings:
         group_id = group.group_id
         quiet_ms = 0 if is_converging else age_ms(group.epochs.assigned_at, now_ms)
         configured = self.heartbeat_interval_ms(group_id)
-        shortened = max(quiet_ms / 2, shortest_ms, len(group.members) * _MS_PER_MEMBER)
-        if shortened >= configured or self._has_heartbeat_interval(group_id):
+        shortened = max(quiet_ms / 2, MIN_HEARTBEAT_INTERVAL_MS, len(group.members) * _MS_PER_MEMBER)
+        if shortened >= configured or self.has_heartbeat_interval(group_id):
             return configured
         minimum = f"group.{self.PROTOCOL}.min.heartbeat.interval.ms"
         return max(int(shortened), self._config.get(minimum) if self._config.is_set(minimum) else 0)
 
-    def _has_heartbeat_interval(self, group_id: str) -> bool:
+    def has_heartbeat_interval(self, group_id: str) -> bool:
+        """Returns whether the user has set the heartbeat interval, for the broker or for the group."""
         name = f"{self.PROTOCOL}.heartbeat.interval.ms"
         return self._config.is_set(f"group.{name}") or name in self._image().configs.group(group_id)
 

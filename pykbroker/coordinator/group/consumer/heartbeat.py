@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any, Final
 from pykbroker.coordinator.group.classic.group import ClassicGroup
 from pykbroker.coordinator.group.consumer.checks import check_epoch, check_room
 from pykbroker.coordinator.group.consumer.group import ConsumerGroup
+from pykbroker.coordinator.group.consumer.librdkafka import is_librdkafka
 from pykbroker.coordinator.group.consumer.member import ConsumerMember, with_epoch, without_epochs
 from pykbroker.coordinator.group.consumer.patterns import PATTERNS, Change, Patterns
 from pykbroker.coordinator.group.consumer.reconciliation import Step, reconcile
@@ -31,7 +32,6 @@ from pykbroker.coordinator.group.consumer.settings import ConsumerSettings
 from pykbroker.coordinator.group.consumer.target_assignment import topic_ids
 from pykbroker.coordinator.group.consumer.targets import ASSIGNMENT, Targets
 from pykbroker.coordinator.group.consumer.timers import MEMBER_TIMERS, REBALANCE, SESSION, MemberTimers
-from pykbroker.coordinator.group.group_settings import MIN_HEARTBEAT_INTERVAL_MS
 from pykbroker.coordinator.group.modern.member import LEAVE, LEAVE_STATIC, MemberState, Partitions
 from pykbroker.coordinator.group.modern.metadata_hash import MetadataHasher
 from pykbroker.coordinator.group.modern.static_members import check_released, known_static_member
@@ -58,10 +58,7 @@ if TYPE_CHECKING:
 
 logger = logging.getLogger(__name__)
 
-# The shortest default heartbeat interval after a member has acknowledged partitions. If a new partition has no
-# committed offset, librdkafka 2.16 sends ListOffsets 100 ms later. If its assignment changes before the response
-# arrives, it applies auto.offset.reset a second time, and may repeat or skip records.
-_OFFSET_RESET_MS: Final = 300
+_NOT_REVOKING: Final = (MemberState.STABLE, MemberState.UNRELEASED_PARTITIONS)
 
 
 class ConsumerGroups:
@@ -106,14 +103,20 @@ class ConsumerGroups:
         reported = _reported(request)
         member = self._member(group, request, reported, out)
         updated = _updated_member(member, ctx, request, topics)
+        is_paced = is_librdkafka(ctx) and not self.settings.has_heartbeat_interval(group.group_id)
+        if is_paced and request.member_epoch == 0:
+            self.targets.await_members(group)
         updated, changed, target_epoch, target = self.subscribe(ctx, group, member, updated, out)
-        updated = self.step(group, updated, target_epoch, target, reported, changed=changed, out=out)
+        # librdkafka acknowledges new partitions immediately, so a change in this response would reach it too early.
+        has_new_partitions = bool(reported) and member.state in _NOT_REVOKING
+        if changed or not (is_paced and has_new_partitions):
+            updated = self.step(group, updated, target_epoch, target, reported, changed=changed, out=out)
         self.timers.restart_session(group.group_id, updated.member_id, self.settings.session_timeout_ms(group.group_id))
-        is_converging = bool(out.records) or not updated.is_reconciled_to(target_epoch)
-        shortest_ms = _OFFSET_RESET_MS if reported else MIN_HEARTBEAT_INTERVAL_MS
-        interval_ms = self.settings.next_heartbeat_ms(
-            group, self.clock.wall_ms(), is_converging=is_converging, shortest_ms=shortest_ms
-        )
+        if is_paced:
+            interval_ms = self.settings.heartbeat_interval_ms(group.group_id)
+        else:
+            is_converging = bool(out.records) or not updated.is_reconciled_to(target_epoch)
+            interval_ms = self.settings.next_heartbeat_ms(group, self.clock.wall_ms(), is_converging=is_converging)
         out.response = self._response(request, member, updated, interval_ms)
         if request.member_epoch == 0:
             address, interval = (ctx.client_host, ctx.client_port), updated.rebalance_timeout_ms / 1000

@@ -56,6 +56,7 @@ def beat(
     *,
     version: int = 1,
     host: str = "10.0.0.1",
+    introduction: tuple[int, bytes] | None = None,
     **fields: Any,
 ) -> Callable[[GroupPlay], None]:
     """Sends a heartbeat from member `name`. If `owned` is None, the request omits the owned partitions."""
@@ -71,7 +72,7 @@ def beat(
             "topic_partitions": rows,
         }
         request = ConsumerGroupHeartbeatRequest(**(values | fields))
-        ctx = RequestContext(68, version, client_id=name, client_host=host)
+        ctx = RequestContext(68, version, client_id=name, client_host=host, introduction=introduction)
         play.run(name, lambda shard: shard.consumers.heartbeat(ctx, request))
 
     return event

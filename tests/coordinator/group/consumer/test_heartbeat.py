@@ -232,12 +232,3 @@ def test_a_member_that_waits_for_partitions_keeps_the_short_heartbeat_interval()
     play << after(20) << beat("a", 2) >> answered("a", heartbeat_interval_ms=5000)
     play << joins("b") >> answered("b", heartbeat_interval_ms=100)
     play << after(4) << beat("b", 3) >> answered("b", heartbeat_interval_ms=100)
-
-
-def test_a_member_that_acknowledges_partitions_gets_time_to_look_up_their_offsets() -> None:
-    play = ConsumerPlay() << joins("a") >> answered("a", heartbeat_interval_ms=100)
-    play << beat("a", 2, {"t": [0, 1, 2, 3]}) >> answered("a", heartbeat_interval_ms=300)
-    play << joins("b") >> answered("b", heartbeat_interval_ms=100)
-    play << beat("b", 3, {}) >> answered("b", heartbeat_interval_ms=100)
-    play << beat("a", 2) >> answered("a", heartbeat_interval_ms=100)
-    play << beat("a", 2, {"t": [0, 1]}) >> answered("a", heartbeat_interval_ms=300)

@@ -1,8 +1,11 @@
 """Parses and writes JSON so that numbers keep their digits and objects keep repeated names."""
 
 import json
+import math
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from json.encoder import encode_basestring as _quote
+from operator import attrgetter
 from typing import Any
 
 # Longer numbers are not passed to int(), which needs quadratic time and may be limited to 640 digits.
@@ -30,6 +33,18 @@ class RepeatedNames(dict[str, Any]):
         self.pairs = pairs
 
 
+_CONTAINERS = (dict, list)
+# The common types bypass _encode, which needs several times as long for one value.
+_WRITERS: dict[type, Callable[[Any], str]] = {
+    str: _quote,
+    int: repr,
+    float: lambda number: repr(number) if math.isfinite(number) else _encode(number),
+    Number: attrgetter("text"),
+    bytes: bytes.decode,
+    **dict.fromkeys((bool, type(None)), {True: "true", False: "false", None: "null"}.__getitem__),
+}
+
+
 def decoder(parse_constant: Callable[[str], Any] | None = None) -> json.JSONDecoder:
     """Returns a decoder that keeps duplicate keys and the exact digits of numbers, for dumps() to restore."""
     return json.JSONDecoder(
@@ -49,29 +64,49 @@ def pairs_of(value: dict[str, Any]) -> list[tuple[str, Any]]:
 def dumps(value: Any, *, is_spaced: bool = False, max_bytes: int | None = None) -> bytes:
     """Writes a decoded value as UTF-8. It does not recurse, so it writes any depth that was parsed.
 
-    `is_spaced` puts a space after each comma and colon. Raises ValueError if the text exceeds `max_bytes`.
+    Bytes in the value are finished JSON, and are inserted unchanged. `is_spaced` puts a space after each comma and
+    colon. Raises ValueError if the text exceeds `max_bytes`.
     """
-    comma, colon = (b", ", b": ") if is_spaced else (b",", b":")
-    text = bytearray()
-    stack = [value]  # bytes on the stack are finished output
-    while stack:
-        value = stack.pop()
-        if isinstance(value, bytes):
-            text += value
-        elif isinstance(value, Number):
-            text += value.text.encode()
-        elif isinstance(value, dict):
-            members = [part for name, member in pairs_of(value) for part in (comma, name, colon, member)]
-            stack += reversed([b"{", *members[1:], b"}"])
-        elif isinstance(value, list):
-            items = [part for item in value for part in (comma, item)]
-            stack += reversed([b"[", *items[1:], b"]"])
+    comma, colon = (", ", ": ") if is_spaced else (",", ":")
+    parts: list[str] = []
+    length = 0
+    stack: list[tuple[Iterator[tuple[Any, Any]], str]] = []  # the unfinished containers around the current one
+    members: Iterator[tuple[Any, Any]] = iter([(None, value)])
+    closing = separator = ""
+    while True:
+        for name, member in members:
+            if closing == "}":
+                separator = f"{separator}{_quote(name) if type(name) is str else _encode(name)}{colon}"
+            write = _WRITERS.get(type(member))
+            is_container = write is None and isinstance(member, _CONTAINERS)
+            part = separator + ("[{"[isinstance(member, dict)] if is_container else (write or _encode)(member))
+            parts.append(part)
+            if max_bytes is not None:
+                length += len(part)
+                _check_size(length, max_bytes)
+            if is_container:
+                stack.append((members, closing))
+                members, closing = (
+                    (iter(pairs_of(member)), "}") if isinstance(member, dict) else (enumerate(member), "]")
+                )
+                separator = ""
+                break
+            separator = comma
         else:
-            # backslashreplace escapes an unpaired surrogate, which UTF-8 cannot encode.
-            text += _encode(value).encode(errors="backslashreplace")
-        if max_bytes is not None and len(text) > max_bytes:
-            raise ValueError(f"its JSON text has more than {max_bytes:,} bytes")
-    return bytes(text)
+            if not stack:
+                break
+            parts.append(closing)
+            (members, closing), separator = stack.pop(), comma
+    # backslashreplace escapes an unpaired surrogate, which UTF-8 cannot encode.
+    data = "".join(parts).encode("utf-8", "backslashreplace")
+    if max_bytes is not None:
+        _check_size(len(data), max_bytes)
+    return data
+
+
+def _check_size(size: int, max_bytes: int) -> None:
+    if size > max_bytes:
+        raise ValueError(f"its JSON text has more than {max_bytes:,} bytes")
 
 
 def to_bytes(value: Any) -> bytes | None:

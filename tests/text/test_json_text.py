@@ -47,3 +47,10 @@ def test_typed_arguments_are_exact(kind, text, expected):
 def test_numbers_that_would_change_are_rejected(kind, text):
     with pytest.raises(ValueError, match=r"expected|finite"):
         shape_of(kind).read(loads(text.encode()), "argument")
+
+
+def test_finished_json_is_inserted_and_the_limit_counts_bytes():
+    value, text = {"é": [b'{"a":1}', None]}, '{"é": [{"a":1}, null]}'.encode()
+    assert dumps(value, is_spaced=True, max_bytes=len(text)) == text
+    with pytest.raises(ValueError, match="more than"):
+        dumps(value, is_spaced=True, max_bytes=len(text) - 1)

@@ -6,6 +6,7 @@ nodes      checks the keywords, and links the subschemas of several documents in
 values     JSON values: exact numbers, equality, and conversion from Python's types
 patterns   searches for regular expressions with bounded work
 work       the budget of one job, and recursion without Python's stack
+keywords   prepares the checks of the keywords without subschemas
 validate   checks a value against a schema
 columns    describes the properties as the columns of a table
 example    makes an example value
@@ -16,5 +17,6 @@ reasons    the sentences for each incompatibility
 hazards    changes that are compatible but change the meaning of data
 
 Values are not validated by a library, because the libraries do not limit the work that a schema can cause. Each level
-of an anyOf whose alternatives share a `$ref` doubles the time that jsonschema and jsonschema-rs need to reject a value.
+of an anyOf whose alternatives share a `$ref` doubles the time that jsonschema and jsonschema-rs need to explain a
+failure. jsonschema-rs also gives `.` and whitespace in patterns other meanings, and rejects unpaired surrogates.
 """

@@ -8,7 +8,7 @@ from typing import Final
 from pykbroker.schemas.base import DataError
 from pykbroker.schemas.columns import ABSENT, CellType, Column, Columns, Kind
 from pykbroker.schemas.json_schema.nodes import Node, applicable
-from pykbroker.schemas.json_schema.validate import Validator
+from pykbroker.schemas.json_schema.validate import Plans, Validator
 from pykbroker.schemas.json_schema.values import show, type_name
 from pykbroker.schemas.json_schema.work import Budget, TooComplex
 
@@ -21,13 +21,14 @@ _FORMATS: Final[dict[str, Kind]] = {"date": "date", "date-time": "timestamp"}
 def columns(root: Node) -> Columns:
     """Returns the columns. This function and those in its result raise DataError if the schema is too complex."""
     budget = Budget(_MAX_STEPS)
+    plans: Plans = {}
     with _within_budget():
         nodes = applicable([root], budget)
-        whole = _column([root], budget)
+        whole = _column([root], plans, budget)
 
     def column(name: str) -> Column:
         with _within_budget():
-            return _column([child for node in nodes for child in node.for_property(name, budget)], budget)
+            return _column([child for node in nodes for child in node.for_property(name, budget)], plans, budget)
 
     def other(name: str) -> Column | None:
         # Only the root and the targets of its references apply to every value.
@@ -48,7 +49,7 @@ def _within_budget() -> Iterator[None]:
         raise DataError(f"the cells cannot be converted, because {error}. Simplify the schema.") from error
 
 
-def _column(direct: list[Node], budget: Budget) -> Column:
+def _column(direct: list[Node], plans: Plans, budget: Budget) -> Column:
     nodes = applicable(direct, budget)
     names = {name for node in nodes for name in node.types()}
     listed = [
@@ -65,21 +66,22 @@ def _column(direct: list[Node], budget: Budget) -> Column:
         return Column(tuple(types), None if "null" in names else ABSENT)
     symbols = dict.fromkeys(value for value in listed if isinstance(value, str))
     has_choice = bool(symbols or types)
-    accepted = partial(_if_accepted, direct)
+    accepted = partial(_if_accepted, direct, plans)
     formats = {node.facts.get("format") for node in nodes}
     times = [CellType(kind, adapt=accepted) for name, kind in _FORMATS.items() if name in formats]
     types = [*times, CellType("text", adapt=accepted if has_choice else None), *types]
     if symbols:
         types.append(CellType("enum", symbols=symbols))
-    has_empty_string = any(Validator(budget).accepts(node, "") for node in direct)
+    has_empty_string = any(Validator(plans, budget).accepts(node, "") for node in direct)
     return Column(tuple(types), "" if has_empty_string else None if "null" in names else ABSENT)
 
 
-def _if_accepted(nodes: list[Node], text: str) -> str:
-    validator = Validator(Budget(_CELL_STEPS + 20 * len(text)))
+def _if_accepted(nodes: list[Node], plans: Plans, text: str) -> str:
+    validator = Validator(plans, Budget(_CELL_STEPS + 20 * len(text)))
     try:
-        if any(validator.accepts(node, text) for node in nodes):
-            return text
+        for node in nodes:
+            if validator.accepts(node, text):
+                return text
         validator.check(nodes[0], text)  # raises the error that says why
     except TooComplex as error:
         raise DataError(f"{show(text)} cannot be validated, because {error}") from error

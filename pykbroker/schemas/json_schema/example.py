@@ -58,7 +58,7 @@ class _Maker:
     def __init__(self) -> None:
         self._parts = 0
         self._budget = Budget(MIN_VALIDATION_STEPS)
-        self._validator = Validator(self._budget)
+        self._validator = Validator({}, self._budget)
 
     def values(self, nodes: list[Node], outer: _Path) -> Iterator[Any]:
         """Yields values that fit all of `nodes`, the most instructive first."""

@@ -1,7 +1,10 @@
 """Searches a text for a schema's regular expression, and charges the work to a budget.
 
 Python's `re` can backtrack for hours while it holds the GIL. This module follows all positions in the text at the same
-time instead. Unlike text/regex/matcher.py, it supports lookahead and lookbehind, and keeps no state between searches.
+time instead. Unlike text/regex/matcher.py, it supports lookahead and lookbehind, and limits the work of each search.
+
+The values of a field mostly have few forms: for `^[A-Z]{2}[0-9]+$`, "DE42" is like "AA00". A pattern that is used often
+replaces each character with a representative, and remembers the result for that form.
 """
 
 from functools import cached_property
@@ -23,6 +26,11 @@ _FAULTS: Final = {
     "invalid repeat count": "a repetition count is out of range",
     "invalid character class range": "a range of characters is out of order",
 }
+_MAX_REMEMBERED: Final = 5000
+_MAX_REMEMBERED_LENGTH: Final = 200
+
+# The result and the steps of recent searches, by pattern and text. All patterns share it, so that its size is limited.
+_remembered: Final[dict[tuple[str, str], tuple[bool, int]]] = {}
 
 
 class Pattern:
@@ -30,6 +38,8 @@ class Pattern:
 
     def __init__(self, source: str) -> None:
         self.source = source
+        self._searches = 0
+        self._representatives = ""
 
     def fault(self) -> str | None:
         """Returns why the pattern is not a regular expression, or None."""
@@ -42,11 +52,29 @@ class Pattern:
         """Returns whether the pattern matches anywhere in `text`. Raises TooComplex."""
         if isinstance(self._tree, str):
             raise TooComplex(f"the pattern {show(self.source)} is not supported ({self._tree})")
+        if not self._representatives or len(text) > _MAX_REMEMBERED_LENGTH:
+            return self._search(self._tree, text, budget)
+        key = (self.source, text.translate(self._representatives))
+        if known := _remembered.get(key):
+            budget.spend(known[1])
+            return known[0]
+        before = budget.left
+        is_found = self._search(self._tree, key[1], budget)
+        if len(_remembered) >= _MAX_REMEMBERED:
+            _remembered.clear()
+        _remembered[key] = is_found, before - budget.left
+        return is_found
+
+    def _search(self, tree: Node, text: str, budget: Budget) -> bool:
+        self._searches += 1
+        # By now the searches have cost more than the table does.
+        if self._searches > 10 * len(self.source) and not self._representatives:
+            self._representatives = _representatives(tree)
         # A longer pattern is charged more per step, because testing a character class takes longer the more it lists.
         search = _Search(text, budget, 1 + len(self.source) // 10)
-        is_anchored = self._tree.kind == "concat" and [child.what for child in self._tree.children[:1]] == ["start"]
+        is_anchored = tree.kind == "concat" and [child.what for child in tree.children[:1]] == ["start"]
         budget.spend(5 if is_anchored else 5 + len(text))
-        return bool(run(search.advance(self._tree, {0} if is_anchored else set(range(len(text) + 1)), 1)))
+        return bool(run(search.advance(tree, {0} if is_anchored else set(range(len(text) + 1)), 1)))
 
     @cached_property
     def _tree(self) -> Node | str:
@@ -57,6 +85,18 @@ class Pattern:
             return parse(self.source, is_extended=True)
         except InvalidPattern as error:
             return str(error)
+
+
+def _representatives(tree: Node) -> str:
+    """Returns, for each ASCII character, the first one that no part of the pattern can distinguish from it."""
+    nodes = [tree]
+    for node in nodes:
+        nodes += node.children
+    tests = [node.predicate for node in nodes if node.predicate]
+    if {node.what for node in nodes if node.kind == "position"} - {"start", "end"}:
+        tests += ["\n".__eq__, is_word]
+    first: dict[tuple[bool, ...], str] = {}
+    return "".join(first.setdefault(tuple(test(char) for test in tests), char) for char in map(chr, range(128)))
 
 
 class _Search:

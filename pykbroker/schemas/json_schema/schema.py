@@ -10,7 +10,7 @@ from pykbroker.schemas.json_schema.compare import compare
 from pykbroker.schemas.json_schema.document import Document
 from pykbroker.schemas.json_schema.hazards import find_hazards
 from pykbroker.schemas.json_schema.nodes import Node, link
-from pykbroker.schemas.json_schema.validate import Validator
+from pykbroker.schemas.json_schema.validate import Plans, Validator
 from pykbroker.schemas.json_schema.work import Budget, TooComplex
 from pykbroker.text.json_text import dumps
 
@@ -28,6 +28,7 @@ class JsonSchema(Schema):
         self.document = document
         self.root = root
         self.text = document.text()
+        self._plans: Plans = {}
 
     @classmethod
     def parse(cls, text: str, references: Mapping[str, Schema], *, is_new: bool = True) -> Self:
@@ -58,7 +59,7 @@ class JsonSchema(Schema):
     def encode(self, value: Any, *, message: str | None = None) -> bytes:
         value = values.convert(value)
         data = dumps(value)
-        validator = Validator(Budget(min(MIN_VALIDATION_STEPS + 20 * len(data), MAX_VALIDATION_STEPS)))
+        validator = Validator(self._plans, Budget(min(MIN_VALIDATION_STEPS + 20 * len(data), MAX_VALIDATION_STEPS)))
         try:
             validator.check(self.root, value)
         except TooComplex as error:

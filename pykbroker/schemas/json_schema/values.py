@@ -4,8 +4,9 @@ import base64
 import datetime
 import math
 import uuid
-from collections.abc import Hashable, Mapping
+from collections.abc import Hashable, Iterable, Mapping
 from decimal import Decimal, InvalidOperation
+from itertools import repeat
 from typing import Any, Final, cast
 
 from pykbroker.schemas.base import MAX_VALUE_DEPTH, MAX_VALUE_ITEMS, DataError
@@ -24,6 +25,10 @@ _TYPE_NAMES: Final[dict[type, str]] = {
     list: "array",
     **dict.fromkeys((int, float, Number), "number"),
 }
+_UNCHANGED: Final = frozenset({str, bool, type(None)})
+_NUMBERS: Final = (int, float, Decimal)
+_OBJECTS: Final = (dict, Mapping)  # the test for dict is faster
+_ARRAYS: Final = (list, tuple)
 
 Path = tuple[str | int, ...]
 
@@ -55,7 +60,11 @@ def is_number(value: Any) -> bool:
 
 def exact(number: float) -> Decimal:
     """Returns the number as it is written in JSON, so that 0.1 is one tenth."""
-    return Decimal(number.text if isinstance(number, Number) else repr(number))
+    return Decimal(_spelling(number))
+
+
+def _spelling(number: float) -> str:
+    return number.text if isinstance(number, Number) else repr(number)
 
 
 def is_integer(value: Any) -> bool:
@@ -72,14 +81,18 @@ def is_multiple(number: float, factor: float) -> bool:
 
 def _scaled(number: float) -> tuple[int, int]:
     """Returns the digits without trailing zeros, and the power of ten."""
-    _, digits, exponent = exact(number).as_tuple()
-    significant = "".join(map(str, digits)).rstrip("0")
-    return int(significant or "0"), int(exponent) + len(digits) - len(significant)
+    mantissa, _, exponent = _spelling(number).lower().partition("e")
+    whole, _, fraction = mantissa.lstrip("-").partition(".")
+    significant = (whole + fraction).rstrip("0")
+    return int(significant or "0"), int(exponent or "0") + len(whole) - len(significant)
 
 
 def identity(value: Any, budget: Budget) -> Hashable:
     """Returns a key that is equal for equal JSON values: 1 equals 1.0, but not true."""
-    budget.spend(1 + len(value) // 1000 if isinstance(value, str) else 1)
+    if isinstance(value, str):
+        budget.spend(1 + len(value) // 1000)
+        return value
+    budget.spend(1)
     if isinstance(value, list):
         return tuple([identity(item, budget) for item in value])
     if isinstance(value, dict):
@@ -88,7 +101,7 @@ def identity(value: Any, budget: Budget) -> Hashable:
         # Numbers become bytes, because a client could choose numbers that all have the same hash.
         digits, exponent = _scaled(value)
         budget.spend(3 + digits.bit_length() // 30)
-        return b"%d %d %d" % (exact(value) < 0, digits, exponent) if digits else b"0"
+        return b"%d %d %d" % (_spelling(value)[0] == "-", digits, exponent) if digits else b"0"
     return cast("Hashable", value)
 
 
@@ -137,30 +150,39 @@ def _is_decimal(number: Number) -> bool:
 
 def convert(value: Any) -> Any:
     """Returns a copy of a Python value that has only the types of JSON, and is within the limits. Raises DataError."""
-    return _Converter().convert(value)
+    return _Converter().convert(value, ())
 
 
 class _Converter:
-    def __init__(self) -> None:
-        self.items = -1
+    __slots__ = ("_items",)
 
-    def convert(self, value: Any, path: Path = ()) -> Any:
-        self.items += 1
-        if self.items > MAX_VALUE_ITEMS:
-            raise DataError(_TOO_MANY)
-        if len(path) > MAX_VALUE_DEPTH:
-            raise DataError(_TOO_DEEP, path_text(path[:5]))
-        if value is None or isinstance(value, str | bool):
-            return value
-        if isinstance(value, int | float | Decimal):
+    def __init__(self) -> None:
+        self._items = 0
+
+    def convert(self, value: Any, path: Path) -> Any:
+        if isinstance(value, _NUMBERS) and not isinstance(value, bool):
             return _number(value, path)
-        if isinstance(value, list | tuple):
-            return [self.convert(item, (*path, index)) for index, item in enumerate(value)]
-        if isinstance(value, Mapping):
-            if not all(isinstance(name, str) for name in value):
+        if isinstance(value, _OBJECTS):
+            if not all(map(isinstance, value, repeat(str))):
                 raise DataError("the keys of an object must be strings", path_text(path))
-            return {name: self.convert(member, (*path, name)) for name, member in value.items()}
-        return _text(value, path)
+            members = dict(value.items())
+            self._convert_members(members, members.items(), path)
+            return members
+        if isinstance(value, _ARRAYS):
+            items = list(value)
+            self._convert_members(items, enumerate(items), path)
+            return items
+        return value if value is None or isinstance(value, str | bool) else _text(value, path)
+
+    def _convert_members(self, copy: Any, members: Iterable[tuple[str | int, Any]], path: Path) -> None:
+        self._items += len(copy)
+        if self._items > MAX_VALUE_ITEMS:
+            raise DataError(_TOO_MANY)
+        if copy and len(path) >= MAX_VALUE_DEPTH:
+            raise DataError(_TOO_DEEP, path_text(path[:5]))
+        for key, member in members:
+            if type(member) not in _UNCHANGED:
+                copy[key] = self.convert(member, (*path, key))
 
 
 def _number(value: float | Decimal, path: Path) -> float:

@@ -1,12 +1,14 @@
 """Limits the work of one job, and runs recursive functions without Python's stack."""
 
 from collections.abc import Generator
-from typing import Any, Final, TypeAlias, TypeVar, cast
+from types import GeneratorType
+from typing import Any, Final, TypeAlias, TypeVar, overload
 
 MAX_CALL_DEPTH: Final = 50_000
 
 _T = TypeVar("_T")
 # A recursive function is a generator. It yields the generator of an inner call, and is sent that call's result.
+# If the inner call needs no recursion, its result can take the place of the generator.
 Call: TypeAlias = Generator[Any, Any, _T]
 
 
@@ -17,27 +19,36 @@ class TooComplex(Exception):
 class Budget:
     """The steps that a job may still take. A step is about a microsecond of work."""
 
+    __slots__ = ("_steps", "left")
+
     def __init__(self, steps: int) -> None:
-        self._left = self._steps = steps
+        self.left = self._steps = steps
 
     def spend(self, steps: int) -> None:
         """Raises TooComplex if the budget is used up."""
-        self._left -= steps
-        if self._left < 0:
+        self.left -= steps
+        if self.left < 0:
             raise TooComplex(f"it takes more than {self._steps} steps")
 
 
-def run(call: Call[_T]) -> _T:
+@overload
+def run(call: Call[_T]) -> _T: ...
+@overload
+def run(call: _T) -> _T: ...
+def run(call: Any) -> Any:
     """Returns the result of a recursive function. Raises TooComplex."""
-    stack: list[Call[Any]] = [call]
-    result = None
-    while stack:
-        try:
-            stack.append(stack[-1].send(result))
+    stack: list[Call[Any]] = []
+    result = call
+    while True:
+        if type(result) is GeneratorType:
+            stack.append(result)
             result = None
+            if len(stack) > MAX_CALL_DEPTH:
+                raise TooComplex("the subschemas refer to each other in too long a chain")
+        elif not stack:
+            return result
+        try:
+            result = stack[-1].send(result)
         except StopIteration as stop:
             stack.pop()
             result = stop.value
-        if len(stack) > MAX_CALL_DEPTH:
-            raise TooComplex("the subschemas refer to each other in too long a chain")
-    return cast("_T", result)

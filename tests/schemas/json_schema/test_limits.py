@@ -123,3 +123,16 @@ def test_work_beyond_the_budget_is_reported(monkeypatch: pytest.MonkeyPatch) -> 
     assert [each.code for each in schema.incompatibilities(schema)] == ["SCHEMA_TOO_COMPLEX"]
     with pytest.raises(DataError, match="more than 100 steps"):
         schema.encode(1)
+
+
+def test_a_subschema_is_prepared_once_and_only_if_a_value_needs_it() -> None:
+    schema = parse(record(a={"enum": list(range(500))}, b=STRING))
+
+    def lines(value: Any) -> int:
+        meter = WorkMeter()
+        with meter.counting():
+            schema.encode(value)
+        return meter.lines
+
+    assert lines({"b": ""}) < 500 < lines({"a": 1})
+    assert lines({"a": 2}) < 500

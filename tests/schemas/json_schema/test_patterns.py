@@ -1,9 +1,16 @@
-"""The names of character classes in patterns."""
+"""Patterns: the names of character classes, and remembered results."""
+
+import re
+from itertools import product
 
 import pytest
 
 from pykbroker.schemas.base import DataError
+from pykbroker.schemas.json_schema import patterns
+from pykbroker.schemas.json_schema.patterns import Pattern
+from pykbroker.schemas.json_schema.work import Budget, TooComplex
 from tests.schemas.json_schema.support import parse
+from tests.support.work_meter import WorkMeter
 
 
 @pytest.mark.parametrize(
@@ -25,3 +32,32 @@ def test_patterns_have_the_class_names_of_java_and_ecmascript(name: str, member:
         assert schema.decode(schema.encode(good)) == good
         with pytest.raises(DataError, match="match"):
             schema.encode(bad)
+
+
+@pytest.mark.parametrize("source", [r"^[a-c]+1$", r"\ba", r"(?m)^a$", r"(?i)a.c", r"(?<!b)é"])
+def test_remembered_results_agree_with_re(source: str) -> None:
+    pattern, stock = Pattern(source), re.compile(source.replace("1$", r"1\Z"), re.ASCII)
+    for letters in product("abC1 \né", repeat=3):
+        text = "".join(letters)
+        assert pattern.is_in(text, Budget(1000)) == bool(stock.search(text)), text
+
+
+def test_a_text_of_a_known_form_is_not_searched_but_is_charged() -> None:
+    pattern, meter = Pattern("^[A-Z]{2}[0-9]+$"), WorkMeter()
+    for number in range(100, 300):
+        assert pattern.is_in(f"DE{number}", Budget(1000))
+    with meter.counting():
+        assert pattern.is_in("FR987", Budget(1000))
+    assert meter.lines < 30
+    with pytest.raises(TooComplex):
+        pattern.is_in("FR987", Budget(5))
+
+
+def test_the_remembered_results_are_limited(monkeypatch: pytest.MonkeyPatch) -> None:
+    remembered: dict[tuple[str, str], tuple[bool, int]] = {}
+    monkeypatch.setattr(patterns, "_remembered", remembered)
+    monkeypatch.setattr(patterns, "_MAX_REMEMBERED", 5)
+    pattern = Pattern("a")
+    for length in range(30):
+        assert pattern.is_in("b" * length + "a", Budget(1000))
+    assert 0 < len(remembered) <= 5

@@ -8,7 +8,8 @@ from typing import Any
 import pytest
 
 from pykbroker.schemas.base import DataError
-from pykbroker.text.json_text import dumps
+from pykbroker.schemas.json_schema.schema import JsonSchema
+from pykbroker.text.json_text import dumps, loads
 from tests.schemas.json_schema.support import DRAFTS, INTEGER, STRING, closed, modern, parse, record
 
 CUSTOMER = closed(id=INTEGER, phones={"type": "array", "items": STRING}) | {"required": ["id"]}
@@ -79,3 +80,31 @@ def test_a_dynamic_ref_leads_to_the_main_schema() -> None:
 def test_unsupported_pattern_is_reported() -> None:
     with pytest.raises(DataError, match="is not supported"):
         parse({"pattern": r"(a)\1"}).encode("aa")
+
+
+@pytest.mark.parametrize(
+    ("low", "high"),
+    [
+        ("0.1", "0.10000000000000001"),
+        ("9007199254740992.0", "9007199254740993"),
+        ("99999999999999991611392", "1e+23"),
+        ("1e400", "1e401"),
+        ("-0", "1e-400"),
+    ],
+)
+def test_limits_distinguish_numbers_that_round_to_the_same_float(low: str, high: str) -> None:
+    for keyword, limit, other in (("maximum", low, high), ("minimum", high, low), ("const", low, high)):
+        schema = JsonSchema.parse(f'{{"{keyword}":{limit}}}', {})
+        assert schema.encode(loads(limit.encode())) == limit.encode()
+        with pytest.raises(DataError, match="expected"):
+            schema.encode(loads(other.encode()))
+
+
+def test_the_closest_of_nested_alternatives_is_noted_once() -> None:
+    either = {"anyOf": [{"minLength": 3}, {"pattern": "x"}]}
+    with pytest.raises(DataError) as error:
+        parse({"anyOf": [{"minProperties": 2}, {"propertyNames": either}]}).encode({"a": 1})
+    assert str(error.value) == (
+        "a: the property's name is not allowed: expected at least 3 characters, got 1 "
+        "(in the closest of several alternatives)"
+    )

@@ -81,8 +81,8 @@ class Run:
         self.add_group("member", 3)
         self.add_pipeline(2)
 
-    def add_group(self, name: str, count: int) -> None:
-        settings = self.settings()
+    def add_group(self, name: str, count: int, settings: dict[str, str] | None = None) -> None:
+        settings = settings or self.settings()
         for number in range(count):
             member = self.add(Member, f"{name}-{number}")
             assert isinstance(member, Member)
@@ -165,6 +165,8 @@ def run(
     """
     workload = Run(bootstrap, seed, label)
     workload.add_all()
+    if disturb is None:  # Whatever the seed picks, one KIP-848 group starts without committed offsets.
+        workload.add_group("starter", 2, {"group.protocol": "consumer"})
     workload.start()
     end = time.monotonic() + seconds
     if disturb is not None:

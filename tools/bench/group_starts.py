@@ -75,6 +75,10 @@ class Member:
                 self._problems.add(WENT_BACK)
             self.positions[partition] = offset + 1
 
+    def close(self) -> None:
+        self.consumer.close()
+        del self.consumer  # frees its thread-local key now, because a process has only about a thousand
+
     def has_read_its_share(self) -> bool:
         return list(self.positions.values()) == [RECORDS] * (PARTITIONS // MEMBERS)
 
@@ -94,7 +98,7 @@ def start_group(settings: dict[str, Any], topic: str, random: Random, spread_sec
             while arrivals and arrivals[0] <= now:
                 del arrivals[0]
                 members.append(Member(settings | {"group.id": group}, topic, problems))
-                stack.enter_context(closing(members[-1].consumer))
+                stack.enter_context(closing(members[-1]))
                 subscribed = time.monotonic()
             time.sleep(POLL_SECONDS)
             for member in members:

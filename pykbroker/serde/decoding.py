@@ -131,9 +131,10 @@ def _container(data: bytes, as_json: bool, is_typed: bool) -> Any:
 def _unframed(schema: Schema, data: bytes, as_json: bool, is_typed: bool) -> Any:
     """Decodes plain Avro. Unlike in Confluent's payload, a value of the schema "bytes" starts with its length."""
     from pykbroker.schemas.avro.decoder import Decoder
+    from pykbroker.schemas.avro.json_decoder import JsonDecoder
     from pykbroker.schemas.avro.typed_decoder import TypedDecoder
 
-    decoder = TypedDecoder(data) if is_typed else Decoder(data, as_json=as_json)
+    decoder = (TypedDecoder if is_typed else JsonDecoder if as_json else Decoder)(data)
     return decoder.read_all(cast("AvroSchema", schema).root)
 
 

@@ -13,7 +13,8 @@ encoder        values to bytes: records, arrays, maps and unions
 scalars        values to bytes: all other types
 branches       orders the branches of a union for a value
 logical        decimals, dates, times and UUIDs
-decoder        bytes to values or their JSON forms
+decoder        bytes to Python's values
+json_decoder   bytes to the JSON forms of values
 typed_decoder  bytes to the typed values that filters compare
 container      reads object container files
 columns        describes the fields as the columns of a table

@@ -1,16 +1,18 @@
 """Orders the branches of a union by how well they suit a value. The encoder tries them in that order."""
 
 from collections.abc import Callable, Mapping
-from datetime import date, time
+from datetime import date, datetime, time
 from decimal import Decimal
 from enum import Enum as PythonEnum
-from typing import Any
+from typing import Any, Final
 from uuid import UUID
 
 from pykbroker.schemas.avro.logical import family
 from pykbroker.schemas.avro.model import NO_DEFAULT, Field, Named, Node, Record, Union
 from pykbroker.schemas.avro.scalars import Form
+from pykbroker.text.json_text import Number
 
+CHARACTERS_PER_STEP: Final = 1000
 _TIMES = ("date", "time", "timestamp", "local-timestamp")
 _BINARY = ("fixed", "bytes")
 # For each of Python's types, the kinds and logical types that can take it, the best first.
@@ -64,7 +66,7 @@ class Branches:
         cache_key = (union, type(value), keys, form)
         if cache_key not in self._orders:
             self._spend(len(union.branches))
-            preferred = next((kinds for types, kinds in _PREFERENCES if isinstance(value, types)), ())
+            preferred = _preferred(value.__class__)
             ranks = [(self._rank(branch, preferred, keys), at) for at, branch in enumerate(union.branches)]
             self._orders[cache_key] = [at for _, at in sorted((rank, at) for rank, at in ranks if rank is not None)]
         return self._orders[cache_key]
@@ -84,10 +86,25 @@ class Branches:
         return preferred.index(kind), len(missing)
 
 
+def sole_branches(union: Union) -> dict[type, int]:
+    """Returns the position of the branch for each of the usual types of value that only one branch may take."""
+    kinds = [family(branch) or branch.kind for branch in union.branches]
+    sole = {}
+    for value_type in (type(None), bool, int, float, Number, str, list, Decimal, date, datetime):
+        preferred = _preferred(value_type)
+        if len(positions := [position for position, kind in enumerate(kinds) if kind in preferred]) == 1:
+            sole[value_type] = positions[0]
+    return sole
+
+
+def _preferred(value_type: type) -> tuple[str, ...]:
+    return next((kinds for types, kinds in _PREFERENCES if issubclass(value_type, types)), ())
+
+
 def reading_steps(value: Any) -> int:
     """Returns how many steps of the work limit it costs to examine `value` again. A small value costs none."""
     if isinstance(value, str | bytes | bytearray):
-        return len(value) // 1000
+        return len(value) // CHARACTERS_PER_STEP
     return len(value) // 20 if isinstance(value, Mapping) else 0
 
 

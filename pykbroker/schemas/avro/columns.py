@@ -7,7 +7,7 @@ from typing import Any, Final
 from pykbroker.schemas.avro import encoder
 from pykbroker.schemas.avro.logical import family
 from pykbroker.schemas.avro.model import NO_DEFAULT, Collection, Enum, Node, Record, Union
-from pykbroker.schemas.avro.scalars import Form, encode_scalar, mismatch
+from pykbroker.schemas.avro.scalars import Form, ScalarEncoder, mismatch, scalar_encoder
 from pykbroker.schemas.columns import ABSENT, INVALID, CellType, Column, Columns, Kind, plain_name
 
 # The kind of cell for each type or logical type. A union prefers the earlier ones.
@@ -64,16 +64,17 @@ def _column(branches: list[Node], *, has_default: bool = False) -> Column:
 def _cell_type(node: Node, *, is_choice: bool, must_be_exact: bool) -> CellType:
     kind = _KINDS[family(node) or node.kind]
     unit = "days" if kind == "date" else node.logical.name.rpartition("-")[2] if node.logical and "time" in kind else ""
-    adapt = partial(_if_it_fits, node, must_be_exact) if is_choice else None
+    encode_scalar = None if isinstance(node, Record | Collection) else scalar_encoder(node, Form.VALUE)
+    adapt = partial(_if_it_fits, node, encode_scalar, must_be_exact) if is_choice else None
     scale = node.logical.scale if node.logical and kind == "decimal" else None
     return CellType(kind, unit, node.positions if isinstance(node, Enum) else (), adapt, scale)
 
 
-def _if_it_fits(branch: Node, must_be_exact: bool, value: Any) -> Any:
+def _if_it_fits(branch: Node, encode_scalar: ScalarEncoder | None, must_be_exact: bool, value: Any) -> Any:
     """Returns the value, which the encoder then writes as its best branch. Raises DataError."""
-    if isinstance(branch, Record | Collection):
+    if encode_scalar is None:
         encoder.encode(branch, value, Form.VALUE)
-    elif not encode_scalar(branch, value, Form.VALUE)[1] and must_be_exact:
+    elif not encode_scalar(value)[1] and must_be_exact:
         raise mismatch(branch, value)
     # The encoder would prefer a string or bytes for the text of a time, and for NaN.
     return (

@@ -6,6 +6,7 @@ from typing import Any, Final
 from pykbroker.record.compression import Codec, decompress
 from pykbroker.record.damage import TooLargeDecompressed, Undecompressable
 from pykbroker.schemas.avro.decoder import Decoder
+from pykbroker.schemas.avro.json_decoder import JsonDecoder
 from pykbroker.schemas.avro.model import Collection, Node, shorten
 from pykbroker.schemas.avro.paths import within
 from pykbroker.schemas.avro.schema import AvroSchema
@@ -39,7 +40,7 @@ def read_container(data: bytes, *, as_json: bool = False, is_typed: bool = False
             raise DataError(_DAMAGED)
         content += _decompress(codec, block, MAX_CONTAINER_BYTES - len(content))
         blocks.append((count, len(content)))
-    decoder = TypedDecoder(bytes(content)) if is_typed else Decoder(bytes(content), as_json=as_json)
+    decoder = (TypedDecoder if is_typed else JsonDecoder if as_json else Decoder)(bytes(content))
     values: list[Any] = []
     for count, end in blocks:
         decoder.count(count)

@@ -1,46 +1,61 @@
-"""Decodes Avro's binary encoding. The work is bounded by the length of the data, whatever sizes the data announces."""
+"""Decodes Avro's binary encoding. The work is bounded by the length of the data, whatever sizes the data announces.
 
-import json
-import math
-from base64 import b64encode
-from datetime import date, time
-from decimal import Decimal
-from typing import Any
-from uuid import UUID
+Each type gets its reader when the first value needs it. A record or a collection looks up the readers of its parts
+only when it is read, so recursive types need no special case.
+"""
 
-from pykbroker.schemas.avro.branches import Branches, reading_steps
-from pykbroker.schemas.avro.logical import family, from_raw
-from pykbroker.schemas.avro.model import INTEGER_RANGES, Collection, Enum, Fixed, Node, Record, Union, describe
+from collections.abc import Callable
+from struct import Struct
+from typing import Any, ClassVar, Final, TypeAlias
+
+from pykbroker.schemas.avro.logical import raw_converter
+from pykbroker.schemas.avro.model import Collection, Enum, Fixed, Node, Record, Union, describe
 from pykbroker.schemas.avro.paths import LimitError, too_deep, within
-from pykbroker.schemas.avro.scalars import FLOAT_FORMATS, Form, encode_scalar
+from pykbroker.schemas.avro.scalars import FLOAT_FORMATS
 from pykbroker.schemas.base import MAX_VALUE_DEPTH, MAX_VALUE_ITEMS, DataError
-from pykbroker.schemas.floats import nearest_float, shorten_float
 
 # Nulls and records take no bytes, so a few bytes can announce any number of them.
 _FREE_ITEMS, _ITEMS_PER_BYTE = 10_000, 100
-_CHARACTERS_PER_ITEM = 100  # a long name counts as several items, because JSON text repeats it
-_WIDE_NUMBERS = ("double", "decimal")
+CHARACTERS_PER_ITEM: Final = 100  # a long name counts as several items, because JSON text repeats it
 _TOO_EARLY = "the bytes end too early"
+
+Converter: TypeAlias = Callable[[Any], Any]
+# Takes the data, a position, the decoder and the depth. Returns the value and the position after it.
+_Reader: TypeAlias = Callable[[bytes, int, "Decoder", int], tuple[Any, int]]
 
 
 class Decoder:
-    """Reads consecutive values, which share the limit on items. All methods raise DataError."""
+    """Reads consecutive values as Python's types. They share the limit on items. All methods raise DataError.
 
-    def __init__(self, data: bytes, *, as_json: bool = False) -> None:
+    A subclass returns other forms by overriding converter() and branch().
+    """
+
+    CONVERTS_BRANCHES: ClassVar[bool] = False
+
+    def __init__(self, data: bytes) -> None:
         self.position = 0
         self._data = bytes(data)
-        self._as_json = as_json
         self._items = 0
         self._max_items = min(MAX_VALUE_ITEMS, _FREE_ITEMS + _ITEMS_PER_BYTE * len(data))
-        self._steps = 0
-        self._branches = Branches(self._spend)
-        self._wide_unions: dict[Union, bool] = {}
+
+    @classmethod
+    def converter(cls, node: Node) -> Converter | None:
+        """Returns the function that converts the raw values of a scalar type, or None if they stay as they are."""
+        return raw_converter(node) if node.logical else None
+
+    def branch(self, union: Union, position: int, value: Any) -> Any:
+        """Converts a union's value that is not null. It is called only if CONVERTS_BRANCHES is true."""
+        return value
 
     def read_all(self, root: Node) -> Any:
         """Returns the value that fills the data."""
         value = self.read(root)
         if self.position < len(self._data):
             raise DataError(f"the schema explains only {self.position:,} of {len(self._data):,} bytes")
+        return value
+
+    def read(self, node: Node) -> Any:
+        value, self.position = _reader(node, type(self))(self._data, self.position, self, 0)
         return value
 
     def count(self, items: int) -> None:
@@ -50,165 +65,214 @@ class Decoder:
             raise LimitError(f"the bytes announce too many fields and items; their limit is {self._max_items:,}")
 
     def take(self, size: int) -> bytes:
-        end = self.position + size
-        if size < 0 or end > len(self._data):
-            raise DataError(_TOO_EARLY if size >= 0 else "a length is negative")
-        data, self.position = self._data[self.position : end], end
+        data, self.position = _take(self._data, self.position, size)
         return data
 
     def long(self) -> int:
-        data, position = self._data, self.position
-        number = shift = 0
-        while position < len(data):
-            byte = data[position]
-            position += 1
-            number |= (byte & 0x7F) << shift
-            if shift == 63 and byte > 1:
-                raise DataError("a number has more than 64 bits")
-            if byte < 0x80:
-                self.position = position
-                return (number >> 1) ^ -(number & 1)
-            shift += 7
-        raise DataError(_TOO_EARLY)
+        number, self.position = _long(self._data, self.position, self, 0)
+        return number
 
-    def read(self, node: Node, depth: int = 0) -> Any:
+
+def _reader(node: Node, form: type[Decoder]) -> _Reader:
+    read: _Reader | None = node.prepared.get(form)
+    if read is None:
         if isinstance(node, Union):
-            position = self._index(node, len(node.branches))
-            return self._branch(node, position, self.read(node.branches[position], depth))
-        if isinstance(node, (Record, Collection)):
-            if depth >= MAX_VALUE_DEPTH:
-                raise too_deep()
-            return self._record(node, depth + 1) if isinstance(node, Record) else self._collection(node, depth + 1)
-        return self.present(node, self._scalar(node))
+            read = _union_reader(node, form)
+        elif isinstance(node, Record):
+            read = _record_reader(node, form)
+        elif isinstance(node, Collection):
+            read = _collection_reader(node, form)
+        else:
+            read = _converting(_raw_reader(node), form.converter(node))
+        node.prepared = {**node.prepared, form: read}
+    return read
 
-    def present(self, node: Node, raw: Any) -> Any:
-        """Returns the Python value or the JSON form of a raw scalar."""
-        is_broken_string = node.kind == "string" and isinstance(raw, bytes)
-        value = from_raw(node.logical, raw) if node.logical and not is_broken_string else raw
-        if not self._as_json or isinstance(value, int):
-            return value
-        if isinstance(raw, str):
-            return raw  # return a UUID's text as it was written
-        if isinstance(value, bytes):
-            # Bytes that are invalid UTF-8, or invalid for their logical type, are returned in base64. As a string they
-            # would be mistaken for valid text or a valid number.
-            is_invalid = is_broken_string or family(node)
-            return {"base64": b64encode(value).decode()} if is_invalid else value.decode("latin-1")
-        if isinstance(value, float):
-            if not math.isfinite(value):
-                return json.dumps(value)
-            return shorten_float(value) if node.kind == "float" else value
-        if isinstance(value, Decimal):
-            return f"{value:f}"
-        return str(value) if isinstance(value, date | time | UUID) else value
 
-    def _branch(self, union: Union, position: int, value: Any) -> Any:
-        if not self._as_json or value is None:
-            return value
-        branch = union.branches[position]
-        if branch.kind == "float" and isinstance(value, float) and self._has_wider_number(union):
-            return nearest_float(value)  # the encoder would store the short form in the wider branch, as another number
-        if self._needs_name(union, position, value):
-            self.count(len(branch.label) // _CHARACTERS_PER_ITEM)
-            return {branch.label: value}
-        return value
+def _union_reader(union: Union, form: type[Decoder]) -> _Reader:
+    readers = [_reader(branch, form) for branch in union.branches]
+    converts = form.CONVERTS_BRANCHES
 
-    def _scalar(self, node: Node) -> Any:
-        kind = node.kind
-        if kind == "string":
-            data = self.take(self.long())
-            try:
-                return data.decode()
-            except UnicodeDecodeError:
-                return data
-        if kind in INTEGER_RANGES:
-            number = self.long()
-            if number not in INTEGER_RANGES[kind]:
-                raise DataError("an int has more than 32 bits")
-            return number
-        if kind == "null":
-            return None
-        if layout := FLOAT_FORMATS.get(kind):
-            return layout.unpack(self.take(layout.size))[0]
-        if kind == "boolean":
-            (byte,) = self.take(1)
-            if byte > 1:
-                raise DataError(f"a boolean is {byte}, not 0 or 1")
-            return byte == 1
-        if isinstance(node, Enum):
-            symbol = node.symbols[self._index(node, len(node.symbols))]
-            self.count(len(symbol) // _CHARACTERS_PER_ITEM)
-            return symbol
-        return self.take(node.size if isinstance(node, Fixed) else self.long())
+    def read(data: bytes, at: int, decoder: Decoder, depth: int) -> tuple[Any, int]:
+        position, at = _long(data, at, decoder, depth)
+        if not 0 <= position < len(readers):
+            raise _no_index(union, position)
+        if not converts:
+            return readers[position](data, at, decoder, depth)
+        value, at = readers[position](data, at, decoder, depth)
+        return None if value is None else decoder.branch(union, position, value), at
 
-    def _index(self, node: Node, size: int) -> int:
-        index = self.long()
-        if not 0 <= index < size:
-            raise DataError(f"{describe(node)} has nothing at the index {index}")
-        return index
+    return read
 
-    def _record(self, record: Record, depth: int) -> dict[str, Any]:
-        self.count(len(record.fields) + sum(map(len, record.fields)) // _CHARACTERS_PER_ITEM)
+
+def _record_reader(record: Record, form: type[Decoder]) -> _Reader:
+    items = len(record.fields) + sum(map(len, record.fields)) // CHARACTERS_PER_ITEM
+    fields: list[tuple[str, _Reader]] | None = None
+
+    def read(data: bytes, at: int, decoder: Decoder, depth: int) -> tuple[Any, int]:
+        nonlocal fields
+        if depth >= MAX_VALUE_DEPTH:
+            raise too_deep()
+        decoder.count(items)
+        if fields is None:
+            fields = [(name, _reader(field.type, form)) for name, field in record.fields.items()]
+        depth += 1
         result = {}
-        for name, field in record.fields.items():
-            try:
-                result[name] = self.read(field.type, depth)
-            except DataError as error:
-                raise within(name, error) from None
-        return result
+        try:
+            for name, read_field in fields:
+                result[name], at = read_field(data, at, decoder, depth)
+        except DataError as error:
+            raise within(name, error) from None
+        return result, at
 
-    def _collection(self, node: Collection, depth: int) -> list[Any] | dict[str, Any]:
-        keys: list[str] = []
-        items: list[Any] = []
-        is_map = node.kind == "map"
-        while size := self.long():
+    return read
+
+
+def _collection_reader(node: Collection, form: type[Decoder]) -> _Reader:
+    is_map = node.kind == "map"
+
+    def read(data: bytes, at: int, decoder: Decoder, depth: int) -> tuple[Any, int]:
+        if depth >= MAX_VALUE_DEPTH:
+            raise too_deep()
+        depth += 1
+        read_item = _reader(node.item, form)
+        result: Any = {} if is_map else []
+        while True:
+            size, at = _long(data, at, decoder, depth)
+            if not size:
+                return result, at
             if size < 0:
-                self.long()  # the number of bytes in the block
-            self.count(abs(size))
-            for _ in range(abs(size)):
+                size, at = -size, _long(data, at, decoder, depth)[1]  # skip the number of bytes in the block
+            decoder.count(size)
+            for _ in range(size):
                 if is_map:
-                    keys.append(self.take(self.long()).decode(errors="backslashreplace"))
+                    text, at = _string(data, at, decoder, depth)
+                    key = text if isinstance(text, str) else text.decode(errors="backslashreplace")
                 try:
-                    items.append(self.read(node.item, depth))
+                    item, at = read_item(data, at, decoder, depth)
                 except DataError as error:
-                    raise within(keys[-1] if is_map else len(items), error) from None
-        return dict(zip(keys, items, strict=True)) if is_map else items
+                    raise within(key if is_map else len(result), error) from None
+                if is_map:
+                    result[key] = item
+                else:
+                    result.append(item)
 
-    def _has_wider_number(self, union: Union) -> bool:
-        """Returns whether the encoder prefers another branch for a number that a 32-bit float does not hold exactly."""
-        if union not in self._wide_unions:
-            self._wide_unions[union] = any((family(each) or each.kind) in _WIDE_NUMBERS for each in union.branches)
-        return self._wide_unions[union]
-
-    def _spend(self, steps: int) -> None:
-        self._steps += steps
-
-    def _needs_name(self, union: Union, position: int, value: Any) -> bool:
-        """Returns whether the JSON form of `value` must name its union branch.
-
-        It must if the encoder could otherwise select another branch, which would change the value.
-        """
-        if self._branches.named(union, value):
-            return True
-        branch = union.branches[position]
-        is_number = isinstance(value, int | float) and branch.logical is None
-        if is_number or len(union.branches) - ("null" in union.positions) == 1:
-            return False
-        if self._steps > self._max_items:
-            return True  # the work limit is reached, and naming the branch is always correct
-        for candidate in self._branches.candidates(union, value, Form.VALUE):
-            if candidate == position:
-                return False
-            self._spend(1 + reading_steps(value))
-            other = union.branches[candidate]
-            if self._steps > self._max_items or isinstance(other, Record | Collection) or _takes(other, value):
-                return True
-        return True
+    return read
 
 
-def _takes(node: Node, value: Any) -> bool:
+def _converting(read_raw: _Reader, convert: Converter | None) -> _Reader:
+    if convert is None:
+        return read_raw
+
+    def read(data: bytes, at: int, decoder: Decoder, depth: int) -> tuple[Any, int]:
+        raw, at = read_raw(data, at, decoder, depth)
+        return convert(raw), at
+
+    return read
+
+
+def _raw_reader(node: Node) -> _Reader:
+    if isinstance(node, Enum):
+        return _enum_reader(node)
+    if isinstance(node, Fixed):
+        return lambda data, at, decoder, depth: _take(data, at, node.size)
+    return _PRIMITIVES[node.kind]
+
+
+def _enum_reader(enum: Enum) -> _Reader:
+    def read(data: bytes, at: int, decoder: Decoder, depth: int) -> tuple[str, int]:
+        index, at = _long(data, at, decoder, depth)
+        if not 0 <= index < len(enum.symbols):
+            raise _no_index(enum, index)
+        symbol = enum.symbols[index]
+        if len(symbol) >= CHARACTERS_PER_ITEM:
+            decoder.count(len(symbol) // CHARACTERS_PER_ITEM)
+        return symbol, at
+
+    return read
+
+
+def _float_reader(layout: Struct) -> _Reader:
+    size, unpack = layout.size, layout.unpack_from
+
+    def read(data: bytes, at: int, decoder: Decoder, depth: int) -> tuple[float, int]:
+        if at + size > len(data):
+            raise DataError(_TOO_EARLY)
+        return unpack(data, at)[0], at + size
+
+    return read
+
+
+def _long(data: bytes, at: int, decoder: Decoder, depth: int) -> tuple[int, int]:
     try:
-        encode_scalar(node, value, Form.VALUE)
-    except DataError:
-        return False
-    return True
+        byte = data[at]
+        if byte < 0x80:
+            return _SMALL_NUMBERS[byte], at + 1
+        number, shift = byte - 0x80, 7
+        while (byte := data[at := at + 1]) >= 0x80 and shift < 63:
+            number += (byte - 0x80) << shift
+            shift += 7
+    except IndexError:
+        raise DataError(_TOO_EARLY) from None
+    if shift == 63 and byte > 1:
+        raise DataError("a number has more than 64 bits")
+    number += byte << shift
+    return ~(number >> 1) if number & 1 else number >> 1, at + 1
+
+
+def _int(data: bytes, at: int, decoder: Decoder, depth: int) -> tuple[int, int]:
+    result = _long(data, at, decoder, depth)
+    if not -(2**31) <= result[0] < 2**31:
+        raise DataError("an int has more than 32 bits")
+    return result
+
+
+def _boolean(data: bytes, at: int, decoder: Decoder, depth: int) -> tuple[bool, int]:
+    if at >= len(data):
+        raise DataError(_TOO_EARLY)
+    if data[at] > 1:
+        raise DataError(f"a boolean is {data[at]}, not 0 or 1")
+    return data[at] == 1, at + 1
+
+
+def _bytes(data: bytes, at: int, decoder: Decoder, depth: int) -> tuple[bytes, int]:
+    size, at = _long(data, at, decoder, depth)
+    return _take(data, at, size)
+
+
+def _string(data: bytes, at: int, decoder: Decoder, depth: int) -> tuple[str | bytes, int]:
+    """Reads a string, which stays bytes if it is not UTF-8."""
+    size, at = _long(data, at, decoder, depth)
+    end = at + size
+    if size < 0 or end > len(data):
+        raise _no_room(size)
+    try:
+        return data[at:end].decode(), end
+    except UnicodeDecodeError:
+        return data[at:end], end
+
+
+def _take(data: bytes, at: int, size: int) -> tuple[bytes, int]:
+    end = at + size
+    if size < 0 or end > len(data):
+        raise _no_room(size)
+    return data[at:end], end
+
+
+def _no_room(size: int) -> DataError:
+    return DataError(_TOO_EARLY if size >= 0 else "a length is negative")
+
+
+def _no_index(node: Node, index: int) -> DataError:
+    return DataError(f"{describe(node)} has nothing at the index {index}")
+
+
+_SMALL_NUMBERS: Final = [(byte >> 1) ^ -(byte & 1) for byte in range(0x80)]
+_PRIMITIVES: Final[dict[str, _Reader]] = {
+    "null": lambda data, at, decoder, depth: (None, at),
+    "boolean": _boolean,
+    "int": _int,
+    "long": _long,
+    "bytes": _bytes,
+    "string": _string,
+    **{kind: _float_reader(layout) for kind, layout in FLOAT_FORMATS.items()},
+}

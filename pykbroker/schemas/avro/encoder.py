@@ -1,15 +1,22 @@
-"""Encodes a value in Avro's binary encoding."""
+"""Encodes a value in Avro's binary encoding.
 
-from collections.abc import Mapping
-from typing import Any, Final, NamedTuple
+Each type gets its writer when the first value needs it. A record or a collection looks up the writers of its parts
+only when it is written, so recursive types need no special case.
+"""
 
-from pykbroker.schemas.avro.branches import Branches, is_optional, reading_steps
+from collections.abc import Callable, Mapping
+from functools import cached_property
+from typing import Any, Final, NamedTuple, TypeAlias
+
+from pykbroker.schemas.avro.branches import CHARACTERS_PER_STEP, Branches, is_optional, reading_steps, sole_branches
 from pykbroker.schemas.avro.model import NO_DEFAULT, Collection, Field, Node, Record, Union, describe, shorten
 from pykbroker.schemas.avro.paths import LimitError, too_deep, within
-from pykbroker.schemas.avro.scalars import Form, encode_scalar, mismatch, show, utf8, varint
+from pykbroker.schemas.avro.scalars import Form, mismatch, scalar_encoder, show, utf8, varint
 from pykbroker.schemas.base import MAX_VALUE_DEPTH, MAX_VALUE_ITEMS, DataError
 
 MAX_ENCODED_BYTES: Final = 100 * 2**20  # defaults can make a value much larger than its input
+
+_Writer: TypeAlias = Callable[["_Encoder", Any, int], None]  # takes the encoder, the value and the depth
 
 
 class _Encoded(NamedTuple):
@@ -20,45 +27,142 @@ class _Encoded(NamedTuple):
 def encode(root: Node, value: Any, form: Form) -> bytes:
     """Returns the bytes of `value`. Raises DataError."""
     encoder = _Encoder()
-    encoder.write(root, value, form, 0)
+    _writer(root, form)(encoder, value, 0)
     return bytes(encoder.out)
 
 
+def _writer(node: Node, form: Form) -> _Writer:
+    write: _Writer | None = node.prepared.get(form)
+    if write is None:
+        if isinstance(node, Union):
+            write = _union_writer(node, form)
+        elif isinstance(node, Record):
+            write = _record_writer(node, form)
+        elif isinstance(node, Collection):
+            write = _collection_writer(node, form)
+        else:
+            write = _scalar_writer(node, form)
+        node.prepared = {**node.prepared, form: write}
+    return write
+
+
+def _scalar_writer(node: Node, form: Form) -> _Writer:
+    encode_scalar = scalar_encoder(node, form)
+
+    def write(encoder: _Encoder, value: Any, depth: int) -> None:
+        data, is_exact = encode_scalar(value)
+        out = encoder.out
+        if is_exact and len(out) + len(data) <= MAX_ENCODED_BYTES:
+            out += data  # this saves a call for nearly every field
+        else:
+            encoder.append(data, not is_exact)
+
+    return write
+
+
+def _record_writer(record: Record, form: Form) -> _Writer:
+    names, allows_other_keys = frozenset(record.fields), form is Form.DEFAULT
+    fields: list[tuple[str, _Writer]] | None = None
+
+    def write(encoder: _Encoder, value: Any, depth: int) -> None:
+        nonlocal fields
+        if depth >= MAX_VALUE_DEPTH:
+            raise too_deep()
+        if not isinstance(value, (dict, Mapping)):  # the test for dict is much faster
+            raise mismatch(record, value)
+        encoder.count(len(names))
+        if not (allows_other_keys or names.issuperset(value)):
+            raise _no_field(record, next(key for key in value if key not in names))
+        if fields is None:
+            fields = [(name, _writer(field.type, form)) for name, field in record.fields.items()]
+        depth += 1
+        try:
+            for name, write_field in fields:
+                if name in value:
+                    write_field(encoder, value[name], depth)
+                else:
+                    _write_omitted(encoder, record.fields[name], depth)
+        except DataError as error:
+            raise within(name, error) from None
+
+    return write
+
+
+def _write_omitted(encoder: "_Encoder", field: Field, depth: int) -> None:
+    if not is_optional(field):
+        raise DataError(f"the field is missing and has no default; give a value of {describe(field.type)}")
+    try:
+        _writer(field.type, Form.DEFAULT)(encoder, None if field.default is NO_DEFAULT else field.default, depth)
+    except LimitError:
+        raise
+    except DataError as error:
+        raise DataError(f"the field is missing and its default is invalid ({error}); give a value") from None
+
+
+def _collection_writer(node: Collection, form: Form) -> _Writer:
+    is_map = node.kind == "map"
+    types: Any = (dict, Mapping) if is_map else (list, tuple)
+
+    def write(encoder: _Encoder, value: Any, depth: int) -> None:
+        if depth >= MAX_VALUE_DEPTH:
+            raise too_deep()
+        if not isinstance(value, types):
+            raise mismatch(node, value)
+        encoder.count(len(value))
+        if value:
+            encoder.append(varint(len(value)))
+        write_item = _writer(node.item, form)
+        for key, item in value.items() if is_map else enumerate(value):
+            if is_map:
+                if not isinstance(key, str):
+                    raise DataError(f"the keys of a map are strings, but got {show(key)}")
+                data = utf8(key)
+                encoder.append(varint(len(data)) + data)
+            try:
+                write_item(encoder, item, depth + 1)
+            except DataError as error:
+                raise within(key, error) from None
+        encoder.append(b"\0")
+
+    return write
+
+
+def _union_writer(union: Union, form: Form) -> _Writer:
+    positions = sole_branches(union) if form is Form.VALUE else {}
+    by_type = {each: (varint(at), _writer(union.branches[at], form)) for each, at in positions.items()}
+
+    def write(encoder: _Encoder, value: Any, depth: int) -> None:
+        sole = by_type.get(type(value))
+        # A long string counts towards the work limit, even if it has only one branch.
+        if sole is None or (type(value) is str and len(value) >= CHARACTERS_PER_STEP):
+            encoder.union(union, value, form, depth)
+        else:
+            encoder.append(sole[0])
+            sole[1](encoder, value, depth)
+
+    return write
+
+
 class _Encoder:
+    """Holds the bytes and the limits of one value, and selects the branches of its unions."""
+
     def __init__(self) -> None:
         self.out = bytearray()
         self._losses = 0
         self._items = 0
         self._steps = 0
-        self._branches = Branches(self._spend)
         # Caches the result for each union and value, because nested unions would otherwise take exponential time. An
         # entry keeps its value alive, so that the value's id() is not reused.
         self._results: dict[tuple[Union, int, Form], tuple[Any, _Encoded | DataError]] = {}
         self._open_choices = 0
 
-    def write(self, node: Node, value: Any, form: Form, depth: int) -> None:
-        if isinstance(node, Union):
-            self._union(node, value, form, depth)
-        elif isinstance(node, (Record, Collection)):
-            if depth >= MAX_VALUE_DEPTH:
-                raise too_deep()
-            if isinstance(node, Record) and isinstance(value, Mapping):
-                self._record(node, value, form, depth + 1)
-            elif isinstance(node, Collection) and isinstance(value, (list, tuple) if node.kind == "array" else Mapping):
-                self._collection(node, value, form, depth + 1)
-            else:
-                raise mismatch(node, value)
-        else:
-            data, is_exact = encode_scalar(node, value, form)
-            self._append(data, not is_exact)
-
-    def _append(self, data: bytes, losses: int = 0) -> None:
+    def append(self, data: bytes, losses: int = 0) -> None:
         if len(self.out) + len(data) > MAX_ENCODED_BYTES:
             raise LimitError(f"the encoded value has more than {MAX_ENCODED_BYTES:,} bytes")
         self.out += data
         self._losses += losses
 
-    def _count(self, items: int) -> None:
+    def count(self, items: int) -> None:
         self._items += items
         if self._items > MAX_VALUE_ITEMS:
             raise LimitError(f"the value has too many fields and items; the limit is {MAX_VALUE_ITEMS:,}")
@@ -68,50 +172,11 @@ class _Encoder:
         if self._steps > MAX_VALUE_ITEMS:
             raise LimitError('selecting the branches of unions takes too many steps; name them, as in {"string": "x"}')
 
-    def _record(self, record: Record, value: Mapping[Any, Any], form: Form, depth: int) -> None:
-        self._count(len(record.fields))
-        for key in () if form is Form.DEFAULT else value:
-            if key not in record.fields:
-                names = shorten(", ".join(name[:100] for name, _ in zip(record.fields, range(100), strict=False)))
-                problem = DataError(f"the {describe(record)} has no such field; its fields are: {names or 'none'}")
-                raise within(key if isinstance(key, str) else show(key), problem)
-        for name, field in record.fields.items():
-            try:
-                if name in value:
-                    self.write(field.type, value[name], form, depth)
-                else:
-                    self._omitted(field, depth)
-            except DataError as error:
-                raise within(name, error) from None
+    @cached_property
+    def _branches(self) -> Branches:
+        return Branches(self._spend)
 
-    def _omitted(self, field: Field, depth: int) -> None:
-        if not is_optional(field):
-            raise DataError(f"the field is missing and has no default; give a value of {describe(field.type)}")
-        try:
-            self.write(field.type, None if field.default is NO_DEFAULT else field.default, Form.DEFAULT, depth)
-        except LimitError:
-            raise
-        except DataError as error:
-            raise DataError(f"the field is missing and its default is invalid ({error}); give a value") from None
-
-    def _collection(self, node: Collection, value: Any, form: Form, depth: int) -> None:
-        self._count(len(value))
-        if value:
-            self._append(varint(len(value)))
-        is_map = node.kind == "map"
-        for key, item in value.items() if is_map else enumerate(value):
-            if is_map:
-                if not isinstance(key, str):
-                    raise DataError(f"the keys of a map are strings, but got {show(key)}")
-                data = utf8(key)
-                self._append(varint(len(data)) + data)
-            try:
-                self.write(node.item, item, form, depth)
-            except DataError as error:
-                raise within(key, error) from None
-        self._append(b"\0")
-
-    def _union(self, union: Union, value: Any, form: Form, depth: int) -> None:
+    def union(self, union: Union, value: Any, form: Form, depth: int) -> None:
         """Writes `value` as a branch of the union.
 
         It takes the branch that the value names. Otherwise it takes the most suitable of the branches that round the
@@ -125,8 +190,8 @@ class _Encoder:
             options = [(self._closest(union, value), value)]
         if len(options) == 1:
             position, inner = options[0]
-            self._append(varint(position))
-            self.write(union.branches[position], inner, form, depth)
+            self.append(varint(position))
+            _writer(union.branches[position], form)(self, inner, depth)
             return
         key = (union, id(value), form)
         if key in self._results:
@@ -139,7 +204,7 @@ class _Encoder:
                 self._results[key] = value, result
         if isinstance(result, DataError):
             raise DataError(result.problem, result.path)
-        self._append(*result)
+        self.append(*result)
 
     def _choose(
         self, union: Union, value: Any, options: list[tuple[int, Any]], form: Form, depth: int, *, is_named: bool
@@ -150,7 +215,7 @@ class _Encoder:
         for attempt, (position, inner) in enumerate(options):
             items = self._items
             try:
-                self.write(union.branches[position], inner, form, depth)
+                _writer(union.branches[position], form)(self, inner, depth)
             except LimitError:
                 raise
             except DataError as error:
@@ -186,6 +251,12 @@ class _Encoder:
         if len(shared) == 1 or any(shared.values()):
             return max(shared, key=shared.__getitem__)
         raise _no_branch(union, value)
+
+
+def _no_field(record: Record, key: Any) -> DataError:
+    names = shorten(", ".join(name[:100] for name, _ in zip(record.fields, range(100), strict=False)))
+    problem = DataError(f"the {describe(record)} has no such field; its fields are: {names or 'none'}")
+    return within(key if isinstance(key, str) else show(key), problem)
 
 
 def _no_branch(union: Union, value: Any) -> DataError:

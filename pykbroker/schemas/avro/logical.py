@@ -4,8 +4,10 @@ The nanosecond timestamps are read as integers, because datetime would lose digi
 """
 
 import re
+from collections.abc import Callable
 from datetime import UTC, date, datetime, time, timedelta
 from decimal import Context, Decimal, InvalidOperation
+from functools import partial
 from typing import Any, Final
 from uuid import UUID
 
@@ -17,6 +19,7 @@ MAX_DECIMAL_BYTES: Final = 500  # converting a decimal takes quadratic time
 _MAX_DECIMAL_DIGITS = 1200  # a number with this many digits fits into MAX_DECIMAL_BYTES
 _EXACT = Context(prec=2 * _MAX_DECIMAL_DIGITS, Emin=-999_999, Emax=999_999)
 _EPOCH = datetime(1970, 1, 1)
+_UTC_EPOCH = _EPOCH.replace(tzinfo=UTC)
 _MICROSECOND = timedelta(microseconds=1)
 _NANOS_PER_UNIT = {"millis": 1_000_000, "micros": 1000, "nanos": 1}
 _NANOS_PER_DAY = 86_400 * 10**9
@@ -24,8 +27,14 @@ _UUID = re.compile(r"[0-9a-fA-F]{8}(?:-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}")
 _NUMBER = re.compile(r"[+-]?(?:[0-9]++\.?[0-9]*+|\.[0-9]++)(?:[eE][+-]?[0-9]++)?")
 _DATE = r"\d{4}-\d\d-\d\d"
 _CLOCK = r"\d\d:\d\d(?::\d\d(?:[.,](?P<fraction>\d{1,9}))?)?"
-_TIME = re.compile(_CLOCK, re.ASCII)
 _TIMESTAMP = re.compile(rf"{_DATE}(?:[T ]{_CLOCK}(?:Z|[+-]\d\d(?::?\d\d)?)?)?", re.ASCII)
+_SPELLINGS = {
+    "date": re.compile(_DATE),
+    "time": re.compile(_CLOCK, re.ASCII),
+    "timestamp": _TIMESTAMP,
+    "local-timestamp": _TIMESTAMP,
+}
+_HAS_ZONE = "it must not have a time zone"
 
 
 def family(node: Node) -> str | None:
@@ -40,29 +49,36 @@ def nanos_per_unit(logical: Logical) -> int:
     return _NANOS_PER_DAY if logical.name == "date" else _NANOS_PER_UNIT[logical.name.rpartition("-")[2]]
 
 
-def from_raw(logical: Logical, raw: Any) -> Any:
-    """Returns the Python value, or `raw` itself if there is none."""
-    name, _, unit = logical.name.rpartition("-")
-    if logical.name == "decimal":
-        if not 0 < len(raw) <= MAX_DECIMAL_BYTES or logical.scale > _MAX_DECIMAL_DIGITS:
-            return raw
-        return Decimal(int.from_bytes(raw, signed=True)).scaleb(-logical.scale, _EXACT)
-    if logical.name == "uuid":
-        if isinstance(raw, bytes):
-            return UUID(bytes=raw)
-        return UUID(raw) if _UUID.fullmatch(raw) else raw
+def raw_converter(node: Node) -> Callable[[Any], Any] | None:
+    """Returns the function that turns a raw value into Python's, or None if the values stay raw.
+
+    The function returns the raw value itself if that is not valid for the logical type.
+    """
+    name = family(node)
+    if node.logical is None or name is None or node.logical.name.endswith("nanos"):
+        return None
+    if name == "decimal":
+        return partial(_decimal, node.logical.scale)
+    if name == "uuid":
+        return (lambda raw: UUID(bytes=raw)) if node.kind == "fixed" else (lambda raw: uuid_of(raw) or raw)
+    unit = nanos_per_unit(node.logical) // 1000 * _MICROSECOND
+    if name == "time":
+        per_day = timedelta(days=1) // unit
+        return lambda raw: (_EPOCH + raw * unit).time() if 0 <= raw < per_day else raw
+    return partial(_after, {"date": _EPOCH.date(), "timestamp": _UTC_EPOCH}.get(name, _EPOCH), unit)
+
+
+def _decimal(scale: int, raw: bytes) -> Decimal | bytes:
+    if not 0 < len(raw) <= MAX_DECIMAL_BYTES or scale > _MAX_DECIMAL_DIGITS:
+        return raw
+    return Decimal(int.from_bytes(raw, signed=True)).scaleb(-scale, _EXACT)
+
+
+def _after(start: date, unit: timedelta, raw: int) -> date | int:
     try:
-        if logical.name == "date":
-            return _EPOCH.date() + timedelta(days=raw)
-        if unit not in ("millis", "micros"):
-            return raw
-        nanos = raw * _NANOS_PER_UNIT[unit]
-        moment = _EPOCH + nanos // 1000 * _MICROSECOND
+        return start + unit * raw
     except OverflowError:  # outside the years 1 to 9999
         return raw
-    if name == "time":
-        return moment.time() if 0 <= nanos < _NANOS_PER_DAY else raw
-    return moment.replace(tzinfo=UTC) if name == "timestamp" else moment
 
 
 def exact_number(value: Any) -> Decimal | None:
@@ -102,47 +118,55 @@ def uuid_of(value: Any) -> UUID | None:
     return value if isinstance(value, UUID) else None
 
 
-def ticks(logical: Logical, value: Any) -> tuple[int, bool] | None:
-    """Returns the raw value of a date or time, and whether it is exact. Returns None for another type of value.
+def tick_counter(logical: Logical) -> Callable[[Any], tuple[int, bool] | None]:
+    """Returns the function that gives the raw value of a date or time, and whether it is exact.
 
-    A Python object is cut to the unit, so that datetime.now() fits. Text must be exact. Raises DataError.
+    The function returns None for another type of value. It cuts a Python object to the unit, so that datetime.now()
+    fits. Text must be exact. It raises DataError.
     """
-    name, _, unit = logical.name.rpartition("-")
-    is_text = isinstance(value, str)
-    try:
-        if logical.name == "date":
-            day = date.fromisoformat(value) if is_text and re.fullmatch(_DATE, value) else value
-            is_date = isinstance(day, date) and not isinstance(day, datetime)
-            return ((day - _EPOCH.date()).days, True) if is_date else None
-        nanos = _nanos_of_text(name, value) if is_text else _nanos(name, value)
-    except (ValueError, OverflowError, OSError) as error:
-        raise DataError(f"the value is not a valid {logical}: {error}") from None
-    if nanos is None:
-        return None
-    count, rest = divmod(nanos, _NANOS_PER_UNIT[unit])
-    if rest and is_text:
-        raise DataError(f"{value} is more precise than {logical}; remove the last digits")
-    return count, not rest
+    name, unit = logical.name.rpartition("-")[0] or logical.name, nanos_per_unit(logical)
+
+    def ticks(value: Any) -> tuple[int, bool] | None:
+        is_text = isinstance(value, str)
+        try:
+            nanos = _nanos_of_text(name, value) if is_text else _nanos(name, value)
+        except (ValueError, OverflowError, OSError) as error:
+            raise DataError(f"the value is not a valid {logical}: {error}") from None
+        if nanos is None:
+            return None
+        count, rest = divmod(nanos, unit)
+        if rest and is_text:
+            raise DataError(f"{value} is more precise than {logical}; remove the last digits")
+        return count, not rest
+
+    return ticks
 
 
 def _nanos_of_text(name: str, text: str) -> int | None:
-    match = (_TIME if name == "time" else _TIMESTAMP).fullmatch(text)
-    if match is None:
+    if (match := _SPELLINGS[name].fullmatch(text)) is None:
         return None
-    value = time.fromisoformat(text) if name == "time" else datetime.fromisoformat(text)
-    if name == "timestamp" and value.tzinfo is None:
-        value = value.replace(tzinfo=UTC)  # assume UTC, so that a file means the same on every machine
-    return (_nanos(name, value.replace(microsecond=0)) or 0) + int((match["fraction"] or "").ljust(9, "0"))
+    if name == "date":
+        return _nanos(name, date.fromisoformat(text))
+    moment = datetime.combine(_EPOCH, time.fromisoformat(text)) if name == "time" else datetime.fromisoformat(text)
+    if moment.tzinfo and name != "timestamp":
+        raise ValueError(_HAS_ZONE)
+    # A timestamp without a zone is in UTC, so that a file means the same on every machine.
+    elapsed = moment - (_UTC_EPOCH if moment.tzinfo else _EPOCH)
+    fraction = match["fraction"]
+    return (elapsed.days * 86_400 + elapsed.seconds) * 10**9 + (int(fraction.ljust(9, "0")) if fraction else 0)
 
 
 def _nanos(name: str, value: Any) -> int | None:
+    if name == "date":
+        is_date = isinstance(value, date) and not isinstance(value, datetime)
+        return (value - _EPOCH.date()).days * _NANOS_PER_DAY if is_date else None
     if not isinstance(value, time if name == "time" else datetime):
         return None
     moment = datetime.combine(_EPOCH, value) if isinstance(value, time) else value
     assert isinstance(moment, datetime)
     if name == "timestamp":
         aware = moment.astimezone() if moment.utcoffset() is None else moment
-        return (aware - _EPOCH.replace(tzinfo=UTC)) // _MICROSECOND * 1000
+        return (aware - _UTC_EPOCH) // _MICROSECOND * 1000
     if moment.utcoffset() is not None:
-        raise ValueError("it must not have a time zone")
+        raise ValueError(_HAS_ZONE)
     return (moment - _EPOCH) // _MICROSECOND * 1000

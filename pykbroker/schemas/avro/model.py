@@ -1,6 +1,7 @@
 """The types of a parsed Avro schema. They form a graph, which has cycles if a record refers to itself."""
 
 import math
+from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any, Final, NamedTuple
 
@@ -8,6 +9,7 @@ PRIMITIVES: Final = frozenset({"null", "boolean", "int", "long", "float", "doubl
 INTEGER_RANGES: Final = {"int": range(-(2**31), 2**31), "long": range(-(2**63), 2**63)}
 NO_DEFAULT: Final = object()
 
+_UNPREPARED: Final[Mapping[object, Any]] = {}
 _UNITS = ("millis", "micros", "nanos")
 _BASE_OF_LOGICAL = {
     "date": "int",
@@ -33,11 +35,16 @@ class Logical(NamedTuple):
 
 @dataclass(eq=False, repr=False, slots=True)
 class Node:
-    """A type, which is primitive unless it has a subclass. `properties` has the user's own attributes."""
+    """A type, which is primitive unless it has a subclass. `properties` has the user's own attributes.
+
+    `prepared` has the functions that read and write the type's values, at most one for each form of value. They are
+    added at their first use. The mapping is replaced and never changed, so that unused types can share an empty one.
+    """
 
     kind: str
     properties: dict[str, Any] = field(default_factory=dict)
     logical: Logical | None = None
+    prepared: Mapping[object, Any] = field(default_factory=lambda: _UNPREPARED, init=False)
 
     @property
     def label(self) -> str:

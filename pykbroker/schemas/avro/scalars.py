@@ -4,11 +4,12 @@ import json
 import math
 import struct
 from base64 import b64decode
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from decimal import Decimal
 from enum import Enum as PythonEnum
 from enum import auto
-from typing import Any, Final
+from functools import partial
+from typing import Any, Final, TypeAlias
 from uuid import UUID
 
 from pykbroker.schemas.avro import logical
@@ -18,6 +19,9 @@ from pykbroker.text.json_text import Number
 
 FLOAT_FORMATS: Final = {"float": struct.Struct("<f"), "double": struct.Struct("<d")}
 _NOT_FINITE = {"NaN": math.nan, "Infinity": math.inf, "-Infinity": -math.inf}
+_EXACT_DIGITS = 15  # a double keeps this many digits
+_EXACT_INTEGER = 2**24  # even a float keeps the integers up to this one
+_SMALL_NUMBERS = [bytes([2 * number]) for number in range(64)]
 
 
 class Form(PythonEnum):
@@ -27,9 +31,15 @@ class Form(PythonEnum):
     DEFAULT = auto()  # a default in a schema, which has the raw values of logical types
 
 
+# Returns the bytes of a value, and whether they keep it exactly. Raises DataError.
+ScalarEncoder: TypeAlias = Callable[[Any], tuple[bytes, bool]]
+
+
 def varint(number: int) -> bytes:
+    if 0 <= number < 64:
+        return _SMALL_NUMBERS[number]
     rest = (number << 1) ^ (number >> 63)
-    encoded = bytearray()
+    encoded = []
     while rest > 0x7F:
         encoded.append(rest & 0x7F | 0x80)
         rest >>= 7
@@ -37,30 +47,14 @@ def varint(number: int) -> bytes:
     return bytes(encoded)
 
 
-def encode_scalar(node: Node, value: Any, form: Form) -> tuple[bytes, bool]:
-    """Returns the bytes of `value`, and whether they keep it exactly. Raises DataError."""
-    kind = node.kind
-    if kind == "string":
-        data = _string(node, value)
-        return varint(len(data)) + data, True
-    if kind in INTEGER_RANGES:
-        return _integer(node, value, form)
-    if kind in FLOAT_FORMATS:
-        return _float(node, value)
-    if kind in ("bytes", "fixed"):
-        data = bytes_of(node, value, form)
-        return (data if kind == "fixed" else varint(len(data)) + data), True
+def scalar_encoder(node: Node, form: Form) -> ScalarEncoder:
     if isinstance(node, Enum):
-        symbol = value.name if isinstance(value, PythonEnum) and value.name in node.positions else value
-        if isinstance(symbol, str) and symbol in node.positions:
-            return varint(node.positions[symbol]), True
-        symbols = shorten(", ".join(symbol[:100] for symbol in node.symbols[:100]))
-        raise DataError(f"{show(value)} is not a symbol of the {describe(node)}; use one of {symbols}")
-    if kind == "null" and value is None:
-        return b"", True
-    if kind == "boolean" and isinstance(value, bool):
-        return bytes([value]), True
-    raise mismatch(node, value)
+        return partial(_symbol, node)
+    if node.kind in INTEGER_RANGES:
+        return _integer_encoder(node, form)
+    if node.kind in ("bytes", "fixed"):
+        return partial(_bytes, node, form)
+    return partial({"string": _string, "null": _null, "boolean": _boolean}.get(node.kind, _float), node)
 
 
 def bytes_of(node: Node, value: Any, form: Form) -> bytes:
@@ -120,26 +114,66 @@ def _base64(node: Node, value: Mapping[Any, Any]) -> bytes:
         raise DataError(f"the value is not base64: {error}") from None
 
 
-def _string(node: Node, value: Any) -> bytes:
+def _null(node: Node, value: Any) -> tuple[bytes, bool]:
+    if value is not None:
+        raise mismatch(node, value)
+    return b"", True
+
+
+def _boolean(node: Node, value: Any) -> tuple[bytes, bool]:
+    if not isinstance(value, bool):
+        raise mismatch(node, value)
+    return b"\1" if value else b"\0", True
+
+
+def _symbol(enum: Enum, value: Any) -> tuple[bytes, bool]:
+    symbol = value.name if isinstance(value, PythonEnum) and value.name in enum.positions else value
+    if isinstance(symbol, str) and symbol in enum.positions:
+        return varint(enum.positions[symbol]), True
+    symbols = shorten(", ".join(symbol[:100] for symbol in enum.symbols[:100]))
+    raise DataError(f"{show(value)} is not a symbol of the {describe(enum)}; use one of {symbols}")
+
+
+def _bytes(node: Node, form: Form, value: Any) -> tuple[bytes, bool]:
+    data = bytes_of(node, value, form)
+    return (data if node.kind == "fixed" else varint(len(data)) + data), True
+
+
+def _string(node: Node, value: Any) -> tuple[bytes, bool]:
     if isinstance(value, str):
-        return utf8(value)
-    if isinstance(value, UUID):
-        return str(value).encode()
-    if isinstance(value, Mapping):
-        return _base64(node, value)
-    raise mismatch(node, value)
-
-
-def _integer(node: Node, value: Any, form: Form) -> tuple[bytes, bool]:
-    allowed = INTEGER_RANGES[node.kind]
-    number: int | Decimal | None
-    is_exact = True
-    if isinstance(value, int) and not isinstance(value, bool):
-        number = value
-    elif node.logical and form is not Form.DEFAULT and (moment := logical.ticks(node.logical, value)):
-        number, is_exact = moment
+        data = utf8(value)
+    elif isinstance(value, UUID):
+        data = str(value).encode()
+    elif isinstance(value, Mapping):
+        data = _base64(node, value)
     else:
-        number = None if isinstance(value, str) else logical.exact_number(value)
+        raise mismatch(node, value)
+    return varint(len(data)) + data, True
+
+
+def _integer_encoder(node: Node, form: Form) -> ScalarEncoder:
+    start, stop = INTEGER_RANGES[node.kind].start, INTEGER_RANGES[node.kind].stop
+    ticks = logical.tick_counter(node.logical) if node.logical and form is not Form.DEFAULT else None
+
+    def encode(value: Any) -> tuple[bytes, bool]:
+        number: int | Decimal | None
+        is_exact = True
+        if isinstance(value, int) and type(value) is not bool:
+            number = value
+        elif ticks and (moment := ticks(value)):
+            number, is_exact = moment
+        else:
+            number = None if isinstance(value, str) else logical.exact_number(value)
+        if type(number) is not int or not start <= number < stop:
+            number = _as_integer(node, form, value, number)
+        return varint(number), is_exact
+
+    return encode
+
+
+def _as_integer(node: Node, form: Form, value: Any, number: int | Decimal | None) -> int:
+    """Returns `number`, which was read from `value`, if it is an integer that fits. Raises DataError."""
+    allowed = INTEGER_RANGES[node.kind]
     if number is None or (form is Form.DEFAULT and isinstance(value, float)):
         raise mismatch(node, value)
     if not allowed.start <= number < allowed.stop:
@@ -147,15 +181,20 @@ def _integer(node: Node, value: Any, form: Form) -> tuple[bytes, bool]:
     # A float above 2**53 is rejected too, because it has already lost its last digits.
     if int(number) != number or (type(value) is float and abs(value) > 2**53):
         raise mismatch(node, value)
-    return varint(int(number)), is_exact
+    return int(number)
 
 
 def _float(node: Node, value: Any) -> tuple[bytes, bool]:
     layout = FLOAT_FORMATS[node.kind]
     if isinstance(value, str) and value in _NOT_FINITE:
         return layout.pack(_NOT_FINITE[value]), True
-    is_plain = isinstance(value, float) and not isinstance(value, Number)
-    if is_plain and (node.kind == "double" or not math.isfinite(value)):
+    if isinstance(value, Number):
+        is_exact = node.kind == "double" and len(value.text) <= _EXACT_DIGITS and "e" not in value.text.lower()
+    elif isinstance(value, float):
+        is_exact = node.kind == "double" or not math.isfinite(value)
+    else:
+        is_exact = type(value) is int and abs(value) <= _EXACT_INTEGER
+    if is_exact:
         return layout.pack(value), True
     number = logical.exact_number(value)
     if number is None or isinstance(value, str):

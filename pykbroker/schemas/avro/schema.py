@@ -5,6 +5,7 @@ from typing import Any, Self
 
 from pykbroker.schemas.avro import columns, compatibility, encoder
 from pykbroker.schemas.avro.decoder import Decoder
+from pykbroker.schemas.avro.json_decoder import JsonDecoder
 from pykbroker.schemas.avro.model import Named, Node, shorten
 from pykbroker.schemas.avro.parser import Parser
 from pykbroker.schemas.avro.printer import definition, schema_text
@@ -80,7 +81,7 @@ class AvroSchema(Schema):
         return columns.columns(self.root, header)
 
     def decode(self, data: bytes, *, as_json: bool = False) -> Any:
-        return self._read(Decoder(data, as_json=as_json), data)
+        return self._read(JsonDecoder(data) if as_json else Decoder(data), data)
 
     def decode_typed(self, data: bytes) -> Any:
         return self._read(TypedDecoder(data), data)
@@ -94,7 +95,8 @@ class AvroSchema(Schema):
                 # length. So data for a "bytes" type that fails to decode is read again as having no length.
                 if self.root.kind != "bytes":
                     raise
-        return decoder.present(self.root, bytes(data))
+        convert = decoder.converter(self.root)
+        return convert(bytes(data)) if convert else bytes(data)
 
     @property
     def _is_plain_bytes(self) -> bool:

@@ -1,11 +1,13 @@
 """Decodes Avro into the values of schemas/typed.py."""
 
 from decimal import Decimal
+from functools import partial
 from typing import Any
 
-from pykbroker.schemas.avro.decoder import Decoder
+from pykbroker.schemas.avro.decoder import Converter, Decoder
+from pykbroker.schemas.avro.json_decoder import JsonDecoder
 from pykbroker.schemas.avro.logical import family, nanos_per_unit
-from pykbroker.schemas.avro.model import Enum, Named, Node, Union
+from pykbroker.schemas.avro.model import INTEGER_RANGES, Enum, Named, Node, Union
 from pykbroker.schemas.typed import Binary, Branch, ExactNumber, Float32, Symbol, Time, TimeKind
 
 _TIME_KINDS = {
@@ -31,28 +33,37 @@ _CONNECT_TIMES = {
 
 
 class TypedDecoder(Decoder):
-    def __init__(self, data: bytes) -> None:
-        super().__init__(data, as_json=True)
+    CONVERTS_BRANCHES = True
 
-    def _branch(self, union: Union, position: int, value: Any) -> Any:
-        branch = union.branches[position]
-        names = (branch.full_name, branch.name) if isinstance(branch, Named) else (branch.kind,)
-        return None if value is None else Branch(names, value)
-
-    def present(self, node: Node, raw: Any) -> Any:
+    @classmethod
+    def converter(cls, node: Node) -> Converter | None:
         if isinstance(node, Enum):
-            return Symbol(raw, node.positions[raw], node.positions, is_numbered=False)
-        is_plain_integer = node.logical is None and type(raw) is int
-        if is_plain_integer and (time := _CONNECT_TIMES.get(str(node.properties.get("connect.name")))):
-            return Time(raw, time[0], raw * time[1], time[1])
-        if node.logical is None and node.kind != "float" and not isinstance(raw, bytes):
-            return raw
-        shown, logical = super().present(node, raw), family(node) or ""
+            return lambda raw: Symbol(raw, node.positions[raw], node.positions, is_numbered=False)
+        show = JsonDecoder.converter(node) or (lambda raw: raw)
+        if time := _time_of(node):
+            kind, unit = time
+            return lambda raw: Time(show(raw), kind, raw * unit, unit)
         if node.kind == "float":
-            return Float32(shown, raw)
-        if node.logical and logical in _TIME_KINDS:
-            unit = nanos_per_unit(node.logical)
-            return Time(shown, _TIME_KINDS[logical], raw * unit, unit)
-        if logical and isinstance(shown, str):
-            return ExactNumber(shown, Decimal(shown)) if logical == "decimal" else shown
-        return Binary(shown, raw)
+            return lambda raw: Float32(show(raw), raw)
+        return partial(_text_or_binary, family(node), show) if node.kind in ("string", "bytes", "fixed") else None
+
+    def branch(self, union: Union, position: int, value: Any) -> Any:
+        branch = union.branches[position]
+        return Branch((branch.full_name, branch.name) if isinstance(branch, Named) else (branch.kind,), value)
+
+
+def _time_of(node: Node) -> tuple[TimeKind, int] | None:
+    """Returns the meaning of a date or a time and its nanoseconds per unit, or None for another type."""
+    if node.logical is None:
+        return _CONNECT_TIMES.get(str(node.properties.get("connect.name"))) if node.kind in INTEGER_RANGES else None
+    kind = _TIME_KINDS.get(family(node) or "")
+    return (kind, nanos_per_unit(node.logical)) if kind else None
+
+
+def _text_or_binary(logical: str | None, show: Converter, raw: str | bytes) -> Any:
+    if isinstance(raw, str):
+        return raw
+    shown = show(raw)
+    if logical and isinstance(shown, str):
+        return ExactNumber(shown, Decimal(shown)) if logical == "decimal" else shown
+    return Binary(shown, raw)

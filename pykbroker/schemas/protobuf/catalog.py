@@ -17,6 +17,7 @@ class Catalog:
     def __init__(self, file: File) -> None:
         self._file = file
         self.forms = Forms()  # kept here, so that they are not worked out again for each value
+        self._selected: dict[str | None, tuple[Message, bytes]] = {}  # only valid names, so its size is bounded
         # As in Confluent's registry, a file with no types of its own and one public import stands for the imported
         # file.
         public = [file.dependencies.get(path) for path, kind in file.imports if kind == "public"]
@@ -44,6 +45,11 @@ class Catalog:
 
     def select(self, name: str | None) -> tuple[Message, bytes]:
         """Returns the message with this full or short name, by default the first, and its encoded indexes."""
+        if name not in self._selected:
+            self._selected[name] = self._select(name)
+        return self._selected[name]
+
+    def _select(self, name: str | None) -> tuple[Message, bytes]:
         messages = [message for message in self.root.walk() if not message.is_entry]
         if not messages:
             raise DataError("the schema has no message")

@@ -1,9 +1,9 @@
-"""Converts what a user gives for a scalar field into a value of its type. Protobuf's JSON forms are accepted."""
+"""Encodes what a user gives for a scalar field as a value of its type. Protobuf's JSON forms are accepted."""
 
 import base64
 import math
 import re
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from decimal import Decimal
 from typing import Any, Final
 
@@ -30,21 +30,6 @@ def mismatch(expected: str, value: Any) -> DataError:
     return DataError(f"expected {expected}, but got {shown}")
 
 
-def convert(type_name: str, value: Any) -> Any:
-    """Returns `value` as a number, a bool or bytes. Raises DataError."""
-    if type_name == "string":
-        return _string(value)
-    if type_name == "bytes":
-        return _bytes(value)
-    if type_name != "bool":
-        return _integer(type_name, value) if type_name in wire.INTEGER_RANGES else _real(type_name, value)
-    # JSON has the key of a map as a string, and Java's parser accepts such strings for any bool.
-    truth = _TRUTH.get(value.strip().lower()) if isinstance(value, str) else value
-    if not isinstance(truth, bool):
-        raise mismatch("true or false", value)
-    return truth
-
-
 def enum_number(enum: Enum, value: Any) -> int:
     """Returns the number for a name or a number. A number without a name is accepted, because decoding keeps it."""
     if value is None and enum.full_name == "google.protobuf.NullValue":
@@ -63,6 +48,19 @@ def _number(value: Any) -> int | float | Decimal | None:
     if isinstance(value, Decimal):
         return value if value.is_finite() else None
     return value if isinstance(value, int | float) and not isinstance(value, bool) else None
+
+
+def _integer_encoder(type_name: str) -> Callable[[Any], bytes]:
+    valid, pack = wire.INTEGER_RANGES[type_name], wire.packer(type_name)
+    start, stop = valid.start, valid.stop
+    return lambda value: pack(value if type(value) is int and start <= value < stop else _integer(type_name, value))
+
+
+def _real_encoder(type_name: str) -> Callable[[Any], bytes]:
+    pack = wire.packer(type_name)
+    return lambda value: pack(
+        value if isinstance(value, float) and abs(value) < FLOAT_OVERFLOW else _real(type_name, value)
+    )
 
 
 def _integer(type_name: str, value: Any) -> int:
@@ -84,16 +82,24 @@ def _real(type_name: str, value: Any) -> float:
     return real
 
 
+def _bool(value: Any) -> bytes:
+    # JSON has the key of a map as a string, and Java's parser accepts such strings for any bool.
+    truth = _TRUTH.get(value.strip().lower()) if isinstance(value, str) else value
+    if not isinstance(truth, bool):
+        raise mismatch("true or false", value)
+    return b"\1" if truth else b"\0"
+
+
 def _string(value: Any) -> bytes:
+    if isinstance(value, str):
+        try:
+            return value.encode()
+        except UnicodeEncodeError:
+            raise mismatch("a string of valid Unicode", value) from None
     # the decoder returns a string that is not UTF-8 in this form
     if isinstance(value, Mapping) and list(value) == ["base64"]:
         return _bytes(value["base64"])
-    if not isinstance(value, str):
-        raise mismatch("a string", value)
-    try:
-        return value.encode()
-    except UnicodeEncodeError:
-        raise mismatch("a string of valid Unicode", value) from None
+    raise mismatch("a string", value)
 
 
 def _bytes(value: Any) -> bytes:
@@ -102,3 +108,13 @@ def _bytes(value: Any) -> bytes:
     if not isinstance(value, str) or not _BASE64.fullmatch(value) or len(value.rstrip("=")) % 4 == 1:
         raise mismatch("bytes, or a string in base64", value)
     return base64.urlsafe_b64decode(value.rstrip("=") + "==")
+
+
+# For each scalar type, the function that returns the payload of a value. It raises DataError.
+ENCODERS: Final[dict[str, Callable[[Any], bytes]]] = {
+    "string": _string,
+    "bytes": _bytes,
+    "bool": _bool,
+    **{name: _real_encoder(name) for name in ("float", "double")},
+    **{name: _integer_encoder(name) for name in wire.INTEGER_RANGES},
+}

@@ -52,6 +52,7 @@ class ProtobufSchema(Schema):
         self.reference_depth = reference_depth
         self.text = print_file(file)
         self._catalog = Catalog(file)
+        self._encoder = Encoder(self._catalog)
 
     @classmethod
     def parse(cls, text: str, references: Mapping[str, Schema], *, is_new: bool = True) -> Self:
@@ -118,7 +119,7 @@ class ProtobufSchema(Schema):
     def encode(self, value: Any, *, message: str | None = None) -> bytes:
         """Returns the message indexes and the message. `message` is a full or short name (default: the first)."""
         selected, indexes = self._catalog.select(message)
-        return indexes + Encoder(self._catalog).message(selected, value)
+        return indexes + self._encoder.encode(selected, value)
 
     def columns(self, header: Collection[str], *, message: str | None = None) -> Columns:
         return columns.columns(self._catalog.select(message)[0])

@@ -86,8 +86,7 @@ def expand(form: str, value: Any) -> Any:
         return {"value": value}
     if form == "FieldMask" and isinstance(value, str):
         return {"paths": re.sub("[A-Z]", lambda match: f"_{match[0].lower()}", value).split(",") if value else []}
-    convert = {"Timestamp": _timestamp, "Duration": _duration, "Decimal": _decimal}.get(form)
-    return convert(value) if convert else value
+    return _EXPANSIONS[form](value) if form in _EXPANSIONS else value
 
 
 def _any_value(value: Any) -> dict[str, Any]:
@@ -109,7 +108,7 @@ def _timestamp(value: Any) -> dict[str, int]:
             moment = datetime.fromisoformat((match[1] + (match[3] or "")).upper())
         except ValueError as error:
             raise DataError(f"{value!r} is not a valid time: {error}") from None
-        nanos = int((match[2] or "").ljust(9, "0"))
+        nanos = int(match[2].ljust(9, "0")) if match[2] else 0
     if isinstance(moment, datetime):
         elapsed = (moment.replace(tzinfo=UTC) if moment.utcoffset() is None else moment) - _EPOCH
         if (seconds := elapsed.days * 86400 + elapsed.seconds) in _TIMESTAMP_SECONDS:
@@ -138,6 +137,9 @@ def _decimal(value: Any) -> dict[str, Any]:
         size = (unscaled if unscaled >= 0 else ~unscaled).bit_length() // 8 + 1
         return {"value": unscaled.to_bytes(size, signed=True), "precision": len(digits), "scale": -int(exponent)}
     raise mismatch('a decimal number such as "12.50"', value)
+
+
+_EXPANSIONS: Final = {"Timestamp": _timestamp, "Duration": _duration, "Decimal": _decimal}
 
 
 def _fraction(nanos: int) -> str:

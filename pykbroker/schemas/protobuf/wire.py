@@ -1,7 +1,7 @@
 """Protobuf's binary encoding: varints, tags and scalar values."""
 
 import struct
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Any, Final
 
 from pykbroker.schemas.base import MAX_VALUE_DEPTH, MAX_VALUE_ITEMS, DataError
@@ -18,6 +18,7 @@ FIXED32: Final = 5
 ZEROS: Final = {VARINT: 0, FIXED64: bytes(8), LENGTH: b"", FIXED32: bytes(4)}  # the payloads of zero values
 
 _MASK: Final = 2**64 - 1
+_SMALL_NUMBERS: Final = [bytes([number]) for number in range(0x80)]
 _FIXED: Final = {
     name: struct.Struct(f"<{code}")
     for name, code in {
@@ -85,8 +86,10 @@ def wire_type(field: Field) -> int:
 
 def varint(value: int) -> bytes:
     """Encodes a varint. A negative value takes ten bytes."""
+    if 0 <= value < 0x80:
+        return _SMALL_NUMBERS[value]
     value &= _MASK
-    encoded = bytearray()
+    encoded = []
     while value > 0x7F:
         encoded.append(value & 0x7F | 0x80)
         value >>= 7
@@ -96,17 +99,29 @@ def varint(value: int) -> bytes:
 
 def tagged(number: int, kind: int, payload: bytes) -> bytes:
     """Encodes a field of the wire type `kind`."""
+    return tagger(number, kind)(payload)
+
+
+def tagger(number: int, kind: int) -> Callable[[bytes], bytes]:
+    """Returns the function that turns a payload into a field of the wire type `kind`."""
     tag = varint(number << 3 | kind)
     if kind == LENGTH:
-        return tag + varint(len(payload)) + payload
-    return tag + payload + varint(number << 3 | GROUP_END) if kind == GROUP else tag + payload
+        return lambda payload: tag + varint(len(payload)) + payload
+    if kind == GROUP:
+        end = varint(number << 3 | GROUP_END)
+        return lambda payload: tag + payload + end
+    return tag.__add__
 
 
 def pack(type_name: str, value: Any) -> bytes:
     """Encodes a number or a bool that is in the range of its type."""
+    return packer(type_name)(value)
+
+
+def packer(type_name: str) -> Callable[[Any], bytes]:
     if type_name in _FIXED:
-        return _FIXED[type_name].pack(value)
-    return varint(value << 1 ^ value >> 63 if type_name.startswith("sint") else int(value))
+        return _FIXED[type_name].pack
+    return (lambda value: varint(value << 1 ^ value >> 63)) if type_name.startswith("sint") else varint
 
 
 def unpack(type_name: str, raw: Any) -> Any:

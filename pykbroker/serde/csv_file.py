@@ -26,10 +26,12 @@ def csv_rows(
     known: Collection[str] = (),
     *,
     is_check: bool = False,
+    needs_raw: bool = True,
 ) -> Iterator[Row]:
     """Yields the rows below the header. The header should have `key`, and may have names in `known`.
 
-    Raises ValueError. With `is_check`, it validates all rows but yields only the first.
+    Raises ValueError. With `is_check`, it validates all rows but yields only the first. Without `needs_raw`, the rows
+    have no JSON text.
     """
     first = next(lines, "")
     declared = _SEP_LINE.fullmatch(first)
@@ -61,6 +63,8 @@ def csv_rows(
             continue
         elif is_check and template:
             table.fields(row)
+        elif not needs_raw:
+            yield Row(row.line, table.fields(row), None, None, layout.delimiter)
         else:
             fields = table.fields(row)
             template = template or _template(fields)

@@ -34,12 +34,13 @@ def rows_in(
     fields: Collection[str] = (),
     is_pipe: bool = False,
     is_check: bool = False,
+    needs_raw: bool = True,
 ) -> Iterator[Row]:
     """Returns the rows of a file. If `suffix` names no format, the first line decides. Raises OSError, ValueError.
 
     The names `key` and `fields` help to find the header. If `is_pipe` is true, a first line with a JSON object does not
     wait for the second. With `is_check`, the CSV rows after the first are only validated, because they all have the
-    same fields.
+    same fields. Without `needs_raw`, CSV rows have no `raw`.
     """
     if "json" in suffix and options.implies_csv:
         raise ValueError(f"{options.name('delimiter')} and {options.name('header_row')} are for CSV, not for JSON")
@@ -49,7 +50,7 @@ def rows_in(
     lines, first = chain(head, lines), "".join(head[-1:]).strip()
     may_be_json = suffix not in _CSV_SUFFIXES and not options.implies_csv
     if "json" not in suffix and not (may_be_json and first.startswith(("{", "["))):
-        return csv_rows(lines, suffix, key, options, fields, is_check=is_check)
+        return csv_rows(lines, suffix, key, options, fields, is_check=is_check, needs_raw=needs_raw)
     lines = without_fences(lines, options)
     has_lines = suffix in _JSON_LINES_SUFFIXES or (is_pipe and first.startswith("{") and first.endswith("}"))
     return json_lines(lines) if has_lines else json_rows(lines)

@@ -207,8 +207,8 @@ def records_of(
             are_json = first_line.startswith(("{", "["))
             yield from _line_records(lines, for_values, options, are_json=are_json, has_tombstones=has_tombstones)
             return
-    fields = for_values.columns.fields if for_values else {}
-    rows = file_records.rows_in(lines, suffix, key, options, is_pipe=is_pipe, fields=[*fields, *options.columns])
+    fields = [*(for_values.columns.fields if for_values else ()), *options.columns]
+    rows = file_records.rows_in(lines, suffix, key, options, is_pipe=is_pipe, fields=fields, needs_raw=not for_values)
     if (first := next(rows, None)) is None:
         return
     if first.delimiter:

@@ -42,6 +42,7 @@ class ColumnReader:
         # A word for null stays text in a field that can only be text.
         self._nulls = options.nulls if column.has("null") or column.empty != "" else frozenset()
         self._parsers = [(each, self._parser(each)) for each in column.types if each.kind != "null"]
+        self._choices = [(each.kind == "text", _plain(each), parse, each.adapt) for each, parse in self._parsers]
         is_simple = len(self._parsers) == 1 and self._parsers[0][0].adapt is None
         self._parse = self._parsers[0][1] if is_simple else self._first_that_fits
         self._is_text = not column.types or (is_simple and self._may_be_text)
@@ -57,7 +58,7 @@ class ColumnReader:
             if self.column.has("null"):
                 return ABSENT if self.column.empty is ABSENT else None
             cell = ""
-        elif cell[:1] == "=" and (formula := _FORMULA.fullmatch(cell)):
+        elif "=" in cell and (formula := _FORMULA.fullmatch(cell)):
             self._context.warn("formula", f"the formula {cell[:60]} is read as {formula[1][:60]}")
             cell = formula[1]
         if self._is_text and cell:
@@ -129,13 +130,11 @@ class ColumnReader:
         """Tries the types whose plain spelling the cell has, and then the others."""
         errors = []
         for is_plain in (True, False):
-            for cell_type, parse in self._parsers:
-                text = cell if cell_type.kind == "text" else cell.strip()
-                # A JSON Schema's date has no unit. It is text as well, so any spelling is converted.
-                plain = None if cell_type.kind in TIMES and not cell_type.unit else _PLAIN.get(cell_type.kind)
+            for is_text, plain, parse, adapt in self._choices:
                 if is_plain == (plain is None or plain.fullmatch(cell) is not None):
                     try:
-                        return cell_type.adapt(parse(text)) if cell_type.adapt else parse(text)
+                        value = parse(cell if is_text else cell.strip())
+                        return adapt(value) if adapt else value
                     except DataError as error:
                         errors.append(error)
                     except Mismatch:
@@ -143,6 +142,12 @@ class ColumnReader:
         if errors and not (self.column.has("null") and cell.casefold() in NULLS):
             raise errors[-1]
         raise Mismatch
+
+
+def _plain(cell_type: CellType) -> re.Pattern[str] | None:
+    """Returns the plain spelling of a type, or None if every spelling counts as plain."""
+    # A JSON Schema's date has no unit. It is text as well, so any spelling is converted.
+    return None if cell_type.kind in TIMES and not cell_type.unit else _PLAIN.get(cell_type.kind)
 
 
 def _boolean(cell: str) -> bool:

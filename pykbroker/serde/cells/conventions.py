@@ -42,6 +42,10 @@ class Convention:
         """Returns whether the option or the column's own cells decide."""
         return bool(self._given or self._in_column)
 
+    def is_known(self, name: str) -> bool:
+        """Returns whether choose() would accept a cell that fits only the convention `name`, and learn nothing."""
+        return name == self._given if self._given else name in self._in_column
+
     def forget_choices(self) -> None:
         """Keeps what the cells have shown, but allows the same cells to be read again in the light of all of it."""
         self._assumed = None

@@ -32,7 +32,10 @@ class NumberReader:
         self._short_integer = ""  # a cell such as 100, which suggests that 3.000 in the same column is an integer too
 
     def integer(self, cell: str) -> int:
-        number = Decimal(self.digits(cell, 0, is_exact=True))
+        text = self.digits(cell, 0, is_exact=True)
+        if text.isdigit() and len(text) <= _MAX_DIGITS:
+            return int(text)
+        number = Decimal(text)
         if number.adjusted() > _MAX_DIGITS:
             raise Mismatch
         if number == int(number):
@@ -57,15 +60,17 @@ class NumberReader:
             return f"-{word}" if cell.startswith("-") and word != "NaN" else word
         if math.isinf(float(text)):
             raise Mismatch
-        return _JSON.raw_decode(text)[0]
+        return _JSON.parse_float(text) if "." in text else _JSON.raw_decode(text)[0]
 
     def digits(self, cell: str, scale: int | None = None, *, is_exact: bool = False) -> str:
         """Returns the number in JSON's spelling. The field holds `scale` digits after the point."""
-        if PLAIN_INTEGER.fullmatch(cell):
+        if "." not in cell and PLAIN_INTEGER.fullmatch(cell):
             if len(cell) <= 4 and 0 < abs(int(cell)) < 1000:
                 self._short_integer = cell
             return cell
         if usual := _WITH_POINT.fullmatch(cell):
+            if not usual[1] and self.mark.is_known("."):
+                return cell
             return self._choose(cell, {".": cell, ",": cell.replace(".", "")} if usual[1] else {".": cell}, scale)
         if (numeral := numeral_of(cell)) is None:
             raise Mismatch

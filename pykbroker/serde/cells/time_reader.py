@@ -19,6 +19,10 @@ ISO_TIME: Final = re.compile(r"\d\d:\d\d(?::\d\d(?:[.,]\d{1,9})?)?", re.ASCII)
 ISO_MOMENT: Final = re.compile(
     r"(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d)(:\d\d(?:[.,]\d{1,9})?)?(?:(Z)|([-+]\d\d):?(\d\d)?)?)?", re.ASCII
 )
+# The spelling of most programs. It needs no completion, and no unit has to round it.
+_COMPLETE_TIMESTAMP: Final = re.compile(
+    r"\d{4}-\d\d-(?!00)\d\dT\d\d:\d\d:\d\d(?:\.\d{1,3})?(?:Z|[-+]\d\d:\d\d)", re.ASCII
+)
 _FRACTION_DIGITS: Final = {"millis": 3, "micros": 6}
 
 
@@ -35,6 +39,8 @@ class TimeReader:
     def read(self, cell_type: CellType, cell: str) -> str | int:
         """Returns ISO text, or a number in the field's unit."""
         context, options = self._context, self._options
+        if cell_type.kind == "timestamp" and self._calendar != "buddhist" and _COMPLETE_TIMESTAMP.fullmatch(cell):
+            return cell
         try:
             value = self._time(cell_type, cell)
         except ValueError as error:

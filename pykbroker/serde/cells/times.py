@@ -75,7 +75,8 @@ def moment_of(cell: str, first_year: int, language: str | None = None, calendar:
 
 def rounded(text: str, digits: int) -> str:
     """Rounds the seconds of an ISO time or timestamp to `digits` digits. Returns `text` if it has no more than that."""
-    if (match := _FRACTION.fullmatch(text)) is None or not match[2][digits:].strip("0"):
+    match = _FRACTION.fullmatch(text) if "." in text or "," in text else None
+    if match is None or not match[2][digits:].strip("0"):
         return text
     whole, fraction, zone = match.groups()
     carry, kept = divmod(int(fraction[:digits]) + (fraction[digits] >= "5"), 10**digits)

@@ -5,7 +5,7 @@ import sys
 from argparse import Namespace
 from collections import deque
 from collections.abc import Iterator
-from contextlib import closing
+from contextlib import closing, contextmanager
 from typing import TYPE_CHECKING, NamedTuple
 
 from pykbroker.cli.client import source, topic_facts
@@ -37,10 +37,12 @@ def run(kafka: Kafka, options: Namespace) -> None:
             common_key = schemas.key.of_text(common_key, "the key of -k")
         except ValueError as error:
             raise UsageError(str(error)) from None
-    if source.can_be_read_twice(options.file):
-        with before_writing(), source.opened(options.file) as file:
-            deque(_read(file, options, reading, schemas, is_check=True), maxlen=0)
-    with source.opened(options.file) as file, closing(Writer(kafka, options.topic, options.compression)) as writer:
+    with (
+        _checked(options, reading, schemas) as encoded,
+        source.opened(options.file) as file,
+        closing(Writer(kafka, options.topic, options.compression)) as writer,
+    ):
+        records = encoded or _read(file, options, reading, schemas)
         if options.partition is not None:
             topic_facts.chosen([writer.topic], [options.partition])
         if options.file == "-" and sys.stdin.isatty():
@@ -48,15 +50,33 @@ def run(kafka: Kafka, options: Namespace) -> None:
         if common_key is not None or options.header or options.partition is not None:
             writer.write(
                 NewRecord(value, common_key if key is None else key, options.header, options.partition, None, line)
-                for value, key, _, _, _, line in _read(file, options, reading, schemas)
+                for value, key, _, _, _, line in records
             )
         elif options.separator or schemas.value or _has_rows(options, reading, schemas):
-            writer.write(_read(file, options, reading, schemas))
+            writer.write(records)
         else:
             writer.write_lines(_line_runs(file, options, reading))
     writer.report(options)
     if options.key and options.file.lower().endswith(file_records.SUFFIXES):
         remark(f"All records have the key {os.fsdecode(options.key)!r}; use --key FIELD to take each key from a field.")
+
+
+@contextmanager
+def _checked(options: Namespace, reading: ReadOptions, schemas: _Schemas) -> Iterator[Iterator[NewRecord] | None]:
+    """Checks a regular file before any record is written. Gives its records, or None if they must be read again."""
+    if not source.can_be_read_twice(options.file):
+        yield None
+    elif not any(schemas):
+        with before_writing(), source.opened(options.file) as file:
+            deque(_read(file, options, reading, schemas, is_check=True), maxlen=0)
+        yield None
+    else:
+        from pykbroker.cli.schemas.spool import Spool
+
+        with closing(Spool()) as spool:
+            with before_writing(), source.opened(options.file) as file:
+                spool.fill(_read(file, options, reading, schemas))
+            yield spool.records() if spool.is_complete else None
 
 
 def _schemas(kafka: Kafka, options: Namespace, reading: ReadOptions) -> _Schemas:

@@ -10,5 +10,6 @@ checking      checks whether the registry would accept them
 command       pykbroker schemas
 at_start      pykbroker serve --schemas
 encoding      pykbroker produce --schema
+spool         keeps the records that it has encoded while checking a file
 decoding      pykbroker consume --decode and --where
 """

@@ -107,7 +107,7 @@ class TurnLoop:
         """
         slot.task = trio.lowlevel.current_task()
         if has_more or slot.was_called:
-            self._queue(slot)
+            self._queue(slot, has_more)
 
         def abort(_: Any) -> trio.lowlevel.Abort:
             slot.task = None
@@ -141,12 +141,12 @@ class TurnLoop:
             while self._give_turns() > 1 and self._clock.monotonic() < ends:
                 pass
 
-    def _queue(self, slot: ConnectionSlot) -> None:
+    def _queue(self, slot: ConnectionSlot, is_cut_off: bool) -> None:
         slot.was_called = False
         if slot.is_queued:
             return
         slot.is_queued = True
-        self._turns.ask(slot)
+        self._turns.ask(slot, is_cut_off)
         if self._is_asleep:
             # Wake run() with notify_closing(), although nothing is closed. Trio has no other way to end a wait for a
             # descriptor that is not readable.
@@ -204,7 +204,7 @@ class TurnLoop:
                 has_woken = True
                 continue
             if has_sent and state == MORE:
-                self._queue(slot)
+                self._queue(slot, True)
             elif not has_sent:
                 slot.wake(outcome.Value(None))
                 has_woken = True

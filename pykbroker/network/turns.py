@@ -5,12 +5,15 @@ request is done, and a pass when SLICE seconds are over. A connection that needs
 After a pass, the responses are sent and other tasks run. The client with the least usage therefore waits for at most
 two passes and their last requests. Kafka uses threads and leaves scheduling to the OS.
 
-The wait of every other connection is bounded too. After MAX_PASSES passes it is overdue, and every second pass begins
-with the connection that has been overdue for longest. The bound counts passes, so it also applies on a slow machine,
-where one descheduled turn can look like heavy usage.
+The wait of every other connection is bounded too, because up to every second pass begins with an overdue connection.
+A connection is overdue in two cases:
+- It has waited for MAX_PASSES passes. This bound counts passes, so it also applies on a slow machine, where one
+  descheduled turn can look like heavy usage.
+- Much lighter connections have gone first for as long as its own last turn took. Otherwise a stream of new or idle
+  clients would leave almost no time to a connection that many threads share.
 """
 
-from math import log2
+from math import inf, log2
 from operator import attrgetter
 from typing import Final, Generic, TypeVar
 
@@ -26,6 +29,7 @@ _MIN_SECONDS: Final = 0.0005
 _FIRST_STEP: Final = 0.0002  # initial estimate, in seconds, for one step of a connection's task
 # The upper limit for log2 of a connection's usage in seconds. It is reached only if the clock is set back.
 _MAX_LOG2_SECONDS: Final = 8.0
+_MUCH_LIGHTER: Final = 2.0  # a difference of ranks, which means a quarter of the usage
 _RANK, _QUEUED_AFTER = attrgetter("rank"), attrgetter("queued_after")
 
 
@@ -35,10 +39,10 @@ class Account:
     `last_turn` and `last_step` are the durations of its latest turn and of the latest step of its task. `rank` is
     log2(usage) + now / HALF_LIFE. That sum stays constant as the usage decays, so the queue never needs reordering.
     `uncharged` is the time of the latest short turns, which is not part of `rank` yet. `queued_after` is the number of
-    the last pass before the connection was queued.
+    the last pass before the connection was queued. `is_cut_off` means that its last turn ended with requests left.
     """
 
-    __slots__ = ("last_step", "last_turn", "queued_after", "rank", "uncharged")
+    __slots__ = ("is_cut_off", "last_step", "last_turn", "queued_after", "rank", "uncharged")
 
     def __init__(self, now: float) -> None:
         self.rank = log2(_MIN_SECONDS) + now / HALF_LIFE
@@ -46,6 +50,7 @@ class Account:
         self.last_step = _FIRST_STEP
         self.uncharged = 0.0
         self.queued_after = 0
+        self.is_cut_off = False
 
     def charge(self, seconds: float, now: float) -> None:
         half_lives = now / HALF_LIFE
@@ -64,13 +69,15 @@ T = TypeVar("T", bound=Account)
 class Turns(Generic[T]):
     """The queue of connections that wait for a turn. For each pass, call begin_pass(), then next() until None."""
 
-    __slots__ = ("_pass_ends", "_pass_is_fresh", "_passes", "_waiting")
+    __slots__ = ("_began_with_overdue", "_overtaking_since", "_pass_ends", "_pass_is_fresh", "_passes", "_waiting")
 
     def __init__(self) -> None:
         self._waiting: list[T] = []
         self._pass_ends = 0.0
         self._pass_is_fresh = True
         self._passes = 0
+        self._began_with_overdue = False
+        self._overtaking_since = inf  # since when each pass has begun with a much lighter connection
 
     def __len__(self) -> int:
         return len(self._waiting)
@@ -80,23 +87,46 @@ class Turns(Generic[T]):
         """The number of connections that wait for their first turn."""
         return sum(1 for connection in self._waiting if not connection.last_turn)
 
-    def ask(self, connection: T) -> None:
+    def ask(self, connection: T, is_cut_off: bool = False) -> None:
         """Queues a connection that is not queued yet. Call it only between passes."""
         connection.queued_after = self._passes
+        connection.is_cut_off = is_cut_off
         self._waiting.append(connection)
 
     def begin_pass(self, now: float) -> None:
-        waiting = self._waiting
         self._passes += 1
-        if len(waiting) > 1:
-            waiting.sort(key=_RANK, reverse=True)
-            if self._passes % 2:
-                oldest = min(waiting, key=_QUEUED_AFTER)
-                if self._passes - oldest.queued_after > MAX_PASSES:
-                    waiting.remove(oldest)
-                    waiting.append(oldest)
+        if len(self._waiting) > 1:
+            self._put_in_order(now)
+        else:
+            self._overtaking_since = inf
         self._pass_ends = now + SLICE
         self._pass_is_fresh = True
+
+    def _put_in_order(self, now: float) -> None:
+        """Sorts the queue, so that the last connection is served first."""
+        waiting = self._waiting
+        waiting.sort(key=_RANK, reverse=True)
+        overdue = None if self._began_with_overdue else self._overdue(now)
+        self._began_with_overdue = overdue is not None
+        if overdue is not None:
+            waiting.remove(overdue)
+            waiting.append(overdue)
+            self._overtaking_since = inf
+        elif waiting[-1].last_turn <= TURN and waiting[-1].rank + _MUCH_LIGHTER < waiting[0].rank:
+            self._overtaking_since = min(self._overtaking_since, now)
+        else:
+            self._overtaking_since = inf
+
+    def _overdue(self, now: float) -> T | None:
+        oldest = min(self._waiting, key=_QUEUED_AFTER)
+        waited = self._passes - oldest.queued_after
+        if waited > MAX_PASSES:
+            return oldest
+        if waited == 1 or now < self._overtaking_since:
+            return None
+        # A pipeline goes before an older single request, because it needs many turns.
+        overtaken = min((queued for queued in self._waiting if queued.is_cut_off), key=_QUEUED_AFTER, default=oldest)
+        return overtaken if now - self._overtaking_since >= overtaken.last_turn else None
 
     def next(self, now: float) -> T | None:
         """Returns the next connection to serve, or None if the pass is over.

@@ -168,6 +168,19 @@ def test_long_pipeline_among_many_busy_clients_waits_a_bounded_number_of_passes(
         assert longest["pipeline"] <= MAX_PASSES + 2
 
 
+@pytest.mark.parametrize("queued", [1, 50], ids=["trickle", "backlog"])
+def test_stream_of_small_requests_leaves_a_long_pipeline_a_share_of_the_time(queued: int) -> None:
+    simulation, (pipeline,) = loaded(1, seconds=1.1 * TURN)
+    simulation.served.clear()
+    started = simulation.now
+    for _ in range(300):
+        while len(simulation.turns) <= queued:
+            simulation.turns.ask(simulation.newcomer("small", TURN / 5))
+        if pipeline in simulation.play_pass():
+            simulation.turns.ask(pipeline, is_cut_off=True)
+    assert 0.2 < simulation.served.count(pipeline.name) * pipeline.seconds / (simulation.now - started) < 0.55
+
+
 def test_overdue_clients_delay_a_light_client_by_at_most_one_pass() -> None:
     simulation, busy_clients = loaded(3 * MAX_PASSES)
     for _ in range(50):

@@ -19,7 +19,7 @@ If a response depends only on the metadata image, the module MAY define `basis` 
 There are two ways to authorize a request. `CLUSTER_OPERATION = "ALTER"` in the module requires that operation on the
 cluster (cluster_operation.py). Otherwise the handler checks each resource (authorization.py).
 
-Fast path (Produce, Fetch): a module with `FAST = True` gets the bytes, not a decoded request:
+Fast path (Produce, Fetch and others): a module with `FAST = True` gets the bytes, not a decoded request:
 
     def handle_frame(broker: Services, ctx: RequestContext, frame: memoryview, body_position: int)
         -> bytearray | RawResponse | None, or an awaitable of one

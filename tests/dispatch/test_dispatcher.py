@@ -48,6 +48,8 @@ def open_session(served: ApiKey = ApiKey.HEARTBEAT, broker: Any = None, **change
     dispatcher = Dispatcher(broker, {served: SERVED[served]})
     row = dispatcher.apis[served]
     row.load()
+    if "handle" in changes:
+        row.handle_frame = row.handle_large = None
     for name, value in changes.items():
         setattr(row, name, value)
     return dispatcher.open_session("LISTENER", "PLAINTEXT", ("10.1.2.3", 5), ("10.0.0.1", 9092))
@@ -194,7 +196,7 @@ def test_a_raw_response_may_give_its_own_size() -> None:
 def test_requests_are_counted() -> None:
     dispatcher = Dispatcher(None, {ApiKey.HEARTBEAT: "heartbeat"})
     dispatcher.apis[ApiKey.HEARTBEAT].load()
-    dispatcher.apis[ApiKey.HEARTBEAT].handle = handler(HeartbeatResponse())
+    dispatcher.apis[ApiKey.HEARTBEAT].handle_frame = lambda *_: HeartbeatResponse()
     for _ in range(3):
         dispatcher.open_session("L", "PLAINTEXT", ("h", 1), ("h", 2)).begin(heartbeat_frame(), 0)
     assert sum(dispatcher.apis[ApiKey.HEARTBEAT].requests) == 3
@@ -548,7 +550,7 @@ def test_a_response_is_cached_until_its_basis_changes() -> None:
     dispatcher = Dispatcher(None, {ApiKey.HEARTBEAT: "heartbeat"})
     row = dispatcher.apis[ApiKey.HEARTBEAT]
     row.load()
-    row.handle, row.basis = handle, lambda _: basis[0]
+    row.handle, row.handle_frame, row.basis = handle, None, lambda _: basis[0]
 
     def ask(listener: str = "L", host: str = "h", local: str = "l") -> int:
         session = dispatcher.open_session(listener, "PLAINTEXT", (host, 1), (local, 2))

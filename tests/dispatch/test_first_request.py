@@ -24,6 +24,7 @@ class Fresh(Dispatcher):
 
         def load_with_another_handler(row: ServedApi) -> None:
             load(row)
+            row.handle_frame = None
             row.handle = lambda *_: HeartbeatResponse(throttle_time_ms=sum(self.row.requests))
 
         monkeypatch.setattr(ServedApi, "load", load_with_another_handler)
@@ -63,6 +64,6 @@ async def test_an_async_handler_is_awaited_after_the_import(monkeypatch: pytest.
     async def later(*_: object) -> HeartbeatResponse:
         return HeartbeatResponse(throttle_time_ms=5)
 
-    fresh.row.handle = later
+    fresh.row.handle, fresh.row.handle_frame = later, None
     monkeypatch.setattr(ServedApi, "load", lambda row: None)
     assert heartbeat_response(await first.finish()).throttle_time_ms == 5

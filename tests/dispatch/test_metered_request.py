@@ -59,6 +59,7 @@ class Metered:
     def begin(self, request: Message, version: int, client_id: str = "me", **row: Any) -> Any:
         api = self.dispatcher.apis[request.API_KEY]
         api.load()
+        api.handle_frame = None
         for name, value in (row or {"handle": self.handle}).items():
             setattr(api, name, value)
         frame = bytearray()

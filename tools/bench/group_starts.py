@@ -3,7 +3,7 @@
 `python -m tools.bench.group_starts HOST:PORT [--starts 2000] [--seconds 100] [--concurrent 100] [--burners 2]`
 
 A start goes wrong if a consumer goes back in a partition that it kept, reports an error, or does not get its share.
-The exit code is then 1.
+The exit code is then 1. Start the broker with `setsid`, or it shares its CPU time with the consumers' many threads.
 """
 
 import argparse
@@ -27,7 +27,8 @@ from tools.bench import loads
 MEMBERS: Final = 3
 PARTITIONS: Final = 6
 RECORDS: Final = 1  # in each partition of a new topic
-POLL_SECONDS: Final = 0.03
+MIN_POLL_SECONDS: Final = 0.03
+MAX_POLL_SECONDS: Final = 0.3  # groups that wait for a heartbeat poll rarely, or this process would be the bottleneck
 WATCH_SECONDS: Final = 1.0  # librdkafka repeats an interrupted offset reset after 0.5 s
 MAX_START_SECONDS: Final = 30.0
 WENT_BACK: Final = "went back in a partition that it kept"
@@ -100,7 +101,7 @@ def start_group(settings: dict[str, Any], topic: str, random: Random, spread_sec
                 members.append(Member(settings | {"group.id": group}, topic, problems))
                 stack.enter_context(closing(members[-1]))
                 subscribed = time.monotonic()
-            time.sleep(POLL_SECONDS)
+            time.sleep(min(max(MIN_POLL_SECONDS, (now - started) / 15), MAX_POLL_SECONDS))
             for member in members:
                 member.poll()
             now = time.monotonic()

@@ -21,6 +21,7 @@ _UNKNOWN_KINDS: Final = {
 }
 _NULLABLE: Final = ("google.protobuf.Value", "google.protobuf.NullValue")
 _NUMBER: Final = attrgetter("number")
+_AS_SECONDS, _AS_NANOS = wire.tagger(1, wire.VARINT), wire.tagger(2, wire.VARINT)
 
 # Takes the value, the budget and the depth of the enclosing message. Raises DataError.
 _Writer: TypeAlias = Callable[[Any, wire.Budget, int], bytes]
@@ -49,6 +50,9 @@ class Encoder:
         def write(value: Any, budget: wire.Budget, depth: int) -> bytes:
             depth += 1
             wire.check_depth(depth)
+            if form == "Timestamp" and type(value) is str:  # most tables have one, so it skips the loop below
+                budget.spend(2)
+                return _timestamp(*special_types.seconds_and_nanos(value))
             if form == "Any" and isinstance(value, Mapping) and "@type" in value:
                 value = self._any(value, budget, depth)
             members = special_types.expand(form, value) if form else value
@@ -60,12 +64,12 @@ class Encoder:
             for key, member in members.items():
                 budget.spend()
                 try:
-                    if key not in known:
+                    if (entry := known.get(key)) is None:
                         if (found := self._find(message, key)) is None:
                             unknown.append(_unknown(message, key, member, budget))
                             continue
-                        known[key] = found, self._field_writer(found)
-                    field, write_field = known[key]
+                        entry = known[key] = found, self._field_writer(found)
+                    field, write_field = entry
                     if member is None and members is value and not _takes_null(field):
                         continue
                     if field in encoded:
@@ -103,9 +107,10 @@ class Encoder:
         write_payload, tagged = self._payload_writer(field), wire.tagger(field.number, kind)
         # A field without presence is left out if it is zero.
         zero = None if field.has_presence else b"\0" if kind == wire.VARINT else wire.ZEROS.get(kind)
+        encode = None if field.target else scalars.ENCODERS[field.type_name]  # calling it directly is faster
 
         def write(value: Any, budget: wire.Budget, depth: int) -> bytes:
-            payload = write_payload(value, budget, depth)
+            payload = encode(value) if encode else write_payload(value, budget, depth)
             return b"" if payload == zero else tagged(payload)
 
         return write
@@ -169,6 +174,11 @@ class Encoder:
             raise DataError(f'an Any that holds a {content.full_name} must have the keys "@type" and "value"')
         payload = self._writer(content)(members["value"] if self._forms[content] else members, budget, depth)
         return {"type_url": value["@type"], "value": payload}
+
+
+def _timestamp(seconds: int, nanos: int) -> bytes:
+    start = _AS_SECONDS(wire.varint(seconds)) if seconds else b""
+    return start + _AS_NANOS(wire.varint(nanos)) if nanos else start
 
 
 def _takes_null(field: Field) -> bool:

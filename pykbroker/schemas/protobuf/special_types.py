@@ -102,6 +102,12 @@ def _any_value(value: Any) -> dict[str, Any]:
 
 
 def _timestamp(value: Any) -> dict[str, int]:
+    seconds, nanos = seconds_and_nanos(value)
+    return {"seconds": seconds, "nanos": nanos}
+
+
+def seconds_and_nanos(value: Any) -> tuple[int, int]:
+    """Returns the fields of a Timestamp for a datetime or its text. Raises DataError."""
     moment, nanos = value, 0
     if isinstance(value, str) and (match := _TIMESTAMP.fullmatch(value)):
         try:
@@ -110,9 +116,10 @@ def _timestamp(value: Any) -> dict[str, int]:
             raise DataError(f"{value!r} is not a valid time: {error}") from None
         nanos = int(match[2].ljust(9, "0")) if match[2] else 0
     if isinstance(moment, datetime):
-        elapsed = (moment.replace(tzinfo=UTC) if moment.utcoffset() is None else moment) - _EPOCH
+        has_zone = moment.tzinfo is UTC or moment.utcoffset() is not None
+        elapsed = (moment if has_zone else moment.replace(tzinfo=UTC)) - _EPOCH
         if (seconds := elapsed.days * 86400 + elapsed.seconds) in _TIMESTAMP_SECONDS:
-            return {"seconds": seconds, "nanos": nanos + elapsed.microseconds * 1000}
+            return seconds, nanos + elapsed.microseconds * 1000
     raise mismatch('a time such as "2030-01-31T12:00:00Z"', value)
 
 

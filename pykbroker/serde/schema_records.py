@@ -6,7 +6,7 @@ from contextlib import suppress
 from itertools import chain
 from typing import Any, NamedTuple
 
-from pykbroker.schemas.base import PROTOBUF, DataError, Schema
+from pykbroker.schemas.base import JSON, PROTOBUF, DataError, Schema
 from pykbroker.schemas.columns import ABSENT, Column, plain_name
 from pykbroker.serde import file_records
 from pykbroker.serde.cells.column import TIMES, ColumnReader
@@ -63,11 +63,16 @@ class ValueEncoder:
         """Returns whether the value can be an object, as a row of a CSV file is."""
         return not self.columns.whole.types or self.columns.whole.has("object")
 
-    def of_text(self, data: bytes, place: str, line: int = 1) -> bytes:
-        """Encodes a line or an option, which is JSON as `consume --decode` prints it, or else a cell."""
+    def of_text(self, data: bytes, place: str, line: int = 1, *, is_value_line: bool = False) -> bytes:
+        """Encodes a line or an option, which is JSON as `consume --decode` prints it, or else a cell.
+
+        Except in a value line, a plain 7 is a cell if a JSON Schema allows it as a string. Many keys are digits.
+        """
         try:
             text = data.decode()
-            has_json = text.lstrip().startswith(("{", "[", '"')) or self._is_json_literal(text)
+            has_json = text.lstrip().startswith(("{", "[", '"')) or (
+                self._is_json_literal(text) and (is_value_line or not self._may_be_json_string(text))
+            )
             value = json_text.loads(data) if has_json else None
         except (ValueError, RecursionError) as error:
             problem = "it is nested too deeply" if isinstance(error, RecursionError) else error
@@ -153,6 +158,9 @@ class ValueEncoder:
         ):
             return False
         return whole.has("number", *TIMES) or (whole.has("integer") and text.lstrip("-").isdigit())
+
+    def _may_be_json_string(self, text: str) -> bool:
+        return self.encoder.schema.TYPE == JSON and text != "null" and self.encoder.fits(text)
 
     def _with_times(self, value: Any, line: int) -> Any:
         if not isinstance(value, dict):
@@ -293,10 +301,14 @@ def _line_records(
             continue
         if not text or (text == "null" and not takes_null):
             value = None
+        elif text == "null" and are_json and not has_tombstones:
+            advice = "The schema also allows the value null, which `produce -Z` writes for this line"
+            options.warn("null", f"{place} is null, and is written as a tombstone. {advice}")
+            value = None
         elif are_json or text == "null":
             value = values.of_json(json_value(text, number), place, number)
         else:
-            value = values.of_text(line.rstrip("\r\n").encode(), place, number)
+            value = values.of_text(line.rstrip("\r\n").encode(), place, number, is_value_line=True)
         yield NewRecord(value, None, None, None, None, number)
 
 

@@ -7,7 +7,7 @@ import pytest
 
 from pykbroker.schemas.formats import schema_class
 from pykbroker.serde.options import ReadOptions
-from pykbroker.serde.schema_records import Encoder, records_of
+from pykbroker.serde.schema_records import Encoder, ValueEncoder, records_of
 from pykbroker.serde.text import in_memory
 
 
@@ -373,6 +373,21 @@ def test_an_empty_line_is_a_tombstone_only_on_request():
     values, warning = load(schema, '"a"\n\n', "")
     assert values == ["a"]
     assert "line 2 is empty, and is skipped" in warning
+
+
+def test_null_among_objects_is_a_tombstone_even_if_the_schema_allows_null():
+    schema, text = encoder("JSON", "{}"), b'{"a":1}\nnull\n'
+    warnings = []
+    [_, record] = records_of(in_memory(text), "", None, ReadOptions(warnings.append), schema, is_pipe=True)
+    assert record.value is None
+    assert "line 2 is null, and is written as a tombstone" in warnings[0]
+    [_, record] = records_of(in_memory(text), "", None, ReadOptions(print), schema, is_pipe=True, has_tombstones=True)
+    assert record.value[5:] == b"null"
+
+
+@pytest.mark.parametrize(("schema", "stored"), [("{}", b'"7"'), ('{"type": "integer"}', b"7")])
+def test_digits_in_an_option_stay_a_string_if_a_json_schema_has_no_type(schema, stored):
+    assert ValueEncoder(encoder("JSON", schema), ReadOptions(print)).of_text(b"7", "the key")[5:] == stored
 
 
 def test_a_list_is_split_unless_the_schema_is_for_lists():

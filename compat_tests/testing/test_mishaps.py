@@ -213,7 +213,7 @@ def test_an_evicted_member_cannot_commit_in_a_transaction(kafka):
 
 
 async def test_settling_waits_until_the_evicted_group_has_committed(kafka, monkeypatch):
-    monkeypatch.setattr("pykbroker.shake.mishaps.settling.MAX_SECONDS", 600)
+    monkeypatch.setattr("pykbroker.shake.observation.settling.MAX_SECONDS", 600)
     kafka.inject_mishap("evict-before-commit")
     fill(kafka, values="a")
 

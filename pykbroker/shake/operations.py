@@ -14,12 +14,12 @@ from pykbroker.admin.shaken_waits import ShakenWaits
 from pykbroker.admin.topics import describe_topics
 from pykbroker.ids import TopicPartition
 from pykbroker.shake.mishaps import NAMES
-from pykbroker.shake.mishaps.findings import Findings, Stored, findings
 from pykbroker.shake.mishaps.mishap import Mishap
-from pykbroker.shake.mishaps.recorder import Recorder
-from pykbroker.shake.mishaps.settling import wait_for_quiet, wait_for_reaction
 from pykbroker.shake.mishaps.spec import NAME_OPTIONS, Spec, address_of
 from pykbroker.shake.mishaps.text import check_names, kind_of, parse
+from pykbroker.shake.observation.findings import Findings, Stored, findings
+from pykbroker.shake.observation.recorder import Recorder
+from pykbroker.shake.observation.settling import wait_for_quiet, wait_for_reaction
 
 
 class MishapPlan(NamedTuple):

@@ -10,10 +10,10 @@ from pykbroker.record.reader import iterate_records
 from pykbroker.serde.record import Record
 from pykbroker.shake.mishaps import NAMES
 from pykbroker.shake.mishaps.delivery import first_record
-from pykbroker.shake.mishaps.findings import Stored, findings
-from pykbroker.shake.mishaps.history import Delivery, History, Write
 from pykbroker.shake.mishaps.spec import Spec, address_of, is_addressed
 from pykbroker.shake.mishaps.text import kind_of, parse
+from pykbroker.shake.observation.findings import Stored, findings
+from pykbroker.shake.observation.history import Delivery, History, Write
 
 BILLS = TopicPartition("bills", 0)
 

@@ -4,9 +4,6 @@ A test first runs cleanly while its history is recorded. The history gives the m
 To add a mishap, write a subclass of Mishap that is named like its module, and add the mishap to NAMES.
 
 spec, text  a mishap with its options, and its text form
-history     what the clients have written, received and committed; recorder fills it from their requests
-settling    the wait until the clients have reacted
-findings    the sentences on what happened to the records
 mishap      the base class, a fault rule with a reason and a remedy
 writes      the base class of the mishaps that fail Produce requests
 delivery    the base class of the mishaps that hold records back from Fetch responses

@@ -23,9 +23,9 @@ from pykbroker.protocol.messages.produce import PartitionProduceData, ProduceReq
 from pykbroker.record.builder import build_batch
 from pykbroker.record.reader import iterate_records
 from pykbroker.services import Services
-from pykbroker.shake.mishaps.history import History
 from pykbroker.shake.mishaps.mishap import MAX_TARGETS, Mishap
-from pykbroker.shake.mishaps.recorder import batch_headers, produced
+from pykbroker.shake.observation.history import History
+from pykbroker.shake.observation.recorder import batch_headers, produced
 
 TRANSACTIONAL_ID = "pykbroker-aborted-input"
 TIMEOUT = 10  # seconds

@@ -11,9 +11,9 @@ from pykbroker.admin.faults.rules import Serve
 from pykbroker.admin.shaken_waits import ShakenWaits
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.error_codes import ErrorCode
-from pykbroker.shake.mishaps.history import History
 from pykbroker.shake.mishaps.mishap import Mishap
-from pykbroker.shake.mishaps.recorder import COMMITS
+from pykbroker.shake.observation.history import History
+from pykbroker.shake.observation.recorder import COMMITS
 
 RETRY_SECONDS = 5.5  # longer than the default interval of automatic commits
 

@@ -16,9 +16,9 @@ from pykbroker.protocol.apis import ApiKey
 from pykbroker.record.batch import CURRENT_MAGIC, MAGIC_OFFSET, iterate_batches, iterate_frames
 from pykbroker.record.builder import build_batch
 from pykbroker.record.reader import iterate_records
-from pykbroker.shake.mishaps.history import History
 from pykbroker.shake.mishaps.mishap import MAX_SLOW_TARGETS, Mishap
-from pykbroker.shake.mishaps.recorder import fetched
+from pykbroker.shake.observation.history import History
+from pykbroker.shake.observation.recorder import fetched
 
 _CHECK_SECONDS = 0.02  # how often a held response checks whether its records may be delivered
 

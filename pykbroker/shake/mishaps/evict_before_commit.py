@@ -8,9 +8,9 @@ from pykbroker.admin.faults.failing import Fail
 from pykbroker.admin.faults.rules import Serve
 from pykbroker.admin.timing.eviction import remove_members
 from pykbroker.protocol.error_codes import ErrorCode
-from pykbroker.shake.mishaps.history import History
 from pykbroker.shake.mishaps.mishap import MAX_TARGETS, Mishap, ordinal
-from pykbroker.shake.mishaps.recorder import COMMITS
+from pykbroker.shake.observation.history import History
+from pykbroker.shake.observation.recorder import COMMITS
 from pykbroker.state.groups import find_group
 
 

@@ -7,9 +7,9 @@ from typing import Any, ClassVar
 from pykbroker.admin.faults.exchange import LoggedExchange
 from pykbroker.admin.faults.rules import Rule
 from pykbroker.node.advanceable_clock import MACHINE
-from pykbroker.shake.mishaps.history import History
-from pykbroker.shake.mishaps.recorder import Recorder
 from pykbroker.shake.mishaps.spec import NAME_OPTIONS, Spec, is_addressed, position_in
+from pykbroker.shake.observation.history import History
+from pykbroker.shake.observation.recorder import Recorder
 
 # These limit the runs of a test with many topics or groups. A slow mishap takes seconds.
 MAX_TARGETS, MAX_SLOW_TARGETS = 3, 2

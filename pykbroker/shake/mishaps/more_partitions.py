@@ -15,9 +15,9 @@ from pykbroker.metadata.topic_names import why_invalid
 from pykbroker.node.advanceable_clock import MACHINE
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.shake.mishaps.delivery import DeliveryMishap
-from pykbroker.shake.mishaps.history import History
 from pykbroker.shake.mishaps.mishap import MAX_SLOW_TARGETS
-from pykbroker.shake.mishaps.recorder import topics_to_create
+from pykbroker.shake.observation.history import History
+from pykbroker.shake.observation.recorder import topics_to_create
 from pykbroker.text import words
 
 PARTITIONS = 3

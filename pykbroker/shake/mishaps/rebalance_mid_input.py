@@ -8,8 +8,8 @@ import trio
 from pykbroker.admin.timing.eviction import remove_members
 from pykbroker.ids import TopicPartition
 from pykbroker.shake.mishaps.delivery import DeliveryMishap
-from pykbroker.shake.mishaps.history import History
-from pykbroker.shake.mishaps.recorder import owners
+from pykbroker.shake.observation.history import History
+from pykbroker.shake.observation.recorder import owners
 from pykbroker.text import words
 
 # The member has this long to process and commit the record. A failed commit is the subject of evict-before-commit.

@@ -7,8 +7,8 @@ from pykbroker.admin.faults.exchange import LoggedExchange
 from pykbroker.admin.faults.rules import Serve
 from pykbroker.admin.timing.advancing import Advancer
 from pykbroker.protocol.apis import ApiKey
-from pykbroker.shake.mishaps.history import History
 from pykbroker.shake.mishaps.mishap import Mishap
+from pykbroker.shake.observation.history import History
 from pykbroker.text import words
 
 

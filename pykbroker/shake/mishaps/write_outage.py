@@ -6,9 +6,9 @@ from typing import Any
 from pykbroker.admin.faults.exchange import LoggedExchange
 from pykbroker.admin.faults.rules import Serve
 from pykbroker.node.advanceable_clock import MACHINE
-from pykbroker.shake.mishaps.history import History
 from pykbroker.shake.mishaps.mishap import MAX_SLOW_TARGETS
 from pykbroker.shake.mishaps.writes import WriteMishap, confirmed_topics, rejection_for
+from pykbroker.shake.observation.history import History
 from pykbroker.text import words
 
 

@@ -9,8 +9,8 @@ from pykbroker.capture.entries import ANYWHERE, Place
 from pykbroker.errors import KafkaError
 from pykbroker.protocol.error_codes import ErrorCode
 from pykbroker.shake.mishaps.mishap import ordinal
-from pykbroker.shake.mishaps.recorder import topic_name
 from pykbroker.shake.mishaps.writes import ACKS_ALL, WriteMishap
+from pykbroker.shake.observation.recorder import topic_name
 
 
 class WriteUnconfirmed(WriteMishap):

@@ -10,9 +10,9 @@ from pykbroker.ids import TopicPartition
 from pykbroker.node.advanceable_clock import MACHINE
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.error_codes import ErrorCode
-from pykbroker.shake.mishaps.history import History
 from pykbroker.shake.mishaps.mishap import MAX_TARGETS, Mishap
-from pykbroker.shake.mishaps.recorder import batch_headers, produced
+from pykbroker.shake.observation.history import History
+from pykbroker.shake.observation.recorder import batch_headers, produced
 
 ACKS_ALL = -1
 _MAX_BACKOFF_SECONDS = 5.0

@@ -9,7 +9,7 @@ from pykbroker.errors import KafkaError
 from pykbroker.ids import TopicPartition
 from pykbroker.record.reader import iterate_records
 from pykbroker.serde.record import Record
-from pykbroker.shake.mishaps.history import History, Write
+from pykbroker.shake.observation.history import History, Write
 from pykbroker.text import words
 
 MAX_PER_KIND = 3  # sentences

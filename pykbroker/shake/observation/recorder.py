@@ -19,7 +19,7 @@ from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.message_classes import error_of
 from pykbroker.record.batch import BatchHeader, iterate_batches
 from pykbroker.replica.fetch_read import READ_COMMITTED
-from pykbroker.shake.mishaps.history import Commit, Delivery, History, Write, note_use
+from pykbroker.shake.observation.history import Commit, Delivery, History, Write, note_use
 from pykbroker.state.groups import coordinated_groups
 
 COMMITS = (ApiKey.OFFSET_COMMIT, ApiKey.TXN_OFFSET_COMMIT)

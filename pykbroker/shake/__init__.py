@@ -1,7 +1,8 @@
 """Shaking: runs a passing test again under each mishap, for `pytest --kafka-shake` and `pykbroker run --shake`.
 
 mishaps/    what a healthy Kafka cluster may do to any client, one module for each mishap
-operations  watch, plan, inject, settle and report
+plan        the mishaps to try after a clean run
+operations  watch, inject, settle and report
 run         prepares the brokers for one run
 judge       decides which runs are made, and whether a failure is blamed on a mishap
 report      the text of a finding, and the summary

@@ -4,7 +4,8 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Generic, NamedTuple, Protocol, TypeVar
 
-from pykbroker.shake.operations import MishapPlan, MishapState
+from pykbroker.shake.operations import MishapState
+from pykbroker.shake.plan import MishapPlan
 
 FAILURES_NEEDED = 3
 # A run hangs if it exceeds MIN_TIME_LIMIT plus this multiple of the clean run's time.

@@ -5,7 +5,8 @@ from typing import NamedTuple
 import pytest
 
 from pykbroker.shake.judge import Verdict, judge
-from pykbroker.shake.operations import MishapPlan, MishapState
+from pykbroker.shake.operations import MishapState
+from pykbroker.shake.plan import MishapPlan
 from pykbroker.shake.report import summary, tally_of
 
 PLAN = MishapPlan(["a topic=x", "b topic=x"], None, ["a topic=#1", "b topic=#1"], [])

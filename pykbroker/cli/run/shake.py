@@ -11,7 +11,8 @@ from pykbroker.admin.local.cluster import LocalCluster
 from pykbroker.cli.run.once import Outcome, Setup, run_once
 from pykbroker.shake import operations, report
 from pykbroker.shake.judge import Step, Verdict, judge, time_limit
-from pykbroker.shake.operations import MishapPlan, MishapState
+from pykbroker.shake.operations import MishapState
+from pykbroker.shake.plan import MishapPlan, plan_mishaps
 from pykbroker.shake.run import prepare_shaken_run
 from pykbroker.system.exit_codes import BROKEN
 from pykbroker.system.foreground import Unattended
@@ -74,7 +75,7 @@ def shake(command: Sequence[str], setup: Setup, leave_out: list[str]) -> tuple[O
     plans: list[MishapPlan] = []
 
     async def plan(kit: LocalCluster) -> None:
-        plans.append(await operations.plan_mishaps(kit, leave_out))
+        plans.append(await plan_mishaps(kit, leave_out))
 
     preparations, inspections = [*setup.preparations, operations.watch_for_mishaps], [*setup.inspections, plan]
     clean = run_once(command, setup._replace(preparations=preparations, inspections=inspections))

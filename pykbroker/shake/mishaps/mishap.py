@@ -101,6 +101,14 @@ class Mishap(Rule):
         """Returns whether the clients outlasted the mishap, so that it made records late and did nothing else."""
         return False
 
+    def excuse(self) -> str | None:
+        """Returns why a test that fails under this mishap only deserves a warning, or None."""
+        return None
+
+    def has_reacted_correctly(self) -> bool:
+        """Returns whether the program did what it should, even if its test has failed."""
+        return False
+
     def findings(self) -> Iterator[str]:
         """Yields what only this mishap knows about the records."""
         return iter(())

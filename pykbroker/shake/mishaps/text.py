@@ -23,6 +23,13 @@ def check_names(names: Iterable[str]) -> None:
             raise ValueError(f"there is no mishap {name!r}: {advice}")
 
 
+def check_selection(leave_out: Iterable[str] | None, also: Iterable[str] | None = None) -> None:
+    """Raises ValueError for an invalid entry of the mishaps to leave out, or of those to add."""
+    for entry in leave_out or ():
+        parse(entry)
+    check_names(name for name in also or () if name != "all")
+
+
 def kind_of(name: str) -> type[Mishap]:
     """Returns the class of a mishap. Raises ValueError."""
     check_names([name])

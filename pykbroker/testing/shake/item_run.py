@@ -15,7 +15,8 @@ import trio
 from pykbroker.admin import shaken_waits
 from pykbroker.node.shared_server import BrokerFailure
 from pykbroker.shake import operations
-from pykbroker.shake.operations import MishapPlan, MishapState
+from pykbroker.shake.operations import MishapState
+from pykbroker.shake.plan import MishapPlan, plan_mishaps
 from pykbroker.shake.run import prepare_shaken_run
 from pykbroker.system.alarm import Alarm
 from pykbroker.testing.kafka_broker import KafkaBroker
@@ -75,7 +76,7 @@ class ItemRun:
             method(operations.watch_for_mishaps)(broker)
             yield
             try:
-                self.plan = method(operations.plan_mishaps)(broker, self._leave_out)
+                self.plan = method(plan_mishaps)(broker, self._leave_out)
             except BrokerFailure:
                 raise
             except RuntimeError as error:  # the test has closed its broker

@@ -14,6 +14,7 @@ from pykbroker.admin.topics import describe_topics
 from pykbroker.ids import TopicPartition
 from pykbroker.shake.mishaps.mishap import Mishap
 from pykbroker.shake.mishaps.text import kind_of, parse
+from pykbroker.shake.observation.baseline import Baseline
 from pykbroker.shake.observation.findings import Findings, Stored, findings
 from pykbroker.shake.observation.recorder import Recorder
 from pykbroker.shake.observation.settling import wait_for_quiet, wait_for_reaction
@@ -26,7 +27,8 @@ class MishapState(NamedTuple):
     `why` says why Kafka may do that. `records` says what happened to the records. `is_name_unused`: the text names a
     topic, group or transactional id that this run has not used. `is_only_late`: the mishap only delayed records, and
     the test used none of the kit's waits, so its own timeout explains a failure. `is_batch_cut`: a client's batch was
-    delivered in parts, as if its records had been sent separately. Kafka itself never does that.
+    delivered in parts, as if its records had been sent separately. Kafka itself never does that. `excuse` says why a
+    failure of the test is only a warning. `has_reacted_correctly`: the test may fail, but the program did what it should.
     """
 
     text: str
@@ -39,11 +41,14 @@ class MishapState(NamedTuple):
     is_name_unused: bool
     is_only_late: bool = False
     is_batch_cut: bool = False
+    excuse: str | None = None
+    has_reacted_correctly: bool = False
 
 
-class _Injected:
+class ShakenRun:
     def __init__(self, _: Cluster) -> None:
         self.mishap: Mishap | None = None
+        self.baseline: Baseline | None = None
 
 
 @operation(deprecated=True)
@@ -56,7 +61,7 @@ async def watch_for_mishaps(cluster: Cluster) -> None:
 async def inject_mishap(cluster: Cluster, text: str) -> MishapState:
     """Injects one mishap, such as "evict-before-commit group=mailer nth=1". Call it before the clients start."""
     spec, kit = parse(text), kit_of(cluster)
-    injected, kind = kit.part(_Injected), kind_of(spec.name)
+    injected, kind = kit.part(ShakenRun), kind_of(spec.name)
     if injected.mishap is not None:
         raise ValueError(f"a broker has one mishap only, and this one has {injected.mishap.spec.text!r}")
     fault = Fault(kit, kind, f"mishap {spec.text}", Match(kind.KEYS), **spec._asdict())
@@ -70,7 +75,7 @@ async def inject_mishap(cluster: Cluster, text: str) -> MishapState:
 @operation(deprecated=True)
 async def mishap_state(cluster: Cluster) -> MishapState:
     """Returns whether the injected mishap was reached, and what happened to the records."""
-    if (mishap := cluster.part(_Injected).mishap) is None:
+    if (mishap := cluster.part(ShakenRun).mishap) is None:
         raise ValueError("there is no mishap: call inject_mishap() first")
     return _state(mishap, await _findings(mishap) if mishap.what else Findings([], []))
 
@@ -121,7 +126,7 @@ async def settle_after_mishap(cluster: Cluster) -> None:
     # The mishap may be about to happen, for example at the commit that follows the last write. A run without a mishap
     # waits too, so that a failure that the wait alone causes is not blamed on a mishap.
     await wait_for_quiet(cluster)
-    if (mishap := cluster.part(_Injected).mishap) is not None and mishap.what is not None:
+    if (mishap := cluster.part(ShakenRun).mishap) is not None and mishap.what is not None:
         await wait_for_reaction(mishap)
 
 

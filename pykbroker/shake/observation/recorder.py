@@ -44,6 +44,11 @@ class Recorder(Part):
         kit.before_write.append(self._on_test_write)
         kit.on_offsets_read.append(self.history.offsets_read.add)
 
+    def stop(self) -> None:
+        self.kit.part(Requests).observers.remove(self._observe)
+        self.kit.before_write.remove(self._on_test_write)
+        self.kit.on_offsets_read.remove(self.history.offsets_read.add)
+
     @property
     def has_changed_brokers(self) -> bool:
         """Whether a broker was stopped, restarted or added."""

@@ -5,7 +5,10 @@ plan        the mishaps to try after a clean run
 operations  watch, inject, settle and report
 run         prepares the brokers for one run
 judge       decides which runs are made, and whether a failure is blamed on a mishap
-report      the text of a finding, and the summary
+verdict     the findings of one test
+wording     the lines that explain one finding
+target      the option broker=N of a mishap's text
+report      the summary and the JSON report
 
 testing/shake/ has what is specific to pytest, and cli/run/shake.py what is specific to a command.
 admin/shaken_waits.py is the hook through which a shaken run lengthens the kit's waits.

@@ -1,118 +1,216 @@
-"""Decides which runs a passing test gets, and whether a failure is blamed on a mishap. Does no I/O."""
+"""Decides which runs a passing test gets, and what is blamed on a mishap. Does no I/O."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Generator, Hashable, Sequence
 from dataclasses import dataclass, field
-from typing import Generic, NamedTuple, Protocol, TypeVar
+from typing import Generic, NamedTuple
 
+from pykbroker.shake import wording
 from pykbroker.shake.operations import MishapState
 from pykbroker.shake.plan import MishapPlan
+from pykbroker.shake.target import name_of, with_broker
+from pykbroker.shake.verdict import Finding, Level, Origin, R, Verdict
+from pykbroker.text.words import count
 
 FAILURES_NEEDED = 3
 # A run hangs if it exceeds MIN_TIME_LIMIT plus this multiple of the clean run's time.
 MIN_TIME_LIMIT, TIME_LIMIT_FACTOR = 30.0, 5
-_CUT_BATCH = (
-    "it fails if records that a producer sent in one batch arrive separately ({}). Kafka delivers a batch whole, so "
-    "this is a bug only if they can be sent separately. To test that, use the kit's produce() or flush each record"
-)
-
-
-class Result(Protocol):
-    @property
-    def passed(self) -> bool: ...
-
-    @property
-    def state(self) -> MishapState | None:
-        """The mishap's final state. None if the run had no mishap, or ended before its broker had started."""
-
-
-R = TypeVar("R", bound=Result)
+NO_CLIENT = "it uses no client"
 
 
 class Step(NamedTuple):
-    """A run to make. `mishap` is None for the control run, which has the waits of a shaken run but no mishap."""
+    """A run to make. `mishap` is None for the control run, which has the waits of a shaken run but no mishap.
+
+    `broker` is the index of the plan, and so of the broker that gets the mishap.
+    """
 
     mishap: str | None
     progress: str
-
-
-class Finding(NamedTuple, Generic[R]):
-    mishap: str
-    state: MishapState
-    run: R
+    broker: int = 0
 
 
 @dataclass
-class Verdict(Generic[R]):
-    """`runs` includes the clean run. `unstable` and `not_reached` have one explanation for each mishap."""
+class Judging:
+    """What all tests of one command share. `is_strict` turns warnings into failures."""
 
-    runs: int = 1
-    finding: Finding[R] | None = None
-    unstable: list[str] = field(default_factory=list)
-    not_reached: list[str] = field(default_factory=list)
-    not_shaken: str | None = None
-    left_out: list[str] = field(default_factory=list)
-    warnings: list[str] = field(default_factory=list)
+    is_strict: bool = False
+    causes: dict[Hashable, Origin] = field(default_factory=dict)
 
 
 def time_limit(clean_seconds: float) -> float:
     return MIN_TIME_LIMIT + TIME_LIMIT_FACTOR * clean_seconds
 
 
-def why_not_reached(state: MishapState | None) -> str:
-    return state.what if state else "The mishap was not reached, because no broker started."
+def stuck_after(clean_seconds: float) -> float:
+    """Returns the age at which a run may be ended because of why_stuck(). A younger run may only be slow."""
+    return 5.0 + 2 * clean_seconds
 
 
-def judge(plan: MishapPlan, run: Callable[[Step], R]) -> Verdict[R]:
-    """Calls `run` for each mishap of the plan, until a failure is confirmed.
+def judge(plans: Sequence[MishapPlan], clean: R, test: str, judging: Judging) -> Generator[Step, R, Verdict[R]]:
+    """Yields the runs that a test needs after its clean run has passed, and must be sent the result of each.
 
-    A mishap is blamed only if the test fails three times after it was reached, and then passes without it. It is not
-    blamed if it has cut a client's batch, because Kafka never does that.
+    A failure is blamed on a mishap only if it occurs three times after the mishap was reached, and the test then
+    passes without the mishap. One failure is enough if its cause has been confirmed before.
     """
-    verdict = Verdict[R](left_out=list(plan.left_out))
-    if plan.not_shaken or not plan.mishaps:
-        verdict.not_shaken = plan.not_shaken or "no mishap applies to its requests"
+    return _Trial(clean, test, judging).steps(plans)
+
+
+def drive(steps: Generator[Step, R, Verdict[R]], run: Callable[[Step], R]) -> Verdict[R]:
+    """Calls `run` for each step of judge()."""
+    result = None
+    while True:
+        try:
+            step = next(steps) if result is None else steps.send(result)
+        except StopIteration as end:
+            verdict: Verdict[R] = end.value
+            return verdict
+        result = run(step)
+
+
+class _Trial(Generic[R]):
+    def __init__(self, clean: R, test: str, judging: Judging) -> None:
+        self._clean, self._test, self._judging = clean, test, judging
+        self._verdict = Verdict[R]()
+        self._warning: Level = "failure" if judging.is_strict else "warning"
+        self._usual_damage = {damage.kind for damage in clean.damage}
+        self._reported_damage: dict[str, Origin] = {}
+        self._own_causes: dict[Hashable, Origin] = {}
+        self._has_random_names = False
+        self._passes_again: bool | None = None  # the result of the last control run
+
+    def steps(self, plans: Sequence[MishapPlan]) -> Generator[Step, R, Verdict[R]]:
+        verdict = self._verdict
+        if self._clean.damage:
+            self._add(self._warning, None, wording.damaged(self._clean.damage, None), self._clean)
+        todo = [
+            (broker, named, numbered)
+            for broker, plan in enumerate(plans)
+            if not plan.not_shaken
+            for named, numbered in zip(plan.mishaps, plan.numbered, strict=True)
+        ]
+        verdict.left_out = _left_out(plans, is_shaken=bool(todo))
+        if not todo:
+            verdict.not_shaken = _why_not_shaken(plans)
+        for number, (broker, named, numbered) in enumerate(todo, 1):
+            yield from self._try(broker, named, numbered, f"{number}/{len(todo)}")
+            if self._passes_again is False:
+                if untried := len(todo) - number:
+                    reason = "because the test fails when it is repeated. Reset the state that it leaves behind"
+                    verdict.left_out.append(f"left out {count(untried, 'more mishap')}, {reason}")
+                break
+        if todo and not verdict.reached and not verdict.unstable:
+            verdict.not_shaken = "none of its mishaps was reached"
         return verdict
 
-    def attempt(mishap: str | None, progress: str) -> R:
-        verdict.runs += 1
-        return run(Step(mishap, progress))
+    def _run(self, mishap: str | None, progress: str, broker: int = 0) -> Generator[Step, R, R]:
+        self._verdict.runs += 1
+        return (yield Step(mishap, progress, broker))
 
-    total = len(plan.mishaps)
-    has_random_names = False
-    for number, (named, numbered) in enumerate(zip(plan.mishaps, plan.numbered, strict=True), 1):
-        mishap = numbered if has_random_names else named
-        result = attempt(mishap, f"{number}/{total} {mishap}")
+    def _try(self, broker: int, named: str, numbered: str, place: str) -> Generator[Step, R, None]:
+        mishap = numbered if self._has_random_names else named
+        result = yield from self._run(mishap, f"{place} {with_broker(mishap, broker)}", broker)
         if mishap != numbered and result.state and result.state.is_name_unused and not result.state.reached:
-            has_random_names, mishap = True, numbered
-            result = attempt(mishap, f"{number}/{total} {mishap}")
-        if result.passed:
-            if not (result.state and result.state.reached):
-                verdict.not_reached.append(f"{mishap}: {why_not_reached(result.state)}")
-            continue
-
-        failures = 0
-        while not result.passed and result.state and result.state.reached and not result.state.is_only_late:
-            failures += 1
-            if failures == FAILURES_NEEDED:
-                break
-            result = attempt(mishap, f"{number}/{total} confirming {mishap}")
-        if result.passed:
-            verdict.unstable.append(f"{mishap}: it failed {failures} of {failures + 1} times")
-        elif result.state and result.state.is_only_late:
-            verdict.unstable.append(
-                f"{mishap}: it failed, but the records were only late. Use the kit's waits or a longer timeout"
-            )
-        elif not attempt(None, f"{number}/{total} checking without a mishap").passed:
-            untried = f", so {total - number} more were not tried" if number < total else ""
-            verdict.unstable.append(f"{mishap}: it failed, but also when it was repeated without a mishap{untried}")
-            break
-        elif failures < FAILURES_NEEDED:
-            verdict.unstable.append(f"{mishap}: it failed before the mishap was reached")
-        elif result.state and result.state.is_batch_cut:
-            verdict.unstable.append(f"{mishap}: it failed, but a producer's batch was cut")
-            verdict.warnings = verdict.warnings or [_CUT_BATCH.format(mishap)]
+            self._has_random_names, mishap = True, numbered
+            result = yield from self._run(mishap, f"{place} {with_broker(mishap, broker)}", broker)
+        text, state = with_broker(mishap, broker), result.state
+        if state and state.reached and (result.passed or state.has_reacted_correctly):
+            self._verdict.reached += 1
+            if not state.has_reacted_correctly:
+                self._report_damage(text, state, result)
+        elif result.passed:
+            self._verdict.not_reached.append(f"{text}: {wording.why_not_reached(state)}")
         else:
-            assert result.state is not None
-            verdict.finding = Finding(mishap, result.state, result)
-            break
-    return verdict
+            yield from self._confirm(mishap, broker, result, place)
+
+    def _confirm(self, mishap: str, broker: int, result: R, place: str) -> Generator[Step, R, None]:
+        """Repeats a run that has failed, and adds a finding or says why the test is unstable."""
+        text, failures, origin = with_broker(mishap, broker), 0, None
+        while (state := result.state) and state.reached and not _is_acceptable(result) and not state.is_only_late:
+            failures += 1
+            if (origin := self._origin_of(text, result)) or failures == FAILURES_NEEDED:
+                break
+            result = yield from self._run(mishap, f"{place} confirming {text}", broker)
+        if _is_acceptable(result):
+            self._unstable(text, f"it failed {failures} of {failures + 1} times")
+            return
+        if state and state.is_only_late:
+            self._unstable(text, "it failed, but the records were only late. Use the kit's waits or a longer timeout")
+            return
+        if not (origin and self._passes_again):
+            control = yield from self._run(None, f"{place} checking without a mishap")
+            self._passes_again = control.passed
+            self._usual_damage.update(damage.kind for damage in control.damage)
+        if not self._passes_again:
+            self._verdict.unstable.append(f"{text}: it failed, but also when it was repeated without a mishap")
+        elif not (state and state.reached):
+            self._verdict.unstable.append(f"{text}: it failed before the mishap was reached")
+        elif state.is_batch_cut:
+            self._unstable(text, "it failed, but a producer's batch was cut")
+            if not any(wording.CUT_BATCH in finding.lines for finding in self._verdict.findings):
+                self._add(self._warning, text, [wording.CUT_BATCH], result)
+        else:
+            self._blame(text, state, result, origin)
+
+    def _blame(self, text: str, state: MishapState, result: R, origin: Origin | None) -> None:
+        self._verdict.reached += 1
+        level = self._warning if state.excuse else "failure"
+        if origin:
+            self._add(level, text, wording.repeated(text, state, origin, self._test), result, origin)
+        else:
+            self._add(level, text, wording.confirmed(FAILURES_NEEDED, state), result)
+        first = origin or Origin(self._test, text)
+        for damage in result.damage:
+            self._reported_damage.setdefault(damage.kind, Origin(self._test, text))
+        if (cause := _cause_of(result)) is not None:
+            self._own_causes.setdefault(cause, first)
+            self._judging.causes.setdefault((name_of(text), cause), first)
+
+    def _origin_of(self, text: str, result: R) -> Origin | None:
+        """Another test's cause counts only under the same mishap, because unrelated bugs can fail in a shared helper."""
+        cause = _cause_of(result)
+        return self._own_causes.get(cause) or self._judging.causes.get((name_of(text), cause))
+
+    def _report_damage(self, text: str, state: MishapState, result: R) -> None:
+        if not (damage := [each for each in result.damage if each.kind not in self._usual_damage]):
+            return
+        if all(each.kind in self._reported_damage for each in damage):
+            origin = self._reported_damage[damage[0].kind]
+            self._add(self._warning, text, wording.damaged_again(text, damage, origin), result, origin)
+            return
+        self._add(self._warning, text, wording.damaged(damage, state), result)
+        for each in damage:
+            self._reported_damage.setdefault(each.kind, Origin(self._test, text))
+
+    def _add(self, level: Level, mishap: str | None, lines: list[str], run: R, origin: Origin | None = None) -> None:
+        self._verdict.findings.append(Finding(level, mishap, lines, run, origin))
+
+    def _unstable(self, text: str, reason: str) -> None:
+        self._verdict.reached += 1
+        self._verdict.unstable.append(f"{text}: {reason}")
+
+
+def _is_acceptable(result: R) -> bool:
+    return result.passed or bool(result.state and result.state.reached and result.state.has_reacted_correctly)
+
+
+def _cause_of(result: R) -> Hashable | None:
+    """One assertion can fail because of a duplicate and because of a loss, so the damage is part of the cause."""
+    if result.cause is None or result.state is None or result.state.is_batch_cut:
+        return None
+    return result.cause, frozenset(damage.kind for damage in result.damage), bool(result.state.excuse)
+
+
+def _why_not_shaken(plans: Sequence[MishapPlan]) -> str:
+    reasons = dict.fromkeys(plan.not_shaken or "no mishap applies to its requests" for plan in plans)
+    return " and ".join(reason for reason in reasons if reason != NO_CLIENT) or (
+        NO_CLIENT if plans else "it started no broker"
+    )
+
+
+def _left_out(plans: Sequence[MishapPlan], *, is_shaken: bool) -> list[str]:
+    lines = []
+    for number, plan in enumerate(plans, 1):
+        prefix = f"broker={number}: " if len(plans) > 1 else ""
+        lines += [prefix + line for line in plan.left_out]
+        if is_shaken and plan.not_shaken not in (None, NO_CLIENT):
+            lines.append(f"{prefix}not shaken: {plan.not_shaken}")
+    return lines

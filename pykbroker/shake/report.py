@@ -1,71 +1,157 @@
-"""The text of a finding and of the summary, for pytest and for `pykbroker run --shake`."""
+"""The summary and the JSON report of all tests, for pytest and for `pykbroker run --shake`."""
 
+import json
+import os
 from collections.abc import Iterable, Mapping
+from pathlib import Path
 from typing import Any, NamedTuple
 
-from pykbroker.shake.judge import FAILURES_NEEDED, Verdict
-from pykbroker.shake.operations import MishapState
+from pykbroker.shake.target import name_of
+from pykbroker.shake.verdict import Verdict
 from pykbroker.text.words import count
 
-CONFIRMED = f"Passes on a healthy Kafka, but failed {FAILURES_NEEDED} of {FAILURES_NEEDED} times under this mishap:"
-FAILS_ANYWAY = "it does not pass on a healthy Kafka"
-REPLAYED = "Failed under this mishap:"
+NOTHING_SHAKEN = "Nothing was shaken, so the exit code is not 0."
+_MAX_NAMED_TESTS = 3
 
 
 class Tally(NamedTuple):
-    """A test's verdict, as the summary uses it. Its fields are plain values, so pytest-xdist can send them."""
+    """A test's verdict, as the reports use it. Its fields are plain values, so pytest-xdist can send them.
+
+    A finding has the keys level, mishap (the text that replays it), lines and is_repeat. `notes` are warnings about
+    the runs, and not about the program.
+    """
 
     runs: int
-    broke: str | None
+    verdict: str
+    findings: list[dict[str, Any]]
     unstable: list[str]
     not_reached: list[str]
     not_shaken: str | None
     left_out: list[str]
-    warnings: list[str]
+    reached: int
+    notes: list[str]
 
 
-def tally_of(verdict: Verdict[Any], warnings: Iterable[str] = ()) -> Tally:
-    broke = verdict.finding.mishap if verdict.finding else None
-    warnings = [*verdict.warnings, *warnings]
-    return Tally(
-        verdict.runs, broke, verdict.unstable, verdict.not_reached, verdict.not_shaken, verdict.left_out, warnings
-    )
+def tally_of(verdict: Verdict[Any], notes: Iterable[str] = ()) -> Tally:
+    findings = [
+        {"level": each.level, "mishap": each.mishap, "lines": each.lines, "is_repeat": each.same_as is not None}
+        for each in verdict.findings
+    ]
+    details = verdict.unstable, verdict.not_reached, verdict.not_shaken, verdict.left_out
+    return Tally(verdict.runs, verdict.word, findings, *details, verdict.reached, list(notes))
 
 
-def name_of(mishap: str) -> str:
-    return mishap.split()[0]
-
-
-def explanation(headline: str, state: MishapState) -> list[str]:
-    """Returns the lines that say what happened, why Kafka may do it, and what the user can do."""
-    return [headline, *(f"  {line}" for line in (state.what, *state.records, f"{state.why} {state.remedy}"))]
+def is_nothing_shaken(tallies: Mapping[str, Tally]) -> bool:
+    """Returns whether the exit code must not be 0, because no test has been judged under any mishap."""
+    return not any(tally.reached for tally in tallies.values())
 
 
 def summary(tallies: Mapping[str, Tally], *, is_verbose: bool) -> list[str]:
-    """Returns the warnings, the details if `is_verbose`, and then the summary line. The keys are the tests' names."""
-    lines = [f"{test}: {line}" for test, tally in tallies.items() for line in _details(tally, is_verbose)]
-    tests = tallies.values()
-    unstable = sum(bool(tally.unstable) and not tally.broke for tally in tests)
+    """Returns the warnings, all that was not shaken, more details if `is_verbose`, and then the summary line.
+
+    The keys are the tests' names. The caller prints the failures.
+    """
+    lines = _warnings(tallies)
+    if is_verbose:
+        lines += [
+            f"{test}: {line}" for test, tally in tallies.items() for line in (*_details(tally), *_omissions(tally))
+        ]
+    else:
+        tests_by_line: dict[str, list[str]] = {}
+        for test, tally in tallies.items():
+            for line in _omissions(tally):
+                tests_by_line.setdefault(line, []).append(test)
+        lines += [f"{_some(tests)}: {line}" for line, tests in tests_by_line.items()]
+    if is_nothing_shaken(tallies):
+        lines.append(NOTHING_SHAKEN)
+    return [*lines, _summary_line(list(tallies.values()), is_verbose)]
+
+
+def _summary_line(tests: list[Tally], is_verbose: bool) -> str:
+    unstable = sum(bool(tally.unstable) and tally.verdict != "broke" for tally in tests)
     not_reached = sum(len(tally.not_reached) for tally in tests)
     not_shaken = sum(tally.not_shaken is not None for tally in tests)
     counts = [
         count(len(tests), "test"),
         count(sum(tally.runs for tally in tests), "run"),
-        f"{sum(tally.broke is not None for tally in tests)} broke",
+        f"{sum(tally.verdict == 'broke' for tally in tests)} broke",
         f"{unstable} unstable",
         f"{count(not_reached, 'mishap')} not reached",
         f"{count(not_shaken, 'test')} not shaken",
     ]
+    # Tools may read the line, so these are added after its released text.
+    additions = []
+    if warnings := sum(finding["level"] == "warning" for tally in tests for finding in tally.findings):
+        additions.append(count(warnings, "warning"))
+    if partly := sum(bool(tally.left_out) and tally.not_shaken is None for tally in tests):
+        additions.append(f"{count(partly, 'test')} shaken only in part")
     hint = " (-v lists them)" if not is_verbose and (unstable or not_reached or not_shaken) else ""
-    return [*lines, f"kafka-shake: {', '.join(counts)}{hint}"]
+    return ", ".join([f"kafka-shake: {', '.join(counts)}{hint}", *additions])
 
 
-def _details(tally: Tally, is_verbose: bool) -> list[str]:
-    lines = [f"warning: {warning}" for warning in tally.warnings]
-    if is_verbose:
-        lines += [f"broke under {tally.broke}"] if tally.broke else []
-        lines += [f"unstable under {text}" for text in tally.unstable]
-        lines += tally.not_reached
-        lines += [f"not shaken: {tally.not_shaken}"] if tally.not_shaken else []
-        lines += tally.left_out
-    return lines
+def _warnings(tallies: Mapping[str, Tally]) -> list[str]:
+    """Lists a warning once, even if several tests have it. A repeated cause gets its headline only."""
+    tests_by_warning: dict[tuple[str, ...], list[str]] = {}
+    for test, tally in tallies.items():
+        warnings = [(note,) for note in tally.notes]
+        for finding in tally.findings:
+            if finding["level"] == "warning":
+                headline, *details = finding["lines"]
+                replay = [f"  The mishap: {finding['mishap']}"] if finding["mishap"] else []
+                warnings.append((f"{headline[:-1]}.",) if finding["is_repeat"] else (headline, *details, *replay))
+        for warning in warnings:
+            tests_by_warning.setdefault(warning, []).append(test)
+    return [
+        line
+        for (headline, *details), tests in tests_by_warning.items()
+        for line in (f"{', '.join(tests)}: warning: {headline}", *details)
+    ]
+
+
+def _details(tally: Tally) -> list[str]:
+    mishaps = [finding["mishap"] for finding in tally.findings if finding["level"] == "failure"]
+    return [
+        *(f"broke under {mishap}" if mishap else "broke in the clean run" for mishap in mishaps),
+        *(f"unstable under {text}" for text in tally.unstable),
+        *tally.not_reached,
+    ]
+
+
+def _omissions(tally: Tally) -> list[str]:
+    return [*([f"not shaken: {tally.not_shaken}"] if tally.not_shaken else []), *tally.left_out]
+
+
+def _some(tests: list[str]) -> str:
+    return ", ".join(tests) if len(tests) <= _MAX_NAMED_TESTS else f"{tests[0]} and {len(tests) - 1:,} other tests"
+
+
+def start_report(path: str | os.PathLike[str]) -> Path:
+    """Creates the report's folder and empties its file, so that no old report remains. Returns the absolute path.
+
+    Raises ValueError if the file cannot be written.
+    """
+    if not os.fspath(path).strip():
+        raise ValueError("the file name is empty: write one such as shake.json")
+    file = Path(os.path.expanduser(path)).absolute()
+    try:
+        if not file.parent.exists():
+            file.parent.mkdir(parents=True, exist_ok=True)
+        file.write_bytes(b"")
+    except OSError as error:
+        raise ValueError(f"cannot write {os.fspath(path)}: {error.strerror}") from None
+    return file
+
+
+def write_report(file: Path, tallies: Mapping[str, Tally]) -> None:
+    """Writes the JSON for CI. Raises OSError."""
+    tests = [
+        {"id": test, "verdict": tally.verdict, "findings": [_as_json(finding) for finding in tally.findings]}
+        for test, tally in tallies.items()
+    ]
+    file.write_text(json.dumps({"tests": tests}, indent=2) + "\n", encoding="ascii")
+
+
+def _as_json(finding: Mapping[str, Any]) -> dict[str, str | None]:
+    mishap, lines = finding["mishap"], [line.strip() for line in finding["lines"]]
+    text = " ".join([*lines, f"The mishap: {mishap}"] if mishap else lines)
+    return {"mishap": mishap and name_of(mishap), "level": finding["level"], "text": text}

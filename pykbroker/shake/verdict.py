@@ -1,0 +1,85 @@
+"""What shaking has found out about one test."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from typing import Generic, Literal, NamedTuple, Protocol, TypeVar
+
+from pykbroker.shake.observation.damage import Damage
+from pykbroker.shake.operations import MishapState
+
+Level = Literal["failure", "warning"]
+
+
+class Result(Protocol):
+    """One run of a test."""
+
+    @property
+    def passed(self) -> bool: ...
+
+    @property
+    def state(self) -> MishapState | None:
+        """The mishap's final state. None if the run had no mishap, or ended before its broker had started."""
+
+    @property
+    def damage(self) -> Sequence[Damage]: ...
+
+    @property
+    def cause(self) -> str | None:
+        """What failed, without addresses or random values. None if that is unknown, or if the run has passed."""
+
+
+R = TypeVar("R", bound=Result)
+
+
+class Origin(NamedTuple):
+    """The test and the mishap that showed a cause first."""
+
+    test: str
+    mishap: str
+
+
+class Finding(NamedTuple, Generic[R]):
+    """`mishap` is the text that replays it, or None for the clean run. `run` has passed if only damage was seen.
+
+    `lines` are a headline and its explanation. If `same_as` is set, the cause is explained there, and not again.
+    """
+
+    level: Level
+    mishap: str | None
+    lines: list[str]
+    run: R
+    same_as: Origin | None = None
+
+    @property
+    def text(self) -> str:
+        return " ".join(line.strip() for line in self.lines)
+
+
+@dataclass
+class Verdict(Generic[R]):
+    """`runs` includes the clean run. `unstable` and `not_reached` have one explanation for each mishap.
+
+    `reached` counts the mishaps that were reached and judged.
+    """
+
+    runs: int = 1
+    findings: list[Finding[R]] = field(default_factory=list)
+    unstable: list[str] = field(default_factory=list)
+    not_reached: list[str] = field(default_factory=list)
+    not_shaken: str | None = None
+    left_out: list[str] = field(default_factory=list)
+    reached: int = 0
+
+    @property
+    def failures(self) -> list[Finding[R]]:
+        return [finding for finding in self.findings if finding.level == "failure"]
+
+    @property
+    def word(self) -> str:
+        if self.failures:
+            return "broke"
+        if self.not_shaken is not None:
+            return "not-shaken"
+        if self.unstable:
+            return "unstable"
+        return "warned" if self.findings else "passed"

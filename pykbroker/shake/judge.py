@@ -165,7 +165,7 @@ class _Trial(Generic[R]):
             self._judging.causes.setdefault((name_of(text), cause), first)
 
     def _origin_of(self, text: str, result: R) -> Origin | None:
-        """Another test's cause counts only under the same mishap, because unrelated bugs can fail in a shared helper."""
+        """Another test's cause counts only under the same mishap, because tests share helpers that can fail."""
         cause = _cause_of(result)
         return self._own_causes.get(cause) or self._judging.causes.get((name_of(text), cause))
 

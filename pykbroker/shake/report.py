@@ -93,7 +93,7 @@ def _warnings(tallies: Mapping[str, Tally]) -> list[str]:
     """Lists a warning once, even if several tests have it. A repeated cause gets its headline only."""
     tests_by_warning: dict[tuple[str, ...], list[str]] = {}
     for test, tally in tallies.items():
-        warnings = [(note,) for note in tally.notes]
+        warnings: list[tuple[str, ...]] = [(note,) for note in tally.notes]
         for finding in tally.findings:
             if finding["level"] == "warning":
                 headline, *details = finding["lines"]

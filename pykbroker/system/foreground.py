@@ -15,6 +15,8 @@ from typing import IO, Any, NamedTuple
 
 from pykbroker.system.exit_codes import after_signal
 
+_POLL_SECONDS = 0.25
+
 if sys.platform == "win32":
     import ctypes
     from ctypes import wintypes
@@ -164,10 +166,14 @@ else:
 
 
 class Unattended(NamedTuple):
-    """Runs a command without input, sends its output to a file, and terminates it after `seconds`."""
+    """Runs a command without input, sends its output to a file, and terminates it after `seconds`.
+
+    `is_stuck` is polled with the command's age in seconds, and terminates it earlier by returning True.
+    """
 
     output: IO[bytes]
     seconds: float
+    is_stuck: Callable[[float], bool] = lambda _: False
 
 
 class Exit(NamedTuple):
@@ -225,6 +231,18 @@ def run(
         for number in numbers:
             stack.callback(signal.signal, number, signal.signal(number, on_signal) or signal.SIG_DFL)
 
+    def next_event() -> tuple[int, float] | None:
+        """Raises Empty if the command must be terminated."""
+        if unattended is None:
+            return events.get()
+        while True:
+            age = time.monotonic() - started - suspended
+            try:
+                return events.get(timeout=min(max(unattended.seconds - age, 0), _POLL_SECONDS))
+            except Empty:
+                if (age >= unattended.seconds or unattended.is_stuck(age)) and events.empty():
+                    raise
+
     with ExitStack() as stack:
         relay = _Relay(stack, latest)
         ignored = {number for number in _SIGNALS if signal.getsignal(number) == signal.SIG_IGN}
@@ -233,17 +251,16 @@ def run(
         process = _start(command, environ, **streams)
         handle(ignored)  # only now, because the command must inherit what nohup ignores, but may set a handler
         relay.unblock()
-        deadline = started + unattended.seconds if unattended else None
+        suspended = 0.0
         try:
             with _tie_to_parent(process.pid):
                 on_start(process.pid)
                 threading.Thread(target=wait_for_exit, name="command", daemon=True).start()
-                while event := events.get(timeout=deadline and max(deadline - time.monotonic(), 0)):
+                while event := next_event():
                     number, received_at = event
                     is_early, handled_at = received_at < started, time.monotonic()
                     relay.pass_on(process.pid, number, received_at, is_early=is_early, is_ignored=number in ignored)
-                    if deadline:  # a suspended command does not hang
-                        deadline += time.monotonic() - handled_at
+                    suspended += time.monotonic() - handled_at  # a suspended command does not hang
         except Empty:
             has_timed_out = True
             terminate(process.pid)

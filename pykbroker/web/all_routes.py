@@ -3,7 +3,7 @@
 from pykbroker.admin.cluster import Cluster
 from pykbroker.web.api.endpoint import endpoints
 from pykbroker.web.diagnostics.routes import diagnostic_routes
-from pykbroker.web.fresh_kits import FreshKits
+from pykbroker.web.fresh_kits import FreshKits, KitHook
 from pykbroker.web.kit_routes import KitRoutes
 from pykbroker.web.page_routes import page_routes
 
@@ -14,7 +14,7 @@ class AllRoutes:
     """The routes of one cluster. The caller must close `kits`, the test kits that HTTP clients have created."""
 
     def __init__(self, cluster: Cluster) -> None:
-        self.kits = FreshKits()
+        self.kits = FreshKits(cluster.part(KitHook).observer)
         self.routes = [
             *(endpoint.route(cluster) for endpoint in _ENDPOINTS),
             *diagnostic_routes(cluster, self.kits.call),

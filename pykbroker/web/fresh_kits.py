@@ -7,7 +7,7 @@ import math
 import re
 import secrets
 from collections.abc import Awaitable, Callable, Mapping, Sequence
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, Protocol
 
 import trio
 
@@ -62,8 +62,24 @@ class FreshKit(NamedTuple):
     bootstrap_servers: str
 
 
+class KitObserver(Protocol):
+    """Is called in a worker thread: before the HTTP client learns of a new kit, and before a kit is deleted."""
+
+    def started(self, link: ThreadLink, options: Options) -> None: ...
+
+    def ending(self, link: ThreadLink) -> None: ...
+
+
+class KitHook:
+    """The part of a cluster that names the observer of its fresh kits. Set it before the HTTP port serves."""
+
+    def __init__(self, _: object) -> None:
+        self.observer: KitObserver | None = None
+
+
 class FreshKits:
-    def __init__(self) -> None:
+    def __init__(self, observer: KitObserver | None = None) -> None:
+        self._observer = observer
         self._kits: dict[str, tuple[FreshKit, ThreadLink]] = {}
         self._starting = 0
         # The connection limit already bounds these threads. Trio's default limiter is reserved for the broker.
@@ -90,6 +106,8 @@ class FreshKits:
         try:
             link = await trio.to_thread.run_sync(ThreadLink, chosen, limiter=self._threads)
             try:
+                if self._observer:
+                    await trio.to_thread.run_sync(self._observer.started, link, chosen, limiter=self._threads)
                 servers = await self._call(link, Call(bootstrap_servers, {}))
             except BaseException:  # e.g. the client has disconnected, and so would never delete the kit
                 await self._close(link)
@@ -135,7 +153,11 @@ class FreshKits:
 
     async def _close(self, link: ThreadLink) -> None:
         with trio.CancelScope(shield=True):
-            await trio.to_thread.run_sync(link.close, limiter=self._threads)
+            try:
+                if self._observer:
+                    await trio.to_thread.run_sync(self._observer.ending, link, limiter=self._threads)
+            finally:
+                await trio.to_thread.run_sync(link.close, limiter=self._threads)
 
 
 def _check_setting(name: str, text: str) -> None:

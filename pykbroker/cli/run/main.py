@@ -79,9 +79,19 @@ def parser() -> Parser:
         metavar="NAME",
         action="extend",
         default=[],
-        type=_mishap_names,
-        help="leave this mishap out of --shake; may be repeated",
+        type=_left_out,
+        help='leave this mishap out of --shake, or a part of it, as in "write-outage topic=audit"; may be repeated',
     )
+    add(
+        "--shake-also",
+        metavar="NAME",
+        action="extend",
+        default=[],
+        type=_added,
+        help="add this mishap, which is off by default, to --shake; `all` adds them all; may be repeated",
+    )
+    add("--shake-strict", action="store_true", help="turn the warnings of --shake into failures")
+    add("--shake-report", metavar="FILE", help="write the findings of --shake to this file, as JSON")
     serve.add_log_level_option(result, "error")
     return result
 
@@ -93,8 +103,10 @@ def main(arguments: list[str]) -> int:
     command = options.command[1:] if options.command[:1] == ["--"] else options.command
     if not command:
         own.error("the command is missing: write `pykbroker run -- COMMAND`, or `pykbroker serve` for only a broker")
-    if options.shake_except and not options.shake and options.mishap is None:
-        own.error("--shake-except has no effect alone: add --shake")
+    if not options.shake and options.mishap is None:
+        for name in ("except", "also", "strict", "report"):
+            if getattr(options, f"shake_{name}") not in (None, False, []):
+                own.error(f"--shake-{name} has no effect alone: add --shake")
     from pykbroker.system.foreground import find_program
 
     try:
@@ -102,6 +114,13 @@ def main(arguments: list[str]) -> int:
     except FileNotFoundError:
         _say(f"{command[0]!r}: command not found: {_advice(command[0])}")
         return NOT_FOUND
+    if options.shake_report is not None:
+        from pykbroker.shake.report import start_report
+
+        try:
+            options.shake_report = start_report(options.shake_report)
+        except ValueError as error:
+            own.error(f"--shake-report: {error}")
     return _run(command, options)
 
 
@@ -138,9 +157,10 @@ def _run_in_mode(command: list[str], options: Namespace) -> "tuple[Outcome, int]
         return run_once(command, setup), 0
     from pykbroker.cli.run import shake
 
+    choices = shake.Choices(options.shake_except, options.shake_also, options.shake_strict, options.shake_report)
     if options.shake:
-        return shake.shake(command, setup, options.shake_except)
-    return shake.replay(command, setup, options.mishap)
+        return shake.shake(command, setup, choices)
+    return shake.replay(command, setup, options.mishap, choices)
 
 
 def _setup(options: Namespace) -> "Setup":
@@ -176,6 +196,8 @@ def _say(message: str) -> None:
 
 
 def _advice(program: str) -> str:
+    if re.match(r"(topic|group|transactional_id|nth|seconds|broker)=", program):
+        return 'put a mishap and its options in one pair of quotes, as in "write-outage topic=audit"'
     if re.match(r"\w+=", program):
         return "set a variable with --env NAME=TEXT"
     if len(program.split()) > 1:
@@ -192,25 +214,39 @@ def _with_option_names(message: str) -> str:
 
 
 def _mishap(text: str) -> str:
-    from pykbroker.shake.mishaps.text import parse
+    from pykbroker.shake.target import split_broker
 
     try:
-        parse(text)
+        split_broker(text)
     except ValueError as error:
         raise ArgumentTypeError(str(error)) from None
     return text
 
 
-def _mishap_names(text: str) -> list[str]:
-    """Parses the name of a mishap, or several with commas between."""
-    from pykbroker.shake.mishaps.text import check_names
+def _left_out(text: str) -> list[str]:
+    entries = _entries(text)
+    _check_selection(entries, [])
+    return entries
 
-    names = [name.strip() for name in text.split(",")]
+
+def _added(text: str) -> list[str]:
+    entries = _entries(text)
+    _check_selection([], entries)
+    return entries
+
+
+def _entries(text: str) -> list[str]:
+    """Splits at the commas that are outside quotes."""
+    return [entry.strip() for entry in re.split(r""",(?=(?:[^'"]|'[^']*'|"[^"]*")*$)""", text)]
+
+
+def _check_selection(leave_out: list[str], also: list[str]) -> None:
+    from pykbroker.shake.mishaps.text import check_selection
+
     try:
-        check_names(names)
+        check_selection(leave_out, also)
     except ValueError as error:
         raise ArgumentTypeError(str(error)) from None
-    return names
 
 
 def _topics(text: str) -> list[tuple[str, int | None]]:

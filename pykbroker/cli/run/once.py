@@ -6,7 +6,7 @@ import tempfile
 import time
 from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, closing, contextmanager
-from typing import NamedTuple
+from typing import NamedTuple, Protocol
 
 from pykbroker.admin.local.cluster import LocalCluster
 from pykbroker.admin.local.options import Options
@@ -26,6 +26,14 @@ from pykbroker.web.port import PAGE_SITE, REGISTRY_SITE, Page, port_error, serve
 _HOST = "127.0.0.1"
 
 
+class RunObserver(Protocol):
+    """Is called in the main thread, just before the command starts and just after it has ended."""
+
+    def begin(self, link: ThreadLink, options: Options) -> None: ...
+
+    def finish(self) -> None: ...
+
+
 class Setup(NamedTuple):
     """The brokers, ports and variables for one run of a command.
 
@@ -39,6 +47,7 @@ class Setup(NamedTuple):
     registry_port: int = 0
     preparations: Sequence[Callable[[LocalCluster], Awaitable[None]]] = ()
     inspections: Sequence[Callable[[LocalCluster], Awaitable[None]]] = ()
+    observer: RunObserver | None = None
 
 
 class Outcome(NamedTuple):
@@ -73,6 +82,8 @@ def run_once(command: Sequence[str], setup: Setup, unattended: foreground.Unatte
         link = stack.enter_context(closing(ThreadLink(setup.kit)))
         for prepare in setup.preparations:
             link.call(prepare)
+        if setup.observer:
+            setup.observer.begin(link, setup.kit)
         addresses = link.call(_serve_http, page, registry)
         environ |= variables.fill(setup.variables, addresses)
         started = time.monotonic()
@@ -83,6 +94,8 @@ def run_once(command: Sequence[str], setup: Setup, unattended: foreground.Unatte
         report_pid(NO_COMMAND)
         try:
             link.check_brokers()
+            if setup.observer:
+                setup.observer.finish()
             for inspect in setup.inspections:
                 link.call(inspect)
             return outcome._replace(diagnoses=link.call(diagnoses)) if outcome.exit_code else outcome

@@ -1,0 +1,175 @@
+"""Prepares and reads the brokers of one run of a shaken command: its own, and the kits of POST /api/kits."""
+
+import threading
+from collections import Counter
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, field
+from typing import NamedTuple
+
+from pykbroker.admin.faults.registry import Faults
+from pykbroker.admin.local.cluster import LocalCluster
+from pykbroker.admin.local.options import Options
+from pykbroker.cli.run.matching import Birth, Traits, candidates, masked
+from pykbroker.node.shared_server import BrokerFailure
+from pykbroker.shake.observation.baseline import Baseline
+from pykbroker.shake.observation.damage import Damage
+from pykbroker.shake.observation.recorder import Recorder
+from pykbroker.shake.operations import MishapState, ShakenRun, mishap_state, watch_for_mishaps
+from pykbroker.shake.plan import MishapPlan, plan_mishaps
+from pykbroker.shake.run import find_damage, prepare_shaken_run, settle_clients, take_baseline, why_stuck
+from pykbroker.testing.thread_link import ThreadLink
+from pykbroker.web.fresh_kits import KitHook
+
+
+class CleanKit(NamedTuple):
+    traits: Traits
+    plan: MishapPlan
+    baseline: Baseline
+    damage: list[Damage]
+
+
+class ShakenKit(NamedTuple):
+    """`state` is None if the kit had no mishap."""
+
+    traits: Traits
+    state: MishapState | None
+    damage: list[Damage]
+
+
+@dataclass
+class _Kit:
+    link: ThreadLink
+    birth: Birth
+    has_mishap: bool = False
+    is_read: bool = False
+    lock: threading.Lock = field(default_factory=threading.Lock)  # keeps the kit open while another thread reads it
+
+
+class _Kits:
+    """The observer of a run and of its fresh kits. It reads each kit once, before the kit is deleted."""
+
+    def __init__(self) -> None:
+        self._live: dict[ThreadLink, _Kit] = {}
+        self._ranks = Counter[str]()
+        self._started = 0
+        self._lock = threading.Lock()
+        self._failure: BrokerFailure | None = None
+
+    def begin(self, link: ThreadLink, options: Options) -> None:
+        async def observe(kit: LocalCluster) -> None:
+            kit.part(KitHook).observer = self
+
+        self.started(link, options)
+        link.call(observe)
+
+    def started(self, link: ThreadLink, options: Options) -> None:
+        # The users and the port are left out, because they are often random.
+        chosen = repr((sorted(options.settings.items()), sorted(masked(options.topics)), options.brokers))
+        with self._lock:
+            chosen = chosen if self._started else ""
+            kit = _Kit(link, Birth(self._started, chosen, self._ranks[chosen]))
+            self._prepare(kit)
+            self._live[link] = kit
+            self._started += 1
+            self._ranks[chosen] += 1
+
+    def ending(self, link: ThreadLink) -> None:
+        if (kit := self._live.get(link)) is None:
+            return
+        with kit.lock:
+            if not kit.is_read:
+                kit.is_read = True
+                try:
+                    link.check_brokers()
+                    self._read(kit, link.call(self._traits, kit))
+                except BrokerFailure as failure:  # finish() raises it
+                    self._failure = failure
+        with self._lock:
+            self._live.pop(link, None)
+
+    def finish(self) -> None:
+        """Reads the kits that remain. Raises BrokerFailure if a broker of any kit has crashed."""
+        for kit in self._running():
+            self.ending(kit.link)
+        if self._failure:
+            raise self._failure
+
+    def _running(self) -> list[_Kit]:
+        with self._lock:
+            return list(self._live.values())
+
+    async def _traits(self, cluster: LocalCluster, kit: _Kit) -> Traits:
+        recorder, later_kits = cluster.part(Recorder), self._started - kit.birth.place - 1
+        history = recorder.history
+        has_own_faults = len(cluster.part(Faults).all) > kit.has_mishap or recorder.has_changed_brokers
+        has_own_faults = has_own_faults or bool(cluster.clock.advanced_seconds)
+        names = masked([*history.topics, *history.groups])
+        return Traits(kit.birth, names, masked(history.offsets_read), has_own_faults, later_kits)
+
+    def _prepare(self, kit: _Kit) -> None:
+        raise NotImplementedError
+
+    def _read(self, kit: _Kit, traits: Traits) -> None:
+        raise NotImplementedError
+
+
+class CleanKits(_Kits):
+    """Records the clean run, and plans the mishaps of each kit."""
+
+    def __init__(self, leave_out: list[str], also: list[str]) -> None:
+        super().__init__()
+        self._leave_out, self._also = leave_out, also
+        self._results: list[CleanKit] = []
+
+    @property
+    def results(self) -> list[CleanKit]:
+        return sorted(self._results, key=lambda kit: kit.traits.birth.place)
+
+    def _prepare(self, kit: _Kit) -> None:
+        kit.link.call(watch_for_mishaps)
+
+    def _read(self, kit: _Kit, traits: Traits) -> None:
+        call = kit.link.call
+        call(settle_clients)
+        plan = call(plan_mishaps, self._leave_out, self._also)
+        self._results.append(CleanKit(traits, plan, call(take_baseline), call(find_damage)))
+
+
+class ShakenKits(_Kits):
+    """Gives all kits the longer waits, and each the mishap that `choose` returns for it, if any."""
+
+    def __init__(self, choose: Callable[[Birth], str | None], clean: Sequence[CleanKit] = ()) -> None:
+        super().__init__()
+        self._choose = choose
+        self._baselines = {kit.traits: kit.baseline for kit in clean}
+        self.delay = 0.0  # the longest that a mishap causes, in seconds
+        self.results: list[ShakenKit] = []
+
+    def why_stuck(self) -> str | None:
+        """Returns a reason only if every running kit that has had a client can make no more progress."""
+        reasons: list[str | None] = []
+        for kit in self._running():
+            with kit.lock:
+                if not kit.is_read and kit.link.call(_has_client):
+                    reasons.append(kit.link.call(why_stuck))
+        return reasons[-1] if reasons and all(reasons) else None
+
+    def _prepare(self, kit: _Kit) -> None:
+        mishap = self._choose(kit.birth)
+        kit.has_mishap = mishap is not None
+        self.delay = max(self.delay, kit.link.call(prepare_shaken_run, mishap))
+
+    def _read(self, kit: _Kit, traits: Traits) -> None:
+        call = kit.link.call
+        if similar := candidates(traits, list(self._baselines)):  # only now do the names show which kit this is
+            call(_set_baseline, self._baselines[similar[0]])
+        call(settle_clients)
+        self.results.append(ShakenKit(traits, call(mishap_state) if kit.has_mishap else None, call(find_damage)))
+
+
+async def _has_client(cluster: LocalCluster) -> bool:
+    return cluster.part(Recorder).history.has_client
+
+
+async def _set_baseline(cluster: LocalCluster, baseline: Baseline) -> None:
+    cluster.part(ShakenRun).baseline = baseline

@@ -1,0 +1,67 @@
+"""One run of a command after its clean run, as the judge sees it."""
+
+import os
+import re
+import tempfile
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from pykbroker.cli.run.kits import ShakenKit, ShakenKits
+from pykbroker.cli.run.once import Outcome, Setup, run_once
+from pykbroker.shake.judge import stuck_after, time_limit
+from pykbroker.shake.observation.damage import Damage
+from pykbroker.shake.operations import MishapState
+from pykbroker.system.foreground import Unattended
+from pykbroker.text.words import duration
+
+MAX_OUTPUT_BYTES = 20_000  # of the end of a failed run's output
+_CAUSE_LINES = 40  # more than the advice that Maven and npm print after every failure
+_VARYING = re.compile(r"\b[0-9a-f]{6,}\b|0x[0-9a-f]+|\d+(?:\.\d+)+(?::\d+)?|(?<![:\d])\d+|(?<=\d:)\d+", re.IGNORECASE)
+
+
+class Run(NamedTuple):
+    """`stuck` says why the command was ended before its time limit."""
+
+    outcome: Outcome
+    state: MishapState | None = None
+    damage: Sequence[Damage] = ()
+    output: str = ""
+    stuck: str | None = None
+
+    @property
+    def passed(self) -> bool:
+        return not self.outcome.exit_code and not self.outcome.has_timed_out
+
+    @property
+    def cause(self) -> str | None:
+        """The end of the output, without times, counts, ids and addresses. The 12 of "main.go:12" stays."""
+        lines = self.output.strip().splitlines()[-_CAUSE_LINES:]
+        if self.passed or not lines:
+            return None
+        return "\n".join([str(self.outcome.exit_code), *(_VARYING.sub("#", line) for line in lines)])
+
+    @property
+    def ending(self) -> str:
+        if not self.outcome.has_timed_out:
+            return f"exited with code {self.outcome.exit_code}"
+        reason = f": {self.stuck.rstrip('.')}" if self.stuck else ""
+        return f"hung, and was ended after {duration(self.outcome.seconds)}{reason}"
+
+    def seen_by(self, kit: ShakenKit | None) -> "Run":
+        return self._replace(state=kit.state, damage=kit.damage) if kit else self
+
+
+def run_unattended(command: Sequence[str], setup: Setup, kits: ShakenKits, clean_seconds: float) -> Run:
+    """Runs the command without input, keeps its output instead of showing it, and ends it if it hangs."""
+    stuck = None
+
+    def is_stuck(age: float) -> bool:
+        nonlocal stuck
+        stuck = kits.why_stuck() if age > stuck_after(clean_seconds) + kits.delay else None
+        return stuck is not None
+
+    with tempfile.TemporaryFile() as output:
+        unattended = Unattended(output, time_limit(clean_seconds), is_stuck)
+        outcome = run_once(command, setup._replace(observer=kits), unattended)
+        output.seek(max(output.seek(0, os.SEEK_END) - MAX_OUTPUT_BYTES, 0))
+        return Run(outcome, output=output.read().decode(errors="replace"), stuck=stuck)

@@ -1,5 +1,6 @@
 """pykbroker run --shake and --mishap, with real commands."""
 
+import json
 import shlex
 import signal
 import sys
@@ -52,9 +53,12 @@ def test_a_replay_fails_if_its_mishap_is_not_reached(tmp_path_factory):
     assert "write-outage: The mishap was not reached" in errors
 
 
-def test_a_command_that_fails_anyway_keeps_its_exit_code(tmp_path_factory):
-    code, _, errors = run(tmp_path_factory, "--shake", "--", sys.executable, "-c", "exit(3)")
+def test_a_command_that_fails_anyway_keeps_its_exit_code_and_gets_a_report(tmp_path_factory, tmp_path):
+    report = tmp_path / "report.json"
+    options = "--shake", f"--shake-report={report}"
+    code, _, errors = run(tmp_path_factory, *options, "--", sys.executable, "-c", "exit(3)")
     assert code == 3
+    assert [test["verdict"] for test in json.loads(report.read_bytes())["tests"]] == ["not-shaken"]
     assert "not shaken: it does not pass on a healthy Kafka" in errors
 
 
@@ -64,11 +68,12 @@ def test_a_signal_ends_the_shaking_instead_of_counting_as_a_failure(tmp_path_fac
     assert (code, errors) == (128 + signal.SIGTERM, "")
 
 
-def test_a_hanging_command_is_killed_after_its_timeout(tmp_path):
+@pytest.mark.parametrize("limits", [(0.01,), (3600, lambda _: True)], ids=["timeout", "stuck"])
+def test_a_hanging_command_is_killed(tmp_path, limits):
     pids: list[int] = []
     with (tmp_path / "output").open("wb") as output:
         command = [sys.executable, "-c", "import signal; signal.pause()"]
-        result = foreground.run(command, {}, pids.append, foreground.Unattended(output, 0.01))
+        result = foreground.run(command, {}, pids.append, foreground.Unattended(output, *limits))
     assert (result.has_timed_out, result.is_interrupted, tree(pids)) == (True, False, [])
 
 
@@ -78,6 +83,10 @@ def test_a_hanging_command_is_killed_after_its_timeout(tmp_path):
         (["--mishap", "write-outag"], "write-outage"),
         (["--shake", "--shake-except", "small-fetches, write-outag"], "'write-outag'"),
         (["--shake-except", "write-outage"], "add --shake"),
+        (["--shake-strict"], "--shake-strict has no effect alone"),
+        (["--shake", "--shake-also", "tombston"], "'tombston'"),
+        (["--shake", "--shake-except", "write-outage topc=a"], "topc"),
+        (["--mishap", "write-outage broker=0"], "broker must be"),
         (["--shake", "--mishap", "write-outage"], "not allowed with"),
     ],
 )
@@ -85,3 +94,9 @@ def test_invalid_options_are_rejected_before_the_command_runs(options, message, 
     with pytest.raises(SystemExit, match="2"):
         main(["run", *options, "--", "no-such-command"])
     assert message in capsys.readouterr().err
+
+
+def test_a_report_that_cannot_be_written_is_rejected_before_the_command_runs(tmp_path, capsys):
+    with pytest.raises(SystemExit, match="2"):
+        main(["run", "--shake", "--shake-report", str(tmp_path), "--", sys.executable, "-c", ""])
+    assert f"--shake-report: cannot write {tmp_path}" in capsys.readouterr().err

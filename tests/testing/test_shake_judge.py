@@ -1,45 +1,63 @@
 """How shaking judges a test and summarizes the verdicts, checked with scripted runs."""
 
+import json
 from typing import NamedTuple
 
 import pytest
 
-from pykbroker.shake.judge import Verdict, judge
+from pykbroker.shake.judge import NO_CLIENT, Judging, drive, judge
+from pykbroker.shake.observation.damage import Damage
 from pykbroker.shake.operations import MishapState
 from pykbroker.shake.plan import MishapPlan
-from pykbroker.shake.report import summary, tally_of
+from pykbroker.shake.report import NOTHING_SHAKEN, is_nothing_shaken, start_report, summary, tally_of, write_report
+from pykbroker.shake.target import split_broker, with_broker
+from pykbroker.shake.verdict import Verdict
 
 PLAN = MishapPlan(["a topic=x", "b topic=x"], None, ["a topic=#1", "b topic=#1"], [])
+IDLE, FAULTY = MishapPlan([], NO_CLIENT, [], []), MishapPlan([], "it injects faults", [], [])
+TWICE = Damage("written-twice", "A record was written twice.", "Deduplicate.")
 
 
 class Run(NamedTuple):
     passed: bool
-    state: MishapState | None
+    state: MishapState | None = None
+    damage: tuple[Damage, ...] = ()
+    cause: str | None = None
 
 
-def judged(script: str, plan: MishapPlan = PLAN) -> tuple[Verdict[Run], list[str | None]]:
+def judged(
+    script: str, *plans: MishapPlan, judging: Judging | None = None, test: str = "test", clean: tuple[Damage, ...] = ()
+) -> tuple[Verdict[Run], list[str | None]]:
     """Judges the runs in `script`, one per letter. Returns the verdict and the mishap of each run.
 
     P passes and F fails. In lower case, the run does not reach the mishap; u does not even use its topic. L fails
-    although the records were only late, and C fails after a batch was cut.
+    although the records were only late, and C fails after a batch was cut. D passes with damage. E fails with an
+    excuse, and R although the program has reacted correctly. X and Y fail with one cause, Y with damage too.
     """
     letters, mishaps = list(script), []
 
     def run(step) -> Run:
         letter = letters.pop(0)
-        mishaps.append(step.mishap)
+        mishaps.append(step.mishap and with_broker(step.mishap, step.broker))
         state = MishapState(step.mishap, letter.isupper(), 0, "what", "why", "remedy", [], letter == "u", letter == "L")
-        return Run(letter not in "FfLC", state._replace(is_batch_cut=letter == "C") if step.mishap else None)
+        excuse = "it hit the test's own producer" if letter == "E" else None
+        state = state._replace(is_batch_cut=letter == "C", excuse=excuse, has_reacted_correctly=letter == "R")
+        damage, cause = (TWICE,) if letter in "DY" else (), "KeyError" if letter in "XYE" else None
+        return Run(letter in "PpuD", state if step.mishap else None, damage, cause)
 
-    verdict = judge(plan, run)
+    verdict = drive(judge(plans or [PLAN], Run(True, damage=clean), test, judging or Judging()), run)
     assert (letters, verdict.runs) == ([], len(script) + 1)
     return verdict, mishaps
 
 
+def found(verdict: Verdict[Run]) -> list[tuple[str, str | None, bool]]:
+    return [(finding.level, finding.mishap, finding.same_as is not None) for finding in verdict.findings]
+
+
 def test_a_mishap_is_blamed_after_three_failures_and_a_pass_without_it():
-    verdict, mishaps = judged("FFFp")
-    assert mishaps == ["a topic=x"] * 3 + [None]
-    assert (verdict.finding.mishap, verdict.unstable) == ("a topic=x", [])
+    verdict, mishaps = judged("FFFpP")
+    assert mishaps == ["a topic=x"] * 3 + [None, "b topic=x"]
+    assert (found(verdict), verdict.unstable) == ([("failure", "a topic=x", False)], [])
 
 
 @pytest.mark.parametrize(
@@ -52,28 +70,28 @@ def test_a_mishap_is_blamed_after_three_failures_and_a_pass_without_it():
         ("FFpP", "it failed 2 of 3 times"),
         ("fpP", "it failed before the mishap was reached"),
         ("FFfpP", "it failed before the mishap was reached"),
-        ("FFFf", "it failed, but also when it was repeated without a mishap, so 1 more"),
-        ("ff", "it failed, but also when it was repeated without a mishap, so 1 more"),
+        ("FFFf", "it failed, but also when it was repeated without a mishap"),
+        ("ff", "it failed, but also when it was repeated without a mishap"),
     ],
 )
 def test_any_other_failure_is_unstable(script, reason):
     verdict, _ = judged(script)
-    assert verdict.finding is None
+    assert not verdict.findings
     [text] = verdict.unstable
     assert text.startswith(f"a topic=x: {reason}")
 
 
 def test_a_failure_after_a_cut_batch_gives_one_warning_and_no_finding():
     verdict, _ = judged("CCCpCCCp")
-    warning, line = summary({"test": tally_of(verdict)}, is_verbose=False)
-    assert warning.startswith("test: warning: it fails if records that a producer sent in one batch arrive separately")
+    warning, _, line = summary({"test": tally_of(verdict)}, is_verbose=False)
+    assert warning.startswith("test: warning: It fails if records that a producer sent in one batch arrive separately")
     assert "0 broke, 1 unstable" in line
 
 
 def test_a_topic_name_that_changes_between_runs_is_replaced_by_its_position():
     verdict, mishaps = judged("uPFFFp")
     assert mishaps[:3] == ["a topic=x", "a topic=#1", "b topic=#1"]
-    assert (verdict.finding.mishap, verdict.not_reached) == ("b topic=#1", [])
+    assert (found(verdict), verdict.not_reached) == ([("failure", "b topic=#1", False)], [])
 
 
 def test_the_summary_counts_everything_and_lists_it_on_request():
@@ -86,7 +104,11 @@ def test_the_summary_counts_everything_and_lists_it_on_request():
     }
     tallies = {name: tally_of(verdict) for name, (verdict, _) in verdicts.items()}
     line = "kafka-shake: 5 tests, 16 runs, 1 broke, 1 unstable, 1 mishap not reached, 2 tests not shaken"
-    assert summary(tallies, is_verbose=False) == [f"{line} (-v lists them)"]
+    assert summary(tallies, is_verbose=False) == [
+        "faulty: not shaken: it injects faults",
+        "idle: not shaken: no mishap applies to its requests",
+        f"{line} (-v lists them)",
+    ]
     assert summary(tallies, is_verbose=True) == [
         "broken: broke under b topic=x",
         "broken: unstable under a topic=x: it failed 1 of 2 times",
@@ -96,3 +118,89 @@ def test_the_summary_counts_everything_and_lists_it_on_request():
         "idle: not shaken: no mishap applies to its requests",
         line,
     ]
+
+
+@pytest.mark.parametrize(
+    ("script", "word", "findings"),
+    [
+        ("FFFpFFFp", "broke", [("failure", "a topic=x", False), ("failure", "b topic=x", False)]),
+        ("XXXpX", "broke", [("failure", "a topic=x", False), ("failure", "b topic=x", True)]),
+        ("XXXpYYYp", "broke", [("failure", "a topic=x", False), ("failure", "b topic=x", False)]),
+        ("EEEpXXXp", "broke", [("warning", "a topic=x", False), ("failure", "b topic=x", False)]),
+        ("EEEpP", "warned", [("warning", "a topic=x", False)]),
+        ("DD", "warned", [("warning", "a topic=x", False), ("warning", "b topic=x", True)]),
+        ("RR", "passed", []),
+        ("FRP", "unstable", []),
+        ("pp", "not-shaken", []),
+    ],
+)
+def test_every_mishap_is_judged_and_a_known_cause_needs_one_run(script, word, findings):
+    verdict, _ = judged(script)
+    assert (verdict.word, found(verdict)) == (word, findings)
+
+
+def test_the_cause_of_another_test_counts_only_under_the_same_mishap_and_after_a_control_run():
+    judging = Judging()
+    judged("XXXpP", judging=judging, test="first")
+    [finding] = judged("XpP", judging=judging)[0].findings
+    assert "in the same way as first under a topic=x" in finding.text
+    assert not judged("Xf", judging=judging)[0].findings
+    assert found(judged("PXXXp", judging=judging)[0]) == [("failure", "b topic=x", False)]
+
+
+def test_damage_of_the_clean_run_is_not_blamed_on_a_mishap():
+    assert found(judged("DD", clean=(TWICE,))[0]) == [("warning", None, False)]
+
+
+def test_strict_mode_turns_each_warning_into_a_failure():
+    other = TWICE._replace(kind="other")
+    verdict, _ = judged("DEEEp", judging=Judging(is_strict=True), clean=(other,))
+    assert [finding.mishap for finding in verdict.failures] == [None, "a topic=x", "b topic=x"]
+
+
+def test_each_broker_gets_its_mishaps_or_is_named():
+    verdict, mishaps = judged("PP", IDLE, FAULTY, PLAN)
+    assert mishaps == ["a topic=x broker=3", "b topic=x broker=3"]
+    assert summary({"test": tally_of(verdict)}, is_verbose=False) == [
+        "test: broker=2: not shaken: it injects faults",
+        "kafka-shake: 1 test, 3 runs, 0 broke, 0 unstable, 0 mishaps not reached, 0 tests not shaken, "
+        "1 test shaken only in part",
+    ]
+    assert judged("", IDLE, FAULTY)[0].not_shaken == "it injects faults"
+
+
+@pytest.mark.parametrize(("script", "plan"), [("", IDLE), ("pp", PLAN), ("FFFf", PLAN)])
+def test_a_run_that_has_judged_no_mishap_says_so(script, plan):
+    tallies = {"test": tally_of(judged(script, plan)[0])}
+    assert is_nothing_shaken(tallies)
+    assert NOTHING_SHAKEN in summary(tallies, is_verbose=False)
+    assert not is_nothing_shaken(tallies | {"other": tally_of(judged("PP")[0])})
+
+
+def test_the_json_report_has_the_names_of_the_mishaps(tmp_path):
+    file = start_report(tmp_path / "new" / "report.json")
+    write_report(file, {"tést": tally_of(judged("FFFpP", clean=(TWICE,))[0])})
+    [test] = json.loads(file.read_bytes())["tests"]
+    texts = [finding.pop("text") for finding in test["findings"]]
+    findings = [{"mishap": None, "level": "warning"}, {"mishap": "a", "level": "failure"}]
+    assert test == {"id": "tést", "verdict": "broke", "findings": findings}
+    assert TWICE.text in texts[0]
+    assert texts[1].endswith("a topic=x")
+
+
+@pytest.mark.parametrize(
+    ("text", "mishap", "broker"),
+    [
+        ("write-outage topic=#2", "write-outage topic=#2", 0),
+        ("write-outage broker=3 topic=#2", "write-outage topic=#2", 2),
+        ("evict-before-commit group='a broker=2'", "evict-before-commit group='a broker=2'", 0),
+    ],
+)
+def test_the_broker_is_split_off_a_mishap(text, mishap, broker):
+    assert split_broker(text) == (mishap, broker)
+
+
+@pytest.mark.parametrize("option", ["broker=0", "broker=", "broker=two", "broker=2 broker=3"])
+def test_an_invalid_broker_is_rejected(option):
+    with pytest.raises(ValueError, match="broker"):
+        split_broker(f"write-outage {option}")

@@ -1,0 +1,138 @@
+"""pykbroker run --shake for tests that create their own kits. The command is a function in this process."""
+
+import json
+from contextlib import contextmanager
+from itertools import count
+from urllib.request import Request, urlopen
+
+import pytest
+from confluent_kafka import Producer
+
+from pykbroker.cli.main import main
+from pykbroker.cli.run import shake
+from pykbroker.cli.run.matching import Birth, Traits, confusable, masked
+from pykbroker.cli.run.once import Outcome
+from pykbroker.cli.run.shaken_run import Run
+from pykbroker.shake.mishaps import NAMES
+from pykbroker.system import foreground
+
+pytestmark = pytest.mark.slow
+
+ONE_MISHAP = ["--shake", "--shake-except", ",".join(set(NAMES) - {"write-unconfirmed"})]
+
+
+class Command:
+    """Calls the HTTP API as a test in another language would."""
+
+    def __init__(self, url: str, number: int) -> None:
+        self._url, self.number, self.code = url, number, 0
+
+    def call(self, method: str, path: str, **arguments):
+        request = Request(self._url + path, json.dumps(arguments).encode(), {"Content-Type": "application/json"})
+        request.method = method
+        with urlopen(request) as response:
+            return json.load(response)
+
+    @contextmanager
+    def kit(self):
+        kit = self.call("POST", "/api/kits")
+        yield kit
+        self.call("DELETE", kit["path"])
+
+    def test(self, topic: str, *, is_buggy: bool = False, has_fault: bool = False) -> None:
+        """Writes a record without retries. A buggy test fails if the write does."""
+        with self.kit() as kit:
+            self.call("POST", f"{kit['path']}/create_topic", name=topic)
+            if has_fault:
+                self.call("POST", f"{kit['path']}/fail", api="Fetch", error="NOT_LEADER_OR_FOLLOWER")
+            errors = []
+            producer = Producer({"bootstrap.servers": kit["bootstrap_servers"], "retries": 0, "linger.ms": 0})
+            producer.list_topics(topic)
+            producer.produce(topic, b"1", on_delivery=lambda error, _: errors.append(error))
+            producer.flush()
+            del producer
+            self.code |= bool(is_buggy and errors[0])
+
+
+@pytest.fixture
+def run(monkeypatch, capsys):
+    def run(script, *options: str) -> tuple[int, str]:
+        numbers = count()
+
+        def start(_command, environ, *_) -> foreground.Exit:
+            script(command := Command(environ["PYKBROKER_HTTP_URL"], next(numbers)))
+            return foreground.Exit(command.code, False, False)
+
+        monkeypatch.setattr(foreground, "run", start)
+        monkeypatch.setattr(foreground, "find_program", str)
+        monkeypatch.setattr("pykbroker.observability.log_setup.configure", lambda _: None)
+        return main(["run", *options, "--", "suite"]), capsys.readouterr().err
+
+    return run
+
+
+def test_kits_are_recognized_by_their_topics_in_any_order_and_replayed(run):
+    def script(command: Command) -> None:
+        for topic in ("mails", "bills")[:: -1 if command.number % 2 else 1]:
+            command.test(topic, is_buggy=topic == "bills")
+
+    code, errors = run(script, *ONE_MISHAP)
+    assert code == 1
+    assert errors.count("To replay it") == 1, errors
+    assert '--mishap "write-unconfirmed topic=bills nth=1 broker=3"' in errors
+    assert errors.endswith("6 runs, 1 broke, 0 unstable, 0 mishaps not reached, 0 tests not shaken\n")
+
+    code, errors = run(script, "--mishap", "write-unconfirmed topic=bills nth=1 broker=2")
+    assert code == 1
+    assert "the kits started in another order" in errors
+    assert "Failed under this mishap" in errors
+
+
+def test_a_mishap_that_hits_the_kit_of_a_test_with_its_own_faults_is_not_blamed(run):
+    def script(command: Command) -> None:
+        for has_fault in (False, True)[:: -1 if command.number else 1]:
+            command.test("bills", is_buggy=has_fault, has_fault=has_fault)
+
+    _, errors = run(script, *ONE_MISHAP)
+    assert "broker=3: not shaken: it injects faults" in errors
+    assert "0 broke, 1 unstable" in errors
+
+
+def test_kits_beyond_the_limit_are_named(run, monkeypatch):
+    monkeypatch.setattr(shake, "MAX_SHAKEN_KITS", 1)
+    code, errors = run(lambda command: [command.test(topic) for topic in "ab"], *ONE_MISHAP)
+    assert code == 0
+    assert "broker=3: left out 1 kit" in errors
+    assert "1 test shaken only in part" in errors
+
+
+@pytest.mark.parametrize(
+    ("script", "reason"),
+    [
+        (lambda command: command.test("bills", has_fault=True), "not shaken: it injects faults"),
+        (lambda _: None, "pytest --kafka-shake"),
+    ],
+)
+def test_the_exit_code_is_1_if_nothing_was_shaken(run, script, reason):
+    code, errors = run(script, "--shake")
+    assert code == 1
+    assert reason in errors
+
+
+def test_only_kits_that_overlap_and_have_the_same_names_can_be_confused():
+    lives = [("", 5), ("a", 0), ("a", 2), ("b", 2), ("a", 0), ("a", 0)]
+    kits = [
+        Traits(Birth(place, "", place), masked(names), frozenset(), False, later)
+        for place, (names, later) in enumerate(lives)
+    ]
+    assert confusable(kits) == [2, 4]
+
+
+def test_the_cause_of_a_command_has_its_line_numbers_but_no_times_or_addresses():
+    def cause(output: str) -> str | None:
+        return Run(Outcome(1, False, False, 0), output=output).cause
+
+    first = cause("10:01:59 a_test.go:12: 127.0.0.1:4001 0xc000a1 (3.2s)")
+    assert first == cause("10:02:03 a_test.go:12: 127.0.0.1:5177 0xc000ff (11.05s)")
+    assert first != cause("10:01:59 a_test.go:31: 127.0.0.1:4001 0xc000a1 (3.2s)")
+    assert cause("") is None

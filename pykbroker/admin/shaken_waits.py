@@ -1,6 +1,7 @@
 """Adapts the waits of a test to a shaken run, in which a mishap delays the clients and its damage may show late."""
 
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterator
+from contextlib import contextmanager
 from contextvars import ContextVar
 
 from pykbroker.admin.cluster import Cluster
@@ -20,6 +21,7 @@ class ShakenWaits:
         # By group: the offsets that the mishap has kept from being committed, and that the client need not send again.
         self.forgiven: dict[str, dict[TopicPartition, int]] = {}
         self.settle: Callable[[Cluster], Awaitable[None]] | None = None
+        self.on_return: Callable[[], Awaitable[None]] | None = None  # called by settle(), also in the clean run
 
 
 @operation(deprecated=True)
@@ -43,11 +45,22 @@ async def extended(cluster: Cluster, timeout: float) -> float:
 
 async def settle(cluster: Cluster) -> bool:
     """In a shaken run, waits until the effects of the mishap have shown. Returns whether the run is shaken."""
-    if mishap_delay(cluster) is None or (settle_after_mishap := cluster.part(ShakenWaits).settle) is None:
+    if _IS_SETTLING.get():
         return False
+    waits = cluster.part(ShakenWaits)
+    with settling():
+        if waits.settle is not None:
+            await waits.settle(cluster)
+        if waits.on_return is not None:
+            await waits.on_return()
+    return waits.settle is not None
+
+
+@contextmanager
+def settling() -> Iterator[None]:
+    """Within it, the kit's waits are not the test's: they keep their timeouts, and do not settle."""
     token = _IS_SETTLING.set(True)
     try:
-        await settle_after_mishap(cluster)
+        yield
     finally:
         _IS_SETTLING.reset(token)
-    return True

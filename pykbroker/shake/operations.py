@@ -1,23 +1,25 @@
 """The operations that inject and report mishaps. They were released as public, and so stay public."""
 
+from functools import partial
 from typing import NamedTuple
 
 from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.faults.effect import Effects
 from pykbroker.admin.faults.match import Match
 from pykbroker.admin.faults.registry import Fault
-from pykbroker.admin.groups import describe_group
+from pykbroker.admin.local.cluster import LocalCluster
 from pykbroker.admin.operation import operation
-from pykbroker.admin.records.read import TopicReader
 from pykbroker.admin.shaken_waits import ShakenWaits
-from pykbroker.admin.topics import describe_topics
-from pykbroker.ids import TopicPartition
 from pykbroker.shake.mishaps.mishap import Mishap
 from pykbroker.shake.mishaps.text import kind_of, parse
+from pykbroker.shake.observation import blame
 from pykbroker.shake.observation.baseline import Baseline
-from pykbroker.shake.observation.findings import Findings, Stored, findings
+from pykbroker.shake.observation.damage import damage_under_mishap
+from pykbroker.shake.observation.evidence import Evidence
+from pykbroker.shake.observation.findings import Findings, findings
+from pykbroker.shake.observation.inspection import NOT_FOLLOWED, gather_evidence
 from pykbroker.shake.observation.recorder import Recorder
-from pykbroker.shake.observation.settling import wait_for_quiet, wait_for_reaction
+from pykbroker.shake.observation.settling import note_absences, wait_for_quiet, wait_for_reaction
 from pykbroker.shake.plan import kit_of
 
 
@@ -26,9 +28,9 @@ class MishapState(NamedTuple):
 
     `why` says why Kafka may do that. `records` says what happened to the records. `is_name_unused`: the text names a
     topic, group or transactional id that this run has not used. `is_only_late`: the mishap only delayed records, and
-    the test used none of the kit's waits, so its own timeout explains a failure. `is_batch_cut`: a client's batch was
+    a timeout of the test or its program explains a failure. `is_batch_cut`: a client's batch was
     delivered in parts, as if its records had been sent separately. Kafka itself never does that. `excuse` says why a
-    failure of the test is only a warning. `has_reacted_correctly`: the test may fail, but the program did what it should.
+    failure is only a warning. `has_reacted_correctly`: the program did what it should, even if its test fails.
     """
 
     text: str
@@ -54,7 +56,11 @@ class ShakenRun:
 @operation(deprecated=True)
 async def watch_for_mishaps(cluster: Cluster) -> None:
     """Starts to record what the clients write, receive and commit. Call it before the clean run of plan_mishaps()."""
-    kit_of(cluster).part(Recorder)
+    _watch(kit_of(cluster))
+
+
+def _watch(kit: LocalCluster) -> None:
+    kit.part(ShakenWaits).on_return = partial(note_absences, kit.part(Recorder))
 
 
 @operation(deprecated=True)
@@ -69,55 +75,37 @@ async def inject_mishap(cluster: Cluster, text: str) -> MishapState:
     mishap = kit.part(Effects).installed[fault.id]
     assert isinstance(mishap, Mishap)
     injected.mishap = mishap
-    return _state(mishap, Findings([], []))
+    _watch(kit)
+    return _state(mishap, None)
 
 
 @operation(deprecated=True)
 async def mishap_state(cluster: Cluster) -> MishapState:
     """Returns whether the injected mishap was reached, and what happened to the records."""
-    if (mishap := cluster.part(ShakenRun).mishap) is None:
+    shaken = cluster.part(ShakenRun)
+    if (mishap := shaken.mishap) is None:
         raise ValueError("there is no mishap: call inject_mishap() first")
-    return _state(mishap, await _findings(mishap) if mishap.what else Findings([], []))
+    return _state(mishap, await gather_evidence(mishap.recorder, shaken.baseline) if mishap.what else None)
 
 
-def _state(mishap: Mishap, found: Findings) -> MishapState:
-    is_reached = mishap.what is not None
+def _state(mishap: Mishap, run: Evidence | None) -> MishapState:
+    """`run` is None if the mishap was not reached, or the records could not be followed."""
     what = mishap.what or f"The mishap was not reached, because {mishap.missed}."
-    is_name_unused = not is_reached and mishap.is_name_unused
-    remedy, is_only_late = mishap.remedy, False
-    if mishap.seconds and not mishap.kit.part(ShakenWaits).is_used:
-        remedy += " If the test sleeps or has a timeout of its own, allow for the delay or use the kit's waits."
-        is_only_late = is_reached and mishap.has_only_delayed(found.damage)
-    records = [*(mishap.findings() if is_reached else ()), *found.damage, *found.unfinished]
-    state = MishapState(mishap.spec.text, is_reached, mishap.seconds, what, mishap.why, remedy, records, is_name_unused)
-    return state._replace(is_only_late=is_only_late, is_batch_cut=mishap.is_batch_cut)
-
-
-async def _findings(mishap: Mishap) -> Findings:
-    kit, history = mishap.kit, mishap.history
-    if not history.is_complete:
-        return Findings(
-            ["The broker could not follow the records, because there were too many or some were deleted."], []
-        )
-    stored, offsets = {}, {}
-    for name, topic in (await describe_topics(kit, list(history.topics))).items():
-        # All records are read first, so that a transaction that commits meanwhile is not taken for an aborted one.
-        readers = TopicReader(kit, name, committed=False), TopicReader(kit, name)
-        for reader in readers:
-            await reader.catch_up()
-        if not any(reader.unread for reader in readers):
-            every, committed = [await reader.merged() for reader in readers]
-            visible = {(record.partition, record.offset) for record in committed}
-            hidden = [record for record in every if (record.partition, record.offset) not in visible]
-            stored[name] = Stored(len(topic.partitions), committed, hidden)
-    for name in list(history.groups):
-        if group := await describe_group(kit, name, share_offsets=False):
-            offsets[name] = {
-                TopicPartition(topic, number): offset
-                for topic, rows in group.offsets.items()
-                for number, offset in rows.items()
-            }
-    return findings(history, stored, offsets)
+    state = MishapState(mishap.spec.text, mishap.what is not None, mishap.seconds, what, mishap.why, "", [], False)
+    if not state.reached:
+        return state._replace(remedy=mishap.remedy, is_name_unused=mishap.is_name_unused)
+    found = findings(run) if run else Findings([NOT_FOLLOWED], [])
+    damage = damage_under_mishap(run, mishap.evicted_groups) if run else []
+    is_only_late = run is not None and blame.is_only_late(mishap, run, damage, found)
+    others = [each.text for each in damage if not each.text.startswith(tuple(found.damage))]
+    return state._replace(
+        remedy=blame.remedy(mishap, run, damage, is_only_late=is_only_late),
+        records=[*mishap.findings(), *found.damage, *others, *found.unfinished],
+        is_only_late=is_only_late,
+        is_batch_cut=mishap.is_batch_cut,
+        excuse=mishap.excuse() or (blame.excuse(mishap, run, damage) if run else None),
+        has_reacted_correctly=mishap.has_reacted_correctly(),
+    )
 
 
 @operation(deprecated=True)

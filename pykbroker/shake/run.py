@@ -1,19 +1,34 @@
-"""The preparation of one shaken run, for pytest and for `pykbroker run`."""
+"""The internal operations that prepare, inspect and end one shaken run, for pytest and for `pykbroker run`."""
 
 from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.faults.registry import Faults
+from pykbroker.admin.groups import describe_groups
 from pykbroker.admin.operation import operation
-from pykbroker.admin.shaken_waits import ShakenWaits
-from pykbroker.shake.observation.baseline import Baseline
-from pykbroker.shake.observation.damage import Damage
+from pykbroker.admin.shaken_waits import ShakenWaits, settling
+from pykbroker.node.advanceable_clock import MACHINE
+from pykbroker.shake.observation.baseline import Baseline, Stay
+from pykbroker.shake.observation.clean_run import damage_in_clean_run
+from pykbroker.shake.observation.damage import LEFT_GROUP, NEVER_WRITTEN, Damage, damage_under_mishap
+from pykbroker.shake.observation.inspection import NOT_FOLLOWED, gather_evidence
 from pykbroker.shake.observation.recorder import Recorder
+from pykbroker.shake.observation.settling import absent_groups, wait_for_clients
 from pykbroker.shake.operations import (
     ShakenRun,
     inject_mishap,
-    settle_after_mishap,
     use_shaken_waits,
     watch_for_mishaps,
 )
+from pykbroker.shake.plan import kit_of
+from pykbroker.text import words
+
+IDLE_SECONDS = 8.0  # longer than the intervals of automatic commits and of heartbeats
+GONE_SECONDS = 4.0
+
+
+def _recorder(cluster: Cluster) -> Recorder:
+    if Recorder not in cluster.parts:
+        raise ValueError("no run was recorded: call watch_for_mishaps() before the clients start")
+    return kit_of(cluster).part(Recorder)
 
 
 @operation(public=False)
@@ -33,25 +48,57 @@ async def prepare_shaken_run(cluster: Cluster, mishap: str | None, baseline: Bas
 @operation(public=False)
 async def settle_clients(cluster: Cluster) -> None:
     """Waits until the clients have settled, so that late damage shows. The wait is bounded."""
-    await settle_after_mishap(cluster)
+    shaken = cluster.part(ShakenRun)
+    with settling():
+        await wait_for_clients(_recorder(cluster), shaken.mishap, shaken.baseline)
 
 
 @operation(public=False)
 async def take_baseline(cluster: Cluster) -> Baseline:
     """Returns what this clean run has stored, for prepare_shaken_run() in the later runs."""
-    return Baseline({})
+    history = (recorder := _recorder(cluster)).history
+    run = await gather_evidence(recorder, None)
+    topics = {topic: run.checksums(topic) for topic in history.topics} if run else {}
+    groups = {name: Stay(history.absences.get(name), name in history.absent_in_waits) for name in history.attendance}
+    return Baseline(topics, groups if recorder.ended_at else {}, run.outputs if run else [])
 
 
 @operation(public=False)
 async def find_damage(cluster: Cluster) -> list[Damage]:
     """Returns what went wrong in this run, whatever the test asserts. It also works after the clients have gone."""
-    return []
+    shaken, recorder = cluster.part(ShakenRun), _recorder(cluster)
+    if (mishap := shaken.mishap) is None:
+        if recorder.has_faults or recorder.has_changed_brokers or recorder.has_advanced_clock:
+            return []  # The test expects whatever its own faults cause.
+    elif mishap.what is None or mishap.excuse():
+        return []
+    if (run := await gather_evidence(recorder, shaken.baseline)) is None:
+        return [Damage("not-checked", NOT_FOLLOWED, "Only the test's own assertions were checked.")]
+    if mishap is None:
+        return damage_in_clean_run(run)
+    damage = damage_under_mishap(run, mishap.evicted_groups)
+    # A program that reports an error may stop, and need not write the record again.
+    allowed = (LEFT_GROUP, NEVER_WRITTEN) if mishap.has_reacted_correctly() else ()
+    return [each for each in damage if each.kind not in allowed]
 
 
 @operation(public=False)
 async def why_stuck(cluster: Cluster) -> str | None:
     """Returns why the run can make no more progress, or None. It does not wait."""
-    return None
+    recorder, mishap = _recorder(cluster), cluster.part(ShakenRun).mishap
+    over_at = mishap.reached_at + mishap.seconds if mishap and mishap.what else 0.0
+    seconds = MACHINE.monotonic() - max(recorder.began_at, over_at, *recorder.progress[-1:])
+    if seconds < (IDLE_SECONDS if recorder.has_connections else GONE_SECONDS):
+        return None
+    idle = f"nothing was written, delivered or committed for {words.duration(seconds)}"
+    if not recorder.has_connections:
+        return f"no client is connected, and {idle}"
+    # A group waits for a member that has vanished until the member's session times out.
+    groups = await describe_groups(cluster)
+    if any(groups[name].state not in ("Stable", "Empty") for name in recorder.history.attendance if name in groups):
+        return None
+    absent = await absent_groups(recorder)
+    return f"group {words.names(absent)} has no consumer, and {idle}" if absent else idle
 
 
 @operation(public=False)

@@ -12,7 +12,8 @@ from pykbroker.shake.mishaps import NAMES
 from pykbroker.shake.mishaps.delivery import first_record
 from pykbroker.shake.mishaps.spec import Spec, address_of, is_addressed
 from pykbroker.shake.mishaps.text import kind_of, parse
-from pykbroker.shake.observation.findings import Stored, findings
+from pykbroker.shake.observation.evidence import Evidence, Stored
+from pykbroker.shake.observation.findings import findings
 from pykbroker.shake.observation.history import Delivery, History, Write
 
 BILLS = TopicPartition("bills", 0)
@@ -97,7 +98,7 @@ def finding_texts(writes, stored, deliveries=()):
         history.writes.append(Write(0, BILLS, connection, 1, 1, data, -1, False, error))
         history.written["bills"] += error is None
     records = [Record("bills", 0, offset, None, value.encode(), [], 1) for offset, value in enumerate(stored)]
-    damage, unfinished = findings(history, {"bills": Stored(1, records)}, {})
+    damage, unfinished = findings(Evidence(history, {"bills": Stored(1, records)}))
     return damage + unfinished
 
 

@@ -1,6 +1,10 @@
 """What the broker sees of a run, with or without a mishap.
 
-history   what the clients have written, received and committed; recorder fills it from their requests
-settling  the wait until the clients have reacted
-findings  the sentences on what happened to the records
+history     what the clients have written, received and committed; recorder and membership fill it from their requests
+settling    the wait until the clients have reacted
+evidence    the history together with the stored records and offsets, which inspection reads
+baseline    what the clean run has done, for comparison
+findings    the sentences on what happened to the records
+damage      the checks without assertions under a mishap; clean_run has those of a run without one
+blame       the advice for a failed test, and whether its own timeout or count explains the failure
 """

@@ -1,9 +1,38 @@
-"""What a clean run has stored, as a plain value that later runs of the same test are compared with."""
+"""What a clean run has done, as a plain value that later runs of the same test are compared with."""
 
-from typing import NamedTuple
+from collections.abc import Mapping, Sequence
+from typing import NamedTuple, TypeVar
+from zlib import crc32
+
+from pykbroker.serde.record import Record
+
+T = TypeVar("T")
+
+
+class Stay(NamedTuple):
+    """How long a group had a consumer. `absent_seconds` is the time without one before the test ended, or None if the
+    consumer stayed. `is_absent_in_wait`: the group had no consumer when one of the kit's waits returned."""
+
+    absent_seconds: float | None
+    is_absent_in_wait: bool
 
 
 class Baseline(NamedTuple):
-    """`topics` has a checksum of each committed record, by topic. The topics are in the order of first use."""
+    """`topics` has a checksum of each committed record. Topics and groups are in the order of first use."""
 
     topics: dict[str, list[int]]
+    groups: dict[str, Stay]
+    outputs: list[str]
+
+
+def checksum(record: Record) -> int:
+    """Leaves out the headers, which often have an id or a time that differs in each run."""
+    return crc32(repr((record.key, record.value)).encode())
+
+
+def by_current_name(values: Mapping[str, T], used: Sequence[str]) -> dict[str, T]:
+    """Returns the clean run's values under the names of this run. Names that differ are paired in order of use."""
+    renamed = [name for name in used if name not in values]
+    unused = [name for name in values if name not in used]
+    names = dict(zip(unused, renamed, strict=True)) if len(unused) == len(renamed) else {}
+    return {names.get(name, name): value for name, value in values.items()}

@@ -1,6 +1,31 @@
-"""The checks that need no assertion of the test."""
+"""The checks under a mishap that need no assertion. Each reports only what the service could have avoided."""
 
+from collections.abc import Collection, Iterable, Iterator
 from typing import NamedTuple
+
+from pykbroker.shake.observation.evidence import Evidence, Sent
+from pykbroker.shake.observation.findings import (
+    about_copies,
+    about_refused,
+    sentences,
+    uncommitted_delivered,
+    were,
+)
+from pykbroker.text import words
+
+WRITTEN_TWICE, NEVER_WRITTEN, COMMITTED_UNWRITTEN = "written-twice", "never-written", "committed-unwritten"
+LEFT_GROUP, SKIPPED_INPUT = "left-group", "skipped-input"
+ABSENT_SECONDS = 3.0  # A consumer that is away for this much longer than in the clean run was not closed by the test.
+AFTER_RETRY = "Enable idempotence in the producer and leave retries to it, or let the consumers accept duplicates."
+AFTER_REDELIVERY = (
+    "At-least-once delivery allows this. If the consumers of the output cannot accept duplicates, commit the offsets "
+    "in a transaction with the output, or skip input that was processed already."
+)
+AFTER_ABORT = "Set isolation.level=read_committed in the consumer."
+AFTER_LEAVING = (
+    "Keep polling after a failed commit, a lost partition or a record that cannot be processed. If the program exits "
+    "on purpose, make sure that it is restarted."
+)
 
 
 class Damage(NamedTuple):
@@ -9,3 +34,190 @@ class Damage(NamedTuple):
     kind: str
     text: str
     advice: str
+
+
+def damage_of(kind: str, texts: Iterable[str], advice: str) -> list[Damage]:
+    """Returns one Damage for all `texts`, or none if there is no text."""
+    text = " ".join(sentences(iter(texts)))
+    return [Damage(kind, text, advice)] if text else []
+
+
+def damage_under_mishap(run: Evidence, evicted_groups: Collection[str] = ()) -> list[Damage]:
+    """Returns the damage, with causes before their effects."""
+    return [*_left_group(run, evicted_groups), *_skipped_input(run), *lost_output(run), *_written_twice(run)]
+
+
+# Output that was written twice
+
+
+def _written_twice(run: Evidence) -> list[Damage]:
+    """Equal records count only with a cause: a failed write that had them, or input that was delivered again."""
+    if run.baseline and run.outputs and run.input_count > run.clean_input_count:
+        return []  # The input itself has more records, for example because the test's own producer has retried.
+    # If the run has output, the test has written the other topics.
+    topics = run.outputs or [topic for topic in run.stored if run.history.written[topic]]
+    failed = {(sent.write.partition.topic, sent.content) for sent in run.sent if sent.write.error}
+    copies = [records for topic in topics for records in run.copies(topic)]
+    if retried := [each for each in copies if (each[0].topic, (each[0].key, each[0].value)) in failed]:
+        return damage_of(WRITTEN_TWICE, about_copies(run, retried), AFTER_RETRY)
+    if not run.outputs or any(run.copies(topic) for topic in run.inputs):
+        return []
+    if run.redelivered:
+        texts = about_copies(run, copies) if copies else _more_than_clean(run)
+        return damage_of(WRITTEN_TWICE, texts, AFTER_REDELIVERY)
+    return damage_of(WRITTEN_TWICE, about_copies(run, copies), AFTER_ABORT) if any(uncommitted_delivered(run)) else []
+
+
+def _more_than_clean(run: Evidence) -> Iterator[str]:
+    """Finds copies that differ in an id or a time."""
+    for topic in filter(run.is_one_to_one, run.outputs):
+        clean, now = len(run.clean_topics[topic]), len(run.checksums(topic))
+        if clean < now <= clean + run.redelivered:
+            yield f"Input was delivered again, and {topic} got {now} records instead of the clean run's {clean}."
+
+
+# Output that was never written
+
+
+def lost_output(run: Evidence) -> list[Damage]:
+    refused = _given_up(run)
+    first = {sent.write.partition.topic: sent for sent in refused[::-1]}
+    committed = {topic: text for topic, sent in first.items() if (text := _commit_of(run, sent))}
+    texts = (
+        f"{text} {commit}"
+        for topic, commit in committed.items()
+        for text in about_refused(sent for sent in refused if sent.write.partition.topic == topic)
+    )
+    check = "Check each delivery report, and commit input only after its output was written."
+    damage = damage_of(COMMITTED_UNWRITTEN, texts, check)
+    if missing := list(_missing_output(run, committed.keys())):
+        advice = "Commit input only after its output was written, and do not commit records that are only buffered."
+        return damage + damage_of(NEVER_WRITTEN, missing, advice)
+    gaps = [] if run.outputs else _overtaken(run, refused)
+    return damage + damage_of(NEVER_WRITTEN, about_refused(gaps), "Let the producer retry, and check delivery reports.")
+
+
+def _given_up(run: Evidence) -> list[Sent]:
+    """Returns the refused records that no other record has replaced, in their topic or in a dead-letter topic."""
+
+    def is_replaced(topic: str, tick: int) -> bool:
+        if run.baseline:
+            counts = len(run.checksums(topic)), len(run.clean_topics.get(topic, ()))
+            return _is_diverted(run, topic) or (counts[0] >= counts[1] > 0 and not run.missing(topic))
+        earlier = {write.partition.topic for write in run.history.writes if write.tick <= tick}
+        return any(not write.error and write.partition.topic not in earlier for write in run.history.writes)
+
+    first = {sent.write.partition.topic: sent.write.tick for sent in run.refused[::-1]}
+    replaced = {topic for topic, tick in first.items() if is_replaced(topic, tick)}
+    return [sent for sent in run.refused if sent.write.partition.topic not in replaced]
+
+
+def _is_diverted(run: Evidence, topic: str) -> bool:
+    """Returns whether another output has records that it lacks in the clean run, as a dead-letter topic would."""
+    return any(
+        len(set(run.checksums(other))) > len(run.clean_topics.get(other, ())) for other in run.outputs if other != topic
+    )
+
+
+def _commit_of(run: Evidence, sent: Sent) -> str | None:
+    """Says which commit covers the input of a refused record. That input was delivered before the record was sent."""
+    topic = sent.write.partition.topic
+    if topic not in run.outputs:
+        return None
+    ends = {each.partition: each.end for each in run.history.deliveries if each.tick < sent.write.tick}
+    done: dict[str, list[str]] = {}
+    for group in run.service_groups:
+        partitions, offsets = run.inputs_of(group), run.offsets.get(group, {})
+        is_open = any(offset < ends.get(each, 0) for each in partitions for offset in run.uncommitted(group, each))
+        committed = sum(len(run.readable[each]) - len(run.uncommitted(group, each)) for each in partitions)
+        is_ahead = run.is_one_to_one(topic) and committed > len(run.checksums(topic))
+        if is_open and not is_ahead:
+            return None
+        done[group] = [f"{each} offset {offsets[each]}" for each in partitions if each in offsets]
+    texts = (
+        f"Group {words.name(group)} has committed {', '.join(at)} all the same." for group, at in done.items() if at
+    )
+    return next(texts, None)
+
+
+def _missing_output(run: Evidence, explained: Collection[str]) -> Iterator[str]:
+    """A service that was stopped early has not committed its input, so only committed input proves a loss."""
+    if not run.service_groups or run.input_count < run.clean_input_count:
+        return
+    for topic in run.outputs:
+        is_final = all(run.has_committed_all(group, but=topic) for group in run.partitions_by_group)
+        if topic not in explained and is_final and (count := run.missing(topic)) and not _is_diverted(run, topic):
+            groups, clean = words.names(run.service_groups), words.count(len(run.clean_topics[topic]), "record")
+            yield (
+                f"The clean run wrote {clean} to {topic}, and {count} of them {were(count)} never written in this run, "
+                f"although group {groups} has committed all its input."
+            )
+
+
+def _overtaken(run: Evidence, refused: list[Sent]) -> list[Sent]:
+    """Returns the records after which the producer has moved on. It may have been stopped while retrying others."""
+    tried = {sent.content: sent.write.tick for sent in run.sent}
+    written = {write.partition: write.tick for write in run.history.writes if not write.error}
+    return [sent for sent in refused if written.get(sent.write.partition, 0) > tried[sent.content]]
+
+
+# Consumers
+
+
+def _left_group(run: Evidence, evicted_groups: Collection[str]) -> list[Damage]:
+    def texts(group: str) -> Iterator[str]:
+        left = [run.at(each, offsets) for each in run.inputs_of(group) if (offsets := run.uncommitted(group, each))]
+        if left:
+            yield (
+                f"The consumer of group {words.name(group)} left the group and did not return, without having "
+                f"committed {' and '.join(left[:2])}{' and more' if left[2:] else ''}."
+            )
+
+    groups = [group for group in run.service_groups if _has_left_by_itself(run, group, group in evicted_groups)]
+    return damage_of(LEFT_GROUP, (text for group in groups for text in texts(group)), AFTER_LEAVING)
+
+
+def _has_left_by_itself(run: Evidence, group: str, is_evicted: bool) -> bool:
+    """A test closes its consumer too. So the consumer must be gone at a point at which the clean run still had it."""
+    history = run.history
+    if (seconds := history.absences.get(group)) is None or (attendance := history.attendance[group]).is_present:
+        return False
+    if not attendance.knows_removal and (is_evicted or not seconds):
+        return False  # It has ended before the mishap could make it fail.
+    is_absent_in_wait = group in history.absent_in_waits
+    if (clean := run.clean_groups.get(group)) is None:
+        return attendance.left_at is None or (seconds > ABSENT_SECONDS and not is_absent_in_wait)
+    if clean.absent_seconds is None:
+        return True
+    return not clean.is_absent_in_wait and (is_absent_in_wait or seconds > clean.absent_seconds + ABSENT_SECONDS)
+
+
+def _skipped_input(run: Evidence) -> list[Damage]:
+    compared = [topic for topic in run.outputs if run.clean_topics.get(topic)]
+    if compared and all(len(run.checksums(t)) >= len(run.clean_topics[t]) and not run.missing(t) for t in compared):
+        return []  # The output is complete, so the service knows by itself what it has processed.
+    advice = (
+        "After a rebalance, resume at the committed offset, and set auto.offset.reset=earliest for a group that has "
+        "none. Another position is right only if the program stores it together with its results."
+    )
+    return damage_of(SKIPPED_INPUT, dict.fromkeys(_starts_beyond_commit(run)), advice)
+
+
+def _starts_beyond_commit(run: Evidence) -> Iterator[str]:
+    history = run.history
+    first: dict[object, int] = {}
+    for tick, group, partition, offset in history.starts:
+        is_first = (group, partition) not in first
+        began = first.setdefault((group, partition), offset)
+        if is_first or partition.topic not in run.inputs:
+            continue
+        moves = (move for move in history.moves if move.group == group and move.tick < tick)
+        committed = [move.offsets[partition] for move in moves if partition in move.offsets]
+        again = [each for each in history.deliveries if each.partition == partition and each.tick > tick]
+        lowest = min([offset, *(each.start for each in again)])
+        if skipped := [each for each in run.readable[partition] if max(committed, default=began) <= each < lowest]:
+            position = f"its committed offset was {max(committed)}" if committed else "it had committed nothing"
+            yield (
+                f"After a rebalance, group {words.name(group)} resumed at offset {lowest}, although {position}. "
+                f"So it did not get {run.at(partition, skipped)} after the rebalance."
+            )

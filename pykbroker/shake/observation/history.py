@@ -52,6 +52,31 @@ class Commit(NamedTuple):
     error: str | None
 
 
+class Start(NamedTuple):
+    """The first offset of a partition that a member has fetched after it has joined or rejoined its group."""
+
+    tick: int
+    group: str
+    partition: TopicPartition
+    offset: int
+
+
+@dataclass
+class Attendance:
+    """Whether a group has a consumer. The times are MACHINE.monotonic(), and None again when a consumer has joined.
+
+    `left_at`: the last consumer has left or disconnected. `removed_at`: it got the error that it is no member.
+    """
+
+    left_at: float | None = None
+    removed_at: float | None = None
+    knows_removal: bool = False  # it got that error at any time
+
+    @property
+    def is_present(self) -> bool:
+        return self.left_at is None and self.removed_at is None
+
+
 @dataclass
 class History:
     """The lists of names are in the order of first use, which gives the positions such as `topic=#2`.
@@ -62,12 +87,19 @@ class History:
     writes: list[Write] = field(default_factory=list)
     deliveries: list[Delivery] = field(default_factory=list)
     commits: list[Commit] = field(default_factory=list)
+    moves: list[Commit] = field(default_factory=list)  # the accepted commits that changed an offset in any way
+    starts: list[Start] = field(default_factory=list)
+    attendance: dict[str, Attendance] = field(default_factory=dict)  # by group, in the order of their first request
+    absent_in_waits: set[str] = field(default_factory=set)  # groups without a consumer when a wait of the kit returned
+    # The groups without a consumer when the clients had settled, and for how long before the test's end they had none.
+    absences: dict[str, float] = field(default_factory=dict)
     topics: list[str] = field(default_factory=list)
-    auto_created: list[str] = field(default_factory=list)  # by the Metadata request of a client
+    auto_created: list[str] = field(default_factory=list)  # by a client that gave no partition count
     groups: list[str] = field(default_factory=list)
     transactional_ids: list[str] = field(default_factory=list)
     written: Counter[str] = field(default_factory=Counter)  # the records that clients have written, by topic
     written_by_test: set[str] = field(default_factory=set)  # the topics of kafka.produce() and the like
+    test_records: Counter[str] = field(default_factory=Counter)  # how many records those calls have written
     offsets_read: set[str] = field(default_factory=set)  # the topics of kafka.committed()
     subscribed: set[str] = field(default_factory=set)  # the topics that a group member had when they were delivered
     transaction_timeouts_ms: dict[str, int] = field(default_factory=dict)

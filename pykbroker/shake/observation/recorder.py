@@ -6,6 +6,7 @@ from functools import partial
 from typing import Any
 
 from pykbroker.admin.faults.exchange import LoggedExchange
+from pykbroker.admin.faults.registry import Faults
 from pykbroker.admin.faults.requests import Requests
 from pykbroker.admin.local.cluster import LocalCluster, Part
 from pykbroker.admin.local.node import Node
@@ -15,15 +16,16 @@ from pykbroker.errors import KafkaError
 from pykbroker.ids import TopicPartition
 from pykbroker.metadata.topic_names import SCHEMAS_TOPIC, is_internal
 from pykbroker.network.file_region import read_region
+from pykbroker.node.advanceable_clock import MACHINE
 from pykbroker.protocol.apis import ApiKey
 from pykbroker.protocol.message_classes import error_of
 from pykbroker.record.batch import BatchHeader, iterate_batches
 from pykbroker.replica.fetch_read import READ_COMMITTED
-from pykbroker.shake.observation.history import Commit, Delivery, History, Write, note_use
+from pykbroker.shake.observation.history import Commit, Delivery, History, Start, Write, note_use
+from pykbroker.shake.observation.membership import GROUP_KEYS, Membership
 from pykbroker.state.groups import coordinated_groups
 
 COMMITS = (ApiKey.OFFSET_COMMIT, ApiKey.TXN_OFFSET_COMMIT)
-_JOINS = (ApiKey.JOIN_GROUP, ApiKey.CONSUMER_GROUP_HEARTBEAT, ApiKey.STREAMS_GROUP_HEARTBEAT)
 # Beyond this many written bytes or delivered offsets, a report would take too long to follow each record.
 MAX_BYTES, MAX_OFFSETS = 4 * 1024 * 1024, 100_000
 
@@ -34,7 +36,21 @@ class Recorder(Part):
         self.history = History(sets_partitions="num.partitions" in kit.options.settings)
         self._brokers = {node.number: node.broker for node in kit.nodes.serving()}
         self._connections: dict[Session, int] = {}
-        self._joined: dict[str, set[Session]] = defaultdict(set)
+        self._sessions: set[Session] = set()  # the open ones
+        self.membership = Membership(self.history)
+        self.began_at = MACHINE.monotonic()
+        self.progress: list[float] = []  # when records were written or delivered, or offsets were committed
+        self.closed_at: dict[int, float] = {}  # by connection
+        self.ended_at: float | None = None  # when the test ended, and the clients began to settle
+        # What a broker that several tests share had before.
+        self._faults, self._advanced_seconds = len(kit.part(Faults).all), kit.clock.advanced_seconds
+        self._ends = {
+            (str(replica.topic_id), replica.topic_partition.partition): replica.log.log_end_offset
+            for node in kit.nodes.serving()
+            for replica in node.broker.replicas
+            if replica.is_leader
+        }
+        self._moved: dict[tuple[str, TopicPartition], int] = {}
         self._bytes = self._offsets = 0
         self._delivered: dict[TopicPartition, int] = {}  # the lowest delivered offset
         self._committed: dict[tuple[str, TopicPartition], int] = {}
@@ -54,9 +70,23 @@ class Recorder(Part):
         """Whether a broker was stopped, restarted or added."""
         return self._brokers != {node.number: node.broker for node in self.kit.nodes.serving()}
 
-    def is_connected(self, group: str) -> bool:
-        """Returns whether a client that has joined the group still has that connection."""
-        return bool(self._joined[group])
+    @property
+    def has_faults(self) -> bool:
+        """Whether a fault was active at any time since the history began."""
+        faults = self.kit.part(Faults)
+        return len(faults.all) > self._faults or bool(faults.unlifted())
+
+    @property
+    def has_advanced_clock(self) -> bool:
+        return self.kit.clock.advanced_seconds > self._advanced_seconds
+
+    @property
+    def has_connections(self) -> bool:
+        return bool(self._sessions)
+
+    def end_before(self, topic_id: str, partition: int) -> int:
+        """Returns the end offset that the partition had when the history began."""
+        return self._ends.get((topic_id, partition), 0)
 
     def advances(self, exchange: LoggedExchange, request: Any) -> dict[TopicPartition, int]:
         """Returns the offsets of a commit that move past delivered records.
@@ -64,20 +94,19 @@ class Recorder(Part):
         Automatic commits repeat the same offsets on a timer, so only these commits can be counted reproducibly.
         """
         offsets = {}
-        for topic in request.topics:
-            name = topic_name(exchange, topic)
-            for row in topic.partitions:
-                partition = TopicPartition(name, row.partition_index)
-                before = self._committed.get((request.group_id, partition), self._delivered.get(partition))
-                if before is not None and row.committed_offset > before:
-                    offsets[partition] = row.committed_offset
+        for partition, offset in _offsets_of(exchange, request):
+            before = self._committed.get((request.group_id, partition), self._delivered.get(partition))
+            if before is not None and offset > before:
+                offsets[partition] = offset
         return offsets
 
     async def _on_test_write(self, topic: str, _: int, batch: bytes) -> None:
         if topic != SCHEMAS_TOPIC:
             note_use(self.history.topics, topic)
             self.history.written_by_test.add(topic)
+            self.history.test_records[topic] += sum(header.record_count for header in batch_headers(batch))
             self._kept(batch)
+            self.progress.append(MACHINE.monotonic())
 
     def _kept(self, data: bytes) -> bytes:
         self._bytes += len(data)
@@ -89,18 +118,37 @@ class Recorder(Part):
 
     def _observe(self, exchange: LoggedExchange) -> None:
         self.history.has_client = True
+        if exchange.ended is None and (session := exchange.session) not in self._sessions:
+            self._sessions.add(session)
+            session.add_close_listener(partial(self._on_close, session))
+        if exchange.key in GROUP_KEYS and exchange.request is not None:
+            self.membership.observe(exchange, exchange.request)
         observe = (_ON_ARRIVAL if exchange.ended is None else _ON_END).get(exchange.key)
         if observe is not None and (request := exchange.request) is not None:
             observe(self, exchange, request)
+
+    def _on_close(self, session: Session) -> None:
+        self._sessions.discard(session)
+        if session in self._connections:
+            self.closed_at[self._connections[session]] = MACHINE.monotonic()
 
     def on_metadata_request(self, exchange: LoggedExchange, request: Any) -> None:
         for name in topics_to_create(exchange.node, request):
             note_use(self.history.auto_created, name)
 
-    def on_join_request(self, exchange: LoggedExchange, request: Any) -> None:
-        if (session := exchange.session) not in (sessions := self._joined[request.group_id]):
-            sessions.add(session)
-            session.add_close_listener(partial(sessions.discard, session))
+    def on_create_topics_request(self, _: LoggedExchange, request: Any) -> None:
+        for topic in request.topics:
+            if topic.num_partitions == -1 and not topic.assignments:
+                note_use(self.history.auto_created, topic.name)
+
+    def on_fetch_request(self, exchange: LoggedExchange, request: Any) -> None:
+        for topic in request.topics:
+            for row in topic.partitions:
+                partition = TopicPartition(topic_name(exchange, topic), row.partition)
+                if groups := self.membership.yet_to_start(exchange.client_id, partition):
+                    for group in groups & {group for _, group, _ in owners(self.kit, partition)}:
+                        self.membership.on_start(exchange.client_id, group, partition)
+                        self.history.starts.append(Start(self.history.next_tick(), group, partition, row.fetch_offset))
 
     def on_produce_request(self, exchange: LoggedExchange, request: Any) -> None:
         for partition, _ in produced(exchange, request):
@@ -133,6 +181,8 @@ class Recorder(Part):
             error = "a closed connection" if exchange.is_broken else _error_name(codes.get(partition, 0))
             records = sum(header.record_count for header in headers)
             history.written[partition.topic] += 0 if error else records
+            if not error:
+                self.progress.append(MACHINE.monotonic())
             history.writes.append(
                 Write(
                     history.next_tick(),
@@ -148,15 +198,24 @@ class Recorder(Part):
             )
 
     def on_commit_response(self, exchange: LoggedExchange, request: Any) -> None:
-        if exchange.is_broken or not (offsets := self.advances(exchange, request)):
+        if exchange.is_broken:
             return
-        error = _error_name(first_error(exchange.response))
-        tick, is_transactional = self.history.next_tick(), exchange.key == ApiKey.TXN_OFFSET_COMMIT
-        self.history.commits.append(
-            Commit(tick, request.group_id, offsets, bool(request.member_id), is_transactional, error)
-        )
+        group, error = request.group_id, _error_name(first_error(exchange.response))
+        offsets = self.advances(exchange, request)
+        rows = () if error else _offsets_of(exchange, request)
+        moved = {partition: offset for partition, offset in rows if offset != self._moved.get((group, partition))}
+        if not (offsets or moved):
+            return
+        is_transactional = exchange.key == ApiKey.TXN_OFFSET_COMMIT
+        commit = Commit(self.history.next_tick(), group, offsets, bool(request.member_id), is_transactional, error)
+        if offsets:
+            self.history.commits.append(commit)
+        if moved:
+            self.history.moves.append(commit._replace(offsets=moved))
+            self.progress.append(MACHINE.monotonic())
         if error is None:
-            self._committed |= {(request.group_id, partition): offset for partition, offset in offsets.items()}
+            self._committed |= {(group, partition): offset for partition, offset in offsets.items()}
+            self._moved |= {(group, partition): offset for partition, offset in moved.items()}
 
     def on_fetch_response(self, exchange: LoggedExchange, request: Any) -> None:
         history = self.history
@@ -174,6 +233,7 @@ class Recorder(Part):
             self._delivered[partition] = min(start, self._delivered.get(partition, start))
             is_read_committed = request.isolation_level == READ_COMMITTED
             connection = self._connection(exchange)
+            self.progress.append(MACHINE.monotonic())
             history.deliveries.append(
                 Delivery(history.next_tick(), partition, connection, start, end, is_read_committed)
             )
@@ -184,7 +244,8 @@ _ON_ARRIVAL: dict[int, Any] = {
     ApiKey.PRODUCE: Recorder.on_produce_request,
     ApiKey.END_TXN: Recorder.on_end_txn_request,
     ApiKey.INIT_PRODUCER_ID: Recorder.on_init_producer_id_request,
-    **dict.fromkeys(_JOINS, Recorder.on_join_request),
+    ApiKey.CREATE_TOPICS: Recorder.on_create_topics_request,
+    ApiKey.FETCH: Recorder.on_fetch_request,
     **dict.fromkeys(COMMITS, Recorder.on_commit_request),
 }
 _ON_END: dict[int, Any] = {
@@ -192,6 +253,12 @@ _ON_END: dict[int, Any] = {
     ApiKey.FETCH: Recorder.on_fetch_response,
     **dict.fromkeys(COMMITS, Recorder.on_commit_response),
 }
+
+
+def _offsets_of(exchange: LoggedExchange, commit: Any) -> Iterator[tuple[TopicPartition, int]]:
+    for topic in commit.topics:
+        name = topic_name(exchange, topic)
+        yield from ((TopicPartition(name, row.partition_index), row.committed_offset) for row in topic.partitions)
 
 
 def _error_name(code: int) -> str | None:

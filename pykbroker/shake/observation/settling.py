@@ -7,10 +7,16 @@ import trio
 
 from pykbroker.admin.cluster import Cluster
 from pykbroker.admin.groups import describe_group
+from pykbroker.admin.shaken_waits import ShakenWaits
 from pykbroker.admin.topics import describe_topics
 from pykbroker.admin.waits import wait_until_quiet
 from pykbroker.node.advanceable_clock import MACHINE
 from pykbroker.shake.mishaps.mishap import Mishap
+from pykbroker.shake.observation.baseline import Baseline
+from pykbroker.shake.observation.damage import lost_output
+from pykbroker.shake.observation.evidence import Evidence
+from pykbroker.shake.observation.inspection import gather_evidence
+from pykbroker.shake.observation.recorder import Recorder
 from pykbroker.state.lag import positions
 
 QUIET_SECONDS, MAX_QUIET_WAIT_SECONDS = 0.1, 2.0
@@ -18,7 +24,66 @@ MAX_SECONDS = 8.0  # counted from the mishap, so that it bounds all waits of a t
 RETRY_SECONDS = 1.0  # the longest wait for a retry, after the mishap has ended
 WORK_SECONDS = 0.5  # the time for a consumer without commits to process what it has received
 RESTART_SECONDS = 0.5  # the time for an application to replace a consumer that it has closed
+LOSS_SECONDS = 2.0  # the time for a connected service to write output whose input it has committed
+REJOIN_SECONDS = 3.0  # the time for a connected consumer to join again, after it has learned of its removal
 _CHECK_SECONDS = 0.02
+
+
+async def wait_for_clients(recorder: Recorder, mishap: Mishap | None, baseline: Baseline | None) -> None:
+    """Waits at the end of a test until its clients have gone or settled, and notes which groups have no consumer."""
+    recorder.ended_at = ended_at = recorder.ended_at or MACHINE.monotonic()
+    await _wait_for_pause(recorder, QUIET_SECONDS, since=ended_at)
+    if recorder.has_connections and mishap is not None and mishap.what is not None:
+        await wait_for_reaction(mishap)
+    if recorder.has_connections and (run := await gather_evidence(recorder, baseline)):
+        await _wait_for_pause(recorder, _pause_that_ends(run))
+    absent = await absent_groups(recorder)
+    recorder.history.absences = {group: max(ended_at - since, 0) for group, since in absent.items()}
+
+
+def _pause_that_ends(run: Evidence) -> float:
+    """Returns how long the clients must be idle. That is longer only if work is visibly unfinished."""
+    if lost_output(run):
+        return LOSS_SECONDS
+    attendance = run.history.attendance
+    present = [group for group in run.service_groups if group in attendance and attendance[group].is_present]
+    is_unfinished = any(group in run.history.groups and not run.has_committed_all(group) for group in present)
+    written = sum(run.history.written[topic] for topic in run.outputs)
+    expected = sum(len(run.clean_topics.get(topic, ())) for topic in run.outputs) if run.baseline else run.input_count
+    return WORK_SECONDS if is_unfinished or (present and run.outputs and written < expected) else 0.0
+
+
+async def _wait_for_pause(recorder: Recorder, seconds: float, since: float = 0.0) -> None:
+    deadline = MACHINE.monotonic() + MAX_QUIET_WAIT_SECONDS
+    while recorder.has_connections:
+        ends = min(max(since, *recorder.progress[-1:], recorder.began_at) + seconds, deadline)
+        if (left := ends - MACHINE.monotonic()) <= 0:
+            return
+        await trio.sleep(min(left, _CHECK_SECONDS))
+
+
+async def note_absences(recorder: Recorder) -> None:
+    """Called when a wait of the kit returns. A consumer that is gone then was not closed at the end of the test."""
+    attendance = recorder.history.attendance.values()
+    if recorder.kit.part(ShakenWaits).delay is None:
+        # The waits of a shaken run have settled by now. A service that ends by itself gets that time here too.
+        with trio.move_on_after(QUIET_SECONDS):
+            await recorder.kit.nodes.changes.until(lambda: not any(each.is_present for each in attendance) or None)
+    recorder.history.absent_in_waits.update(await absent_groups(recorder))
+
+
+async def absent_groups(recorder: Recorder) -> dict[str, float]:
+    """Returns the groups that have lost their last consumer, each with the time at which that happened."""
+    absent = {}
+    for name, attendance in list(recorder.history.attendance.items()):
+        since = attendance.left_at
+        if since is None and MACHINE.monotonic() > (attendance.removed_at or inf) + REJOIN_SECONDS:
+            since = attendance.removed_at
+        if since is not None:
+            group = await describe_group(recorder.kit, name, share_offsets=False)
+            if group is None or not group.members or not recorder.membership.is_connected(name):
+                absent[name] = since
+    return absent
 
 
 async def wait_for_reaction(mishap: Mishap) -> None:
@@ -49,7 +114,7 @@ async def _wait_for_group(mishap: Mishap, name: str, deadline: float) -> None:
         group = await describe_group(kit, name, share_offsets=False)
         if group is None or not group.members:
             # A consumer that has closed does not come back, but the application may be about to create a new one.
-            if mishap.recorder.is_connected(name):
+            if mishap.recorder.membership.is_connected(name):
                 connected_at = MACHINE.monotonic()
             elif MACHINE.monotonic() > connected_at + RESTART_SECONDS:
                 return

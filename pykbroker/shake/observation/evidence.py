@@ -1,0 +1,230 @@
+"""All that is known about a run: its history, what the logs and groups have stored, and the clean run."""
+
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+from functools import cached_property
+from typing import NamedTuple
+
+from pykbroker.errors import KafkaError
+from pykbroker.ids import TopicPartition
+from pykbroker.record.reader import iterate_records
+from pykbroker.serde.record import Record
+from pykbroker.shake.observation.baseline import Baseline, Stay, by_current_name, checksum
+from pykbroker.shake.observation.history import History, Write
+
+Content = tuple[bytes | None, bytes | None]  # key and value
+_MAX_RANGES = 4
+
+
+class Stored(NamedTuple):
+    """The records of a topic that a run has written or read. `uncommitted` are those of aborted and open transactions.
+
+    `starts` has the end offsets from before the run, by partition.
+    """
+
+    partitions: int
+    committed: Sequence[Record]
+    uncommitted: Sequence[Record] = ()
+    starts: Mapping[int, int] | None = None
+
+    @property
+    def written(self) -> list[Record]:
+        """The committed records that this run has written."""
+        starts = self.starts or {}
+        return [record for record in self.committed if record.offset >= starts.get(record.partition, 0)]
+
+
+class Sent(NamedTuple):
+    """One record of a Produce request."""
+
+    write: Write
+    content: Content
+    timestamp: int
+
+
+@dataclass
+class Evidence:
+    """`offsets` has the committed offsets by group."""
+
+    history: History
+    stored: Mapping[str, Stored]
+    offsets: Mapping[str, Mapping[TopicPartition, int]] = field(default_factory=dict)
+    baseline: Baseline | None = None
+
+    @cached_property
+    def inputs(self) -> list[str]:
+        return self.history.inputs
+
+    @cached_property
+    def outputs(self) -> list[str]:
+        """The topics that clients write in response to input. Those that the test writes too are left out."""
+        outputs = [topic for topic in self.history.outputs if topic not in self.history.written_by_test]
+        clean = self.baseline.outputs if self.baseline else []
+        return outputs + [topic for topic in clean if topic in self.clean_topics and topic not in self.history.topics]
+
+    @cached_property
+    def clean_topics(self) -> dict[str, list[int]]:
+        return by_current_name(self.baseline.topics, self.history.topics) if self.baseline else {}
+
+    @cached_property
+    def clean_groups(self) -> dict[str, Stay]:
+        return by_current_name(self.baseline.groups, list(self.history.attendance)) if self.baseline else {}
+
+    @cached_property
+    def sent(self) -> list[Sent]:
+        return [sent for write in self.history.writes for sent in _records_of(write)]
+
+    @cached_property
+    def readable(self) -> dict[TopicPartition, set[int]]:
+        """The offsets of the committed records."""
+        offsets: dict[TopicPartition, set[int]] = defaultdict(set)
+        for topic in self.stored.values():
+            for record in topic.committed:
+                offsets[partition_of(record)].add(record.offset)
+        return offsets
+
+    @cached_property
+    def deliveries(self) -> dict[TopicPartition, Counter[tuple[int, int]]]:
+        """How often each offset was delivered, by connection and offset."""
+        counts: dict[TopicPartition, Counter[tuple[int, int]]] = defaultdict(Counter)
+        for each in self.history.deliveries:
+            counts[each.partition].update((each.connection, offset) for offset in range(each.start, each.end))
+        return counts
+
+    def delivered(self, partition: TopicPartition) -> set[int]:
+        """Returns the offsets of the committed records that were delivered."""
+        return {offset for _, offset in self.deliveries.get(partition, ())} & self.readable[partition]
+
+    @cached_property
+    def redelivered(self) -> int:
+        """The number of deliveries of input beyond the first of each record, to any connection."""
+        return sum(
+            sum(times for (_, offset), times in counts.items() if offset in self.readable[partition])
+            - len(self.delivered(partition))
+            for partition, counts in self.deliveries.items()
+            if partition.topic in self.inputs
+        )
+
+    @cached_property
+    def partitions_by_group(self) -> dict[str, list[TopicPartition]]:
+        """The partitions that each group has fetched or committed, in order."""
+        partitions: dict[str, set[TopicPartition]] = defaultdict(set)
+        for start in self.history.starts:
+            partitions[start.group].add(start.partition)
+        for commit in (*self.history.commits, *self.history.moves):
+            partitions[commit.group].update(commit.offsets)
+        return {group: sorted(each) for group, each in partitions.items()}
+
+    def inputs_of(self, group: str) -> list[TopicPartition]:
+        return [partition for partition in self.partitions_by_group.get(group, ()) if partition.topic in self.inputs]
+
+    @cached_property
+    def service_groups(self) -> list[str]:
+        """The groups that read input. A group that reads only output usually belongs to the test."""
+        return [group for group in self.partitions_by_group if self.inputs_of(group)]
+
+    def uncommitted(self, group: str, partition: TopicPartition) -> list[int]:
+        """Returns the offsets of the records that the group would read if it started now."""
+        committed = self.offsets.get(group, {}).get(partition, 0)
+        return [offset for offset in self.readable[partition] if offset >= committed]
+
+    def has_committed_all(self, group: str, but: str | None = None) -> bool:
+        """Returns whether the group has committed every record of its topics, except those of the topic `but`."""
+        topics = {partition.topic for partition in self.partitions_by_group[group]} - {but}
+        return not any(self.uncommitted(group, each) for each in list(self.readable) if each.topic in topics)
+
+    def checksums(self, topic: str) -> list[int]:
+        """Returns a checksum for each record that the run has written to an output, or found in another topic."""
+        if (stored := self.stored.get(topic)) is None:
+            return []
+        return [checksum(record) for record in (stored.committed if topic in self.inputs else stored.written)]
+
+    @cached_property
+    def input_count(self) -> int:
+        return sum(len(self.stored[topic].committed) for topic in self.inputs if topic in self.stored)
+
+    @cached_property
+    def clean_input_count(self) -> int:
+        return sum(len(self.clean_topics.get(topic, ())) for topic in self.inputs)
+
+    def is_one_to_one(self, topic: str) -> bool:
+        """Returns whether the clean run has written one record to the topic for each input record."""
+        return 0 < len(self.clean_topics.get(topic, ())) == self.clean_input_count
+
+    def missing(self, topic: str) -> int:
+        """Returns how many of the clean run's records the topic lacks, as far as that is certain.
+
+        Values may have random parts, and a service may combine records. So records that differ from the clean run's
+        can be counted only if each input record gives one.
+        """
+        clean, now = Counter(self.clean_topics.get(topic, ())), Counter(self.checksums(topic))
+        new = len(now.keys() - clean.keys())
+        if self.is_one_to_one(topic):
+            return max((clean - now).total() - new, 0) if not new or len(clean) == clean.total() else 0
+        return 0 if new else len(clean.keys() - now.keys())
+
+    @cached_property
+    def refused(self) -> list[Sent]:
+        """The first attempt of each record that is in no log, with the error of its last attempt."""
+        records = (each for topic in self.stored.values() for each in (*topic.written, *topic.uncommitted))
+        known = {(record.topic, (record.key, record.value)) for record in records}
+        known |= {(sent.write.partition.topic, sent.content) for sent in self.sent if not sent.write.error}
+        refused: dict[tuple[str, Content], Sent] = {}
+        for sent in self.sent:
+            record = sent.write.partition.topic, sent.content
+            if record not in known and record[0] in self.stored:
+                first = refused.get(record, sent)
+                refused[record] = first._replace(write=first.write._replace(error=sent.write.error))
+        return list(refused.values())
+
+    def copies(self, topic: str) -> list[list[Record]]:
+        """Returns the sets of records with the same key, value and headers, except those that the clean run has too."""
+        if topic in self.history.written_by_test or not self.history.written[topic] or topic not in self.stored:
+            return []
+        equal: dict[object, list[Record]] = defaultdict(list)
+        for record in self.stored[topic].written:
+            equal[record.key, record.value, tuple(record.headers)].append(record)
+        clean = Counter(self.clean_topics.get(topic, ()))
+        most = max(clean.values(), default=1)  # for values with random parts
+        return [records for records in equal.values() if len(records) > clean.get(checksum(records[0]), most)]
+
+    def at(self, partition: TopicPartition, offsets: Iterable[int]) -> str:
+        """Returns "offsets 1 and 2 of bills". The partition is named only if the topic has several."""
+        topic = self.stored.get(partition.topic)
+        return f"{_offsets(offsets)} of {partition.topic if topic and topic.partitions == 1 else partition}"
+
+    def places(self, records: Iterable[Record]) -> str:
+        places: dict[TopicPartition, list[int]] = defaultdict(list)
+        for record in records:
+            places[partition_of(record)].append(record.offset)
+        return " and ".join(self.at(partition, offsets) for partition, offsets in places.items())
+
+
+def partition_of(record: Record) -> TopicPartition:
+    return TopicPartition(record.topic, record.partition)
+
+
+def _records_of(write: Write) -> list[Sent]:
+    try:
+        return [Sent(write, (record.key, record.value), record.timestamp) for record in iterate_records(write.data)]
+    except KafkaError:  # The broker has rejected these batches as invalid, so they have no records to follow.
+        return []
+
+
+def _offsets(offsets: Iterable[int]) -> str:
+    """Returns "offset 1", "offsets 1 and 2" or "offsets 0 to 4 and 7"."""
+    ordered = sorted(offsets)
+    runs: list[list[int]] = []
+    for offset in ordered:
+        if runs and runs[-1][-1] == offset - 1:
+            runs[-1].append(offset)
+        else:
+            runs.append([offset])
+    parts: list[str] = []
+    for run in runs[:_MAX_RANGES]:
+        parts += [f"{run[0]} to {run[-1]}"] if len(run) > 2 else map(str, run)
+    if more := sum(map(len, runs[_MAX_RANGES:])):
+        parts.append(f"{more:,} more")
+    listed = " and ".join(filter(None, [", ".join(parts[:-1]), parts[-1]]))
+    return f"offset{'' if len(ordered) == 1 else 's'} {listed}"

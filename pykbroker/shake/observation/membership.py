@@ -1,0 +1,69 @@
+"""Follows the consumers of each group as they join, learn of their removal, and leave."""
+
+from functools import partial
+from typing import Any
+
+from pykbroker.admin.faults.exchange import LoggedExchange
+from pykbroker.capture.entries import first_error
+from pykbroker.dispatch.session import Session
+from pykbroker.ids import TopicPartition
+from pykbroker.node.advanceable_clock import MACHINE
+from pykbroker.protocol.apis import ApiKey
+from pykbroker.protocol.error_codes import ErrorCode
+from pykbroker.shake.observation.history import Attendance, History
+
+_WITH_EPOCH = (ApiKey.CONSUMER_GROUP_HEARTBEAT, ApiKey.STREAMS_GROUP_HEARTBEAT)
+_OF_MEMBERS = (ApiKey.JOIN_GROUP, ApiKey.HEARTBEAT, ApiKey.LEAVE_GROUP, *_WITH_EPOCH)
+GROUP_KEYS = (*_OF_MEMBERS, ApiKey.OFFSET_COMMIT, ApiKey.TXN_OFFSET_COMMIT)
+_REMOVED = (ErrorCode.UNKNOWN_MEMBER_ID, ErrorCode.ILLEGAL_GENERATION, ErrorCode.FENCED_MEMBER_EPOCH)
+
+
+class Membership:
+    """Fills `history.attendance`."""
+
+    def __init__(self, history: History) -> None:
+        self._history = history
+        self._sessions: dict[str, set[Session]] = {}
+        # By client id and group: the partitions that the client has fetched since it last joined.
+        self._started: dict[str | None, dict[str, set[TopicPartition]]] = {}
+
+    def is_connected(self, group: str) -> bool:
+        """Returns whether a client that has joined the group still has that connection."""
+        return bool(self._sessions.get(group))
+
+    def observe(self, exchange: LoggedExchange, request: Any) -> None:
+        """Takes a request of one of the GROUP_KEYS, when it arrives and when it has ended."""
+        group, attendance = request.group_id, self._history.attendance
+        if exchange.ended is not None:
+            if group in attendance and first_error(exchange.response) in _REMOVED:
+                attendance[group].removed_at = attendance[group].removed_at or exchange.ended
+                attendance[group].knows_removal = True
+        elif exchange.key in _OF_MEMBERS:
+            self._on_arrival(exchange, request, attendance.setdefault(group, Attendance()))
+
+    def _on_arrival(self, exchange: LoggedExchange, request: Any, attendance: Attendance) -> None:
+        group, session = request.group_id, exchange.session
+        epoch = request.member_epoch if exchange.key in _WITH_EPOCH else None
+        if exchange.key == ApiKey.LEAVE_GROUP or (epoch is not None and epoch < 0):
+            attendance.left_at = attendance.left_at or exchange.began
+            return
+        attendance.left_at = None
+        if session not in (sessions := self._sessions.setdefault(group, set())):
+            sessions.add(session)
+            session.add_close_listener(partial(self._on_close, group, session))
+        if exchange.key == ApiKey.JOIN_GROUP or epoch == 0:
+            attendance.removed_at = None
+            self._started.setdefault(exchange.client_id, {})[group] = set()
+
+    def _on_close(self, group: str, session: Session) -> None:
+        self._sessions[group].discard(session)
+        if not self._sessions[group]:
+            attendance = self._history.attendance[group]
+            attendance.left_at = attendance.left_at or MACHINE.monotonic()
+
+    def yet_to_start(self, client_id: str | None, partition: TopicPartition) -> set[str]:
+        """Returns the groups that this client has joined, and for which it has not fetched the partition since."""
+        return {group for group, fetched in self._started.get(client_id, {}).items() if partition not in fetched}
+
+    def on_start(self, client_id: str | None, group: str, partition: TopicPartition) -> None:
+        self._started[client_id][group].add(partition)

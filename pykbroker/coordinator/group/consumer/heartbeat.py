@@ -104,8 +104,6 @@ class ConsumerGroups:
         member = self._member(group, request, reported, out)
         updated = _updated_member(member, ctx, request, topics)
         is_paced = is_librdkafka(ctx) and not self.settings.has_heartbeat_interval(group.group_id)
-        if is_paced and request.member_epoch == 0:
-            self.targets.await_members(group)
         updated, changed, target_epoch, target = self.subscribe(ctx, group, member, updated, out)
         # librdkafka acknowledges new partitions immediately, so a change in this response would reach it too early.
         has_new_partitions = bool(reported) and member.state in _NOT_REVOKING

@@ -7,8 +7,8 @@ librdkafka 2.16 fails in two ways if the interval is short:
 - If its assignment changes while it looks up the offset of a partition without a committed offset, it applies
   auto.offset.reset twice. It then repeats or skips records of a partition that it kept.
 
-So these consumers get Kafka's interval, and keep new partitions for that long. A group still forms quickly, because its
-first assignment waits for the members that start together (`Targets.await_members`).
+So these consumers get Kafka's interval, and keep new partitions for that long. The response to a join must not
+wait for further members instead: a consumer that is closed meanwhile never leaves its group.
 """
 
 from typing import TYPE_CHECKING

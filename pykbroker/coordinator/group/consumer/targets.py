@@ -1,4 +1,4 @@
-"""Updates a consumer group's target assignment: during a heartbeat, or in the background for a large or new group."""
+"""Updates a consumer group's target assignment: during a heartbeat, or in the background for a large group."""
 
 from collections.abc import Callable
 from functools import partial
@@ -29,14 +29,12 @@ if TYPE_CHECKING:
     from pykbroker.metadata.topics import TopicsImage
 
 ASSIGNMENT: Final = "consumer assignment"
-NEXT_MEMBER_SECONDS: Final = 0.15  # how long a first assignment waits for a further member
-MAX_WAIT_SECONDS: Final = 3.0  # Kafka's initial rebalance delay for classic groups
 
 
 class Targets:
     """Computes the target assignments of one shard's consumer groups."""
 
-    __slots__ = ("_clock", "_groups", "_image", "_settings", "_waiting_since", "delayed")
+    __slots__ = ("_clock", "_groups", "_image", "_settings", "delayed")
 
     def __init__(
         self,
@@ -51,19 +49,6 @@ class Targets:
         self._groups = groups
         self._image = image
         self.delayed = DelayedAssignments(ASSIGNMENT, clock, timers, groups)
-        self._waiting_since: dict[str, float] = {}  # the groups whose first assignment waits for further members
-
-    def await_members(self, group: ConsumerGroup) -> None:
-        """Delays the first assignment of an empty group until no further member joins. Call it before each join.
-
-        Members that start together then get their final partitions in the response to their first heartbeat.
-        """
-        group_id, now = group.group_id, self._clock.monotonic()
-        if group.is_empty and self.delayed.running(group_id) is None:
-            self.delayed.begin(group_id)
-            self._waiting_since[group_id] = now
-        if (since := self._waiting_since.get(group_id)) is not None:
-            self.delayed.postpone(group_id, min(now + NEXT_MEMBER_SECONDS, since + MAX_WAIT_SECONDS))
 
     def update(
         self, group: ConsumerGroup, member: ConsumerMember, epoch: int, out: Outcome[Any]
@@ -96,11 +81,10 @@ class Targets:
         # configured.
         return assignors.get(name) or assignors[self._settings.default_assignor]
 
-    # -- background assignment
+    # -- background assignment of large groups
 
     def on_deadline(self, group_id: str, out: Outcome[Any]) -> None:
         """Starts the background assignment, unless the write of the new group epoch has failed."""
-        self._waiting_since.pop(group_id, None)
         group = self._groups.get(group_id)
         if not isinstance(group, ConsumerGroup) or group.epochs.group <= group.epochs.assignment:
             self.delayed.end(group_id, out)

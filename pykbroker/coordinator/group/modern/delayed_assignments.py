@@ -46,10 +46,6 @@ class DelayedAssignments:
         self._running[group_id] = Pending()
         self._timers.schedule((self._timer, group_id), self._clock.monotonic())
 
-    def postpone(self, group_id: str, deadline: float) -> None:
-        """Moves the start of a background assignment that has not started yet to `deadline`, in monotonic seconds."""
-        self._timers.schedule((self._timer, group_id), deadline)
-
     def running(self, group_id: str) -> Pending[None] | None:
         """Returns a Pending that completes when the group's background assignment ends, or None if none runs."""
         return self._running.get(group_id)

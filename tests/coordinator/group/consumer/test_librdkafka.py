@@ -1,4 +1,4 @@
-"""librdkafka consumers get Kafka's heartbeat interval, and a first assignment that waits for further members."""
+"""librdkafka consumers get Kafka's heartbeat interval, and keep new partitions for that long."""
 
 from functools import partial
 
@@ -7,7 +7,6 @@ import pytest
 from pykbroker.protocol.messages.api_versions import ApiVersionsRequest
 from tests.coordinator.group.consumer import plays
 from tests.coordinator.group.consumer.plays import ConsumerPlay, receives
-from tests.coordinator.group.consumer.test_targets import ends
 from tests.coordinator.group.plays import in_state
 from tests.support.playbook import after, answered
 
@@ -23,8 +22,7 @@ joins = partial(plays.joins, introduction=introduction("librdkafka", "2.16.0"))
 
 
 def first_member_with_all_partitions() -> ConsumerPlay:
-    play = ConsumerPlay() << joins("a") >> receives("a", 1, {}) << after(0.16) << ends
-    return play << beat("a", 1, {}) >> receives("a", 2, ALL)
+    return ConsumerPlay() << joins("a") >> receives("a", 2, ALL)
 
 
 @pytest.mark.parametrize(
@@ -40,31 +38,6 @@ def first_member_with_all_partitions() -> ConsumerPlay:
 def test_only_librdkafka_gets_kafkas_interval(name: str, version: str, interval_ms: int) -> None:
     play = ConsumerPlay() << joins("a", introduction=introduction(name, version))
     play >> answered("a", heartbeat_interval_ms=interval_ms)
-
-
-def test_members_that_start_together_get_their_final_partitions_first() -> None:
-    play = ConsumerPlay()
-    for name in "abcd":
-        play << joins(name) >> receives(name, 1, {}) << after(0.14)
-        assert not play.context.computations
-    play << after(0.02) << ends
-    for name in "abcd":
-        play << beat(name, 1, {}) >> answered(name, member_epoch=5, heartbeat_interval_ms=5000)
-    play >> in_state("Stable")
-    assert sorted(play.assigned(name)["t"] for name in "abcd") == [[0], [1], [2], [3]]
-
-
-def test_the_first_assignment_waits_at_most_3_s() -> None:
-    play = ConsumerPlay()
-    for number in range(22):
-        assert not play.context.computations
-        play << joins(str(number)) >> answered(str(number)) << after(0.14)
-    play << joins("late") >> answered("late") << after(1)
-    assert len(play.context.computations) == 1
-
-
-def test_a_group_with_members_does_not_wait() -> None:
-    first_member_with_all_partitions() << joins("b") >> receives("b", 3, {})
 
 
 def test_new_partitions_are_kept_until_the_heartbeat_after_their_acknowledgement() -> None:

@@ -21,8 +21,7 @@ from tools.bench.wire import Wire, create_topic_error, create_topic_frame
 THREADS, TESTS = 40, 200
 FETCH_WAITS_MS = (5, 50)
 SPINNERS_PER_CORE = 2
-TIMEOUT = 100  # seconds for all tests. The spinners also end after this time, even if the benchmark is killed.
-SPIN = f"import time\nend = time.monotonic() + {TIMEOUT}\nwhile time.monotonic() < end: pass"
+TIMEOUT = 100  # seconds for all tests
 TARGETS = {f"crowd, {wait} ms: slowest delivery, s": "≤ 2.0" for wait in FETCH_WAITS_MS}
 
 
@@ -59,7 +58,8 @@ def measure(broker: Broker, fetch_wait_ms: int) -> dict[str, float]:
                 if time.monotonic() > started + TIMEOUT:
                     raise RuntimeError(f"a record had not arrived {TIMEOUT} s after the first test began")
 
-    with busy_machine(), ThreadPoolExecutor(THREADS) as pool:
+    spinners = SPINNERS_PER_CORE * len(os.sched_getaffinity(0))
+    with busy_machine(spinners, TIMEOUT), ThreadPoolExecutor(THREADS) as pool:
         started, cpu = time.monotonic(), broker.cpu_seconds()
         tests = [pool.submit(one_test) for _ in range(TESTS)]
         for test in tests:
@@ -79,10 +79,14 @@ def measure(broker: Broker, fetch_wait_ms: int) -> dict[str, float]:
 
 
 @contextmanager
-def busy_machine() -> Iterator[None]:
-    """Saturates all cores. Each spinner has its own session, because Linux divides CPU time between sessions."""
+def busy_machine(spinners: int, seconds: float) -> Iterator[None]:
+    """Runs processes that only use CPU time. They end after `seconds`, even if the benchmark is killed.
+
+    Each spinner has its own session, because Linux divides CPU time between sessions.
+    """
+    spin = f"import time\nend = time.monotonic() + {seconds}\nwhile time.monotonic() < end: pass"
     with ExitStack() as stack:
-        for _ in range(SPINNERS_PER_CORE * len(os.sched_getaffinity(0))):
-            spinner = stack.enter_context(subprocess.Popen([sys.executable, "-c", SPIN], start_new_session=True))
+        for _ in range(spinners):
+            spinner = stack.enter_context(subprocess.Popen([sys.executable, "-c", spin], start_new_session=True))
             stack.callback(spinner.kill)
         yield

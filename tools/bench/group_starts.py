@@ -8,14 +8,12 @@ The exit code is then 1. Start the broker with `setsid`, or it shares its CPU ti
 
 import argparse
 import logging
-import subprocess
 import sys
 import time
 import uuid
 from collections import Counter
-from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, closing, contextmanager
+from contextlib import ExitStack, closing
 from random import Random
 from statistics import median
 from typing import Any, Final, NamedTuple
@@ -23,6 +21,7 @@ from typing import Any, Final, NamedTuple
 from confluent_kafka import Consumer, TopicPartition
 
 from tools.bench import loads
+from tools.bench.crowd import busy_machine
 
 MEMBERS: Final = 3
 PARTITIONS: Final = 6
@@ -110,16 +109,6 @@ def start_group(settings: dict[str, Any], topic: str, random: Random, spread_sec
     return Start(unsettled - subscribed, problems)
 
 
-@contextmanager
-def burning(processes: int, seconds: float) -> Iterator[None]:
-    """Keeps `processes` cores busy. The processes end by themselves after `seconds`, in case this one is killed."""
-    code = f"import time\nend = time.monotonic() + {seconds}\nwhile time.monotonic() < end: pass"
-    with ExitStack() as stack:
-        for _ in range(processes):
-            stack.callback(stack.enter_context(subprocess.Popen([sys.executable, "-c", code])).kill)
-        yield
-
-
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("bootstrap", metavar="HOST:PORT")
@@ -143,7 +132,7 @@ def main() -> None:
         return start_group(settings, topic, Random(seed), arguments.spread)
 
     with (
-        burning(arguments.burners, arguments.seconds + MAX_START_SECONDS),
+        busy_machine(arguments.burners, arguments.seconds + MAX_START_SECONDS),
         ThreadPoolExecutor(arguments.concurrent) as pool,
     ):
         starts = [result for result in pool.map(start, range(arguments.starts)) if result is not None]
